@@ -43,6 +43,16 @@ pub struct Script {
 }
 
 impl Outcome {
+    /// How many runners started the test.
+    pub fn count_started(&self) -> usize {
+        let plan = self.plan.as_ref();
+        let started = self
+            .runners
+            .iter()
+            .filter(|runner| runner.has_started(plan));
+        started.count()
+    }
+
     /// The number of runners wanted for this script, or for the whole test if it has only one.
     pub fn wanted_for(&self, script: Option<&str>) -> usize {
         let mut scripts = self.scripts.iter();

@@ -41,7 +41,8 @@ use crate::output_folder::OutputFolder;
 use crate::result::Summary;
 use crate::terminal::{print_error_line, print_json, print_text};
 
-pub use result_files::{PAGE, PAGE_RENEWED_EVERY, remove_old, write_live, write_trial};
+pub use html::PAGE_RENEWED_EVERY;
+pub use result_files::{PAGE, remove_old, write_live, write_trial};
 pub use script_files::show_script_summary;
 
 /// Writes the files of a result. `directory`: None if the user did not name one.

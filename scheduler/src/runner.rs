@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use chrono::{DateTime, Utc};
 use protocol::clean::{clean_text, first_clean_line};
-use protocol::{ExitMeaning, Phase, RENEW_EVERY, Report, RunnerName, Start, exit};
+use protocol::{ExitMeaning, Phase, Plan, RENEW_EVERY, Report, RunnerName, Start, exit};
 
 /// A runner is lost if it misses this many renewals. An agent renews its report every few seconds, even if nothing
 /// changed.
@@ -113,6 +113,38 @@ impl Runner {
 
     pub fn reported_start(&self) -> Option<Start> {
         self.report.as_ref()?.start
+    }
+
+    /// Whether the runner started the test.
+    ///
+    /// `plan`: the start plan. `None` if `tminus` has not published one.
+    pub fn has_started(&self, plan: Option<&Plan>) -> bool {
+        if self.reported_start().is_some() {
+            return true;
+        }
+        match plan {
+            Some(plan) => self.was_killed_at_its_start(plan),
+            None => false,
+        }
+    }
+
+    /// Whether the runner started, and was killed before it could report that.
+    ///
+    /// Its last report then says that it is waiting for the start time, but it ended after that.
+    fn was_killed_at_its_start(&self, plan: &Plan) -> bool {
+        let Some(report) = &self.report else {
+            return false;
+        };
+        let Status::Ended(end) = &self.status else {
+            return false;
+        };
+        let Some(ended_at) = end.at else {
+            return false;
+        };
+        let was_waiting = report.phase == Phase::Armed;
+        // Some exit codes mean that there was no load.
+        let may_have_made_load = end.meaning().can_follow_a_load();
+        was_waiting && may_have_made_load && ended_at > plan.start_at
     }
 
     /// Whether a threshold with abortOnFail stopped the runner's k6 early.

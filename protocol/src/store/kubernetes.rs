@@ -3,7 +3,7 @@
 //! All of a run's notices are in one ConfigMap, `tminus-RUN`. Each report is in its own Lease. All of these objects
 //! belong to the runners' Job, and are deleted with it.
 
-mod connection;
+pub(super) mod connection;
 
 use std::collections::BTreeMap;
 use std::pin::pin;

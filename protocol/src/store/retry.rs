@@ -11,7 +11,7 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
 use super::StoreError;
-use super::kubernetes::in_short;
+use super::kubernetes::connection::in_short;
 use crate::warn_if_it_lasts;
 
 pub(super) const RETRY_AFTER: Duration = Duration::from_millis(500);

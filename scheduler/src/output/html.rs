@@ -9,7 +9,7 @@ mod points;
 
 use maud::{Markup, html};
 
-pub use frame::{STYLES, page};
+pub use frame::{PAGE_RENEWED_EVERY, STYLES, STYLES_FILE, page};
 
 use super::document::{Document, Mood, Part, Row, Table};
 use super::facts::Fact;

@@ -4,13 +4,12 @@
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
-use std::time::Duration;
 
 use anyhow::{Context, Result};
 use protocol::warn_once;
 use serde_json::Value;
 
-use super::html::{self, STYLES};
+use super::html::{self, STYLES, STYLES_FILE};
 use super::run_document::document;
 use super::{json, junit, markdown, script_files};
 use crate::history::PastRun;
@@ -18,16 +17,11 @@ use crate::output_folder::OutputFolder;
 use crate::result::Summary;
 
 pub const PAGE: &str = "report.html";
-/// The styles of the page.
-pub const STYLES_FILE: &str = "report.css";
 const JUNIT: &str = "junit.xml";
 const JSON: &str = "summary.json";
 const MARKDOWN: &str = "summary.md";
 /// The page of `--history`, which has its own directory.
 const HISTORY: &str = "history.html";
-
-/// How often the HTML report is rewritten during the test.
-pub const PAGE_RENEWED_EVERY: Duration = Duration::from_secs(5);
 
 /// Writes all files. Returns the HTML report's path.
 pub fn write_result(summary: &Summary, directory: &OutputFolder) -> Result<PathBuf> {

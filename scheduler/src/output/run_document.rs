@@ -3,10 +3,10 @@
 use super::document::{Document, Line, Mood, Part};
 use super::facts::{Fact, facts};
 use super::findings::{notes, problems};
+use super::html::PAGE_RENEWED_EVERY;
 use super::html::charts::all_charts;
 use super::key_figures::figures;
 use super::marks::{FAILED, NOTE};
-use super::result_files::PAGE_RENEWED_EVERY;
 use super::runners_line::{runners_line, runners_line_with_stage};
 use super::tables;
 use super::verdict::{has_warnings, verdict};

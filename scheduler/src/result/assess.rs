@@ -12,7 +12,6 @@ use super::merge::load_seconds;
 use super::merged_result::MergedResult;
 use super::reason::ExitReason;
 use super::row::{RunnerRow, lateness, was_aborted_because_of_another};
-use super::start_spread::{count_started, has_started};
 use super::thresholds::{Threshold, confirms_failed_threshold, failed_aborting_thresholds};
 use super::unfinished::{UnfinishedRunner, add_partial_results};
 use crate::outcome::{Outcome, Script};
@@ -51,9 +50,9 @@ pub fn assess_runners(
 ) -> Assessment {
     let mut assessment = Assessment::default();
     let mut without_result = Vec::new();
-    let have_enough_started = count_started(outcome) >= outcome.wanted;
+    let have_enough_started = outcome.count_started() >= outcome.wanted;
     for runner in &outcome.runners {
-        let has_started = has_started(runner, outcome.plan.as_ref());
+        let has_started = runner.has_started(outcome.plan.as_ref());
         // What the runner measured, or why that is unknown. Results are large, so they are moved, not copied.
         let result = match results.remove(&runner.name) {
             Some(result) => result,
@@ -326,7 +325,7 @@ fn count_ended_by_threshold(outcome: &Outcome) -> usize {
     let mut count = 0;
     for runner in &outcome.runners {
         if runner.ended_by_threshold()
-            && has_started(runner, outcome.plan.as_ref())
+            && runner.has_started(outcome.plan.as_ref())
             && !runner.status.is_lost()
             && !was_aborted_because_of_another(runner, outcome)
         {
@@ -367,7 +366,7 @@ fn early_end_text(result: &Result<RunnerResult, String>, has_details: bool) -> S
 /// How long after the start time a runner started. None if that was not too late, or if no other runner started.
 fn too_late_by(runner: &Runner, plan: &Plan, outcome: &Outcome) -> Option<TimeDelta> {
     let lateness = lateness(runner, plan)?;
-    let is_late = lateness > late_tolerance(plan) && count_started(outcome) > 1;
+    let is_late = lateness > late_tolerance(plan) && outcome.count_started() > 1;
     is_late.then_some(lateness)
 }
 

@@ -7,7 +7,7 @@ use protocol::measurements::{USUAL_STATS, in_one_group, is_in_one_group};
 use protocol::{Kind, LiveFigures, Metric, RunnerResult, checks, keep_worst_checks, percent_of};
 use serde_json::{Value, json};
 
-use super::percentile::{Estimate, percentile};
+use super::percentile::{Estimate, max, min, percentile};
 
 /// How many checks keep their names. The rest are added up, because a test may have thousands, such as one per order
 /// with its number in the name.
@@ -132,18 +132,6 @@ fn sum(by_runner: &[&Metric], field: &str) -> f64 {
         sum += metric.get(field).unwrap_or(0.0);
     }
     sum
-}
-
-/// The lowest value of a field over all runners. As in k6, it is 0 if there are no samples.
-pub(super) fn min(by_runner: &[&Metric], field: &str) -> f64 {
-    let values = by_runner.iter().filter_map(|metric| metric.get(field));
-    values.reduce(f64::min).unwrap_or(0.0)
-}
-
-/// The highest value of a field over all runners. As in k6, it is 0 if there are no samples.
-pub(super) fn max(by_runner: &[&Metric], field: &str) -> f64 {
-    let values = by_runner.iter().filter_map(|metric| metric.get(field));
-    values.reduce(f64::max).unwrap_or(0.0)
 }
 
 /// Whether a metric is a Rate or a Trend for which no runner has samples.

@@ -19,8 +19,6 @@ use protocol::Metric;
 use protocol::measurements::quantiles;
 use serde::Serialize;
 
-use super::merge::{max, min};
-
 /// A value over all runners. The exact value is certainly between the bounds.
 #[derive(Debug, Clone, Copy, PartialEq, Serialize)]
 #[serde(into = "[f64; 3]")]
@@ -89,6 +87,18 @@ pub fn percentile(by_runner: &[&Metric], percent: f64) -> Estimate {
     }
     let samples = Samples { runners, min: min(by_runner, "min"), max: max(by_runner, "max") };
     samples.value_at(position(percent / 100.0, total))
+}
+
+/// The lowest value of a field over all runners. As in k6, it is 0 if there are no samples.
+pub fn min(by_runner: &[&Metric], field: &str) -> f64 {
+    let values = by_runner.iter().filter_map(|metric| metric.get(field));
+    values.reduce(f64::min).unwrap_or(0.0)
+}
+
+/// The highest value of a field over all runners. As in k6, it is 0 if there are no samples.
+pub fn max(by_runner: &[&Metric], field: &str) -> f64 {
+    let values = by_runner.iter().filter_map(|metric| metric.get(field));
+    values.reduce(f64::max).unwrap_or(0.0)
 }
 
 /// The position of a quantile among `count` sorted samples. The first sample has the position 1. The position 2.5 is

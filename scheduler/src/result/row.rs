@@ -5,7 +5,6 @@ use protocol::{ExitMeaning, Plan, RunnerName, RunnerResult, Shortage};
 use serde::Serialize;
 
 use super::merge::merged_value;
-use super::start_spread::has_started;
 use crate::outcome::Outcome;
 use crate::runner::{Runner, Status};
 
@@ -101,7 +100,7 @@ impl MeasuredByRunner {
 impl RunnerRow {
     /// `outcome`: what is known about the runner's stage.
     pub fn new(runner: &Runner, outcome: &Outcome) -> Self {
-        let has_started = has_started(runner, outcome.plan.as_ref());
+        let has_started = runner.has_started(outcome.plan.as_ref());
         let status = if has_started {
             runner.status.to_string()
         } else {
@@ -142,7 +141,7 @@ fn has_problem(runner: &Runner, outcome: &Outcome) -> bool {
     match &runner.status {
         Status::Stuck(_) | Status::Lost(_) | Status::Unexpected => true,
         Status::Ended(end) => {
-            let has_started = has_started(runner, outcome.plan.as_ref());
+            let has_started = runner.has_started(outcome.plan.as_ref());
             !has_started || end.meaning().is_failure()
         }
         Status::Waiting(_) | Status::Ready | Status::Armed | Status::Running => false,

@@ -1,54 +1,8 @@
-//! Which runners of a test stage started, and how far apart.
+//! How far apart the runners of a test stage started.
 
-use protocol::{Phase, Plan};
 use serde::Serialize;
 
 use super::row::RunnerRow;
-use crate::outcome::Outcome;
-use crate::runner::{Runner, Status};
-
-/// Whether a runner started.
-///
-/// `plan`: the start plan. None if `tminus` has not published one.
-pub fn has_started(runner: &Runner, plan: Option<&Plan>) -> bool {
-    if runner.reported_start().is_some() {
-        return true;
-    }
-    match plan {
-        Some(plan) => was_killed_at_its_start(runner, plan),
-        None => false,
-    }
-}
-
-/// Whether a runner started, and was killed before it could report that.
-///
-/// Such a runner's last report says that it is waiting for the start time, but it ended after that.
-fn was_killed_at_its_start(runner: &Runner, plan: &Plan) -> bool {
-    let Some(report) = &runner.report else {
-        return false;
-    };
-    let Status::Ended(end) = &runner.status else {
-        return false;
-    };
-    let Some(ended_at) = end.at else {
-        return false;
-    };
-    let was_waiting = report.phase == Phase::Armed;
-    // Some exit codes mean that there was no load.
-    let may_have_made_load = end.meaning().can_follow_a_load();
-    was_waiting && may_have_made_load && ended_at > plan.start_at
-}
-
-/// How many runners of a stage started.
-pub fn count_started(outcome: &Outcome) -> usize {
-    let mut count = 0;
-    for runner in &outcome.runners {
-        if has_started(runner, outcome.plan.as_ref()) {
-            count += 1;
-        }
-    }
-    count
-}
 
 /// How far apart the runners started, in milliseconds: their first requests, or their first iterations if they make no
 /// requests.

@@ -12,7 +12,7 @@ use super::made_load::MadeLoad;
 use super::merged_result::MergedResult;
 use super::reason::ExitReason;
 use super::row::{MeasuredByRunner, RunnerRow};
-use super::start_spread::{Spread, count_started, spread};
+use super::start_spread::{Spread, spread};
 use super::tested::{Pipeline, Tested, unreachable_localhost};
 use super::thresholds::{Threshold, judge_threshold, judge_thresholds};
 use super::unfinished::UnfinishedRunner;
@@ -380,7 +380,7 @@ fn reason_without_demands(
         reason = reason.or_worse(ExitReason::of_runner(end.code));
     }
     // If the run was aborted because of one runner, the others did not complete their load.
-    let is_load_missing = count_started(outcome) < outcome.wanted || outcome.aborted_for.is_some();
+    let is_load_missing = outcome.count_started() < outcome.wanted || outcome.aborted_for.is_some();
     if is_load_missing {
         reason = reason.or_worse(ExitReason::Incomplete);
     }
@@ -428,7 +428,7 @@ fn summary_without_results(outcome: &Outcome, state: State, runners: Vec<RunnerR
         made_at: Utc::now(),
         start_at: outcome.plan.as_ref().map(|plan| plan.start_at),
         wanted: outcome.wanted,
-        started: count_started(outcome),
+        started: outcome.count_started(),
         spread: spread(&runners, outcome.share_a_clock),
         runners,
         clusters: Vec::new(),

@@ -1,8 +1,14 @@
 //! What all pages share: the styles, and that a page reloads itself until it is complete.
 
+use std::time::Duration;
+
 use maud::{DOCTYPE, Markup, PreEscaped, html};
 
-use crate::output::result_files::{PAGE_RENEWED_EVERY, STYLES_FILE};
+/// How often the HTML report is rewritten during the test.
+pub const PAGE_RENEWED_EVERY: Duration = Duration::from_secs(5);
+
+/// The styles of the page.
+pub const STYLES_FILE: &str = "report.css";
 
 /// The styles are in the page, so that it can be sent as one file. They are also in a separate file, because some build
 /// servers forbid styles in a page.
