@@ -3,6 +3,7 @@
 mod cluster_options;
 mod limit_options;
 mod local_options;
+mod observe_options;
 mod run_options;
 mod script_position;
 mod setup_options;
@@ -19,6 +20,7 @@ use crate::error::Error;
 pub use cluster_options::{ClusterOptions, ClustersOptions, JobAddress, RunnerCounts};
 pub use limit_options::LimitOptions;
 pub use local_options::{LocalOptions, LocalScript};
+pub use observe_options::{ObserveOptions, PodSelection, ServicePort};
 pub use run_options::{Resource, RunOptions};
 pub use script_position::{hint_for_flags_of_k6, is_script, with_script_before_baseline};
 pub use setup_options::{Destination, SetupOptions};
@@ -163,6 +165,8 @@ pub struct StartOptions {
     /// Number of runners [default: as many pods as the Job runs at once]
     #[arg(value_name = "N", long, required_unless_present = "jobs")]
     pub runners: Option<RunnerCounts>,
+    #[command(flatten)]
+    pub target: ObserveOptions,
     #[command(flatten)]
     pub stage: StageOptions,
 }

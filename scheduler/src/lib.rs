@@ -13,6 +13,7 @@ mod hostile;
 mod live_page;
 mod machine_time;
 mod manifest;
+mod observe;
 mod outcome;
 mod output;
 mod output_folder;

@@ -3,27 +3,29 @@
 use protocol::{LiveFigures, RunnerResult};
 use tokio::time::Instant;
 
+use crate::observe::Observation;
 use crate::outcome::Outcome;
 use crate::output::{self, PAGE_RENEWED_EVERY};
 use crate::output_folder::OutputFolder;
 use crate::reported_figures::ReportedFigures;
-use crate::result::summarize_so_far;
+use crate::result::{TargetActivity, summarize_so_far};
 use crate::runner::{Runner, Status};
 use crate::stage::Observer;
 
 struct LivePage {
     directory: OutputFolder,
+    target: Observation,
     /// `None` until the page is first written.
     written_at: Option<Instant>,
 }
 
 /// Returns a function that writes the page to this directory. It is called after each look at the runners, and does
 /// nothing without a directory.
-pub fn observer(directory: Option<OutputFolder>) -> Observer {
+pub fn observer(directory: Option<OutputFolder>, target: Observation) -> Observer {
     let Some(directory) = directory else {
         return Box::new(|_, _| {});
     };
-    let mut page = LivePage { directory, written_at: None };
+    let mut page = LivePage { directory, target, written_at: None };
     Box::new(move |outcome, progress| {
         if page.has_to_be_renewed() {
             page.write(outcome, progress);
@@ -42,7 +44,10 @@ impl LivePage {
     /// `progress`: the progress line of the stage.
     fn write(&mut self, outcome: &Outcome, progress: &str) {
         let results = results_so_far(&outcome.reported, &outcome.runners);
-        let summary = summarize_so_far(outcome, progress, &results);
+        let mut summary = summarize_so_far(outcome, progress, &results);
+        if let Some(test) = summary.time_of_test() {
+            summary.target = Some(TargetActivity::new(&self.target.recording(), &test));
+        }
         output::write_live(&summary, &self.directory);
         self.written_at = Some(Instant::now());
     }

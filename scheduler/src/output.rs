@@ -24,6 +24,8 @@ mod key_figures;
 mod marks;
 mod runners_line;
 mod tables;
+mod target_json;
+mod target_lines;
 mod values;
 mod verdict;
 

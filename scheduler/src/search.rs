@@ -28,7 +28,7 @@ pub use answer::{Answer, Bound, Ending};
 pub use bounds::lightest_that_holds;
 pub use failures::{FailedShares, Failing, Failure};
 pub use judge::{Verdict, Weakness, judge_all};
-pub use measured::{Measurements, MissingRunner};
+pub use measured::{Measurements, MissingRunner, TargetShortage};
 pub use next::{Step, next_step};
 pub use recovery::RecoveryGoal;
 

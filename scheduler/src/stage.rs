@@ -162,17 +162,39 @@ impl<P: Place> Run<P> {
         self.progress.clear();
     }
 
+    /// Waits for something after a stage. Returns early at a signal such as Ctrl-C, or if there has been one.
+    ///
+    /// `line`: what the terminal shows in the meantime.
+    pub async fn wait_unless_stopped(&mut self, line: &str, waiting: impl Future<Output = ()>) {
+        if self.stopped_at.is_some() {
+            return;
+        }
+        if !self.hides_progress() {
+            self.progress
+                .show(&self.outcome.with_stage(line), Duration::ZERO);
+        }
+        tokio::select! {
+            () = waiting => {}
+            _signal = self.signals.next() => {}
+        }
+        self.progress.clear();
+    }
+
     /// Shows the runners' progress on the terminal and to the observer. The next such line replaces this one; in a log,
     /// they are at least `log_every` apart.
     fn show_progress(&mut self, line: &str, log_every: Duration) {
         let line_of_stage = self.outcome.with_stage(line);
-        // In a log, many runs would produce too many lines.
-        let is_left_out = self.supervisor.is_some() && !obeys_commands(&stderr());
-        // k6 shows its own progress.
-        if !is_left_out && !self.outcome.shows_k6 {
+        if !self.hides_progress() {
             self.progress.show(&line_of_stage, log_every);
         }
         (self.observer)(&self.outcome, line);
+    }
+
+    fn hides_progress(&self) -> bool {
+        // The many trials of a search would fill a log with progress lines.
+        let is_trial_in_log = self.supervisor.is_some() && !obeys_commands(&stderr());
+        // With a single local runner, the terminal shows k6's own progress.
+        is_trial_in_log || self.outcome.shows_k6
     }
 
     /// Prints a line that stays on the terminal.

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use clap::Args;
 use protocol::StageName;
 
-use super::{ClustersOptions, LimitOptions, RunnerCounts, StageOptions};
+use super::{ClustersOptions, LimitOptions, ObserveOptions, RunnerCounts, StageOptions};
 use crate::error::Error;
 use crate::manifest::PodChanges;
 use crate::quantity::parse_quantity;
@@ -84,6 +84,8 @@ pub struct RunOptions {
     pub clusters: ClustersOptions,
     #[command(flatten)]
     pub limit: LimitOptions,
+    #[command(flatten)]
+    pub target: ObserveOptions,
     #[command(flatten)]
     pub stage: StageOptions,
     /// Flags for k6, after `--`. With -f, they apply to the main test, but not to a warm-up

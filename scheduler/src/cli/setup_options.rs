@@ -5,6 +5,7 @@ use std::net::IpAddr;
 use clap::Args;
 use ipnet::IpNet;
 
+use super::observe_options::{PodSelection, ServicePort, is_kubernetes_name};
 use super::run_options::{Resource, parse_resource};
 
 #[derive(Debug, Args)]
@@ -33,6 +34,12 @@ pub struct SetupOptions {
     /// existing namespace is not changed]
     #[arg(value_name = "LEVEL", long, value_parser = ["restricted", "baseline", "privileged"])]
     pub pod_security: Option<String>,
+    /// Let the pipeline see the pods of this namespace with their CPU and memory, for `run --observe`. Can be repeated
+    #[arg(long, value_name = "NAMESPACE")]
+    pub observe: Vec<PodSelection>,
+    /// Let the pipeline query this Prometheus, for `run --prometheus`
+    #[arg(long, value_name = "NAMESPACE/SERVICE:PORT")]
+    pub prometheus: Option<ServicePort>,
     /// Set up permissions only: add no PodSecurity label, quotas or NetworkPolicy to the namespace
     #[arg(long, conflicts_with_all = ["pod_security", "runner_limits", "egress"])]
     pub rights_only: bool,
@@ -58,9 +65,7 @@ fn parse_destination(text: &str) -> Result<Destination, &'static str> {
     if let Ok(address) = text.parse::<IpAddr>() {
         return Ok(Destination::Addresses(address.into()));
     }
-    // The characters that Kubernetes allows in the name of a namespace.
-    let is_allowed = |char: char| char.is_ascii_lowercase() || char.is_ascii_digit() || char == '-';
-    if text.is_empty() || !text.chars().all(is_allowed) {
+    if !is_kubernetes_name(text) {
         return Err("name a namespace, or addresses such as 10.1.0.0/16");
     }
     Ok(Destination::Namespace(text.to_owned()))

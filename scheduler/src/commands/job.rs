@@ -1,17 +1,20 @@
 //! Starts the runners of a load test's Jobs, for the commands `run` and `start`. `run` creates the Jobs itself, but `start`
 //! does not. Mostly, there is only one. With several scripts or clusters, the runners of all Jobs start together.
 
+use std::collections::BTreeMap;
 use std::rc::Rc;
 
 use futures_util::future::join_all;
+use kube::ResourceExt;
 use protocol::{ExitMeaning, Signals, StageName, exit};
 use tokio::time::timeout;
 use tracing::warn;
 
 use super::job_end::{ENDED_WITHIN, end_job, end_job_at_once};
 use super::stages::{RunEnd, start_stages};
-use crate::cli::{JobAddress, StageOptions};
+use crate::cli::{JobAddress, ObserveOptions, StageOptions};
 use crate::error::{Error, check};
+use crate::observe::{Observation, ObservedCluster};
 use crate::place::cluster::{self, Cluster};
 use crate::place::job_objects;
 use crate::place::jobs::{Jobs, Member};
@@ -32,6 +35,7 @@ pub struct JobStart {
     /// Whether to wait until all runners have finished, and to evaluate their results.
     pub wait: bool,
     pub options: StageOptions,
+    pub target: ObserveOptions,
     pub supervisor: Option<Rc<dyn Supervisor>>,
 }
 
@@ -61,9 +65,10 @@ pub async fn start_jobs(start: JobStart, mut signals: Signals) -> Result<RunEnd,
 
     let wanted_runners = start.runners.unwrap_or(pods_at_once);
     let quorum = Quorum::new(&start.options, wanted_runners)?;
+    let target = Observation::start(&start.target, &observed_clusters(&jobs).await?);
     let mut run = Run::new(jobs, quorum, start.options, signals);
     run.supervisor = start.supervisor;
-    let end = start_stages(&mut run, &stages, &stages_of_job, start.wait).await;
+    let end = start_stages(&mut run, &stages, &stages_of_job, start.wait, &target).await;
 
     if let Some(Error::Silent(_) | Error::NotStopped) = &run.outcome.error {
         // The runners may still be generating load, so the Job continues.
@@ -83,6 +88,23 @@ pub async fn start_jobs(start: JobStart, mut signals: Signals) -> Result<RunEnd,
         reason = reason.or_worse(reason_in_cluster);
     }
     Ok(RunEnd { reason, ..end })
+}
+
+/// The clusters of these Jobs, each only once.
+async fn observed_clusters(jobs: &Jobs) -> Result<Vec<ObservedCluster>, Error> {
+    let mut by_context = BTreeMap::new();
+    for Member { address, cluster } in jobs.members() {
+        let options = &address.cluster;
+        let observed = ObservedCluster {
+            client: cluster::client(options).await?,
+            name: options.name.clone(),
+            context: options.context.clone(),
+            job_uids: Vec::new(),
+        };
+        let observed = by_context.entry(&options.context).or_insert(observed);
+        observed.job_uids.extend(cluster.job.uid());
+    }
+    Ok(by_context.into_values().collect())
 }
 
 /// Ends the Job in one cluster if the run is over but the Job would continue. Returns a reason for the exit code if the

@@ -13,6 +13,7 @@ use super::find_limit::{SearchOptions, find_limit};
 use super::stages::{RunEnd, start_stages};
 use crate::cli::LocalOptions;
 use crate::error::{Error, on_file};
+use crate::observe::Observation;
 use crate::output_folder::OutputFolder;
 use crate::place::machine::Machine;
 use crate::result::ExitReason;
@@ -99,10 +100,12 @@ async fn follow_to_end(mut run: Run<Machine>) -> RunEnd {
     // There are no warm-ups, so the stages to start are all stages.
     let only_stage = [StageName::main()];
     let wait = true;
+    // `--observe` needs a cluster.
+    let no_target = Observation::default();
     // This forwards Ctrl-Z for as long as the test runs.
     let terminal = run.place.follow_terminal();
     let load = async {
-        let end = start_stages(&mut run, &only_stage, &only_stage, wait).await;
+        let end = start_stages(&mut run, &only_stage, &only_stage, wait, &no_target).await;
         end_agents(&mut run).await;
         end
     };

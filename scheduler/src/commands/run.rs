@@ -287,6 +287,7 @@ impl LoadTest {
             runners: self.are_several_clusters.then_some(self.runners),
             wait: true,
             options: self.options.stage,
+            target: self.options.target,
             supervisor,
         };
         let ended = start_jobs(start, signals).await;

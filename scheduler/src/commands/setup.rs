@@ -9,6 +9,7 @@
 
 mod egress;
 mod existing;
+mod observer_rights;
 
 use kube::Client;
 use serde_json::{Value, json};
@@ -23,6 +24,7 @@ use crate::result::ExitReason;
 use crate::terminal;
 use egress::{egress_rules, find_api_server_rule};
 use existing::{Existing, find_existing};
+use observer_rights::observer_rights;
 
 /// The namespace label that specifies which pods are allowed: with `restricted`, only those that cannot take over their
 /// node.
@@ -94,6 +96,7 @@ pub async fn setup(options: &SetupOptions) -> Result<ExitReason, Error> {
     if !options.runner_limits.is_empty() {
         objects.push(quota_of_pods(namespace, runners, &options.runner_limits));
     }
+    objects.extend(observer_rights(options));
     let list = json!({"apiVersion": "v1", "kind": "List", "items": objects});
     terminal::print(&format!("{list:#}\n"));
     Ok(ExitReason::Passed)

@@ -9,11 +9,13 @@ use tokio::time::timeout;
 use crate::cli::{Others, StageOptions};
 use crate::error::{Error, on_file};
 use crate::history::{History, LoadToCompare};
+use crate::observe::Observation;
 use crate::output_folder::OutputFolder;
 use crate::place::Place;
 use crate::reported_figures::Results;
 use crate::result::{
-    Assessment, Context, ExitReason, Pipeline, Summary, assess_runners, figures_for_script, judge,
+    Assessment, Context, ExitReason, Finding, Pipeline, Summary, TargetActivity, assess_runners,
+    figures_for_script, judge,
 };
 use crate::stage::{Run, WaitFor, outcome_before_start};
 use crate::terminal::print_error_line;
@@ -67,6 +69,7 @@ pub async fn start_stages(
     stages: &[StageName],
     stages_of_runners: &[StageName],
     wait: bool,
+    target: &Observation,
 ) -> RunEnd {
     // `prepare_results` may not have known all stages, and `local` does not call that function.
     for stage in stages {
@@ -89,7 +92,7 @@ pub async fn start_stages(
         };
         // The runners' last stage is the main test, which the user may not want to start now.
         let is_warm_up = Some(stage) != stages_of_runners.last();
-        let summary = start_stage(run, stage, is_warm_up, wait_for).await;
+        let summary = start_stage(run, stage, is_warm_up, wait_for, target).await;
         let reason = summary.reason;
         let has_failed_threshold = summary.has_failed_threshold();
         results.push(summary);
@@ -138,14 +141,18 @@ async fn start_stage(
     stage: &StageName,
     is_warm_up: bool,
     wait_for: WaitFor,
+    target: &Observation,
 ) -> Summary {
     let directory = results_directory(run, stage);
-    let page_writer = live_page::observer(directory.clone());
+    let page_writer = live_page::observer(directory.clone(), target.clone());
     run.start_and_follow(stage, is_warm_up, wait_for, page_writer)
         .await;
 
     let mut history = History::of_options(&run.options);
-    let summary = summarize(run, &history, wait_for);
+    let mut summary = summarize(run, &history, wait_for);
+    if target.is_wanted() && wait_for == WaitFor::AllEnded {
+        add_target_activity(run, &mut summary, target).await;
+    }
     if run.supervisor.is_some() {
         // The supervisor shows the result in its own way.
         return summary;
@@ -164,6 +171,32 @@ async fn start_stage(
     }
     output::print_result(&summary, format);
     summary
+}
+
+/// Adds what the target did during a finished stage to its result.
+async fn add_target_activity(
+    run: &mut Run<impl Place>,
+    summary: &mut Summary,
+    target: &Observation,
+) {
+    let Some(test) = summary.time_of_test() else {
+        return;
+    };
+    // Do not delay the main test for the last seconds of a warm-up.
+    let waits_for_last_metrics = !run.outcome.is_warm_up;
+    let completing = async {
+        if waits_for_last_metrics {
+            target.wait_for_last_metrics(&test).await;
+        }
+        target.query_prometheus(&test).await;
+    };
+    run.wait_unless_stopped("waiting for the last metrics of the target", completing)
+        .await;
+    let activity = TargetActivity::new(&target.recording(), &test);
+    summary
+        .findings
+        .extend(activity.notes.iter().map(Finding::note));
+    summary.target = Some(activity);
 }
 
 /// Has the script's handleSummary() called with the metrics of all runners, and shows what it returns. If there are

@@ -6,8 +6,9 @@ use protocol::{Signals, StageName};
 
 use super::job::{JobStart, end_unstarted_jobs, start_jobs};
 use super::stages::{prepare_results, start_stages};
-use crate::cli::{Others, StageOptions, StartOptions};
+use crate::cli::{Others, StartOptions};
 use crate::error::{Error, check};
+use crate::observe::Observation;
 use crate::place::machine::Machine;
 use crate::result::ExitReason;
 use crate::stage::Run;
@@ -22,8 +23,13 @@ pub async fn start(options: StartOptions) -> Result<ExitReason, Error> {
     let can_see_failures = options.wait;
     check(can_see_failures || !aborts_others, "--on-lost and --on-failure need --wait")?;
     if !options.wait {
-        warn_of_missing_result(&options.stage);
+        warn_of_missing_result(&options);
     }
+    let is_in_cluster = options.place.directory().is_none();
+    check(
+        is_in_cluster || !options.target.is_wanted(),
+        "--observe and --prometheus need --job",
+    )?;
 
     let signals = Signals::listen();
     let runners = match &options.runners {
@@ -39,9 +45,9 @@ pub async fn start(options: StartOptions) -> Result<ExitReason, Error> {
         if stages.is_empty() {
             stages.push(StageName::main());
         }
-        return Ok(start_stages(&mut run, &stages, &stages, options.wait)
-            .await
-            .reason);
+        let no_target = Observation::default();
+        let end = start_stages(&mut run, &stages, &stages, options.wait, &no_target).await;
+        return Ok(end.reason);
     }
 
     let jobs = options.place.jobs()?;
@@ -51,6 +57,7 @@ pub async fn start(options: StartOptions) -> Result<ExitReason, Error> {
         runners,
         wait: options.wait,
         options: options.stage,
+        target: options.target,
         supervisor: None,
     };
     let started = start_jobs(start, signals).await;
@@ -62,11 +69,13 @@ pub async fn start(options: StartOptions) -> Result<ExitReason, Error> {
 
 /// Warns of options for the result, which do nothing without `--wait`. They are not an error, because older versions
 /// accept them.
-fn warn_of_missing_result(options: &StageOptions) {
-    let consequence = if !options.baselines.is_empty() {
+fn warn_of_missing_result(options: &StartOptions) {
+    let consequence = if !options.stage.baselines.is_empty() {
         "nothing is compared with --baseline"
-    } else if options.results.is_some() {
+    } else if options.stage.results.is_some() {
         "--results gets no results"
+    } else if options.target.is_wanted() {
+        "the target is not observed during the main test"
     } else {
         return;
     };

@@ -15,6 +15,8 @@ pub struct Document {
     pub mood: Mood,
     /// Problems come first, then notes, and then lines without a mark.
     pub lines: Vec<Line>,
+    /// What the target did at the same time, with a line for each workload that stands out.
+    pub target: Vec<String>,
     /// What was tested, with what.
     pub facts: Vec<Fact>,
     pub parts: Vec<Part>,

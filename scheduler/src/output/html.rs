@@ -6,6 +6,7 @@ pub mod history_page;
 pub mod limits;
 mod line_chart;
 mod points;
+mod target_charts;
 
 use maud::{Markup, html};
 
@@ -14,15 +15,19 @@ pub use frame::{PAGE_RENEWED_EVERY, STYLES, STYLES_FILE, page};
 use super::document::{Document, Mood, Part, Row, Table};
 use super::facts::Fact;
 use super::key_figures::Figure;
+use super::target_lines::TARGET_TITLE;
 
 pub fn render(document: &Document) -> String {
-    let Document { name, verdict, mood, lines, facts, parts } = document;
+    let Document { name, verdict, mood, lines, target, facts, parts } = document;
     let body = html! {
         header {
             h1 { (name) " " b class=(class(*mood)) { (verdict) } }
             // report.css chooses the colour by `data-mark`.
             @for line in lines { p data-mark=(line.mark) { (line.text) } }
             (draw_facts(facts))
+        }
+        @if !target.is_empty() {
+            section { h2 { (TARGET_TITLE) } ul { @for line in target { li { (line) } } } }
         }
         @for part in parts {
             @match part {

@@ -6,6 +6,7 @@ use serde_json::{Map, Value, json};
 
 use super::findings::{complete_problems, notes};
 use super::key_figures::{Figure, figures};
+use super::target_json::target_fields;
 use crate::result::{Group, MergedResult, Summary, TREND_STATISTICS, Threshold};
 
 pub fn render(summary: &Summary) -> Value {
@@ -101,6 +102,9 @@ fn tminus_fields(summary: &Summary) -> Value {
         "byRequest": by_request(summary),
         "failures": summary.merged.live_figures.failures,
     });
+    if let Some(target) = &summary.target {
+        fields["target"] = target_fields(summary, target);
+    }
     if !summary.clusters.is_empty() {
         let mut clusters = Vec::new();
         for cluster in &summary.clusters {

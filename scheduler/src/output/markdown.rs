@@ -3,6 +3,7 @@
 use super::document::{Document, Line, Part, Table};
 use super::facts::Fact;
 use super::key_figures::Figure;
+use super::target_lines::TARGET_TITLE;
 
 /// The maximum number of table rows.
 const MOST_ROWS: usize = 12;
@@ -10,7 +11,7 @@ const MOST_ROWS: usize = 12;
 const MOST_LINES: usize = 3;
 
 pub fn render(document: &Document) -> String {
-    let Document { name, verdict, mood, lines, facts, parts } = document;
+    let Document { name, verdict, mood, lines, target, facts, parts } = document;
     let mut text = format!("### {} {}: {}\n", mood.symbol(), escape(name), escape(verdict));
     for part in parts {
         match part {
@@ -19,6 +20,7 @@ pub fn render(document: &Document) -> String {
             Part::Charts(_) => {}
         }
     }
+    text += &target_list(target);
     text += &short_lines(lines);
     text += &facts_line(facts);
     text
@@ -62,6 +64,24 @@ fn short_table(table: &Table) -> String {
     let more = table.rows.len() - shown;
     if more > 0 {
         text += &format!("| | and {more} more |\n");
+    }
+    text
+}
+
+fn target_list(lines: &[String]) -> String {
+    if lines.is_empty() {
+        return String::new();
+    }
+    let mut text = format!("\n{TARGET_TITLE}:\n");
+    for line in lines {
+        // A query can begin with characters that mean something at the beginning of a line, such as `-` or `1.`.
+        let mut rest = line.chars();
+        let beginning = match rest.next() {
+            Some(first) if first.is_alphabetic() => first.to_string(),
+            Some(first) => format!("&#{};", u32::from(first)),
+            None => continue,
+        };
+        text += &format!("- {beginning}{}\n", escape(rest.as_str()));
     }
     text
 }

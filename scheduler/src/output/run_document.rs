@@ -9,6 +9,7 @@ use super::key_figures::figures;
 use super::marks::{FAILED, NOTE};
 use super::runners_line::{runners_line, runners_line_with_stage};
 use super::tables;
+use super::target_lines::target_lines;
 use super::verdict::{has_warnings, verdict};
 use crate::result::{ExitReason, State, Summary};
 
@@ -24,6 +25,7 @@ pub fn document(summary: &Summary) -> Document {
         verdict: verdict(summary),
         mood: mood(summary),
         lines: lines(summary),
+        target: target_lines(summary),
         facts: facts_with_start(summary),
         parts,
     }

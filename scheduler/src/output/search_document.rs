@@ -5,8 +5,8 @@ use std::path::Path;
 use super::document::{Document, Line, Mood, Part, Row, Table};
 use super::key_figures::Figure;
 use super::limit::answer_text::{
-    Mark, amount_text, answer_mark, answer_text, load_text, note, share_text, trial_mark,
-    trial_text,
+    Mark, amount_text, answer_mark, answer_text, load_text, note, share_text, target_text,
+    trial_mark, trial_text,
 };
 use super::limit::chart::{Chart, Point, Scale};
 use super::marks::NOTE;
@@ -37,6 +37,7 @@ pub fn document(search: &Search, directory: &Path) -> Document {
         verdict: answer_text(search),
         mood: mood(search),
         lines: lines(search),
+        target: Vec::new(),
         facts: Vec::new(),
         parts: vec![
             Part::Figures(figures(search)),
@@ -100,7 +101,7 @@ fn trials(search: &Search, directory: &Path) -> Table {
     let mut rows = Vec::new();
     for trial in &search.trials {
         let cells = vec![
-            format!("Trial {}: {}", trial.number, trial_text(trial)),
+            format!("Trial {}: {}{}", trial.number, trial_text(trial), target_text(trial)),
             share_text(trial.part.share()),
             amount_text(search.load(trial)),
             amount_text(trial.measured.rate),

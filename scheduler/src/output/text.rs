@@ -11,6 +11,7 @@ use super::facts::{Fact, short_facts};
 use super::key_figures::Figure;
 use super::run_document::document;
 use super::tables;
+use super::target_lines::TARGET_TITLE;
 use crate::result::Summary;
 use crate::units::number_text;
 
@@ -47,8 +48,19 @@ fn write_all(text: &mut String, summary: &Summary) -> fmt::Result {
             }
         }
     }
+    write_target(text, &document.target)?;
     writeln!(text)?;
     write_end(text, summary, &document)
+}
+
+fn write_target(text: &mut String, lines: &[String]) -> fmt::Result {
+    if !lines.is_empty() {
+        writeln!(text, "\n  █ {}\n", TARGET_TITLE.to_uppercase())?;
+    }
+    for line in lines {
+        writeln!(text, "    {line}")?;
+    }
+    Ok(())
 }
 
 /// Writes what is known about the runners, then the verdict, because people read the end of a log first.

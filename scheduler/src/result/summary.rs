@@ -1,6 +1,8 @@
 //! How a test stage went, or how it is going.
 
-use chrono::{DateTime, Utc};
+use std::ops::Range;
+
+use chrono::{DateTime, SubsecRound, Utc};
 use protocol::{AddedThreshold, RunnerResult, StageName};
 
 use super::assess::Assessment;
@@ -13,6 +15,7 @@ use super::merged_result::MergedResult;
 use super::reason::ExitReason;
 use super::row::{MeasuredByRunner, RunnerRow};
 use super::start_spread::{Spread, spread};
+use super::target_activity::TargetActivity;
 use super::tested::{Pipeline, Tested, unreachable_localhost};
 use super::thresholds::{Threshold, judge_threshold, judge_thresholds};
 use super::unfinished::UnfinishedRunner;
@@ -66,6 +69,8 @@ pub struct Summary {
     pub differences: Vec<Difference>,
     /// What was tested, and with what: the hosts, the versions of k6, and the pipeline.
     pub tested: Tested,
+    /// What the target did at the same time. `None` without `--observe` and `--prometheus`.
+    pub target: Option<TargetActivity>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -92,6 +97,21 @@ impl Summary {
     pub fn has_threshold_on(&self, metric: &str) -> bool {
         let mut thresholds = self.thresholds.iter();
         thresholds.any(|threshold| threshold.metric == metric)
+    }
+
+    /// From the start of the test to its end, or as far as it has come, in Unix time. `None` if no runner started.
+    pub fn time_of_test(&self) -> Option<Range<i64>> {
+        if self.started == 0 {
+            return None;
+        }
+        let start = self.start_at?.round_subsecs(0).timestamp();
+        let timeline = &self.merged.live_figures.timeline;
+        let seconds = match self.state {
+            State::Ended => self.merged.load_seconds.ceil() as u32,
+            // Runners report the duration of their test only at its end.
+            State::Gathering | State::Running => (timeline.intervals.len() * timeline.step) as u32,
+        };
+        Some(start..start + i64::from(seconds))
     }
 
     /// Whether any runner has a result, which may be partial.
@@ -443,6 +463,7 @@ fn summary_without_results(outcome: &Outcome, state: State, runners: Vec<RunnerR
         iterations_that_threw: None,
         differences: Vec::new(),
         tested: Tested::default(),
+        target: None,
     }
 }
 

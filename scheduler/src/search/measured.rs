@@ -3,7 +3,7 @@
 use protocol::{ExitMeaning, Kind, RunnerName, Shortage};
 
 use super::failures::{FailedShares, Failure};
-use crate::result::{MeasuredByRunner, RunnerRow, Summary, Threshold};
+use crate::result::{MeasuredByRunner, RunnerRow, Summary, TargetActivity, Threshold};
 
 /// If k6 uses a larger share of a machine's CPU time than this, it may be the reason why no CPU is idle.
 const MUCH_CPU: f64 = 0.4;
@@ -36,6 +36,15 @@ pub struct Measurements {
     pub had_busy_neighbours: bool,
     /// The first runner whose load was missing. `None` if all runners generated theirs.
     pub missing_runner: Option<MissingRunner>,
+    /// What the target lacked at the same time. Empty without `--observe`.
+    pub target_shortages: Vec<TargetShortage>,
+}
+
+/// What a workload of the target lacked. Each variant contains the workload's name.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum TargetShortage {
+    AtCpuLimit(String),
+    KilledForMemory(String),
 }
 
 /// A runner that did not generate its load.
@@ -87,6 +96,11 @@ impl Measurements {
             had_busy_neighbours: !due_to_others.is_empty(),
             shortage: due_to_load.first().copied(),
             missing_runner: first_missing_runner(summary),
+            target_shortages: summary
+                .target
+                .as_ref()
+                .map(target_shortages)
+                .unwrap_or_default(),
         }
     }
 
@@ -94,6 +108,21 @@ impl Measurements {
     pub fn good_rate(&self) -> f64 {
         self.rate * (1.0 - self.failed.requests)
     }
+}
+
+/// Names at most one workload for CPU, and one for memory. The trial's own result lists all.
+fn target_shortages(target: &TargetActivity) -> Vec<TargetShortage> {
+    let mut shortages = Vec::new();
+    if let Some(busiest) = target.busiest_in_cpu()
+        && busiest.cpu.count_pods_at_limit() > 0
+    {
+        shortages.push(TargetShortage::AtCpuLimit(busiest.name.clone()));
+    }
+    let mut workloads = target.workloads.iter();
+    if let Some(killed) = workloads.find(|workload| workload.was_killed_for_memory()) {
+        shortages.push(TargetShortage::KilledForMemory(killed.name.clone()));
+    }
+    shortages
 }
 
 /// What each runner with a result measured.

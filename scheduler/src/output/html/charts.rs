@@ -7,43 +7,47 @@ use maud::{Markup, html};
 use protocol::{FEW_NAMES, Interval, Timeline};
 
 use super::limits::{Figure, is_named, limit};
-use super::line_chart::{Chart, LimitLine, Line};
-use crate::result::{MergedResult, State, Summary};
+use super::line_chart::{BLUE, COLOURS, Chart, LimitLine, Line, Mark, RED, YELLOW};
+use super::target_charts::{marks, query_charts, usage_chart};
+use crate::result::{MergedResult, State, Summary, TargetActivity};
 use crate::units::{duration_text, number_text};
 
-/// How many colours there are for the lines of a chart: the classes `.c0` to `.c5` in report.css. No chart has more
-/// lines.
-const COLOURS: usize = 6;
-// The numbers of some classes.
-const BLUE: usize = 0;
-const YELLOW: usize = 2;
-const RED: usize = 5;
 /// How much of the last interval may be missing.
 const TOLERANCE: f64 = 0.1;
 
 pub fn all_charts(summary: &Summary) -> Markup {
     let timeline = &complete_intervals(summary, &summary.merged);
     let has_results = summary.state == State::Ended && summary.has_results();
-    // If all requests have the same name, this chart would only repeat the first one. Above `FEW_NAMES` names, the
-    // runners do not report the latency of each.
-    let has_chart_by_request =
-        (2..=FEW_NAMES).contains(&summary.merged.live_figures.requests.len());
     html! {
         @if !timeline.intervals.is_empty() {
-            (latency(summary, timeline))
-            (by_script(summary, timeline.step))
-            @if has_chart_by_request {
-                (latency_by_request(summary, timeline))
-            }
-            (requests(timeline))
-            (vus(timeline))
-            (iterations(timeline))
+            (charts_over_time(summary, timeline))
         } @else if has_results {
             p {
                 "There are no figures over time: k6 made no load, or the tminus-agent of the runners is older than 0.5."
             }
         }
         (waits_for_cpu(summary))
+    }
+}
+
+fn charts_over_time(summary: &Summary, timeline: &Timeline) -> Markup {
+    let no_target = TargetActivity::default();
+    let target = summary.target.as_ref().unwrap_or(&no_target);
+    let latency = latency(summary, timeline, marks(target));
+    let by_script = by_script(summary, timeline.step);
+    let by_request = latency_by_request(summary, timeline);
+    let load = html! { (requests(timeline)) (vus(timeline)) };
+    html! {
+        @if let Some(usage) = usage_chart(target, timeline) {
+            // Charts normally fill the page row by row. Columns keep the target directly below the latency.
+            div.column { (latency) (usage) }
+            div.column { (load) }
+            (by_script) (by_request)
+        } @else {
+            (latency) (by_script) (by_request) (load)
+        }
+        (iterations(timeline))
+        (query_charts(target, timeline))
     }
 }
 
@@ -74,7 +78,7 @@ fn line(
     Line { name: name.to_owned(), colour, values }
 }
 
-fn latency(summary: &Summary, timeline: &Timeline) -> Markup {
+fn latency(summary: &Summary, timeline: &Timeline, marks: Vec<Mark>) -> Markup {
     let percentiles = [
         ("median", BLUE, 50.0),
         ("95th percentile", YELLOW, 95.0),
@@ -92,12 +96,11 @@ fn latency(summary: &Summary, timeline: &Timeline) -> Markup {
         }
         _ => None,
     });
+    let title = "Latency over time";
     let chart = Chart {
-        title: "Latency over time",
-        seconds_per_value: timeline.step,
-        lines,
         limits,
-        label: duration_text,
+        marks,
+        ..Chart::new(title, timeline.step, lines, duration_text)
     };
     chart.draw()
 }
@@ -128,24 +131,23 @@ fn by_script(summary: &Summary, seconds_per_value: usize) -> Markup {
             },
         ));
     }
+    let title = "95th percentile by script";
     let latency = Chart {
-        title: "95th percentile by script",
-        seconds_per_value,
-        lines: latency,
         limits: limits_of_scripts,
-        label: duration_text,
+        ..Chart::new(title, seconds_per_value, latency, duration_text)
     };
-    let requests = Chart {
-        title: "Finished requests per second by script",
-        seconds_per_value,
-        lines: requests,
-        limits: Vec::new(),
-        label: number_text,
-    };
+    let title = "Finished requests per second by script";
+    let requests = Chart::new(title, seconds_per_value, requests, number_text);
     html! { (latency.draw()) (requests.draw()) }
 }
 
 fn latency_by_request(summary: &Summary, timeline: &Timeline) -> Markup {
+    // If all requests have the same name, this chart would only repeat the first one. Above `FEW_NAMES` names, the
+    // runners do not report the latency of each.
+    let names = summary.merged.live_figures.requests.len();
+    if !(2..=FEW_NAMES).contains(&names) {
+        return Markup::default();
+    }
     let mut lines = Vec::new();
     for (name, _) in summary
         .merged
@@ -167,13 +169,8 @@ fn latency_by_request(summary: &Summary, timeline: &Timeline) -> Markup {
         }
         _ => None,
     });
-    let chart = Chart {
-        title: "95th percentile by request",
-        seconds_per_value: timeline.step,
-        lines,
-        limits,
-        label: duration_text,
-    };
+    let title = "95th percentile by request";
+    let chart = Chart { limits, ..Chart::new(title, timeline.step, lines, duration_text) };
     chart.draw()
 }
 
@@ -206,28 +203,18 @@ fn limit_lines(
 
 fn requests(timeline: &Timeline) -> Markup {
     let seconds = timeline.step as f64;
-    let chart = Chart {
-        title: "Finished requests per second",
-        seconds_per_value: timeline.step,
-        lines: vec![
-            line("all", BLUE, timeline, |interval| Some(interval.requests as f64 / seconds)),
-            line("failed", RED, timeline, |interval| Some(interval.failed as f64 / seconds)),
-        ],
-        limits: Vec::new(),
-        label: number_text,
-    };
-    chart.draw()
+    let lines = vec![
+        line("all", BLUE, timeline, |interval| Some(interval.requests as f64 / seconds)),
+        line("failed", RED, timeline, |interval| Some(interval.failed as f64 / seconds)),
+    ];
+    let title = "Finished requests per second";
+    Chart::new(title, timeline.step, lines, number_text).draw()
 }
 
 fn vus(timeline: &Timeline) -> Markup {
-    let chart = Chart {
-        title: "Active VUs: more while responses take longer",
-        seconds_per_value: timeline.step,
-        lines: vec![line("VUs", BLUE, timeline, |interval| Some(interval.vus as f64))],
-        limits: Vec::new(),
-        label: number_text,
-    };
-    chart.draw()
+    let lines = vec![line("VUs", BLUE, timeline, |interval| Some(interval.vus as f64))];
+    let title = "Active VUs: more while responses take longer";
+    Chart::new(title, timeline.step, lines, number_text).draw()
 }
 
 /// Shows when the runners ran fewer iterations than the script plans. Draws nothing if they ran all.
@@ -241,14 +228,9 @@ fn iterations(timeline: &Timeline) -> Markup {
     // k6 drops an iteration if no VU is free at the planned time.
     let planned =
         |interval: &Interval| Some((interval.iterations + interval.dropped) as f64 / seconds);
-    let chart = Chart {
-        title: "Iterations per second: some were dropped, because no VU was free",
-        seconds_per_value: timeline.step,
-        lines: vec![line("planned", RED, timeline, planned), line("made", BLUE, timeline, made)],
-        limits: Vec::new(),
-        label: number_text,
-    };
-    chart.draw()
+    let lines = vec![line("planned", RED, timeline, planned), line("made", BLUE, timeline, made)];
+    let title = "Iterations per second: some were dropped, because no VU was free";
+    Chart::new(title, timeline.step, lines, number_text).draw()
 }
 
 /// Shows runners that had to wait for a CPU, because their latencies may be too high.
@@ -267,12 +249,7 @@ fn waits_for_cpu(summary: &Summary) -> Markup {
             });
         }
     }
-    let chart = Chart {
-        title: "Runners that had to wait for a CPU, in % of the time",
-        seconds_per_value,
-        lines,
-        limits: Vec::new(),
-        label: |percent| format!("{}%", number_text(percent)),
-    };
-    chart.draw()
+    let title = "Runners that had to wait for a CPU, in % of the time";
+    Chart::new(title, seconds_per_value, lines, |percent| format!("{}%", number_text(percent)))
+        .draw()
 }

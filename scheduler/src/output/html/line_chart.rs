@@ -1,5 +1,7 @@
 //! Draws metrics over time, with a line for each.
 
+use std::collections::BTreeSet;
+
 use maud::{Markup, html};
 
 use crate::output::axes::{Axes, ticks};
@@ -13,15 +15,26 @@ const AXES: Axes = Axes { left: 60.0, right: 500.0, top: 14.0, bottom: 220.0 };
 /// lines.
 const HIGHEST_DRAWN_LIMIT: f64 = 2.5;
 
-pub struct Chart<Label> {
-    pub title: &'static str,
+/// How many colours there are for the lines of a chart: the classes `.c0` to `.c5` in report.css. No chart has more
+/// lines.
+pub const COLOURS: usize = 6;
+// The numbers of some of these classes.
+pub const BLUE: usize = 0;
+pub const GREEN: usize = 1;
+pub const YELLOW: usize = 2;
+pub const PURPLE: usize = 3;
+pub const RED: usize = 5;
+
+pub struct Chart {
+    pub title: String,
     /// How many seconds each value of a line covers.
     pub seconds_per_value: usize,
     pub lines: Vec<Line>,
     /// The lines for thresholds.
     pub limits: Vec<LimitLine>,
+    pub marks: Vec<Mark>,
     /// Formats a value for the axis.
-    pub label: Label,
+    pub label: fn(f64) -> String,
 }
 
 pub struct Line {
@@ -43,6 +56,20 @@ pub struct LimitLine {
     pub missed: Vec<bool>,
 }
 
+/// A vertical line at the time of an event, such as a restart of the target.
+pub struct Mark {
+    /// After the start time.
+    pub second: f64,
+    /// The character at the top of the line.
+    pub symbol: &'static str,
+    /// What the symbol means, for the legend.
+    pub name: &'static str,
+    /// The class in report.css that sets the colour.
+    pub class: &'static str,
+    /// What the browser shows when the mouse is over the mark.
+    pub text: String,
+}
+
 /// Turns times and values into positions in the drawing.
 struct Scale {
     /// The time at the right end.
@@ -51,7 +78,25 @@ struct Scale {
     peak: f64,
 }
 
-impl<Label: Fn(f64) -> String> Chart<Label> {
+impl Chart {
+    /// A chart without thresholds and marks.
+    pub fn new(
+        title: &str,
+        seconds_per_value: usize,
+        lines: Vec<Line>,
+        label: fn(f64) -> String,
+    ) -> Self {
+        let title = title.to_owned();
+        Self {
+            title,
+            seconds_per_value,
+            lines,
+            limits: Vec::new(),
+            marks: Vec::new(),
+            label,
+        }
+    }
+
     /// Draws nothing if all values are 0 or there are none.
     pub fn draw(&self) -> Markup {
         let mut peak: f64 = 0.0;
@@ -86,6 +131,7 @@ impl<Label: Fn(f64) -> String> Chart<Label> {
                             (line.name)
                         }
                     }
+                    (legend_of_marks(&self.marks))
                     @for limit in &above { small { "↑ " (limit.name) " is above this chart" } }
                 }
                 svg viewBox=(format!("0 0 {WIDTH} {HEIGHT}")) role="img" {
@@ -105,6 +151,7 @@ impl<Label: Fn(f64) -> String> Chart<Label> {
                         path.{ "c" (line.colour) } d=(self.path(line, &scale)) {}
                     }
                     @for index in 0..number_of_values { (self.values_on_hover(index, &scale)) }
+                    @for mark in &self.marks { (draw_mark(mark, &scale)) }
                 }
             }
         }
@@ -184,13 +231,38 @@ fn draw_limit(limit: &LimitLine, scale: &Scale) -> Markup {
     }
 }
 
+fn draw_mark(mark: &Mark, scale: &Scale) -> Markup {
+    // The axis leaves out the last, incomplete interval of a test. An event in it is drawn at the end of the axis.
+    let x = scale.x(mark.second.min(scale.seconds));
+    html! {
+        g.mark.(mark.class) {
+            title { (mark.text) }
+            line x1=(x) x2=(x) y1=(AXES.top) y2=(AXES.bottom) {}
+            text x=(x) y=(AXES.top - 3.0) text-anchor="middle" { (mark.symbol) }
+        }
+    }
+}
+
+/// Explains each symbol once.
+fn legend_of_marks(marks: &[Mark]) -> Markup {
+    let symbols = BTreeSet::from_iter(
+        marks
+            .iter()
+            .map(|mark| (mark.name, mark.symbol, mark.class)),
+    );
+    html! {
+        @for (name, symbol, class) in symbols { small { b.(class) { (symbol) } " " (name) } }
+    }
+}
+
 impl Scale {
     fn x(&self, seconds: f64) -> f64 {
         AXES.x(seconds, self.seconds)
     }
 
     fn y(&self, value: f64) -> f64 {
-        AXES.y(value, self.peak)
+        // The axis begins at 0, but a `--query` can have negative values.
+        AXES.y(value.max(0.0), self.peak)
     }
 
     /// The time unit that suits the length of the test: the unit's seconds, and its name.

@@ -1,8 +1,8 @@
 //! The answer of a search in one sentence, and trial results. All formats use the same words.
 
 use crate::search::{
-    Answer, Bound, Ending, Failing, Failure, LoadUnit, MissingRunner, Search, Trial, Verdict,
-    Weakness,
+    Answer, Bound, Ending, Failing, Failure, LoadUnit, MissingRunner, Search, TargetShortage,
+    Trial, Verdict, Weakness,
 };
 use crate::units::number_text;
 
@@ -33,7 +33,7 @@ pub fn answer_text(search: &Search) -> String {
     }
     let answer = search.answer();
     let mut text = match (&answer.holds, &answer.fails) {
-        (Some(holds), Some(fails)) => text_of_bounds(search.unit, &answer, holds, fails),
+        (Some(holds), Some(fails)) => text_of_bounds(search, &answer, holds, fails),
         (Some(holds), None) => {
             let load = load_text(search.unit, holds.load);
             if search.ending == Some(Ending::Complete) {
@@ -44,7 +44,8 @@ pub fn answer_text(search: &Search) -> String {
         }
         (None, Some(fails)) => {
             let load = load_text(search.unit, fails.load);
-            format!("does not hold even {load}: {}", reason_text(&fails.verdict))
+            let target = target_at_failing_load(search);
+            format!("does not hold even {load}{target}: {}", reason_text(&fails.verdict))
         }
         (None, None) => "nothing is known yet".to_owned(),
     };
@@ -63,11 +64,12 @@ pub fn answer_text(search: &Search) -> String {
     text
 }
 
-fn text_of_bounds(unit: LoadUnit, answer: &Answer, holds: &Bound, fails: &Bound) -> String {
-    let load = load_text(unit, holds.load);
+fn text_of_bounds(search: &Search, answer: &Answer, holds: &Bound, fails: &Bound) -> String {
+    let load = load_text(search.unit, holds.load);
     if let Verdict::Fails(failure) = &fails.verdict {
         let why = failure_text(failure);
-        return format!("holds {load}, fails at {}: {why}", amount_text(fails.load));
+        let target = target_at_failing_load(search);
+        return format!("holds {load}, fails at {}{target}: {why}", amount_text(fails.load));
     }
     // The runners were too weak. The target may sustain more.
     let mut text = format!("holds at least {load}: {}", reason_text(&fails.verdict));
@@ -75,6 +77,37 @@ fn text_of_bounds(unit: LoadUnit, answer: &Answer, holds: &Bound, fails: &Bound)
         text += &format!("; for {} take about {runners} such runners", amount_text(whole_load));
     }
     text
+}
+
+/// What the target lacked at the lowest load that failed, as in [`target_text`].
+fn target_at_failing_load(search: &Search) -> String {
+    let Some(failed) = search.failed_trial() else {
+        return String::new();
+    };
+    // A load that fails is tried twice, and metrics-server may have missed one of these trials.
+    for trial in &search.trials {
+        let is_same = trial.part == failed.part && matches!(trial.verdict, Verdict::Fails(_));
+        if is_same && !trial.measured.target_shortages.is_empty() {
+            return target_text(trial);
+        }
+    }
+    String::new()
+}
+
+/// What the target lacked during a trial, such as `, when cart had no CPU left`. Empty if nothing is known.
+pub fn target_text(trial: &Trial) -> String {
+    let mut texts = Vec::new();
+    for shortage in &trial.measured.target_shortages {
+        texts.push(match shortage {
+            TargetShortage::AtCpuLimit(name) => format!("{name} had no CPU left"),
+            TargetShortage::KilledForMemory(name) => format!("{name} was killed for memory"),
+        });
+    }
+    if texts.is_empty() {
+        String::new()
+    } else {
+        format!(", when {}", texts.join(" and "))
+    }
 }
 
 /// Why the search ended before it found the maximum load. None if it found it, or is still running.
@@ -323,6 +356,29 @@ mod tests {
             assert_eq!(answer_text(&search), expected);
             assert_eq!(answer_mark(&search), mark, "{expected}");
             assert_eq!(search.exit_reason().exit_code(), code, "{expected}");
+        }
+    }
+
+    #[test]
+    fn the_answer_says_what_the_target_lacked_at_the_load_that_failed() {
+        let fails = &Verdict::Fails(Failure::Hangs);
+        let trials = [(100.0, fails), (50.0, fails), (50.0, fails), (48.0, &Verdict::Holds)];
+        let cpu = TargetShortage::AtCpuLimit("cart".to_owned());
+        let memory = TargetShortage::KilledForMemory("db".to_owned());
+        for (trial, shortages, expected) in [
+            (0, vec![cpu.clone()], "36,000: no"),
+            (1, vec![cpu.clone()], "36,000, when cart had no CPU left: no"),
+            (
+                2,
+                vec![cpu.clone(), memory],
+                "36,000, when cart had no CPU left and db was killed for memory: no",
+            ),
+            (3, vec![cpu], "36,000: no"),
+        ] {
+            let mut search = search(&trials, Some(Ending::Complete));
+            search.trials[trial].measured.target_shortages = shortages;
+            let answer = answer_text(&search);
+            assert!(answer.contains(&format!("fails at {expected}")), "{answer}");
         }
     }
 

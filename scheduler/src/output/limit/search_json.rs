@@ -24,6 +24,7 @@ pub fn render(search: &Search) -> Value {
             "holds": trial.verdict == Verdict::Holds,
             "verdict": trial_text(trial),
             "second": trial.began_after.round(),
+            "target": trial.summary["tminus"]["target"]["lines"],
             "directory": trial.directory,
         }));
     }

@@ -1,6 +1,8 @@
 //! The search as text: a table that gets a new line after each trial, and the answer in the last line.
 
-use super::answer_text::{amount_text, answer_mark, answer_text, note, share_text, trial_text};
+use super::answer_text::{
+    amount_text, answer_mark, answer_text, note, share_text, target_text, trial_text,
+};
 use crate::search::{LoadUnit, Search, Verdict};
 use crate::units::duration_text;
 
@@ -22,8 +24,9 @@ pub fn trial_line(search: &Search) -> String {
             .iter()
             .any(|other| other.part == trial.part && trial_text(other) == verdict);
     let twice = if is_repeated { "  (twice)" } else { "" };
+    let target = target_text(trial);
     let share = share_text(trial.part.share());
-    text += &format!("  {share:>8}  {load:>14}  {p95:>9}   {verdict}{twice}\n");
+    text += &format!("  {share:>8}  {load:>14}  {p95:>9}   {verdict}{target}{twice}\n");
     text
 }
 

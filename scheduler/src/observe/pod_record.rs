@@ -1,0 +1,430 @@
+//! The history of one of the target's pods, collected from the states that a watch delivers.
+//!
+//! Each time is one that Kubernetes wrote into the pod, in Unix time. So it is right even if the state arrives late, or
+//! if this machine's clock is wrong.
+
+use std::collections::BTreeMap;
+
+use k8s_openapi::api::core::v1::{
+    Container, ContainerStateTerminated, ContainerStatus, Pod, PodCondition, ResourceRequirements,
+};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
+use kube::ResourceExt;
+use protocol::clean::clean_text;
+
+use crate::quantity::parse_quantity;
+
+#[derive(Debug, Default)]
+pub struct PodRecord {
+    /// By container name.
+    pub containers: BTreeMap<String, ContainerRecord>,
+    pub events: Vec<PodEvent>,
+    /// Changes when a StatefulSet replaces the pod with another one of the same name.
+    uid: Option<String>,
+    life: Life,
+}
+
+/// How far a pod has come.
+#[derive(Debug, Default, PartialEq, Eq)]
+enum Life {
+    #[default]
+    NeverReady,
+    HasBeenReady,
+    /// The pod has finished, or is being removed. It is normal that it becomes unready, and that its containers stop.
+    Ending,
+}
+
+#[derive(Debug, Default)]
+pub struct ContainerRecord {
+    /// The container's name in the result: `cart`, or `cart (istio-proxy)` for one of several containers.
+    pub workload: String,
+    /// In CPUs.
+    pub cpu_limit: Option<f64>,
+    /// In bytes.
+    pub memory_limit: Option<f64>,
+    pub cpu: Vec<Reading>,
+    pub memory: Vec<Reading>,
+    /// The share of the kernel's scheduling periods in which the container was throttled. Only Prometheus knows it.
+    pub throttling: Vec<Reading>,
+}
+
+/// A value that was measured over some seconds.
+#[derive(Debug, Clone, Copy, PartialEq)]
+pub struct Reading {
+    pub from: i64,
+    pub to: i64,
+    pub value: f64,
+    /// The container's limit for the value at that time, if it had one.
+    pub limit: Option<f64>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct PodEvent {
+    pub kind: EventKind,
+    /// The name in the result of the pod, or of the container that stopped.
+    pub workload: String,
+    pub at: i64,
+    /// When the pod became ready, or when the stopped container was restarted. `None` if that has not happened.
+    pub recovered_at: Option<i64>,
+}
+
+/// In the order in which the result lists them.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum EventKind {
+    KilledForMemory,
+    /// A container stopped with this exit code.
+    Exited(i32),
+    Evicted,
+    NotReady,
+    Added,
+    Removed,
+}
+
+impl EventKind {
+    pub fn is_stop_of_container(self) -> bool {
+        matches!(self, Self::KilledForMemory | Self::Exited(_))
+    }
+}
+
+impl PodRecord {
+    /// Adds what this state of the pod shows. Adding a state twice changes nothing.
+    pub fn update(&mut self, pod: &Pod) {
+        if self.uid != pod.metadata.uid {
+            self.uid.clone_from(&pod.metadata.uid);
+            self.life = Life::NeverReady;
+        }
+        if self.life == Life::Ending {
+            return;
+        }
+        let workload = workload_name(pod);
+        self.update_containers(pod, &workload);
+        if let Some(created_at) = unix_time(&pod.metadata.creation_timestamp) {
+            self.add_event(EventKind::Added, &workload, created_at);
+        }
+        if let Some((kind, at)) = removal(pod) {
+            self.add_event(kind, &workload, at);
+            self.life = Life::Ending;
+            return;
+        }
+        for status in container_statuses(pod) {
+            self.update_stops(status);
+        }
+        if has_finished(pod) {
+            self.life = Life::Ending;
+            return;
+        }
+        self.update_readiness(pod, &workload);
+    }
+
+    fn update_containers(&mut self, pod: &Pod, workload: &str) {
+        let Some(spec) = &pod.spec else {
+            return;
+        };
+        // Sidecars, such as a service mesh's proxy, can be init containers.
+        let init_containers = spec.init_containers.iter().flatten();
+        for container in spec.containers.iter().chain(init_containers) {
+            let record = self.containers.entry(container.name.clone()).or_default();
+            record.workload = container_name(workload, container, &spec.containers);
+            // A container without a limit of its own is still bound by the limit of the whole pod.
+            let limit_of =
+                |name| limit(&container.resources, name).or(limit(&spec.resources, name));
+            record.cpu_limit = limit_of("cpu");
+            record.memory_limit = limit_of("memory");
+        }
+    }
+
+    fn update_readiness(&mut self, pod: &Pod, workload: &str) {
+        let Some(ready) = condition(pod, "Ready") else {
+            return;
+        };
+        let Some(since) = unix_time(&ready.last_transition_time) else {
+            return;
+        };
+        if ready.status == "True" {
+            self.life = Life::HasBeenReady;
+            self.set_recovered(since, |event| {
+                matches!(event.kind, EventKind::Added | EventKind::NotReady)
+            });
+        } else if self.life == Life::HasBeenReady {
+            self.add_event(EventKind::NotReady, workload, since);
+        }
+    }
+
+    /// Adds when a container stopped, and when it was restarted.
+    fn update_stops(&mut self, status: &ContainerStatus) {
+        let Some(container) = self.containers.get(&status.name) else {
+            return;
+        };
+        let workload = container.workload.clone();
+        let now = status.state.clone().unwrap_or_default();
+        // Kubernetes fills in `lastState` when it restarts a container.
+        let before = status.last_state.clone().unwrap_or_default();
+        if let Some(stopped) = &before.terminated {
+            self.add_stop(stopped, &workload);
+        }
+        // It is normal for an init container, or the container of a Job, to exit with 0.
+        if let Some(stopped) = &now.terminated
+            && stopped.exit_code != 0
+        {
+            self.add_stop(stopped, &workload);
+        }
+        if let Some(running) = &now.running
+            && let Some(started_at) = unix_time(&running.started_at)
+        {
+            self.set_recovered(started_at, |event| {
+                event.kind.is_stop_of_container() && event.workload == workload
+            });
+        }
+    }
+
+    fn add_stop(&mut self, stopped: &ContainerStateTerminated, workload: &str) {
+        let kind = match stopped.reason.as_deref() {
+            Some("OOMKilled") => EventKind::KilledForMemory,
+            _ => EventKind::Exited(stopped.exit_code),
+        };
+        if let Some(at) = unix_time(&stopped.finished_at) {
+            self.add_event(kind, workload, at);
+        }
+    }
+
+    /// Does nothing if the event is already known.
+    fn add_event(&mut self, kind: EventKind, workload: &str, at: i64) {
+        for event in &self.events {
+            if event.kind == kind && event.workload == workload && event.at == at {
+                return;
+            }
+        }
+        let workload = workload.to_owned();
+        self.events
+            .push(PodEvent { kind, workload, at, recovered_at: None });
+    }
+
+    /// Records a recovery in the earlier events that `applies` to, unless they have one already.
+    fn set_recovered(&mut self, recovered_at: i64, applies: impl Fn(&PodEvent) -> bool) {
+        for event in &mut self.events {
+            if applies(event) && event.at <= recovered_at && event.recovered_at.is_none() {
+                event.recovered_at = Some(recovered_at);
+            }
+        }
+    }
+}
+
+/// The name of the pod's Deployment, StatefulSet, DaemonSet or Job, or else the pod's own name.
+fn workload_name(pod: &Pod) -> String {
+    let Some(owner) = pod.owner_references().first() else {
+        return clean_text(&pod.name_any());
+    };
+    // A Deployment's pods belong to a ReplicaSet named DEPLOYMENT-HASH, and have this hash as a label.
+    let mut name = owner.name.as_str();
+    if let Some(hash) = pod.labels().get("pod-template-hash") {
+        name = name.strip_suffix(&format!("-{hash}")).unwrap_or(name);
+    }
+    clean_text(name)
+}
+
+/// `cart` for the main container of the workload `cart`, and `cart (istio-proxy)` for any other one.
+///
+/// `regular`: the pod's containers without its init containers.
+fn container_name(workload: &str, container: &Container, regular: &[Container]) -> String {
+    let is_the_only_one = matches!(regular, [only] if only.name == container.name);
+    if is_the_only_one || container.name == workload {
+        workload.to_owned()
+    } else {
+        format!("{workload} ({})", clean_text(&container.name))
+    }
+}
+
+/// `name`: `cpu` or `memory`. A limit of 0 means none, as in Kubernetes.
+fn limit(resources: &Option<ResourceRequirements>, name: &str) -> Option<f64> {
+    let limits = resources.as_ref()?.limits.as_ref()?;
+    let amount = parse_quantity(&limits.get(name)?.0)?;
+    amount.is_normal().then_some(amount)
+}
+
+/// Why and when the pod was told to go. `None` if it was not.
+fn removal(pod: &Pod) -> Option<(EventKind, i64)> {
+    // Kubernetes sets this condition for an eviction of any kind, including preemption and the loss of the node.
+    if let Some(disruption) = condition(pod, "DisruptionTarget")
+        && disruption.status == "True"
+    {
+        return Some((EventKind::Evicted, unix_time(&disruption.last_transition_time)?));
+    }
+    // `deletionTimestamp` is the end of the grace period, which began with the request to delete the pod.
+    let deadline = unix_time(&pod.metadata.deletion_timestamp)?;
+    let grace_seconds = pod.metadata.deletion_grace_period_seconds.unwrap_or(0);
+    Some((EventKind::Removed, deadline.saturating_sub(grace_seconds.max(0))))
+}
+
+fn has_finished(pod: &Pod) -> bool {
+    let phase = pod
+        .status
+        .as_ref()
+        .and_then(|status| status.phase.as_deref());
+    matches!(phase, Some("Succeeded" | "Failed"))
+}
+
+fn condition<'pod>(pod: &'pod Pod, name: &str) -> Option<&'pod PodCondition> {
+    let conditions = pod.status.as_ref()?.conditions.as_ref()?;
+    conditions.iter().find(|condition| condition.type_ == name)
+}
+
+fn container_statuses(pod: &Pod) -> Vec<&ContainerStatus> {
+    let mut all = Vec::new();
+    if let Some(status) = &pod.status {
+        all.extend(status.container_statuses.iter().flatten());
+        all.extend(status.init_container_statuses.iter().flatten());
+    }
+    all
+}
+
+fn unix_time(time: &Option<Time>) -> Option<i64> {
+    time.as_ref().map(|Time(timestamp)| timestamp.as_second())
+}
+
+#[cfg(test)]
+mod tests {
+    use chrono::DateTime;
+    use serde_json::{Value, json};
+
+    use super::EventKind::*;
+    use super::*;
+
+    fn time(second: i64) -> Value {
+        json!(DateTime::from_timestamp_secs(second))
+    }
+
+    /// A pod of the Deployment `cart` that was created at second 1. `changes`: JSON pointers with their new values.
+    fn pod(changes: &[(&str, Value)]) -> Pod {
+        let mut pod = json!({
+            "metadata": {
+                "name": "cart-5d9c7b-x7k2p", "uid": "1", "creationTimestamp": time(1),
+                "labels": {"pod-template-hash": "5d9c7b"},
+                "ownerReferences": [{"apiVersion": "apps/v1", "kind": "ReplicaSet", "name": "cart-5d9c7b", "uid": "2"}],
+                "deletionTimestamp": null, "deletionGracePeriodSeconds": 30,
+            },
+            "spec": {
+                "containers": [{"name": "app", "resources": {"limits": {"cpu": "100m"}}}],
+                "initContainers": [{"name": "proxy"}],
+                "resources": {"limits": {"cpu": "2", "memory": "1Gi"}},
+            },
+            "status": {
+                "phase": "Running",
+                "conditions": [{"type": "Ready", "status": "True", "lastTransitionTime": time(3)}],
+                "containerStatuses": [{"name": "app", "state": {"running": {"startedAt": time(2)}}, "lastState": {}}],
+            },
+        });
+        for (pointer, value) in changes {
+            *pod.pointer_mut(pointer).expect("the pod has this field") = value.clone();
+        }
+        serde_json::from_value(pod).expect("it is a pod")
+    }
+
+    fn with_condition(name: &str, status: &str, since: i64) -> (&'static str, Value) {
+        let condition = json!({"type": name, "status": status, "lastTransitionTime": time(since)});
+        ("/status/conditions/0", condition)
+    }
+
+    fn stopped(reason: &str, code: i32, at: i64) -> Value {
+        json!({"terminated": {"reason": reason, "exitCode": code, "finishedAt": time(at)}})
+    }
+
+    #[test]
+    fn containers_are_named_after_their_workload_and_have_their_limits() {
+        let mut record = PodRecord::default();
+        record.update(&pod(&[]));
+        let mut found = Vec::new();
+        for container in record.containers.values() {
+            found.push((container.workload.as_str(), container.cpu_limit, container.memory_limit));
+        }
+        let gibibyte = Some(1_073_741_824.0);
+        assert_eq!(found, [("cart", Some(0.1), gibibyte), ("cart (proxy)", Some(2.0), gibibyte)]);
+    }
+
+    #[test]
+    fn the_states_of_a_pod_show_what_happened_and_when() {
+        const STATE: &str = "/status/containerStatuses/0/state";
+        const LAST_STATE: &str = "/status/containerStatuses/0/lastState";
+        let unready = |since| with_condition("Ready", "False", since);
+        let running = |since| (STATE, json!({"running": {"startedAt": time(since)}}));
+        let deleted = |deadline| ("/metadata/deletionTimestamp", time(deadline));
+        let killed = stopped("OOMKilled", 137, 61);
+        let added = (Added, 1, Some(3));
+        for (case, states, expected) in [
+            ("a new pod is not ready yet", vec![vec![unready(1)]], vec![(Added, 1, None)]),
+            (
+                "a probe fails for a while",
+                vec![vec![], vec![unready(39)], vec![with_condition("Ready", "True", 41)]],
+                vec![added, (NotReady, 39, Some(41))],
+            ),
+            (
+                "a container is killed and restarted",
+                vec![
+                    vec![],
+                    vec![(STATE, killed.clone())],
+                    vec![running(62), (LAST_STATE, killed.clone())],
+                ],
+                vec![added, (KilledForMemory, 61, Some(62))],
+            ),
+            (
+                "a server exits with 0, and waits for its restart",
+                vec![vec![], vec![(STATE, json!({})), (LAST_STATE, stopped("Completed", 0, 9))]],
+                vec![added, (Exited(0), 9, None)],
+            ),
+            (
+                "a deleted pod stops",
+                vec![
+                    vec![],
+                    vec![deleted(50)],
+                    vec![deleted(55), unready(25), (STATE, stopped("Error", 143, 25))],
+                ],
+                vec![added, (Removed, 20, None)],
+            ),
+            (
+                "a pod is evicted",
+                vec![
+                    vec![],
+                    vec![with_condition("DisruptionTarget", "True", 7)],
+                    vec![deleted(37)],
+                ],
+                vec![added, (Evicted, 7, None)],
+            ),
+            (
+                "the pod of a Job finishes",
+                vec![
+                    vec![],
+                    vec![
+                        ("/status/phase", json!("Succeeded")),
+                        unready(8),
+                        (STATE, stopped("Completed", 0, 8)),
+                    ],
+                    vec![deleted(40)],
+                ],
+                vec![added],
+            ),
+            (
+                "a StatefulSet replaces a pod",
+                vec![
+                    vec![],
+                    vec![deleted(50)],
+                    vec![
+                        ("/metadata/uid", json!("3")),
+                        ("/metadata/creationTimestamp", time(22)),
+                        unready(22),
+                    ],
+                ],
+                vec![added, (Removed, 20, None), (Added, 22, None)],
+            ),
+        ] {
+            let mut record = PodRecord::default();
+            for changes in &states {
+                // A watch delivers each pod again whenever it has to list them.
+                record.update(&pod(changes));
+                record.update(&pod(changes));
+            }
+            let events = record.events.iter();
+            let events =
+                Vec::from_iter(events.map(|event| (event.kind, event.at, event.recovered_at)));
+            assert_eq!(events, expected, "{case}");
+        }
+    }
+}

@@ -1,0 +1,179 @@
+//! One quantity of the target over the time of a test, such as the CPU use of a container in each of its pods.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+
+use crate::observe::Reading;
+
+/// From this share of its limit on, a container counts as being at the limit. CPU use is an average over some seconds,
+/// and a container that averages 90% is already throttled in about a quarter of the kernel's periods.
+const AT_LIMIT: f64 = 0.9;
+
+/// The times of its readings are seconds after the start of the test.
+#[derive(Debug, Default)]
+pub struct Series {
+    by_pod: BTreeMap<String, Vec<Reading>>,
+}
+
+impl Reading {
+    /// `None` if there was no limit.
+    pub fn share_of_limit(&self) -> Option<f64> {
+        Some(self.value / self.limit?)
+    }
+
+    pub fn is_at_limit(&self) -> bool {
+        self.share_of_limit().is_some_and(|share| share >= AT_LIMIT)
+    }
+
+    /// Orders readings by how close they are to their limit. Those without a limit come first, ordered by value.
+    fn rank(&self) -> Rank {
+        (self.share_of_limit(), self.value)
+    }
+}
+
+pub type Rank = (Option<f64>, f64);
+
+impl Series {
+    /// Adds a pod's readings from the time of the test. Both are in Unix time.
+    pub fn add(&mut self, pod: &str, readings: &[Reading], test: &Range<i64>) {
+        let mut during_test = Vec::new();
+        for reading in readings {
+            if Self::is_during(reading, test) {
+                let from = reading.from.max(test.start) - test.start;
+                let to = reading.to.min(test.end) - test.start;
+                during_test.push(Reading { from, to, ..*reading });
+            }
+        }
+        if !during_test.is_empty() {
+            self.by_pod.insert(pod.to_owned(), during_test);
+        }
+    }
+
+    /// Whether at least half of a reading's time is within the test. Otherwise it mostly shows an idle target, or the
+    /// previous trial of a search.
+    pub fn is_during(reading: &Reading, test: &Range<i64>) -> bool {
+        let seconds_within = reading.to.min(test.end) - reading.from.max(test.start);
+        seconds_within > 0 && 2 * seconds_within >= reading.to - reading.from
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.by_pod.is_empty()
+    }
+
+    /// The readings of all pods.
+    pub fn readings(&self) -> impl Iterator<Item = &Reading> {
+        self.by_pod.values().flatten()
+    }
+
+    /// The reading that is closest to its limit, or the highest one if there is no limit.
+    pub fn highest(&self) -> Option<&Reading> {
+        self.readings()
+            .reduce(|one, other| if other.rank() > one.rank() { other } else { one })
+    }
+
+    pub fn highest_rank(&self) -> Option<Rank> {
+        self.highest().map(Reading::rank)
+    }
+
+    pub fn count_pods(&self) -> usize {
+        self.by_pod.len()
+    }
+
+    /// How many pods were at their limit at some time.
+    pub fn count_pods_at_limit(&self) -> usize {
+        let pods = self.by_pod.values();
+        pods.filter(|readings| readings.iter().any(Reading::is_at_limit))
+            .count()
+    }
+
+    /// The longest uninterrupted time in which at least one pod was at its limit.
+    pub fn longest_time_at_limit(&self) -> Option<Range<i64>> {
+        let mut at_limit = Vec::from_iter(self.readings().filter(|reading| reading.is_at_limit()));
+        at_limit.sort_by_key(|reading| reading.from);
+        let first = at_limit.first()?;
+        let mut current = first.from..first.to;
+        let mut longest = current.clone();
+        for reading in at_limit {
+            let is_after_break = reading.from > current.end;
+            if is_after_break {
+                current.start = reading.from;
+            }
+            current.end = current.end.max(reading.to);
+            if current.end - current.start > longest.end - longest.start {
+                longest = current.clone();
+            }
+        }
+        Some(longest)
+    }
+
+    /// Whether any pod has a reading for this second.
+    pub fn is_known_at(&self, second: i64) -> bool {
+        self.readings()
+            .any(|reading| reading.from <= second && second < reading.to)
+    }
+
+    /// The highest value in each of the first `intervals` of the test. `None` for an interval without a reading.
+    ///
+    /// `value`: what to take from a reading. `None` leaves the reading out.
+    pub fn highest_per_interval(
+        &self,
+        intervals: usize,
+        seconds_per_interval: usize,
+        value: impl Fn(&Reading) -> Option<f64>,
+    ) -> Vec<Option<f64>> {
+        let mut highest = vec![None; intervals];
+        for reading in self.readings() {
+            let value = value(reading);
+            let first = reading.from as usize / seconds_per_interval;
+            let after_last = (reading.to as usize).div_ceil(seconds_per_interval);
+            for so_far in highest.iter_mut().take(after_last).skip(first) {
+                // Any value is higher than `None`.
+                if value > *so_far {
+                    *so_far = value;
+                }
+            }
+        }
+        highest
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Each pod has readings with their times and values, and a limit of 100. The test takes from 0 to 100.
+    fn series(pods: &[&[(i64, i64, f64)]]) -> Series {
+        let mut series = Series::default();
+        for (number, values) in pods.iter().enumerate() {
+            let reading = |&(from, to, value)| Reading { from, to, value, limit: Some(100.0) };
+            let readings = Vec::from_iter(values.iter().map(reading));
+            series.add(&number.to_string(), &readings, &(0..100));
+        }
+        series
+    }
+
+    #[test]
+    fn the_time_at_the_limit_is_the_longest_without_a_break() {
+        for (case, series, expected) in [
+            ("below", series(&[&[(0, 15, 89.0)]]), None),
+            ("mostly before the test", series(&[&[(-10, 5, 100.0)]]), None),
+            ("partly before the test", series(&[&[(-5, 10, 100.0)]]), Some(0..10)),
+            (
+                "a peak, and then for longer",
+                series(&[&[(0, 15, 99.0), (15, 30, 40.0), (30, 45, 90.0), (45, 60, 104.0)]]),
+                Some(30..60),
+            ),
+            ("missing data", series(&[&[(0, 20, 100.0), (40, 55, 100.0)]]), Some(0..20)),
+            ("two pods", series(&[&[(20, 40, 100.0)], &[(10, 25, 95.0)]]), Some(10..40)),
+        ] {
+            assert_eq!(series.longest_time_at_limit(), expected, "{case}");
+        }
+    }
+
+    #[test]
+    fn intervals_without_a_reading_have_no_value() {
+        let series = series(&[&[(0, 3, 10.0), (8, 99, 30.0)], &[(1, 2, 20.0)]]);
+        let values = series.highest_per_interval(5, 2, |reading| Some(reading.value));
+        assert_eq!(values, [Some(20.0), Some(10.0), None, None, Some(30.0)]);
+    }
+}
