@@ -1,7 +1,7 @@
 //! Adds up k6's measurements by metric, by check, by request, and over time.
 //!
-//! k6 writes each sample with its tags, and many samples have the same metric and tags. A [`Series`] lists the numbers
-//! that such a sample changes, so that they are looked up only once.
+//! Many samples have the same metric and tags, and so count towards the same totals. A [`Series`] remembers which
+//! totals these are, so that they need not be looked up for every sample.
 
 mod distribution;
 mod first_load;
@@ -20,7 +20,7 @@ pub use selection::{Selection, Tags};
 
 use crate::health::{MissingConnections, shortage_of_error};
 
-/// k6 always measures these requests separately, whatever the thresholds are.
+/// The one submetric that k6's summary shows even if no threshold uses it.
 const EXPECTED_RESPONSES: &str = "http_req_duration{expected_response:true}";
 /// How many request names and how many failure reasons are kept. All others are added up under the name [`OTHERS`].
 const MOST_NAMES: usize = 100;
@@ -29,28 +29,31 @@ const LONGEST_NAME: usize = 200;
 
 /// What k6 has measured so far.
 pub struct Figures {
-    /// All metrics, and the parts of metrics that thresholds use, such as `http_reqs{status:200}`.
+    /// All metrics, and the submetrics that thresholds use, such as `http_reqs{status:200}`.
     metrics: Vec<MetricTotals>,
-    /// The parts of metrics to measure. Each is added to `metrics` with its first sample.
-    selections: Vec<Selection>,
+    /// The submetrics to measure. Each is added to `metrics` when its first sample arrives.
+    submetrics: Vec<Selection>,
     pub groups: Groups,
-    /// The requests by method and name, such as `GET /orders`. Each `Interval` has the sums over the whole test.
+    /// The totals for each request name, such as `GET /orders`. Here, an `Interval` spans the whole test.
     requests: Vec<(String, Interval)>,
     /// How many requests failed for each reason, such as `GET /orders: status 503`.
     failures: Vec<(String, u64)>,
+    /// Counts the requests that failed because the runner itself could not open a connection.
     missing_connections: MissingConnections,
     pub over_time: OverTime,
+    /// When k6 sent its first request, and when it got its first response.
     pub first_load: FirstLoad,
     /// How many iterations have finished.
     pub iterations: u64,
-    /// Whether k6 keeps running after the test, as with `--setup once`, where it may still have to run teardown() for
-    /// all runners. It then reports 0 VUs, which do not belong to the test.
+    /// Whether k6 stays alive after the test, for example to run teardown() once all runners have finished. It reports
+    /// 0 VUs while it waits, and those samples are not part of the test.
     waits_after_load: bool,
 }
 
 /// A metric's numbers. Which of them are used depends on the metric's type.
 #[derive(Debug, Clone)]
 pub struct MetricTotals {
+    /// The metric or submetric that these numbers belong to.
     pub selection: Selection,
     pub count: u64,
     pub sum: f64,
@@ -62,13 +65,13 @@ pub struct MetricTotals {
     pub distribution: Distribution,
 }
 
-/// The numbers that change with each sample of a certain metric with certain tags.
+/// The totals that a sample counts towards, for one combination of metric and tags.
 #[derive(Debug, Clone)]
 pub struct Series {
-    /// The positions in [`Figures::metrics`] of the metric itself, and of its parts with these tags.
-    metrics: Vec<usize>,
+    /// Positions in [`Figures::metrics`]: first the metric itself, then its submetrics that match the tags.
+    metric_positions: Vec<usize>,
     counted_as: CountedAs,
-    /// None if the samples do not show when the load began.
+    /// What these samples measure, if they can show when the load began: a request, for example. Otherwise None.
     load_sample: Option<LoadSample>,
 }
 
@@ -76,22 +79,22 @@ pub struct Series {
 #[derive(Debug, Clone, Copy)]
 pub struct SampleTime {
     pub nanoseconds_since_1970: i64,
-    /// Whether k6 wrote more than whole seconds.
-    pub is_exact: bool,
+    /// False for old k6 versions, which write times in whole seconds.
+    pub is_precise: bool,
 }
 
-/// Which other numbers change in addition to the metric's own.
+/// What a sample counts as, in addition to being a value of its metric.
 #[derive(Debug, Clone)]
 enum CountedAs {
-    /// The position of the check in [`Groups`].
+    /// A result of the check at this position in [`Groups`].
     Check(usize),
-    /// The position in [`Figures::requests`].
+    /// A request whose name is at this position in [`Figures::requests`].
     Request(usize),
-    /// A gRPC request that failed.
-    FailedRequest(Failure),
-    /// A failed HTTP request, if the sample's value is not 0. The request itself is counted with the metric
-    /// `http_req_duration`.
-    HttpFailure(Failure),
+    /// Both a request and a failure, because gRPC has only one sample for the two.
+    FailedGrpcRequest(Failure),
+    /// A sample of `http_req_failed`, which counts as a failure unless its value is 0. The request itself is counted
+    /// through its sample of `http_req_duration`.
+    PossibleHttpFailure(Failure),
     Iterations,
     DroppedIterations,
     Vus,
@@ -101,10 +104,10 @@ enum CountedAs {
 #[derive(Debug, Clone)]
 struct Failure {
     /// The position of the request in [`Figures::requests`].
-    request: usize,
+    request_position: usize,
     /// Such as `GET /orders: status 503`.
     reason: String,
-    /// What the runner was short of, if the request failed for this reason.
+    /// The resource that the runner ran out of, such as ports. None if the request failed for another reason.
     shortage: Option<Shortage>,
 }
 
@@ -115,16 +118,16 @@ impl Figures {
         metrics_with_thresholds: impl IntoIterator<Item = Selection>,
         waits_after_load: bool,
     ) -> Self {
-        let mut selections = vec![Selection::parse(EXPECTED_RESPONSES)];
+        let mut submetrics = vec![Selection::parse(EXPECTED_RESPONSES)];
         for selection in metrics_with_thresholds {
             // All whole metrics are measured anyway.
-            if !selection.is_whole_metric() && !selections.contains(&selection) {
-                selections.push(selection);
+            if !selection.is_whole_metric() && !submetrics.contains(&selection) {
+                submetrics.push(selection);
             }
         }
         Self {
             metrics: Vec::new(),
-            selections,
+            submetrics,
             groups: Groups::default(),
             requests: Vec::new(),
             failures: Vec::new(),
@@ -136,36 +139,38 @@ impl Figures {
         }
     }
 
-    /// Finds the numbers that change with a sample of this metric with these tags.
+    /// Finds the totals that a sample with this metric and these tags counts towards, and creates any that are missing.
     pub fn series(&mut self, metric: &str, tags: &impl Tags) -> Series {
-        let mut selections = vec![Selection::parse(metric)];
-        for selection in &self.selections {
-            if selection.includes(metric, tags) {
-                selections.push(selection.clone());
+        let whole_metric = Selection::parse(metric);
+        let mut selections = vec![whole_metric];
+        for submetric in &self.submetrics {
+            if submetric.includes(metric, tags) {
+                selections.push(submetric.clone());
             }
         }
-        let mut metrics = Vec::new();
+        let mut metric_positions = Vec::new();
         for selection in selections {
-            metrics.push(self.find_or_add_metric(selection));
+            metric_positions.push(self.find_or_add_metric(selection));
         }
 
         let group = tags.get("group");
-        // k6's summary contains only groups with checks or a duration. Requests in setup() have the tag `::setup`, for
-        // example, which is not a group of the script.
+        // Only these two metrics reveal a group of the script. Other samples can have a `group` tag that k6's summary
+        // does not list, such as `::setup` for the requests in setup().
         if metric == "checks" || metric == "group_duration" {
             self.groups.add_group(group);
         }
         let counted_as = match metric {
             "checks" => CountedAs::Check(self.groups.find_or_add_check(group, tags.get("check"))),
             "http_req_duration" => CountedAs::Request(self.find_or_add_request(tags)),
-            "http_req_failed" => CountedAs::HttpFailure(self.failure(tags)),
+            "http_req_failed" => CountedAs::PossibleHttpFailure(self.describe_failure(tags)),
             // k6 has no failure rate for gRPC requests. The status is a gRPC code, and 0 means success.
             "grpc_req_duration" => {
                 let status = tags.get("status");
-                if status.is_empty() || status == "0" {
+                let is_ok_or_unknown = status == "0" || status.is_empty();
+                if is_ok_or_unknown {
                     CountedAs::Request(self.find_or_add_request(tags))
                 } else {
-                    CountedAs::FailedRequest(self.failure(tags))
+                    CountedAs::FailedGrpcRequest(self.describe_failure(tags))
                 }
             }
             "iterations" => CountedAs::Iterations,
@@ -173,9 +178,14 @@ impl Figures {
             "vus" => CountedAs::Vus,
             _ => CountedAs::Nothing,
         };
-        Series { metrics, counted_as, load_sample: LoadSample::of(metric, tags) }
+        Series {
+            metric_positions,
+            counted_as,
+            load_sample: LoadSample::of(metric, tags),
+        }
     }
 
+    /// Returns the position in `self.metrics`.
     fn find_or_add_metric(&mut self, selection: Selection) -> usize {
         let known = self
             .metrics
@@ -188,13 +198,14 @@ impl Figures {
         self.metrics.len() - 1
     }
 
+    /// Returns the position in `self.requests`.
     fn find_or_add_request(&mut self, tags: &impl Tags) -> usize {
         find_or_add(&mut self.requests, &request_name(tags))
     }
 
-    fn failure(&mut self, tags: &impl Tags) -> Failure {
+    fn describe_failure(&mut self, tags: &impl Tags) -> Failure {
         Failure {
-            request: self.find_or_add_request(tags),
+            request_position: self.find_or_add_request(tags),
             reason: failure_reason(tags),
             shortage: shortage_of_error(tags.get("error")),
         }
@@ -202,8 +213,9 @@ impl Figures {
 
     /// Adds a sample that k6 measured at this time.
     pub fn add(&mut self, series: &Series, time: SampleTime, value: f64) {
+        // Whole seconds are too coarse to show when the load began.
         if let Some(load_sample) = series.load_sample
-            && time.is_exact
+            && time.is_precise
         {
             self.first_load
                 .add(load_sample, time.nanoseconds_since_1970, value);
@@ -212,21 +224,22 @@ impl Figures {
         if let CountedAs::Vus = series.counted_as {
             self.over_time
                 .set_vus(milliseconds_since_1970, value as u64);
-            // `series()` puts the whole metric first.
-            let vus = &self.metrics[series.metrics[0]];
-            let had_vus_before = vus.max > 0.0;
-            if value == 0.0 && (!had_vus_before || self.waits_after_load) {
-                // Leave out the zeros before and after the test. Otherwise, the lowest or the last value of `vus` would
-                // be 0, which it is not in plain k6.
+            if self.is_vus_outside_test(series, value) {
+                // Skip this sample. It would make the lowest or the last value of `vus` 0, unlike in k6 without tminus.
                 return;
             }
         }
-        for position in &series.metrics {
+        for position in &series.metric_positions {
             self.metrics[*position].add(value);
         }
         match &series.counted_as {
-            CountedAs::Nothing | CountedAs::Vus => {}
-            CountedAs::Check(position) => self.groups.count_check(*position, value != 0.0),
+            CountedAs::Nothing => {}
+            // The number of VUs was recorded above.
+            CountedAs::Vus => {}
+            CountedAs::Check(position) => {
+                let has_passed = value != 0.0;
+                self.groups.count_check(*position, has_passed);
+            }
             CountedAs::Iterations => {
                 self.iterations += 1;
                 if let Some(second) = self.over_time.second_of(milliseconds_since_1970) {
@@ -241,17 +254,24 @@ impl Figures {
             CountedAs::Request(position) => {
                 self.add_request(*position, milliseconds_since_1970, value);
             }
-            CountedAs::FailedRequest(failure) => {
-                self.add_request(failure.request, milliseconds_since_1970, value);
+            CountedAs::FailedGrpcRequest(failure) => {
+                self.add_request(failure.request_position, milliseconds_since_1970, value);
                 self.count_failure(failure, milliseconds_since_1970);
             }
-            CountedAs::HttpFailure(failure) => {
+            CountedAs::PossibleHttpFailure(failure) => {
                 let has_failed = value != 0.0;
                 if has_failed {
                     self.count_failure(failure, milliseconds_since_1970);
                 }
             }
         }
+    }
+
+    /// Whether a sample of `vus` is one of the zeros that k6 reports while it waits before or after the test.
+    fn is_vus_outside_test(&self, series: &Series, vus: f64) -> bool {
+        let whole_metric = &self.metrics[series.metric_positions[0]];
+        let has_test_begun = whole_metric.max > 0.0;
+        vus == 0.0 && (!has_test_begun || self.waits_after_load)
     }
 
     fn count_failure(&mut self, failure: &Failure, milliseconds_since_1970: i64) {
@@ -261,7 +281,7 @@ impl Figures {
         if let Some(shortage) = failure.shortage {
             self.missing_connections.count(shortage);
         }
-        let (_name, totals) = &mut self.requests[failure.request];
+        let (_name, totals) = &mut self.requests[failure.request_position];
         totals.failed += 1;
         if let Some(second) = self.over_time.second_of(milliseconds_since_1970) {
             second.failed += 1;
@@ -271,7 +291,8 @@ impl Figures {
     /// `position`: the position of the request's name in `self.requests`.
     fn add_request(&mut self, position: usize, milliseconds_since_1970: i64, latency: f64) {
         let bucket = LatencyHistogram::bucket_of(latency);
-        // Each second's latencies are also added up by name, unless too many names would make a report too large.
+        // Each second also keeps its latencies by request name, but only while there are few names, because the
+        // runner's status reports would get too large otherwise.
         let has_few_names = self.requests.len() <= FEW_NAMES;
         let (request_name, totals) = &mut self.requests[position];
         totals.requests += 1;
@@ -280,16 +301,13 @@ impl Figures {
             second.requests += 1;
             second.latency.count_in(bucket);
             if has_few_names {
-                second
-                    .by_name
-                    .entry(request_name.clone())
-                    .or_default()
-                    .count_in(bucket);
+                let latency_of_name = second.by_name.entry(request_name.clone()).or_default();
+                latency_of_name.count_in(bucket);
             }
         }
     }
 
-    /// All metrics that have samples, and the parts of them that thresholds use.
+    /// All metrics that have samples, and their submetrics that thresholds use.
     pub fn metrics(&self) -> &[MetricTotals] {
         &self.metrics
     }
@@ -298,9 +316,9 @@ impl Figures {
     pub fn request_counts(&self) -> (u64, u64) {
         let mut all = 0;
         let mut failed = 0;
-        for (_name, requests) in &self.requests {
-            all += requests.requests;
-            failed += requests.failed;
+        for (_name, totals) in &self.requests {
+            all += totals.requests;
+            failed += totals.failed;
         }
         (all, failed)
     }
@@ -308,14 +326,15 @@ impl Figures {
     /// Returns the numbers by request and over time, and forgets them. Call this after k6 exits.
     pub fn take_requests_and_timeline(&mut self) -> LiveFigures {
         let timeline = self.over_time.take();
+        // Sentences for the user about what the runner ran short of: CPU, memory or connections.
         let mut remarks = Vec::new();
-        // The `ResourceWatch` started with the test. It needs the timeline, which contains the time spent waiting for a
-        // CPU.
         if let Some(watch) = &self.over_time.resource_watch {
             remarks = watch.shortages(&timeline);
         }
-        let (_requests, failed) = self.request_counts();
-        remarks.extend(self.missing_connections.shortage(failed));
+        let (_requests, failed_requests) = self.request_counts();
+        if let Some(remark) = self.missing_connections.shortage(failed_requests) {
+            remarks.push(remark);
+        }
         LiveFigures {
             timeline,
             requests: std::mem::take(&mut self.requests).into_iter().collect(),
@@ -386,8 +405,8 @@ fn failure_reason(tags: &impl Tags) -> String {
     if error.is_empty() {
         return format!("{request_name}: status {}", tags.get("status"));
     }
-    // A Go error may name the connection: `read tcp 127.0.0.1:40312->127.0.0.1:80: connection reset`. The first port
-    // changes each time, so each failure would have a reason of its own.
+    // A Go error may name the connection: `read tcp 127.0.0.1:40312->127.0.0.1:80: connection reset`. Drop that word,
+    // because the local port changes each time, and would give every failure a different reason.
     let mut words: Vec<&str> = error.split_whitespace().collect();
     words.retain(|word| !word.contains("->"));
     format!("{request_name}: {}", words.join(" "))

@@ -1,29 +1,30 @@
 //! How a metric's samples are distributed, for percentiles.
 //!
-//! Equal samples are counted together, so a distribution is exact until it has thousands of different ones. From then
-//! on, nearly equal samples are counted together as well. The 95th percentile of millions of latencies is then still
-//! accurate to 0.1%.
+//! Equal samples share a bucket, so a distribution is exact until it holds thousands of different values. From then on,
+//! nearly equal samples share a bucket as well. The 95th percentile of millions of latencies is then still accurate to
+//! 0.1%.
 
-/// How many groups of samples a distribution can have. They take up about 200 kB.
-const MOST_GROUPS: usize = 8192;
+/// How many buckets of samples a distribution can have. They take up about 200 kB.
+const MOST_BUCKETS: usize = 8192;
 /// How many new samples to collect before sorting them. Sorting one at a time would take ten times as long.
-const MOST_NEW: usize = 1024;
-/// How many of a sample's last bits are ignored while there are few samples. The other 48 are enough for 11 digits, and
-/// k6 writes few samples with more.
+const MOST_UNSORTED: usize = 1024;
+/// Samples share a bucket if they differ only in the lowest bits of their `f64`. At first, this many bits are ignored.
+/// That still leaves 11 decimal digits, and k6 rarely writes more.
 const IGNORED_BITS_AT_FIRST: u32 = 16;
 
 #[derive(Debug, Clone)]
 pub struct Distribution {
-    /// The sorted groups in ascending order, then the new samples, each as a group of its own.
-    groups: Vec<Group>,
-    groups_in_order: usize,
-    /// How many of their last bits may differ between the samples of a group.
+    /// Sorted buckets in ascending order, followed by one bucket for each sample that was added since the last sort.
+    buckets: Vec<Bucket>,
+    /// How many of `buckets` are sorted.
+    sorted_count: usize,
+    /// The samples in a bucket differ only in this many of their lowest bits.
     ignored_bits: u32,
 }
 
-/// Samples that are counted together.
+/// Equal or nearly equal samples.
 #[derive(Debug, Clone, Copy)]
-struct Group {
+struct Bucket {
     count: u64,
     min: f64,
     max: f64,
@@ -32,8 +33,8 @@ struct Group {
 impl Default for Distribution {
     fn default() -> Self {
         Self {
-            groups: Vec::new(),
-            groups_in_order: 0,
+            buckets: Vec::new(),
+            sorted_count: 0,
             ignored_bits: IGNORED_BITS_AT_FIRST,
         }
     }
@@ -41,88 +42,91 @@ impl Default for Distribution {
 
 impl Distribution {
     pub fn add(&mut self, sample: f64) {
-        self.groups
-            .push(Group { count: 1, min: sample, max: sample });
-        if self.groups.len() == self.groups_in_order + MOST_NEW {
-            self.put_in_order();
+        self.buckets
+            .push(Bucket { count: 1, min: sample, max: sample });
+        if self.buckets.len() == self.sorted_count + MOST_UNSORTED {
+            self.sort_and_merge();
         }
     }
 
-    fn put_in_order(&mut self) {
-        self.groups.sort_by(|a, b| a.min.total_cmp(&b.min));
-        self.join_neighbours();
-        while self.groups.len() > MOST_GROUPS {
+    /// Sorts and merges the buckets, and gives up as much precision as it takes to stay within [`MOST_BUCKETS`].
+    fn sort_and_merge(&mut self) {
+        self.buckets.sort_by(|a, b| a.min.total_cmp(&b.min));
+        self.merge_neighbours();
+        while self.buckets.len() > MOST_BUCKETS {
             self.ignored_bits += 1;
-            self.join_neighbours();
+            self.merge_neighbours();
         }
-        self.groups_in_order = self.groups.len();
+        self.sorted_count = self.buckets.len();
     }
 
-    /// Merges groups that differ only in the ignored bits.
-    fn join_neighbours(&mut self) {
-        // A number's first bits are its sign, its exponent and its first digits. So numbers with the same first bits
-        // are nearly equal.
-        let first_bits = |group: &Group| group.min.to_bits() >> self.ignored_bits;
-        let mut joined: Vec<Group> = Vec::new();
-        for group in &self.groups {
-            if let Some(last) = joined.last_mut()
-                && first_bits(last) == first_bits(group)
+    /// Merges buckets that differ only in the ignored bits.
+    fn merge_neighbours(&mut self) {
+        // The high bits of an `f64` hold its sign, its exponent and its leading digits, so numbers with the same high
+        // bits are nearly equal.
+        let high_bits = |bucket: &Bucket| bucket.min.to_bits() >> self.ignored_bits;
+        let mut merged: Vec<Bucket> = Vec::new();
+        for bucket in &self.buckets {
+            if let Some(last) = merged.last_mut()
+                && high_bits(last) == high_bits(bucket)
             {
-                last.count += group.count;
-                last.max = last.max.max(group.max);
+                last.count += bucket.count;
+                last.max = last.max.max(bucket.max);
             } else {
-                joined.push(*group);
+                merged.push(*bucket);
             }
         }
-        self.groups = joined;
+        self.buckets = merged;
     }
 
     /// Sorts the samples, so that their percentiles can be looked up.
     pub fn sorted(&self) -> SortedSamples {
-        let mut all = self.clone();
-        all.put_in_order();
-        let mut end = 0;
-        let mut ends = Vec::new();
-        for group in &all.groups {
-            end += group.count;
-            ends.push(end);
+        let mut copy = self.clone();
+        copy.sort_and_merge();
+        let mut count_so_far = 0;
+        let mut cumulative_counts = Vec::new();
+        for bucket in &copy.buckets {
+            count_so_far += bucket.count;
+            cumulative_counts.push(count_so_far);
         }
-        SortedSamples { groups: all.groups, ends }
+        SortedSamples { buckets: copy.buckets, cumulative_counts }
     }
 }
 
 /// The samples of a [`Distribution`] in ascending order.
 pub struct SortedSamples {
-    groups: Vec<Group>,
-    /// For each group: the number of samples in it and in all groups before it.
-    ends: Vec<u64>,
+    buckets: Vec<Bucket>,
+    /// For each bucket: the number of samples in it and in all buckets before it.
+    cumulative_counts: Vec<u64>,
 }
 
 impl SortedSamples {
-    /// A percentile as k6 calculates it. Among the samples 10, 20 and 1000, the 90th is 804: it lies between the second
-    /// and the third one. Without samples, it is 0.
+    /// A percentile as k6 calculates it. It interpolates between the two nearest samples: the 90th percentile of 10, 20
+    /// and 1000 is 804. Without samples, it is 0.
     pub fn percentile(&self, percent: f64) -> f64 {
-        let Some(count) = self.ends.last() else {
+        let Some(total_count) = self.cumulative_counts.last() else {
             return 0.0;
         };
         // The first sample has the position 0.
-        let position = percent / 100.0 * (count - 1) as f64;
+        let position = percent / 100.0 * (total_count - 1) as f64;
         let below = self.sample_at(position.floor() as u64);
         let above = self.sample_at(position.ceil() as u64);
         below + (above - below) * position.fract()
     }
 
     fn sample_at(&self, position: u64) -> f64 {
-        // The first group that ends after this position.
-        let index = self.ends.partition_point(|end| *end <= position);
-        let group = &self.groups[index];
-        if group.count == 1 {
-            return group.min;
+        // Find the bucket that contains this position.
+        let index = self
+            .cumulative_counts
+            .partition_point(|count| *count <= position);
+        let bucket = &self.buckets[index];
+        if bucket.count == 1 {
+            return bucket.min;
         }
-        // Assume that the samples are spread evenly over the group, because their exact values are not kept.
-        let first_position = self.ends[index] - group.count;
-        let part = (position - first_position) as f64 / (group.count - 1) as f64;
-        group.min + (group.max - group.min) * part
+        // Assume that the samples are spread evenly over the bucket, because their exact values are not kept.
+        let first_position = self.cumulative_counts[index] - bucket.count;
+        let fraction = (position - first_position) as f64 / (bucket.count - 1) as f64;
+        bucket.min + (bucket.max - bucket.min) * fraction
     }
 }
 

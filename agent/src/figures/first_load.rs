@@ -1,5 +1,5 @@
-//! When the target got the first load from k6. That is some milliseconds after the start, because k6 first needs CPU
-//! time for its VUs, and has to connect.
+//! Finds out when k6 actually began to generate load. That is a few milliseconds after the start time, because k6 first
+//! has to start its VUs and connect to the target.
 
 use chrono::{DateTime, Utc};
 
@@ -10,30 +10,32 @@ use super::selection::Tags;
 pub struct FirstLoad {
     /// When k6 sent its first request.
     request_sent: Option<i64>,
-    /// When k6 got its first response. The target got the first request before that.
+    /// When k6 got its first response. This is the latest time at which the load can have reached the target.
     answer_received: Option<i64>,
     iteration_began: Option<i64>,
 }
 
-/// A sample with the duration of something that may be the first load.
+/// What a sample measures the duration of. Together with the sample's time, that duration shows when it began.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum LoadSample {
     Request,
-    /// k6 gives these samples the time at which it began to connect, and all others the time at which they finished.
+    /// A WebSocket handshake. k6 stamps this sample with its start time, and the other two with their end time.
     WebSocket,
     Iteration,
 }
 
 impl LoadSample {
-    /// None for any other sample.
+    /// Classifies a sample by its metric and tags. None if it cannot show when the load began.
     pub fn of(metric: &str, tags: &impl Tags) -> Option<Self> {
         // setup() is not a part of the load, and may take a different time in each runner.
         if tags.get("group") == "::setup" {
             return None;
         }
+        // The HTTP status 0 means that no response arrived, so the target may never have received the request.
+        if metric == "http_req_duration" && tags.get("status") == "0" {
+            return None;
+        }
         match metric {
-            // The target did not get this request, or did not respond.
-            "http_req_duration" if tags.get("status") == "0" => None,
             "http_req_duration" | "grpc_req_duration" => Some(Self::Request),
             "ws_connecting" => Some(Self::WebSocket),
             "iteration_duration" => Some(Self::Iteration),
@@ -43,22 +45,23 @@ impl LoadSample {
 }
 
 impl FirstLoad {
-    /// `time`: the sample's time. `milliseconds`: its value.
+    /// Call this for every sample, not only the first, because the request that began first may finish after others.
     ///
-    /// Add every sample, because the first request may finish after others.
-    pub fn add(&mut self, sample: LoadSample, time: i64, milliseconds: f64) {
-        let duration = (milliseconds * 1e6) as i64;
+    /// `time`: the sample's time, in ns since 1970.
+    pub fn add(&mut self, sample: LoadSample, time: i64, duration_in_milliseconds: f64) {
+        // In ns, like `time`.
+        let duration = (duration_in_milliseconds * 1e6) as i64;
         match sample {
             LoadSample::Request => {
-                note_earliest(&mut self.request_sent, time.saturating_sub(duration));
-                note_earliest(&mut self.answer_received, time);
+                keep_earliest(&mut self.request_sent, time.saturating_sub(duration));
+                keep_earliest(&mut self.answer_received, time);
             }
             LoadSample::WebSocket => {
-                note_earliest(&mut self.request_sent, time);
-                note_earliest(&mut self.answer_received, time.saturating_add(duration));
+                keep_earliest(&mut self.request_sent, time);
+                keep_earliest(&mut self.answer_received, time.saturating_add(duration));
             }
             LoadSample::Iteration => {
-                note_earliest(&mut self.iteration_began, time.saturating_sub(duration));
+                keep_earliest(&mut self.iteration_began, time.saturating_sub(duration));
             }
         }
     }
@@ -76,8 +79,8 @@ impl FirstLoad {
     }
 }
 
-fn note_earliest(earliest: &mut Option<i64>, time: i64) {
-    if earliest.is_none_or(|earliest| time < earliest) {
+fn keep_earliest(earliest: &mut Option<i64>, time: i64) {
+    if earliest.is_none_or(|so_far| time < so_far) {
         *earliest = Some(time);
     }
 }

@@ -8,7 +8,7 @@ pub struct Groups {
     /// The paths of all groups, in the order in which the script reached them.
     groups: Vec<String>,
     checks: Vec<CheckCounts>,
-    /// Each check's position by its path, because a script may have thousands.
+    /// Maps a check's path to its position in `checks`. Searching the list would be slow with thousands of checks.
     positions_of_checks: HashMap<String, usize>,
 }
 
@@ -21,7 +21,7 @@ struct CheckCounts {
 }
 
 impl Default for Groups {
-    /// Each script has one group without a name.
+    /// Starts with the root group, which every script has. Its path is empty.
     fn default() -> Self {
         Self {
             groups: vec![String::new()],
@@ -69,6 +69,7 @@ impl Groups {
     /// The groups and checks as a tree, in the shape of k6's `--summary-export`.
     pub fn tree(&self) -> Value {
         let mut root = json!({"name": "", "path": "", "groups": {}, "checks": {}});
+        // Add every group first, because those without checks belong in the tree, too.
         for path in &self.groups {
             find_or_add_group(&mut root, path);
         }
@@ -100,11 +101,11 @@ fn find_or_add_group<'a>(root: &'a mut Value, path: &str) -> &'a mut Value {
     // A path begins with `::`, so the text before its first name is empty.
     for name in path.split("::").skip(1) {
         path_so_far += &format!("::{name}");
-        let inner = &mut group["groups"][name];
-        if inner.is_null() {
-            *inner = json!({"name": name, "path": path_so_far, "groups": {}, "checks": {}});
+        let subgroup = &mut group["groups"][name];
+        if subgroup.is_null() {
+            *subgroup = json!({"name": name, "path": path_so_far, "groups": {}, "checks": {}});
         }
-        group = inner;
+        group = subgroup;
     }
     group
 }

@@ -1,19 +1,21 @@
-//! The part of a metric that a threshold uses, such as `http_req_duration{name:login}`.
+//! Selects the samples that a threshold applies to: all samples of a metric, or those of a submetric such as
+//! `http_req_duration{name:login}`.
 
 /// The tags of a sample.
 pub trait Tags {
-    /// The value of one of k6's own tags. Empty if the sample does not have it.
+    /// The value of one of k6's system tags, such as `status`. Empty if the sample does not have it.
     fn get(&self, name: &str) -> &str;
 
-    /// Whether the sample has this tag, which may also be one of the script's own.
+    /// Whether the sample has this tag with this value. Unlike `get`, this also finds the script's custom tags.
     fn has(&self, name: &str, value: &str) -> bool;
 }
 
+/// A whole metric, or a submetric.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Selection {
-    /// As k6 writes it in its summary: `http_reqs{status:200}` for `http_reqs{ status:200 }`.
+    /// The full name as in k6's summary, without spaces next to the braces: `http_reqs{status:200}`.
     pub name: String,
-    /// `http_reqs`
+    /// The metric's name without the tags: `http_reqs`.
     pub metric: String,
     /// The tags that a sample must have, with their values. Empty for a whole metric.
     tags: Vec<(String, String)>,
@@ -25,7 +27,7 @@ impl Selection {
         let Some((metric, tags_and_brace)) = text.split_once('{') else {
             return Self { name: text.to_owned(), metric: text.to_owned(), tags: Vec::new() };
         };
-        // The last tag may end in a brace of its own, as in `{name:/orders/${}}`.
+        // Strip only one brace, because the last tag may end in a brace of its own, as in `{name:/orders/${}}`.
         let tag_list = tags_and_brace
             .strip_suffix('}')
             .unwrap_or(tags_and_brace)
@@ -47,6 +49,7 @@ impl Selection {
         self.tags.is_empty()
     }
 
+    /// Whether a sample with this metric and these tags is selected.
     pub fn includes(&self, metric: &str, tags: &impl Tags) -> bool {
         if self.metric != metric {
             return false;

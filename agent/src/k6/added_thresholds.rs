@@ -1,7 +1,7 @@
 //! The thresholds that the user adds to the script's own with tminus's `--threshold`.
 //!
-//! A runner measures a part of a metric, such as `http_req_duration{name:login}`, only if a threshold in the test's
-//! options uses it. So the user's thresholds are added to these options.
+//! A runner measures a submetric, such as `http_req_duration{name:login}`, only if a threshold in the test's options
+//! uses it. That is why the user's thresholds are added to those options.
 
 use protocol::AddedThreshold;
 use serde_json::{Value, json};
@@ -14,9 +14,10 @@ pub fn add_thresholds(options: &mut Value, added: &[AddedThreshold]) {
             // The script has no thresholds.
             *thresholds = json!({});
         }
-        match &mut thresholds[metric] {
-            Value::Array(expressions) => expressions.push(json!(expression)),
-            nothing => *nothing = json!([expression]),
+        if let Some(expressions) = thresholds[metric].as_array_mut() {
+            expressions.push(json!(expression));
+        } else {
+            thresholds[metric] = json!([expression]);
         }
     }
 }

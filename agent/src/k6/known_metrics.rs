@@ -1,6 +1,9 @@
-//! The types of the test's metrics, such as Counter or Trend. k6 does not write them with its samples. Its API returns
-//! the type of each metric that has samples, unless k6 writes no summary. Types that are still unknown after the test
-//! come from the script, which is then read once more.
+//! The types of the test's metrics, such as Counter or Trend. The code calls them kinds.
+//!
+//! k6 does not write the type with a sample, so the agent has three other sources:
+//! - a fixed list of k6's built-in metrics,
+//! - k6's REST API, which lists the metrics that have samples, but only if k6's summary is enabled,
+//! - for any metric that is still unknown, an extra k6 process that runs the script's init code.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -13,15 +16,15 @@ use serde_json::{Deserializer, Value, json};
 
 use super::archive::{Archive, command_for_module};
 
-/// The module that finds out the metrics' types.
-const METRIC_KINDS: &str = include_str!("metric_kinds.js");
-/// What the module writes before its answer.
-const ANSWER: &str = "tminus: ";
-/// The flags in the user's command without which a script may fail.
+/// A JavaScript module that imports the script, and reports its metrics' types by throwing an error that k6 logs.
+const KINDS_MODULE: &str = include_str!("metric_kinds.js");
+/// In k6's log, the module's answer follows this text.
+const ANSWER_PREFIX: &str = "tminus: ";
+/// The user's flags that the extra k6 process also gets, because the script's init code may fail without them.
 const FLAGS_FOR_KINDS: [&str; 4] =
     ["compatibility-mode", "env", "include-system-env-vars", "secret-source"];
 
-/// k6's own metrics: their type, whether their values are times, data or plain numbers (`default`), and their names.
+/// k6's built-in metrics. Each row lists a type, a value for [`MetricInfo::contains`], and names separated by spaces.
 const METRICS_OF_K6: [(Kind, &str, &str); 5] = [
     (Kind::Gauge, "default", "vus vus_max"),
     (Kind::Rate, "default", "checks http_req_failed browser_http_req_failed"),
@@ -84,7 +87,7 @@ impl KnownMetrics {
         self.0.contains_key(name)
     }
 
-    /// A metric's type. An unknown one is treated as a Trend, whose statistics say most about the samples.
+    /// A metric's type. An unknown one is treated as a Trend, because that type keeps the most detail.
     pub fn kind(&self, name: &str) -> Kind {
         match self.0.get(name) {
             Some(known) => known.kind,
@@ -92,7 +95,7 @@ impl KnownMetrics {
         }
     }
 
-    /// Reads what k6's API returns about the metrics that have thresholds or samples so far.
+    /// Adds the types in a response from k6's `/v1/metrics`.
     pub fn learn(&mut self, answer: &Value) {
         let Some(metrics) = answer.as_array() else {
             return;
@@ -104,7 +107,7 @@ impl KnownMetrics {
         }
     }
 
-    /// Adds what [`kinds_in_log`] returns.
+    /// Adds the types in a JSON object that maps metric names to types, as [`kinds_in_log`] returns it.
     pub fn add_all(&mut self, kinds: &Value) {
         if let Some(kinds) = kinds.as_object() {
             for (name, info) in kinds {
@@ -113,7 +116,7 @@ impl KnownMetrics {
         }
     }
 
-    /// `info`: the metric's `type`, and what it `contains`.
+    /// `info`: such as `{"type": "trend", "contains": "time"}`. Anything else is ignored.
     fn add(&mut self, name: &str, info: &Value) {
         if let Ok(info) = MetricInfo::deserialize(info) {
             self.0.insert(name.to_owned(), info);
@@ -127,15 +130,18 @@ pub fn command_for_kinds(
     k6: &K6Command,
     archive: &Archive,
 ) -> io::Result<Command> {
-    let module = archive.with_module(METRIC_KINDS, &[("'METRICS'", json!(names).to_string())])?;
-    let nowhere = ["--archive-out", "/dev/null"];
-    let words = command_for_module(k6, "archive", &FLAGS_FOR_KINDS, &nowhere);
+    let placeholders = [("'METRICS'", json!(names).to_string())];
+    let module = archive.with_module(KINDS_MODULE, &placeholders)?;
+    // `k6 archive` runs the init code without starting a test. The archive that it writes is not needed.
+    let discard_archive = ["--archive-out", "/dev/null"];
+    let words = command_for_module(k6, "archive", &FLAGS_FOR_KINDS, &discard_archive);
+    let module_as_stdin = module.or_nothing()?;
     let mut command = Command::new(&words[0]);
     command
         .args(&words[1..])
         .env("K6_LOG_FORMAT", "raw")
         .env("K6_LOG_OUTPUT", "stderr")
-        .stdin(module.or_nothing()?);
+        .stdin(module_as_stdin);
     signals::end_with_parent(&mut command, Signal::SIGKILL);
     Ok(command)
 }
@@ -144,12 +150,15 @@ pub fn command_for_kinds(
 /// script, such as `"orders": {"type": "counter", "contains": "default"}`.
 pub fn kinds_in_log(log: &[u8]) -> io::Result<Value> {
     let log = String::from_utf8_lossy(log);
-    let Some((_, answer)) = log.split_once(ANSWER) else {
+    let Some((_, answer)) = log.split_once(ANSWER_PREFIX) else {
         return Err(io::Error::other(log.trim()));
     };
     // Parse only the first value, because a stack trace follows it.
     let mut values = Deserializer::from_str(answer).into_iter();
-    Ok(values.next().unwrap_or(Ok(Value::Null))?)
+    match values.next() {
+        Some(first_value) => Ok(first_value?),
+        None => Ok(Value::Null),
+    }
 }
 
 #[cfg(test)]

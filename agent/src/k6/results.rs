@@ -1,4 +1,4 @@
-//! Turns k6's measurements into a runner's result, in the form in which runners report it.
+//! Turns k6's measurements into the result that a runner reports to `tminus`.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -12,12 +12,14 @@ use super::known_metrics::KnownMetrics;
 use super::thresholds::{Threshold, selections};
 use crate::figures::{Figures, MetricTotals, Selection};
 
-/// Each result contains these percentiles as k6 calculates them, and those that a threshold or the user names. The
-/// scheduler also gets about 250 others, which are rounded to keep the result small.
+/// Each result contains these percentiles as k6 calculates them, and those that a threshold or the user names. It also
+/// contains about 250 others, which are rounded to keep it small.
 const EXACT_PERCENTILES: [f64; 4] = [90.0, 95.0, 99.0, 99.9];
-/// In seconds. A shorter load is treated as one of this length, because rates are counts divided by it.
-const SHORTEST_LOAD: f64 = 1e-3;
+/// A test counts as lasting at least this long, so that calculating a rate never divides by zero.
+const SHORTEST_TEST_SECONDS: f64 = 1e-3;
 
+/// Builds the runner's result after k6 exits.
+///
 /// - `options`: the test's options, as k6 combined them.
 /// - `load_took`: how long the test took.
 pub fn runner_result(
@@ -27,7 +29,7 @@ pub fn runner_result(
     options: &Value,
     load_took: Duration,
 ) -> RunnerResult {
-    let load_seconds = load_took.as_secs_f64().max(SHORTEST_LOAD);
+    let load_seconds = load_took.as_secs_f64().max(SHORTEST_TEST_SECONDS);
     let chosen_stats = chosen_trend_stats(options);
     let exact_percentiles = exact_percentiles(thresholds, chosen_stats.as_deref());
     let to_metric = |measured: &MetricTotals| {
@@ -36,12 +38,13 @@ pub fn runner_result(
     };
 
     let mut result = RunnerResult { load_seconds: Some(load_seconds), ..RunnerResult::default() };
-    // k6's summary shows every metric in the option `thresholds`, even without samples. For a part of a metric, such as
-    // `orders{kind:a}`, it also shows the whole metric. A script can use that to show a part without any threshold.
+    // Like k6's summary, list every metric in the option `thresholds` even if it has no samples. For a submetric such
+    // as `orders{kind:a}`, list `orders` too. The next loop overwrites the entries that do have samples.
     for selection in selections(options) {
         let whole_metric = Selection::parse(&selection.metric);
-        for without_samples in [MetricTotals::new(whole_metric), MetricTotals::new(selection)] {
-            let name = without_samples.selection.name.clone();
+        for listed in [whole_metric, selection] {
+            let name = listed.name.clone();
+            let without_samples = MetricTotals::new(listed);
             result.metrics.insert(name, to_metric(&without_samples));
         }
     }
@@ -59,8 +62,9 @@ pub fn runner_result(
         }
     }
     add_thresholds(&mut result, thresholds, &metrics_with_infinite_samples);
-    for (name, known) in &known_metrics.0 {
-        if let Some(unit) = known.unit() {
+    let KnownMetrics(info_by_name) = known_metrics;
+    for (name, info) in info_by_name {
+        if let Some(unit) = info.unit() {
             result.units.insert(name.clone(), unit.to_owned());
         }
     }
@@ -71,7 +75,7 @@ pub fn runner_result(
     result
 }
 
-/// Adds to the result for each threshold whether it failed, and whether it would stop the test (`abortOnFail`).
+/// Records in the result which thresholds failed, and which ones have `abortOnFail`.
 ///
 /// `metrics_with_infinite_samples`: their thresholds cannot be evaluated.
 fn add_thresholds(
@@ -82,7 +86,7 @@ fn add_thresholds(
     for Threshold { selection, expression, aborts_after, .. } in thresholds {
         let name = selection.name.clone();
         if metrics_with_infinite_samples.contains(&name) {
-            // The scheduler then reports that this threshold cannot be evaluated.
+            // `tminus` then reports that this threshold cannot be evaluated.
             result.missing_metrics.push(name);
             continue;
         }
@@ -90,7 +94,8 @@ fn add_thresholds(
             let has_failed = has_failed(expression, metric);
             metric.thresholds.insert(expression.clone(), has_failed);
         }
-        if aborts_after.is_some() {
+        let has_abort_on_fail = aborts_after.is_some();
+        if has_abort_on_fail {
             let aborting = result.aborting_thresholds.entry(name).or_default();
             aborting.push(expression.clone());
         }
@@ -105,7 +110,7 @@ pub fn failed_thresholds<'a>(
     known_metrics: &KnownMetrics,
     load_took: Duration,
 ) -> Vec<String> {
-    let load_seconds = load_took.as_secs_f64().max(SHORTEST_LOAD);
+    let load_seconds = load_took.as_secs_f64().max(SHORTEST_TEST_SECONDS);
     let mut failed = Vec::new();
     for Threshold { selection, expression, .. } in thresholds {
         let mut metrics = figures.metrics().iter();
@@ -113,11 +118,8 @@ pub fn failed_thresholds<'a>(
             continue;
         };
         let kind = known_metrics.kind(&selection.metric);
-        let mut exact_percentiles = Vec::new();
-        if let Some(condition) = Condition::parse(expression) {
-            exact_percentiles.extend(condition.percent());
-        }
-        let metric = metric(measured, kind, load_seconds, &exact_percentiles);
+        let exact_percentile = percentile_in(expression);
+        let metric = metric(measured, kind, load_seconds, exact_percentile.as_slice());
         if has_failed(expression, &metric) {
             failed.push(format!("{} {expression}", selection.name));
         }
@@ -125,13 +127,18 @@ pub fn failed_thresholds<'a>(
     failed
 }
 
-/// The percentiles that are not rounded.
+/// 95 for the threshold `p(95)<500`. None if the threshold is not about a percentile.
+fn percentile_in(expression: &str) -> Option<f64> {
+    Condition::parse(expression)?.percent()
+}
+
+/// The percentiles that the result must contain without rounding.
+///
+/// `chosen_stats`: the script's option `summaryTrendStats`, such as `avg` and `p(99)`.
 fn exact_percentiles(thresholds: &[Threshold], chosen_stats: Option<&[String]>) -> Vec<f64> {
     let mut exact = EXACT_PERCENTILES.to_vec();
     for threshold in thresholds {
-        if let Some(condition) = Condition::parse(&threshold.expression) {
-            exact.extend(condition.percent());
-        }
+        exact.extend(percentile_in(&threshold.expression));
     }
     for statistic in chosen_stats.unwrap_or_default() {
         exact.extend(percent_of(statistic));
@@ -147,35 +154,38 @@ fn metric(
     exact_percentiles: &[f64],
 ) -> Metric {
     let count = measured.count as f64;
+    // At least 1, so that the averages of a metric without samples are 0.
+    let divisor = count.max(1.0);
     let fields: &[(&str, f64)] = match kind {
         Kind::Counter => &[("count", measured.sum), ("rate", measured.sum / load_seconds)],
-        Kind::Gauge if measured.count == 0 => {
-            // The script has not set this Gauge. The extra field `count` shows the scheduler that 0 is not its value.
-            &[("value", 0.0), ("min", 0.0), ("max", 0.0), ("count", 0.0)]
+        Kind::Gauge => {
+            if measured.count == 0 {
+                // The script never set this Gauge. The extra field `count` tells `tminus` to ignore the zeros.
+                &[("value", 0.0), ("min", 0.0), ("max", 0.0), ("count", 0.0)]
+            } else {
+                &[("value", measured.last), ("min", measured.min), ("max", measured.max)]
+            }
         }
-        Kind::Gauge => &[("value", measured.last), ("min", measured.min), ("max", measured.max)],
         Kind::Rate => {
             let passes = measured.nonzero as f64;
-            &[
-                ("passes", passes),
-                ("fails", count - passes),
-                ("value", passes / count.max(1.0)),
-            ]
+            &[("passes", passes), ("fails", count - passes), ("value", passes / divisor)]
         }
         Kind::Trend => {
             let samples = measured.distribution.sorted();
-            let average = measured.sum / count.max(1.0);
-            // `Metric::trend` requests everything that it needs: 0 is the minimum, 50 the median, and 100 the maximum.
+            let average = measured.sum / divisor;
+            // `Metric::trend` also gets the minimum, median and maximum from this, as the percentiles 0, 50 and 100.
             let percentile = |percent| samples.percentile(percent);
             return Metric::trend(measured.count, average, percentile, exact_percentiles);
         }
     };
-    let fields = fields
+    let owned_fields = fields
         .iter()
         .map(|(name, value)| ((*name).to_owned(), *value));
     Metric {
+        // `add_thresholds` fills this in.
         thresholds: BTreeMap::new(),
+        // Only a Trend has a distribution.
         distribution: Vec::new(),
-        fields: fields.collect(),
+        fields: owned_fields.collect(),
     }
 }

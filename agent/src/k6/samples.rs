@@ -1,9 +1,11 @@
 //! Reads all of k6's samples while it runs.
 //!
-//! k6 has an output that writes each sample to a CSV file, with its tags. The agent gives it a named pipe, and adds up
-//! what arrives. This output needs no variables in k6's environment, which the script could see. Every k6 version has
-//! it, and the user can add any other output. k6's outputs for OpenTelemetry and Prometheus need less CPU, but report
-//! latencies only as ranges.
+//! k6's CSV output writes each sample to a file, with its tags. The agent gives it a named pipe as that file, and adds
+//! up what arrives.
+//!
+//! The agent uses CSV because every k6 version supports it, it works alongside the user's own outputs, and it needs no
+//! environment variables, which the script could see. k6's outputs for OpenTelemetry and Prometheus need less CPU, but
+//! report latencies only as ranges.
 
 use std::cell::RefCell;
 use std::fs::{self, File, Permissions};
@@ -32,11 +34,11 @@ const TAGS_OF_SCRIPT: &str = "extra_tags";
 /// The column with values that differ from sample to sample, such as the iteration number. Thresholds cannot use it.
 const METADATA: &str = "metadata";
 
-/// How many [`Series`] the agent remembers, one for each metric with its tags, so that it parses the same tags only
-/// once. There are more if each request has its own URL.
-const MOST_REMEMBERED: usize = 10_000;
+/// The size of the cache that saves parsing the same tags again. It holds one [`Series`] for each combination of metric
+/// and tags. It needs a maximum, because a script may use a different URL for every request.
+const MOST_CACHED_SERIES: usize = 10_000;
 /// How much to read from the pipe at a time, in bytes. This is also the pipe's capacity.
-const BUFFER: usize = 64 << 10;
+const BUFFER_SIZE: usize = 64 << 10;
 /// k6 before 0.44 writes times in seconds since 1970, and later versions in nanoseconds. Today's times are below this
 /// number in seconds, and above it in nanoseconds.
 const LOWEST_NANOSECONDS: i64 = 100_000_000_000;
@@ -45,8 +47,8 @@ const LOWEST_NANOSECONDS: i64 = 100_000_000_000;
 pub struct Samples {
     figures: Arc<Mutex<Figures>>,
     pipe: PathBuf,
-    /// Keeps the pipe open until k6 has opened it. Without this, the reader would think that the pipe has ended.
-    open_end: RefCell<Option<File>>,
+    /// A write end that the agent holds until k6 has opened its own. A pipe without any writer reads as end of file.
+    write_end: RefCell<Option<File>>,
     /// The thread that reads the pipe. It returns the time at which k6 had written its last samples.
     reader: RefCell<Option<JoinHandle<Instant>>>,
 }
@@ -57,14 +59,15 @@ impl Samples {
         // An earlier process of this runner may have left one behind.
         let _ = fs::remove_file(&pipe);
         mkfifo(&pipe, Mode::S_IRUSR | Mode::S_IWUSR)?;
-        let is_root = fs::metadata(&pipe)?.uid() == 0;
-        if is_root {
-            // A command such as `sudo -u load k6 run` starts k6 as another user.
+        // The new pipe belongs to the agent's user.
+        let agent_is_root = fs::metadata(&pipe)?.uid() == 0;
+        if agent_is_root {
+            // Let any user write to it, because a command such as `sudo -u load k6 run` starts k6 as another user.
             fs::set_permissions(&pipe, Permissions::from_mode(0o666))?;
         }
-        // Open both ends at once, because opening only one would block until the other one is opened.
-        let open_end = File::options().read(true).write(true).open(&pipe)?;
-        // This does not block, because `open_end` is the other end.
+        // Open it for reading too, because opening a pipe only for writing blocks until there is a reader.
+        let write_end = File::options().read(true).write(true).open(&pipe)?;
+        // This does not block, because the pipe now has a writer.
         let read_end = File::open(&pipe)?;
         let figures = Arc::new(Mutex::new(figures));
         let figures_of_reader = figures.clone();
@@ -72,14 +75,14 @@ impl Samples {
             if let Err(error) = read_all(read_end, &figures_of_reader) {
                 warn!("k6's metrics are incomplete: {error}");
             }
-            // Until now, the last two seconds were kept separate, because more samples could have arrived for them.
+            // No more samples can arrive, so the last seconds of the timeline are now complete.
             lock(&figures_of_reader).over_time.end();
             Instant::now()
         });
         Ok(Self {
             figures,
             pipe,
-            open_end: RefCell::new(Some(open_end)),
+            write_end: RefCell::new(Some(write_end)),
             reader: RefCell::new(Some(reader)),
         })
     }
@@ -89,24 +92,25 @@ impl Samples {
     /// `k6_version`: such as `2.2.0`. If it is unknown, it is empty, and treated as a new one.
     pub fn value_of_out_flag(&self, k6_version: &str) -> String {
         let mut pipe = self.pipe.display().to_string();
-        if let Some(open_end) = &*self.open_end.borrow()
+        if let Some(write_end) = &*self.write_end.borrow()
             && pipe.contains(',')
         {
-            // In `fileName=…,saveInterval=50ms`, a comma begins the next setting. This path leads to the same pipe.
-            pipe = format!("/proc/{}/fd/{}", process::id(), open_end.as_raw_fd());
+            // k6 would read the comma as the start of the next setting, so use another path to the same pipe.
+            pipe = format!("/proc/{}/fd/{}", process::id(), write_end.as_raw_fd());
         }
         if is_older_than(k6_version, 0, 44) {
-            // Such an old k6 can only write times in seconds, and rejects the setting for others.
+            // Such an old k6 can only write times in seconds, and rejects the setting `timeFormat=unix_nano`.
             return format!("csv={pipe}");
         }
-        // k6 collects samples for this long before it writes them. After its default of 1 s, they are no longer in the
-        // CPU's caches, and have used a lot of memory.
+        // `saveInterval` is how long k6 buffers samples. Its default of 1 s needs much more memory, and more CPU time,
+        // because the samples have left the CPU's caches by then.
         format!("csv=fileName={pipe},saveInterval=50ms,timeFormat=unix_nano")
     }
 
-    /// Call this once k6 has opened its outputs, which it does before its API responds.
+    /// Closes the agent's write end, so that the reader stops when k6 closes its own. Call this once k6's API responds,
+    /// because k6 has opened its outputs by then.
     pub fn leave_pipe_to_k6(&self) {
-        self.open_end.take();
+        self.write_end.take();
     }
 
     /// Whether k6 has written its last samples.
@@ -121,8 +125,8 @@ impl Samples {
     /// Waits until all samples have been added, and returns the time at which k6 had written the last ones. Call this
     /// once, after k6 exits.
     pub fn finish(&self) -> Instant {
-        // If k6 exited before it opened the pipe, this end is still open, and the reader would wait forever.
-        self.open_end.take();
+        // Close the agent's write end, or the reader would wait forever. It is still open if k6 exited early.
+        self.write_end.take();
         let reader = self.reader.take().expect("this is called only once");
         reader.join().expect("the reader does not panic")
     }
@@ -144,11 +148,13 @@ impl Drop for Samples {
 
 /// Adds up the samples until k6 closes the pipe.
 fn read_all(pipe: impl Read, figures: &Mutex<Figures>) -> io::Result<()> {
-    let mut pipe = BufReader::with_capacity(BUFFER, pipe);
+    let mut pipe = BufReader::with_capacity(BUFFER_SIZE, pipe);
     let mut line = Vec::new();
+    // The first row is the header.
     read_row(&mut pipe, &mut line)?;
     let columns = Columns::new(&line);
-    let mut remembered: FxHashMap<Vec<u8>, Series> = FxHashMap::default();
+    let mut series_cache: FxHashMap<Vec<u8>, Series> = FxHashMap::default();
+    // The key for the cache. One buffer serves all rows, to avoid an allocation per sample.
     let mut metric_and_tags = Vec::new();
     while read_row(&mut pipe, &mut line)? {
         // If k6 was killed, it may have written only a part of its last row.
@@ -161,16 +167,16 @@ fn read_all(pipe: impl Read, figures: &Mutex<Figures>) -> io::Result<()> {
         metric_and_tags.extend_from_slice(row.tags);
 
         let mut figures = lock(figures);
-        if let Some(series) = remembered.get(&metric_and_tags) {
+        if let Some(series) = series_cache.get(&metric_and_tags) {
             figures.add(series, row.time, row.value);
             continue;
         }
         let series = figures.series(text(row.metric), &columns.tags(row.tags));
         figures.add(&series, row.time, row.value);
-        if remembered.len() == MOST_REMEMBERED {
-            remembered.clear();
+        if series_cache.len() == MOST_CACHED_SERIES {
+            series_cache.clear();
         }
-        remembered.insert(metric_and_tags.clone(), series);
+        series_cache.insert(metric_and_tags.clone(), series);
     }
     Ok(())
 }
@@ -180,13 +186,15 @@ fn read_row(pipe: &mut impl BufRead, row: &mut Vec<u8>) -> io::Result<bool> {
     row.clear();
     loop {
         let length = pipe.read_until(b'\n', row)?;
-        // A line break within quotes belongs to a tag, such as the name of a check.
+        let is_end_of_file = length == 0;
+        // A line break within quotes does not end the row. It belongs to a tag, such as the name of a check.
         let quotes = row.iter().filter(|byte| **byte == b'"').count();
-        if length == 0 || quotes.is_multiple_of(2) {
+        let are_quotes_closed = quotes.is_multiple_of(2);
+        if is_end_of_file || are_quotes_closed {
             break;
         }
     }
-    // An empty line still has its line break here.
+    // Check this before removing the line break, so that an empty line is not mistaken for the end of the file.
     let is_row = !row.is_empty();
     if row.ends_with(b"\n") {
         row.pop();
@@ -203,8 +211,9 @@ struct Row<'a> {
     tags: &'a [u8],
 }
 
-/// The columns after the first three. The script's option `systemTags` determines which tags have one.
+/// The layout of the CSV file, which depends on the script's option `systemTags`.
 struct Columns {
+    /// The names of the columns that hold tags.
     tags: Vec<String>,
     has_metadata: bool,
 }
@@ -228,8 +237,8 @@ impl Columns {
         let value = text(columns.next()?).parse().ok()?;
         let mut tags = columns.next()?;
         if self.has_metadata {
-            // The metadata are in the last column. They are mostly numbers, such as the iteration number. If a script
-            // adds a text with a comma, a part of it remains after the last tag, where it is ignored.
+            // Cut off the last column, which holds the metadata. If that contains a comma itself, a piece of it stays
+            // behind the last tag. That is harmless, because tags are looked up by their column.
             let end_of_tags = tags.iter().rposition(|byte| *byte == b',')?;
             tags = &tags[..end_of_tags];
         }
@@ -246,12 +255,15 @@ impl Columns {
     }
 }
 
-/// `number`: k6's value, in seconds or nanoseconds since 1970.
-fn sample_time(number: i64) -> SampleTime {
-    let is_exact = number >= LOWEST_NANOSECONDS;
-    let nanoseconds_since_1970 =
-        if is_exact { number } else { number.saturating_mul(1_000_000_000) };
-    SampleTime { nanoseconds_since_1970, is_exact }
+/// Converts k6's timestamp, which is in either seconds or nanoseconds since 1970.
+fn sample_time(timestamp: i64) -> SampleTime {
+    let is_precise = timestamp >= LOWEST_NANOSECONDS;
+    let nanoseconds_since_1970 = if is_precise {
+        timestamp
+    } else {
+        timestamp.saturating_mul(1_000_000_000)
+    };
+    SampleTime { nanoseconds_since_1970, is_precise }
 }
 
 /// The bytes as text. Empty if they are not UTF-8, which a script can put into its tags.
@@ -277,7 +289,8 @@ impl Tags for RowTags<'_> {
         if has_column {
             return self.get(name) == value;
         }
-        // The value may contain a `&` as well, so the tags are not split.
+        // The script's tags share one column, as in `page=cart&kind=a`. Search it instead of splitting it, because a
+        // value may contain `&` too. The added `&` at both ends lets the first and the last tag match like any other.
         let tags_of_script = format!("&{}&", self.get(TAGS_OF_SCRIPT));
         if value.is_empty() {
             // A threshold on `orders{kind:}` applies to the samples without this tag.
