@@ -15,13 +15,14 @@ use crate::in_place_of_k6::prepare_question;
 /// A flag that `k6 run --help` lists, and that no other program has.
 const FLAG_OF_K6: &str = "--execution-segment";
 /// How long a program may take to print its help. npm takes half a second.
-const HELPS_WITHIN: Duration = Duration::from_secs(10);
+const HELP_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Returns k6's command with its flags. None if another program starts k6, or if nothing does.
+/// Parses a command line that runs k6 directly. None if it starts k6 only through another program, or not at all.
 ///
-/// `folder`: for temporary links.
+/// `folder`: a directory for temporary symlinks.
 pub async fn k6_command(words: &[OsString], folder: &Path) -> Option<K6Command> {
-    // `k6 run script.js`, or `sudo -u load k6 run script.js`. In `gosu k6 k6 run script.js`, the first `k6` is a user.
+    // Look for a `k6` whose subcommand is `run`. It need not be the first word, as in `sudo -u load k6 run script.js`,
+    // or even the first `k6`: in `gosu k6 k6 run script.js`, that is a user name.
     for (position, word) in words.iter().enumerate() {
         let command = K6Command::with_program(words.to_vec(), position);
         if word == "k6" && command.action == Action::Run {
@@ -29,10 +30,10 @@ pub async fn k6_command(words: &[OsString], folder: &Path) -> Option<K6Command> 
         }
     }
     // The word before `run` may be a k6 binary of any name, or a script that passes its arguments on to one.
-    let run = words.iter().position(|word| word == "run")?;
-    let program = run.checked_sub(1)?;
-    if prints_help_of_k6(&words[..run], folder).await {
-        Some(K6Command::with_program(words.to_vec(), program))
+    let run_position = words.iter().position(|word| word == "run")?;
+    let program_position = run_position.checked_sub(1)?;
+    if prints_help_of_k6(&words[..run_position], folder).await {
+        Some(K6Command::with_program(words.to_vec(), program_position))
     } else {
         None
     }
@@ -47,20 +48,23 @@ pub fn is_other_command_of_k6(words: &[OsString]) -> bool {
     is_k6 && command.action != Action::Run
 }
 
-/// Whether these words start k6 itself. If they start a script that starts the `k6` on the `PATH`, this returns false,
-/// because the agent can take the place of that `k6`, and then also gets the flags that the script adds.
+/// Whether `program`, followed by `run --help`, prints k6's help.
+///
+/// This is deliberately false for a wrapper script that starts the `k6` on the `PATH`. The agent handles such a script
+/// by posing as that `k6`, which also lets it see the flags that the script adds.
 async fn prints_help_of_k6(program: &[OsString], folder: &Path) -> bool {
-    let mut question = Command::new(&program[0]);
-    question
+    let mut help_command = Command::new(&program[0]);
+    help_command
         .args(&program[1..])
         .args(["run", "--help"])
         .stdin(Stdio::null())
         .kill_on_drop(true);
-    if prepare_question(question.as_std_mut(), folder).is_err() {
+    // Make the `k6` on the `PATH` print nothing, so that a wrapper script prints no help.
+    if prepare_question(help_command.as_std_mut(), folder).is_err() {
         return false;
     }
-    match timeout(HELPS_WITHIN, question.output()).await {
-        Ok(Ok(answer)) => String::from_utf8_lossy(&answer.stdout).contains(FLAG_OF_K6),
+    match timeout(HELP_TIMEOUT, help_command.output()).await {
+        Ok(Ok(help)) => String::from_utf8_lossy(&help.stdout).contains(FLAG_OF_K6),
         _cannot_run_or_too_late => false,
     }
 }
