@@ -40,8 +40,8 @@ use named_files::value_with_name;
 
 /// How long to read k6's output after k6 exits. A process that k6 started may keep the output open for longer.
 const OUTPUT_ENDS_WITHIN: Duration = Duration::from_secs(5);
-/// The ports for k6's API. The kernel uses higher ones for outgoing connections, of which a load generator has many,
-/// and Kubernetes opens ports from 30000 up for its services on every node.
+/// The ports for k6's API. Higher ones may be taken: Kubernetes uses them for NodePorts, and the kernel for outgoing
+/// connections.
 const API_PORTS: Range<u16> = 10_000..30_000;
 /// How many ports to try before the agent gives up.
 const PORTS_TO_TRY: usize = 100;
@@ -52,8 +52,8 @@ pub struct Process {
     pub group: Group,
     /// Keeps other programs from taking the port of k6's API, see [`reserve_port`]. None if the user chose the port.
     _api_port: Option<TcpSocket>,
-    /// Copies k6's output to the agent's.
-    output: JoinHandle<LoggedErrors>,
+    /// The task that copies k6's output to the agent's output, and returns the errors that it found there.
+    output_task: JoinHandle<LoggedErrors>,
     /// How k6 exited. None while it runs.
     exit: Option<K6Exit>,
 }
@@ -92,17 +92,19 @@ pub struct K6Exit {
 pub struct Start<'a> {
     /// The user's command.
     pub command: &'a K6Command,
+    /// Additional environment variables for k6.
     pub variables: Vec<(String, String)>,
     /// The value of an `--out` flag that makes k6 send its samples to the agent.
     pub output_for_agent: String,
     pub added_arguments: Vec<OsString>,
-    /// The name to add to the file names in flags. None if they stay unchanged.
+    /// The runner's name, if it must be added to the names of k6's output files so that runners do not overwrite each
+    /// other's files.
     pub name_in_files: Option<&'a str>,
     /// Whether k6 waits for a signal after the test.
     pub lingers: bool,
     /// The address that the user chose for k6's API. None if the agent is free to choose.
     pub users_address: Option<SocketAddr>,
-    /// Empty while k6 is paused.
+    /// Set later, when the agent resumes k6. Until then, k6's progress output is hidden.
     pub resumed_at: ResumedAt,
     /// Whether k6 gets a terminal, because the user sees its output on one.
     pub has_terminal: bool,
@@ -122,18 +124,23 @@ pub fn start(start: Start, standard_input: Stdio) -> io::Result<(Process, Api)> 
         }
     };
 
-    // This `--out` flag comes first, because k6 closes its outputs one after another, and the user's outputs may take
-    // long.
-    let output = format!("--out={}", start.output_for_agent);
-    let new_value = |flag: &str, value: &str| value_with_name(flag, value, start.name_in_files?);
-    let mut words = command.with_action("run", &[&output], "", new_value);
+    // The agent's `--out` flag comes before the user's flags. k6 closes its outputs in order, and the agent should not
+    // have to wait for a slow one to get its last samples.
+    let out_flag = format!("--out={}", start.output_for_agent);
+    let left_out_flags = "";
+    let add_runner_to_file_names = |flag: &str, value: &str| {
+        let runner = start.name_in_files?;
+        value_with_name(flag, value, runner)
+    };
+    let mut words =
+        command.with_action("run", &[&out_flag], left_out_flags, add_runner_to_file_names);
     words.push("--paused".into());
     words.push(format!("--address={api_address}").into());
     words.extend(start.added_arguments);
     let user_wants_linger = command.switch("linger") == Some(true);
     if start.lingers || user_wants_linger {
-        // With `--linger`, k6 waits for Ctrl+C after the test, but no user can press that in a runner. So override the
-        // user's flag.
+        // Only the agent decides whether k6 lingers. The user's own `--linger` is turned off, because k6 would wait for
+        // a Ctrl+C that never comes in a runner.
         words.push(format!("--linger={}", start.lingers).into());
     }
     let mut k6 = Command::new(&words[0]);
@@ -150,7 +157,7 @@ pub fn start(start: Start, standard_input: Stdio) -> io::Result<(Process, Api)> 
     }
     signals::end_with_parent(k6.as_std_mut(), Signal::SIGKILL);
     let mut child = k6.spawn()?;
-    // `k6` still holds k6's end of the terminal. The terminal closes only when nothing does.
+    // The `Command` still holds k6's end of the terminal, which would keep the terminal open after k6 exits.
     drop(k6);
 
     // `end_with_parent` gave k6 a process group of its own, which has the same ID as k6.
@@ -159,11 +166,13 @@ pub fn start(start: Start, standard_input: Stdio) -> io::Result<(Process, Api)> 
 
     let api = Api::new(api_address);
     let stdout_reader = StdoutReader::new(start.resumed_at);
-    let output = if let Some(terminal) = terminal {
+    let output_task = if let Some(terminal) = terminal {
         tokio::spawn(async move {
+            // Until the output ends, also tell k6 whenever the user's terminal is resized.
+            let notify_k6 = || group.signal(Signal::SIGWINCH);
             tokio::select! {
                 logged = stdout_reader.copy(terminal.output) => logged,
-                never = terminal.size.follow(|| group.signal(Signal::SIGWINCH)) => match never {},
+                never = terminal.size.follow(notify_k6) => match never {},
             }
         })
     } else {
@@ -171,12 +180,12 @@ pub fn start(start: Start, standard_input: Stdio) -> io::Result<(Process, Api)> 
         let stderr = child.stderr.take().expect("stderr is a pipe");
         let logs_to_stdout = command.setting("log-output").as_deref() == Some("stdout");
         tokio::spawn(async move {
-            let (in_stdout, in_stderr) =
+            let (errors_in_stdout, errors_in_stderr) =
                 tokio::join!(stdout_reader.copy(stdout), log::copy_stderr(stderr));
-            if logs_to_stdout { in_stdout } else { in_stderr }
+            if logs_to_stdout { errors_in_stdout } else { errors_in_stderr }
         })
     };
-    let process = Process { child, group, _api_port: api_port, output, exit: None };
+    let process = Process { child, group, _api_port: api_port, output_task, exit: None };
     Ok((process, api))
 }
 
@@ -186,8 +195,8 @@ fn reserve_port() -> io::Result<TcpSocket> {
     for _ in 0..PORTS_TO_TRY {
         let port = rand::random_range(API_PORTS);
         if socket.bind((Ipv4Addr::LOCALHOST, port).into()).is_ok() {
-            // With SO_REUSEADDR on both sockets, k6 can listen on a port that is bound here. Set the option after the
-            // bind, because a bind with it would also accept a port that another agent has reserved.
+            // SO_REUSEADDR lets k6, which sets it too, listen on this port while the socket here stays bound. Set it
+            // only after the bind, which would otherwise succeed even on a port that another agent has reserved.
             socket.set_reuseaddr(true)?;
             return Ok(socket);
         }
@@ -203,13 +212,13 @@ impl Process {
         }
         let status = self.child.wait().await.expect("k6 is a child process");
         self.group.signal(Signal::SIGKILL);
-        let logged = match timeout(OUTPUT_ENDS_WITHIN, &mut self.output).await {
+        let logged = match timeout(OUTPUT_ENDS_WITHIN, &mut self.output_task).await {
             Ok(Ok(logged)) => logged,
             // Another process keeps the output open, so k6's errors are unknown.
             _ => LoggedErrors::default(),
         };
         let code = exit::code_of(status);
-        // If k6 cannot start, it may write the reason outside of its log. If it was killed, it wrote no reason.
+        // If k6 failed without logging an error, its other output may say why. That does not apply if it was killed.
         let has_failed_by_itself = code != 0 && code != exit::SIGKILLED;
         let errors = if logged.errors.is_empty() && has_failed_by_itself {
             logged.other_lines
@@ -219,8 +228,8 @@ impl Process {
         let k6_exit = K6Exit {
             code,
             errors: errors.join("\n"),
-            // A script can log the same words as k6, but then k6 exits with another code.
-            ended_by_threshold: logged.names_abort_on_fail && code == exit::THRESHOLDS,
+            // Check the exit code too, because the script itself could have logged k6's message about abortOnFail.
+            ended_by_threshold: logged.mentions_abort_on_fail && code == exit::THRESHOLDS,
             exceptions: logged.exceptions,
         };
         self.exit = Some(k6_exit.clone());

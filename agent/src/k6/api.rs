@@ -16,15 +16,15 @@ pub const PAUSED_BEFORE_RUN: u64 = 4;
 const COMPLETED: u64 = 9;
 
 /// How long to wait for a response, except while setup() or teardown() runs.
-const ANSWER_WITHIN: Duration = Duration::from_secs(2);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(2);
 const NO_BODY: Vec<u8> = Vec::new();
 
-/// Whether the test has begun, if k6 has this status.
+/// Whether this k6 status means that the test has begun.
 pub fn has_load_begun(status: u64) -> bool {
     status > PAUSED_BEFORE_RUN
 }
 
-/// Whether the test and teardown() are over, if k6 has this status. With `--linger`, k6 then waits for a signal.
+/// Whether this k6 status means that the test and teardown() are over.
 pub fn is_load_over(status: u64) -> bool {
     status >= COMPLETED
 }
@@ -41,26 +41,27 @@ pub struct Api {
 pub struct SetupError {
     /// In k6's words.
     reason: String,
-    /// The exit code that k6 would have if it ran setup() itself, and setup() failed in this way.
+    /// The exit code that a plain `k6 run` would return for this failure.
     pub exit_code: u8,
-    /// Whether setup() cannot run while k6 is paused, because it needs a running test, for example for `exec.instance`.
+    /// Whether setup() failed only because k6 is paused. Some APIs, such as `exec.instance`, need a running test.
     pub needs_running_test: bool,
 }
 
 impl SetupError {
     fn new(reason: String) -> Self {
-        let exit_code =
-            if reason.starts_with("Uncaught (in promise)") || reason.contains("marshaling") {
-                // An `async setup()` threw an exception, or its data cannot be JSON.
-                exit::K6_FAILED
-            } else if reason.contains("execution timed out") {
-                exit::SETUP_TIMED_OUT
-            } else if reason.contains("test aborted") {
-                exit::SCRIPT_ABORTED
-            } else {
-                exit::SCRIPT_THREW
-            };
-        // k6 gives this reason for the init context, but also while it is paused.
+        let is_async_exception = reason.starts_with("Uncaught (in promise)");
+        let is_data_not_json = reason.contains("marshaling");
+        // Check for an async exception first, because its message may also contain one of the texts below.
+        let exit_code = if is_async_exception || is_data_not_json {
+            exit::K6_FAILED
+        } else if reason.contains("execution timed out") {
+            exit::SETUP_TIMED_OUT
+        } else if reason.contains("test aborted") {
+            exit::SCRIPT_ABORTED
+        } else {
+            exit::SCRIPT_THREW
+        };
+        // setup() is not init code, but k6 uses the same message for APIs that are unavailable while it is paused.
         let needs_running_test = reason.contains("in the init context is not supported");
         Self { reason, exit_code, needs_running_test }
     }
@@ -70,7 +71,7 @@ impl Api {
     pub fn new(address: SocketAddr) -> Self {
         let http = reqwest::Client::builder()
             .no_proxy()
-            // k6 keeps the connection open indefinitely after a request, so the next request can reuse it.
+            // Keep idle connections for later requests. That is safe, because k6 never closes them.
             .pool_idle_timeout(None)
             .build()
             .expect("a client without TLS has nothing to load");
@@ -90,24 +91,23 @@ impl Api {
 
     /// Whether k6 has thresholds. Call this while it is paused.
     pub async fn has_thresholds(&self) -> bool {
-        // A paused k6 lists the metrics that have thresholds, and the number of its VUs.
-        let metrics = self.metrics().await.unwrap_or_default();
-        let mut names = metrics
-            .as_array()
-            .into_iter()
-            .flatten()
-            .map(|metric| &metric["id"]);
-        names.any(|name| name != "vus" && name != "vus_max")
+        // A paused k6 always lists `vus` and `vus_max`. Any other metric is listed only if it has a threshold.
+        let Some(Value::Array(metrics)) = self.metrics().await else {
+            return false;
+        };
+        metrics
+            .iter()
+            .any(|metric| metric["id"] != "vus" && metric["id"] != "vus_max")
     }
 
     /// Runs setup() while k6 is paused, and returns its data as JSON, which is empty if the script has no setup().
     /// There is no timeout here, because k6 itself stops a setup() that takes too long.
     pub async fn set_up(&self) -> Result<Vec<u8>, SetupError> {
-        let answer = self
+        let response = self
             .call(Method::POST, "setup", NO_BODY)
             .await
             .map_err(SetupError::new)?;
-        Ok(setup_data(&answer).unwrap_or_default().to_vec())
+        Ok(setup_data(&response).unwrap_or_default().to_vec())
     }
 
     /// Gives k6 the data that setup() returned in another runner.
@@ -127,14 +127,14 @@ impl Api {
         let stopped =
             json!({"data": {"type": "status", "id": "default", "attributes": {"stopped": true}}});
         let request = self.http.patch(self.url("status")).json(&stopped);
-        request.timeout(ANSWER_WITHIN).send().await.is_ok()
+        request.timeout(RESPONSE_TIMEOUT).send().await.is_ok()
     }
 
     /// Requests a document from k6, and returns its field `data`. None if k6 does not respond.
     async fn get(&self, path: &str) -> Option<Value> {
-        let request = self.http.get(self.url(path)).timeout(ANSWER_WITHIN);
-        let answer = request.send().await.ok()?;
-        let mut document: Value = answer.json().await.ok()?;
+        let request = self.http.get(self.url(path)).timeout(RESPONSE_TIMEOUT);
+        let response = request.send().await.ok()?;
+        let mut document: Value = response.json().await.ok()?;
         Some(document.get_mut("data")?.take())
     }
 
@@ -142,19 +142,20 @@ impl Api {
     /// with k6's reason.
     async fn call(&self, method: Method, path: &str, body: Vec<u8>) -> Result<Vec<u8>, String> {
         let request = self.http.request(method, self.url(path)).body(body);
-        // k6 drops the connection if setup() or teardown() awaits a promise that never settles.
-        let answer = request
+        // This fails, for example, if setup() or teardown() awaits a promise that never settles, because k6 then drops
+        // the connection.
+        let response = request
             .send()
             .await
             .map_err(|error| format!("k6 did not respond ({error})"))?;
-        let is_success = answer.status().is_success();
-        let body = answer.bytes().await.map_err(|error| error.to_string())?;
+        let is_success = response.status().is_success();
+        let body = response.bytes().await.map_err(|error| error.to_string())?;
         if is_success {
             return Ok(body.to_vec());
         }
         // k6 responds with `{"errors": [{"detail": "…"}]}`.
-        let answer: Value = serde_json::from_slice(&body).unwrap_or_default();
-        let reason = answer["errors"][0]["detail"].as_str();
+        let document: Value = serde_json::from_slice(&body).unwrap_or_default();
+        let reason = document["errors"][0]["detail"].as_str();
         Err(reason.unwrap_or("k6 gives no reason").to_owned())
     }
 
@@ -165,13 +166,14 @@ impl Api {
 
 /// Finds setup()'s data in k6's response, `{"data": {"attributes": {"data": …}}}`. None if the script has no setup().
 ///
-/// The data may be large. They are not parsed, because a [`Value`] would take up several times as much memory.
-fn setup_data(answer: &[u8]) -> Option<&[u8]> {
-    let resource = json_field(answer, "data")?;
+/// The data may be large. It is not parsed, because a [`Value`] would take up several times as much memory.
+fn setup_data(response: &[u8]) -> Option<&[u8]> {
+    let resource = json_field(response, "data")?;
     let attributes = json_field(resource, "attributes")?;
     json_field(attributes, "data")
 }
 
+/// The unparsed JSON of one field of an object.
 fn json_field<'a>(object: &'a [u8], name: &str) -> Option<&'a [u8]> {
     let fields: BTreeMap<&str, &RawValue> = serde_json::from_slice(object).ok()?;
     let value: &'a RawValue = fields.get(name)?;

@@ -1,7 +1,7 @@
 //! The user's test as `k6 archive` packs it: its options, its script, and all files that the script imports or opens.
 //!
-//! The agent has its own JavaScript modules, which import the script. k6 runs them from a copy of this archive, because
-//! the archive contains the script and its files under the paths that the script uses.
+//! For some tasks, such as calling handleSummary() again, the agent makes k6 run a JavaScript module that imports the
+//! user's script. It puts that module into a copy of the archive, where the script finds all its files as usual.
 
 use std::ffi::OsString;
 use std::fs::File;
@@ -14,19 +14,19 @@ use tar::EntryType;
 
 /// The entry with the test's options.
 pub const METADATA: &str = "metadata.json";
-/// The entry with the module that k6 runs.
+/// The entry with the code that k6 runs. In the original archive, that is the user's script.
 pub const MAIN_MODULE: &str = "data";
 /// The name of the agent's module in an archive.
 const AGENT_MODULE: &str = "tminus-module.js";
 /// The placeholder for the script's URL in a module's template.
-const SCRIPT_URL: &str = "'SCRIPT'";
+const SCRIPT_PLACEHOLDER: &str = "'SCRIPT'";
 
 #[derive(Debug)]
 pub struct Archive {
     file: File,
     /// Where a module finds the script in this archive, such as `file:///home/nobody/load.js`.
     script_url: String,
-    /// Where to put temporary files, which have no name.
+    /// A directory for temporary files.
     folder: PathBuf,
 }
 
@@ -37,29 +37,31 @@ impl Archive {
 
     /// Returns an archive in which k6 runs the agent's module. k6 can read it from its standard input.
     ///
-    /// `placeholders`: the placeholders in the template, such as `'RUNNER'`, and their values. Put long data last,
-    /// because they may contain another placeholder.
+    /// - `template`: the module's source code.
+    /// - `placeholders`: texts to replace in the template, such as `'RUNNER'`, and their values. They are replaced in
+    ///   order, so put user data last: it may happen to contain the text of another placeholder.
     pub fn with_module(
         &self,
         template: &str,
         placeholders: &[(&str, String)],
     ) -> io::Result<StandardInput> {
-        let mut module = template.replace(SCRIPT_URL, &literal(&self.script_url));
+        let mut module = template.replace(SCRIPT_PLACEHOLDER, &literal(&self.script_url));
         for (placeholder, content) in placeholders {
             module = module.replace(placeholder, content);
         }
         let mut original = &self.file;
         original.rewind()?;
-        let copy = BufWriter::new(unnamed_file(&self.folder)?);
-        let copy = copy_with_module(BufReader::new(original), &module, copy)?;
+        let empty_file = BufWriter::new(unnamed_file(&self.folder)?);
+        let copy = copy_with_module(BufReader::new(original), &module, empty_file)?;
         StandardInput::from_file(copy.into_inner()?)
     }
 }
 
-/// The words that start k6 with the agent's module, which k6 reads from its standard input.
+/// The command line that starts k6 with the agent's module, which k6 reads from its standard input.
 ///
-/// `kept_flags`: the flags in the user's command that this k6 process also gets. The others are not needed, because the
-/// archive contains the options that they set.
+/// - `action`: k6's subcommand, such as `run`.
+/// - `kept_flags`: the flags in the user's command that this k6 process also gets. The others are not needed, because
+///   the archive contains the options that they set.
 pub fn command_for_module(
     k6: &K6Command,
     action: &str,
@@ -74,20 +76,19 @@ pub fn command_for_module(
     }
     let mut with_module = k6.clone();
     with_module.set_script("-".into());
-    // With None, each flag keeps its value.
-    let new_value = |_flag: &str, _value: &str| None;
-    with_module.with_action(action, added_flags, &left_out_flags.join(" "), new_value)
+    let keep_value = |_flag: &str, _value: &str| None;
+    with_module.with_action(action, added_flags, &left_out_flags.join(" "), keep_value)
 }
 
-/// A text as a JavaScript literal.
+/// Quotes a text as a JavaScript string literal.
 pub fn literal(text: &str) -> String {
     json!(text).to_string()
 }
 
 /// Copies an archive, but with `module` as the code that k6 runs. The module can import the script.
 ///
-/// In a k6 archive, that code is in the entry `data`. After it comes an entry with the script's path, which is only a
-/// link to `data`.
+/// In the original, the entry `data` holds the script, and a later entry under the script's own path is a link to it.
+/// In the copy, `data` holds the module, and the later entry holds the script.
 fn copy_with_module<W: Write>(original: impl Read, module: &str, copy: W) -> io::Result<W> {
     let mut original = tar::Archive::new(original);
     let mut copy = tar::Builder::new(copy);
@@ -96,33 +97,36 @@ fn copy_with_module<W: Write>(original: impl Read, module: &str, copy: W) -> io:
         let mut entry = entry?;
         let name = entry.path()?.into_owned();
         match entry.header().entry_type() {
-            EntryType::Regular if name == Path::new(METADATA) => {
-                let mut metadata: Value = serde_json::from_reader(entry)?;
-                let script_url = metadata["filename"].as_str().unwrap_or_default();
-                let folder = script_url
-                    .rsplit_once('/')
-                    .map_or("", |(folder, _name)| folder);
-                // k6 treats this as the URL of the code in `data`. Keep the script's directory, because the code reads
-                // files from there.
-                metadata["filename"] = format!("{folder}/{AGENT_MODULE}").into();
-                append(&mut copy, &name, &serde_json::to_vec(&metadata)?)?;
-            }
-            EntryType::Regular if name == Path::new(MAIN_MODULE) => {
-                entry.read_to_end(&mut script)?;
-                append(&mut copy, &name, module.as_bytes())?;
-            }
-            // `data` now contains the module, so this entry gets the script's own code.
-            EntryType::Link => append(&mut copy, &name, &script)?,
             EntryType::Regular => {
-                let mut header = entry.header().clone();
-                copy.append_data(&mut header, &name, entry)?;
+                if name == Path::new(METADATA) {
+                    let mut metadata: Value = serde_json::from_reader(entry)?;
+                    point_to_agent_module(&mut metadata);
+                    append(&mut copy, &name, &serde_json::to_vec(&metadata)?)?;
+                } else if name == Path::new(MAIN_MODULE) {
+                    // Save the script for the link that follows.
+                    entry.read_to_end(&mut script)?;
+                    append(&mut copy, &name, module.as_bytes())?;
+                } else {
+                    let mut header = entry.header().clone();
+                    copy.append_data(&mut header, &name, entry)?;
+                }
             }
+            // The only link in a k6 archive is the one from the script's path to `data`.
+            EntryType::Link => append(&mut copy, &name, &script)?,
             // k6 needs no entries for directories.
             _ => {}
         }
     }
     // `into_inner` writes the end of the archive.
     copy.into_inner()
+}
+
+/// Changes `filename`, which k6 treats as the URL of the code in `data`, from the script to the agent's module. The
+/// directory stays the same, because the script opens files relative to it.
+fn point_to_agent_module(metadata: &mut Value) {
+    let script_url = metadata["filename"].as_str().unwrap_or_default();
+    let (folder, _script_name) = script_url.rsplit_once('/').unwrap_or_default();
+    metadata["filename"] = format!("{folder}/{AGENT_MODULE}").into();
 }
 
 fn append(archive: &mut tar::Builder<impl Write>, name: &Path, content: &[u8]) -> io::Result<()> {

@@ -25,7 +25,7 @@ pub struct Part {
     pub index: u32,
     /// With `--split`, the number of runners. Otherwise 1.
     pub runners: u32,
-    /// The part of the load that all of them generate together.
+    /// The part of the script's load that these runners generate together. Only `--find-limit` scales it.
     pub load: LoadPart,
 }
 
@@ -33,7 +33,7 @@ impl Part {
     /// None if this runner generates the whole load.
     pub fn of_runner(options: &RunOptions) -> Option<Self> {
         let load = options.load.unwrap_or(LoadPart::WHOLE);
-        // `main.rs` has rejected `--split` without these two numbers.
+        // With `--split`, both numbers are always known, because the agent refuses to start without them.
         if options.split
             && let (Some(index), Some(runners)) = (options.index(), options.runners)
         {
@@ -51,9 +51,9 @@ impl Part {
         self.load.share() / f64::from(self.runners)
     }
 
-    /// Where the part of the runner with this index begins, as the numerator and the denominator of a fraction of the
-    /// script's load. The previous runner's part ends there.
-    fn edge(self, index: u32) -> (u64, u64) {
+    /// Where the segment of the runner with this index starts, which is also where the previous one ends. Returns a
+    /// fraction of the script's load, as numerator and denominator.
+    fn segment_start(self, index: u32) -> (u64, u64) {
         (
             u64::from(index) * self.load.numerator,
             u64::from(self.runners) * self.load.denominator,
@@ -83,12 +83,13 @@ pub struct AddedArguments<'a> {
     pub has_no_summary: bool,
     /// Such as `2.2.0`. Empty if it is unknown.
     pub k6_version: &'a str,
-    /// The name to add to file names. None if they stay unchanged.
+    /// The runner's name, if it must be added to the names of k6's output files so that runners do not overwrite each
+    /// other's files.
     pub name_in_files: Option<&'a str>,
 }
 
-/// The user can hide k6's environment variables from the script. Then this passes the agent's variables in `--env`
-/// flags.
+/// Returns a command whose script can read the agent's `variables`. They usually reach it through the environment, and
+/// are added as `--env` flags only if the user has hidden the environment from the script.
 pub fn with_variables(k6: &K6Command, variables: &Variables) -> K6Command {
     let sees_environment = k6.switch("include-system-env-vars") != Some(false);
     if sees_environment {
@@ -101,17 +102,21 @@ pub fn with_variables(k6: &K6Command, variables: &Variables) -> K6Command {
 impl AddedArguments<'_> {
     /// The arguments to add after the user's command.
     pub fn words(&self) -> Vec<OsString> {
-        let users_outputs = outputs_without_flag(self.k6);
-        let has_output = !users_outputs.is_empty() || !self.k6.values("out").is_empty();
+        let outputs_to_repeat = outputs_without_flag(self.k6);
+        let has_out_flag = !self.k6.values("out").is_empty();
+        let user_has_outputs = has_out_flag || !outputs_to_repeat.is_empty();
         let mut arguments = Vec::new();
-        // With an `--out`, k6 ignores all outputs that were set in another way, so repeat them as flags.
-        for output in users_outputs {
-            let named = self
-                .name_in_files
-                .and_then(|name| value_with_name("out", &output, name));
-            arguments.push(format!("--out={}", named.unwrap_or(output)).into());
+        // The agent reads k6's samples through an `--out` flag of its own. That makes k6 ignore the outputs in `K6_OUT`
+        // and in the config file, so repeat those as flags.
+        for mut output in outputs_to_repeat {
+            if let Some(runner) = self.name_in_files
+                && let Some(renamed) = value_with_name("out", &output, runner)
+            {
+                output = renamed;
+            }
+            arguments.push(format!("--out={output}").into());
         }
-        if has_output {
+        if user_has_outputs {
             arguments.extend(self.tag_flags());
         }
         if self.judges_thresholds {
@@ -122,7 +127,8 @@ impl AddedArguments<'_> {
             let flag = if is_before_v2 { "--no-summary" } else { "--summary-mode=disabled" };
             arguments.push(flag.into());
         }
-        if self.setup != Setup::K6 {
+        let k6_runs_setup = self.setup == Setup::K6;
+        if !k6_runs_setup {
             // The agent runs setup() through k6's API, before the start time.
             arguments.push("--no-setup".into());
         }
@@ -142,9 +148,9 @@ impl AddedArguments<'_> {
         let runner = if self.is_alone { None } else { Some(self.runner) };
         let mut new_tags = Vec::new();
         for (name, value) in [("script", self.script), ("runner", runner)] {
-            // Keep the user's tag of this name, because thresholds or queries may need it.
-            let has_tag_of_user = !self.options["tags"][name].is_null();
-            if !has_tag_of_user && let Some(value) = value {
+            // Never override a tag that the user set, because thresholds or queries may rely on it.
+            let is_set_by_user = !self.options["tags"][name].is_null();
+            if !is_set_by_user && let Some(value) = value {
                 new_tags.push((name, value));
             }
         }
@@ -153,19 +159,23 @@ impl AddedArguments<'_> {
         }
         let mut tags = Vec::new();
         // With a `--tag`, k6 ignores the script's tags, so repeat them.
-        for (name, value) in self.options["tags"].as_object().into_iter().flatten() {
-            // k6 rejects a flag without a value, though it accepts such a tag in a script.
-            if let Some(value) = value.as_str()
-                && !value.is_empty()
-            {
-                tags.push((name.as_str(), value));
+        if let Some(users_tags) = self.options["tags"].as_object() {
+            for (name, value) in users_tags {
+                // Skip empty tags, which k6 accepts in a script but rejects as a flag.
+                if let Some(value) = value.as_str()
+                    && !value.is_empty()
+                {
+                    tags.push((name.as_str(), value));
+                }
             }
         }
         tags.extend(new_tags);
-        let flags = tags
-            .into_iter()
-            .map(|(name, value)| format!("{name}={value}"));
-        flags.flat_map(|tag| ["--tag".into(), tag.into()]).collect()
+        let mut flags = Vec::new();
+        for (name, value) in tags {
+            flags.push("--tag".into());
+            flags.push(format!("{name}={value}").into());
+        }
+        flags
     }
 
     /// Gives this runner its share of the option `rps`, the maximum number of requests per second. k6 divides VUs and
@@ -179,45 +189,44 @@ impl AddedArguments<'_> {
             // For k6, 0 means no maximum.
             return None;
         }
-        // In the first example: 0, 3, 6 and 10 for the first 0, 1, 2 and 3 runners together.
-        let limit_of_first = |count: u32| {
-            let (numerator, denominator) = part.edge(count);
+        // Round down the running total instead of each share, so that no request per second is lost to rounding.
+        let total_before_runner = |index: u32| {
+            let (numerator, denominator) = part.segment_start(index);
             limit.saturating_mul(numerator) / denominator
         };
-        let limit_of_this = limit_of_first(part.index + 1) - limit_of_first(part.index);
+        let own_limit = total_before_runner(part.index + 1) - total_before_runner(part.index);
         // With more runners than requests per second, a runner's share can be 0. k6 would treat that as no maximum.
-        Some(format!("--rps={}", limit_of_this.max(1)).into())
+        Some(format!("--rps={}", own_limit.max(1)).into())
     }
 }
 
 /// Makes k6 generate a part of the load. For the first of three runners, that is the segment `0/3:1/3` of the sequence
 /// `0/3,1/3,2/3,3/3`.
 fn segment_flags(part: Part) -> Vec<OsString> {
-    let mut edges = Vec::new();
+    let mut boundaries = Vec::new();
     for index in 0..=part.runners {
-        let (numerator, denominator) = part.edge(index);
-        edges.push(format!("{numerator}/{denominator}"));
+        let (numerator, denominator) = part.segment_start(index);
+        boundaries.push(format!("{numerator}/{denominator}"));
     }
     let index = part.index as usize;
-    let segment = format!("{}:{}", edges[index], edges[index + 1]);
+    let segment = format!("{}:{}", boundaries[index], boundaries[index + 1]);
     if part.load != LoadPart::WHOLE {
-        // No runner generates the rest of the load. k6 must know that there is a rest, so that it spreads the runners'
-        // load evenly.
-        edges.push("1".to_owned());
+        // Add a last segment for the load that no runner generates. k6 needs it to spread the runners' load evenly.
+        boundaries.push("1".to_owned());
     }
     vec![
         "--execution-segment".into(),
         segment.into(),
         "--execution-segment-sequence".into(),
-        edges.join(",").into(),
+        boundaries.join(",").into(),
     ]
 }
 
 /// The Trend statistics that the user chose to see, such as `avg` and `p(95)`. None if they are k6's defaults.
 pub fn chosen_trend_stats(options: &Value) -> Option<Vec<String>> {
     let stats: Vec<String> = serde_json::from_value(options["summaryTrendStats"].clone()).ok()?;
-    let is_usual = stats.join(",") == USUAL_STATS;
-    if is_usual { None } else { Some(stats) }
+    let is_default = stats.join(",") == USUAL_STATS;
+    if is_default { None } else { Some(stats) }
 }
 
 #[cfg(test)]

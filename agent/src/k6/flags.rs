@@ -1,4 +1,5 @@
-//! Asks k6 which of its flags are switches, for k6 versions that are newer than this program.
+//! Asks k6 which of its flags are switches, meaning that they take no value. A newer k6 may have switches that the
+//! agent does not know.
 
 use std::process::{Command, Stdio};
 
@@ -27,20 +28,23 @@ pub fn with_script_found(command: K6Command) -> K6Command {
 fn switches(help: &str) -> Vec<String> {
     let mut switches = Vec::new();
     for line in help.lines() {
-        // A flag is alone in its line, or comes after its letter: `-q, --quiet`. Other lines can mention flags, too.
-        let Some((letter, flag)) = line.split_once("--") else {
+        // A line that defines a flag begins with it, or with its short form: `-q, --quiet`. If more text comes before
+        // the `--`, the line is a description that only mentions a flag.
+        let Some((before_flag, flag)) = line.split_once("--") else {
             continue;
         };
-        if letter.trim().len() > "-q,".len() {
+        let is_description = before_flag.trim().len() > "-q,".len();
+        if is_description {
             continue;
         }
-        // A flag with a value has the value's type as its second word: `vus int   number of virtual users`. A switch
-        // has several spaces there, so its second word is empty: `quiet   disable progress updates`. A value with `[=`
-        // is optional, as in `http-debug string[="headers"]`.
+        // If a flag takes a value, its type follows after a single space: `vus int   number of virtual users`. A switch
+        // is followed by several spaces, so the split gives an empty type: `quiet   disable progress updates`.
         let mut words = flag.split(' ');
         let name = words.next().unwrap_or_default();
         let type_of_value = words.next().unwrap_or_default();
-        if type_of_value.is_empty() || type_of_value.contains("[=") {
+        // A flag such as `http-debug string[="headers"]` counts as a switch, because it never consumes the next word.
+        let is_value_optional = type_of_value.contains("[=");
+        if type_of_value.is_empty() || is_value_optional {
             switches.push(name.to_owned());
         }
     }

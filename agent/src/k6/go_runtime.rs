@@ -9,39 +9,41 @@ use nix::unistd::{SysconfVar, sysconf};
 use crate::cli::Variables;
 use crate::health::Cgroup;
 
-/// k6 collects garbage when its memory has grown by this many percent. Go's default is 100, with which k6 spends a
-/// sixth of its CPU time on it. A larger value than this one saves little more.
-const GROWTH: &str = "400";
+/// The value for `GOGC`: by how many percent the heap may grow between garbage collections. With Go's default of 100,
+/// k6 spends a sixth of its CPU time collecting garbage. Going above 400 saves little more.
+const HEAP_GROWTH_PERCENT: &str = "400";
 /// The percentage of its container's memory above which k6 collects garbage more often. The rest is for the agent, and
 /// for memory that Go does not count.
-const SHARE_FOR_K6: u64 = 75;
+const MEMORY_PERCENT_FOR_K6: u64 = 75;
 
-/// The variables for k6. Values that the user set are kept.
+/// The environment variables that tune Go for k6, except those that the user has already set.
 ///
 /// `runners`: how many runners share this machine.
 pub fn variables(runners: u32) -> Variables {
     let container = Cgroup::of_this_container();
     let mut variables = Vec::new();
-    // Keep Go's default if no limit is known, because k6 could need more memory than there is.
+    // Raise GOGC only together with a memory limit, because k6 could run out of memory otherwise.
     if let Some(memory) = container.memory_limit().or_else(free_memory) {
-        let for_k6 = memory / 100 * SHARE_FOR_K6 / u64::from(runners.max(1));
-        variables.push(("GOGC", GROWTH.to_owned()));
-        variables.push(("GOMEMLIMIT", for_k6.to_string()));
+        let bytes_per_k6 = memory / 100 * MEMORY_PERCENT_FOR_K6 / u64::from(runners.max(1));
+        variables.push(("GOGC", HEAP_GROWTH_PERCENT.to_owned()));
+        variables.push(("GOMEMLIMIT", bytes_per_k6.to_string()));
     }
     if let Some(cpu_limit) = container.cpu_limit()
-        && let Ok(Some(cpus)) = sysconf(SysconfVar::_NPROCESSORS_ONLN)
+        && let Ok(Some(online_cpus)) = sysconf(SysconfVar::_NPROCESSORS_ONLN)
     {
-        let threads = threads(cpu_limit, cpus.unsigned_abs());
+        let threads = threads(cpu_limit, online_cpus.unsigned_abs());
         variables.push(("GOMAXPROCS", threads.to_string()));
     }
     variables.retain(|(name, _value)| env::var_os(name).is_none());
     variables
 }
 
-/// On how many CPUs at once k6 runs in a container with a CPU limit, by the rule in Go 1.25. With an older Go, k6 runs
-/// on all of the node's CPUs, and uses up its CPU time for 100 ms in a few milliseconds. Then the kernel pauses it for
-/// the rest. With a single CPU, it would need 16% less CPU time per request, but the slowest percent of the requests
-/// would seem to take 20 ms instead of 4 ms.
+/// The value for `GOMAXPROCS` in a container with a CPU limit: the limit rounded up, but at least 2, and at most the
+/// node's CPUs. Go 1.25 applies this rule itself. With an older Go, k6 would run on all of the node's CPUs, use up its
+/// CPU quota within a few milliseconds, and be throttled for the rest of each 100 ms period.
+///
+/// The minimum of 2 keeps latencies accurate. A single thread would need 16% less CPU time per request, but k6 would
+/// measure a p(99) of 20 ms instead of 4 ms.
 ///
 /// - `cpu_limit`: in thousandths of a CPU.
 /// - `cpus`: how many the node has.

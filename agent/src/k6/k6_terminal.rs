@@ -1,5 +1,5 @@
-//! A terminal for k6, which the agent reads from. If `tminus local` starts a single runner on the user's terminal, k6
-//! gets one as well, so that it prints its colours and its progress bar, as it does without tminus.
+//! A pseudo-terminal that k6 writes to and the agent reads from. It is used when `tminus local` starts a single runner
+//! on the user's terminal, so that k6 prints its colours and its progress bar, as it does without tminus.
 
 use std::convert::Infallible;
 use std::ffi::OsStr;
@@ -31,64 +31,65 @@ pub struct Terminal {
 
 /// Gives k6's terminal the size of the user's terminal.
 pub struct SizeCopier {
-    terminal: OwnedFd,
+    terminal_of_k6: OwnedFd,
     /// None if the agent has no such terminal. k6 then draws its progress bar for 80 columns.
     terminal_of_user: Option<File>,
 }
 
-/// Opens a terminal, and returns both of its ends. The second one is for k6. `NOCTTY` keeps this from becoming the
-/// terminal that sends signals to the agent itself, such as for Ctrl+C.
+/// Opens a pseudo-terminal, and returns the agent's end and k6's end.
 pub fn open() -> io::Result<(Terminal, OwnedFd)> {
+    // Both ends are opened with `NOCTTY`, so that this does not become the agent's controlling terminal.
     let own_end = openpt(OpenptFlags::RDWR | OpenptFlags::NOCTTY | OpenptFlags::CLOEXEC)?;
     // Without these two steps, the other end cannot be opened.
     grantpt(&own_end)?;
     unlockpt(&own_end)?;
-    let path = ptsname(&own_end, Vec::new())?;
+    let name_buffer = Vec::new();
+    let path = ptsname(&own_end, name_buffer)?;
     let k6_end = File::options()
         .read(true)
         .write(true)
         .custom_flags(OFlags::NOCTTY.bits().cast_signed())
         .open(OsStr::from_bytes(path.as_bytes()))?;
 
-    // Keep line breaks as k6 writes them, because the user's terminal adds what it needs.
+    // Turn off output processing, which converts `\n` to `\r\n`. The user's terminal does that itself later.
     let mut attributes = tcgetattr(&k6_end)?;
     attributes.output_modes.remove(OutputModes::OPOST);
     tcsetattr(&k6_end, OptionalActions::Now, &attributes)?;
 
     let size = SizeCopier {
-        terminal: own_end.try_clone()?,
+        terminal_of_k6: own_end.try_clone()?,
         terminal_of_user: File::open(TERMINAL_OF_USER).ok(),
     };
-    size.update()?;
-    // tokio has no type for terminals, so read this one like a pipe. tokio needs `NONBLOCK`, but would set that only
-    // for a real pipe.
+    size.copy_size()?;
+    // tokio has no type for terminals, so read this one like a pipe. The `unchecked` conversion skips the test for a
+    // real pipe, but does not set `NONBLOCK`, which tokio needs.
     fcntl_setfl(&own_end, fcntl_getfl(&own_end)? | OFlags::NONBLOCK)?;
     let output = Receiver::from_owned_fd_unchecked(own_end)?;
     Ok((Terminal { output, size }, k6_end.into()))
 }
 
 impl SizeCopier {
-    /// Copies the size whenever it changes, and then calls `notify_k6`. The kernel would notify k6 only if this were
-    /// its controlling terminal.
+    /// Runs forever. Copies the size whenever it changes, and then calls `notify_k6`. The kernel does not send k6 the
+    /// usual SIGWINCH, because this is not k6's controlling terminal.
     pub async fn follow(&self, notify_k6: impl Fn()) -> Infallible {
         loop {
             sleep(CHECK_SIZE_EVERY).await;
-            if let Ok(true) = self.update() {
+            if let Ok(true) = self.copy_size() {
                 notify_k6();
             }
         }
     }
 
-    /// Returns whether the size has changed.
-    fn update(&self) -> io::Result<bool> {
+    /// Copies the size once, and returns whether it changed.
+    fn copy_size(&self) -> io::Result<bool> {
         let Some(terminal_of_user) = &self.terminal_of_user else {
             return Ok(false);
         };
         let size = tcgetwinsize(terminal_of_user)?;
-        let before = tcgetwinsize(&self.terminal)?;
+        let before = tcgetwinsize(&self.terminal_of_k6)?;
         let has_changed = (size.ws_col, size.ws_row) != (before.ws_col, before.ws_row);
         if has_changed {
-            tcsetwinsize(&self.terminal, size)?;
+            tcsetwinsize(&self.terminal_of_k6, size)?;
         }
         Ok(has_changed)
     }

@@ -23,8 +23,9 @@ const LOG_MARKS: [&str; 6] = [" level=", r#""level":"#, "DEBU[", "INFO[", "WARN[
 /// Each error that ended an iteration contains one of these, as text or as JSON. Errors that the script logs with
 /// `console.error` do not name an executor.
 const EXCEPTION_MARKS: [&str; 2] = [" executor=", r#""executor":"#];
-/// On a terminal, the message of an entry ends where one of these fields begins.
-const FIELDS: [&str; 5] = [" error=", " executor=", " hint=", " scenario=", " source="];
+/// The fields that can follow a message. On a terminal, k6 does not quote the message, so they mark its end.
+const FIELDS_AFTER_MESSAGE: [&str; 5] =
+    [" error=", " executor=", " hint=", " scenario=", " source="];
 /// What k6 logs when a threshold with abortOnFail stops it early.
 const ABORT_ON_FAIL: &str = "abortOnFail enabled";
 /// How many errors are kept. With [`LONGEST_ERROR`], they fit into the 4 kB of a Kubernetes termination message.
@@ -40,12 +41,12 @@ pub struct LoggedErrors {
     /// The last lines that do not look like k6's log, the newest first. If k6 cannot start, they may say why.
     pub other_lines: Vec<String>,
     /// Whether a line says that a threshold with abortOnFail stopped k6. A script could log such a line, too.
-    pub names_abort_on_fail: bool,
+    pub mentions_abort_on_fail: bool,
     /// How many iterations threw an exception. k6 logs an entry for each, and has no metric for their number.
     pub exceptions: u64,
-    /// Whether the last log entry is an error that is not counted in `exceptions`. On a terminal, an entry can have
-    /// several lines, and only the last one shows whether the error is an exception.
-    is_in_error: bool,
+    /// Whether the current log entry is an error that may still turn out to be an exception. On a terminal, an entry
+    /// can span several lines, and only the last one contains the [`EXCEPTION_MARKS`].
+    may_be_exception: bool,
 }
 
 impl LoggedErrors {
@@ -54,16 +55,17 @@ impl LoggedErrors {
         let is_log = contains_any(&LOG_MARKS);
         let is_abort_on_fail = line.contains(ABORT_ON_FAIL);
         if is_abort_on_fail {
-            self.names_abort_on_fail = true;
+            self.mentions_abort_on_fail = true;
         }
         let is_error = is_abort_on_fail || contains_any(&ERROR_MARKS);
-        if is_log || is_error {
-            self.is_in_error = is_error;
+        let begins_entry = is_log || is_error;
+        if begins_entry {
+            self.may_be_exception = is_error;
         }
-        if self.is_in_error && contains_any(&EXCEPTION_MARKS) {
+        if self.may_be_exception && contains_any(&EXCEPTION_MARKS) {
             self.exceptions += 1;
             // Count the entry only once.
-            self.is_in_error = false;
+            self.may_be_exception = false;
         }
         let is_empty = line.trim().is_empty();
         if is_error {
@@ -77,11 +79,11 @@ impl LoggedErrors {
     fn keep_other_line(&mut self, line: &str) {
         // The lines of a stack trace begin with a tab, and belong to the message before them.
         let is_continued = line.starts_with('\t');
-        match self.other_lines.first_mut() {
-            Some(message) if is_continued => {
-                *message = logged_message(&format!("{message} {line}"))
-            }
-            _ => keep_newest(&mut self.other_lines, line),
+        if is_continued && let Some(newest) = self.other_lines.first_mut() {
+            // `logged_message` collapses the whitespace, and limits the length.
+            *newest = logged_message(&format!("{newest} {line}"));
+        } else {
+            keep_newest(&mut self.other_lines, line);
         }
     }
 }
@@ -95,15 +97,19 @@ fn keep_newest(kept: &mut Vec<String>, line: &str) {
 /// Copies k6's standard output, or everything that it writes to a terminal.
 pub struct StdoutReader {
     logged: LoggedErrors,
-    /// Empty while k6 is paused.
+    /// Unset while k6 is paused. The agent sets it when it resumes k6.
     resumed_at: ResumedAt,
-    /// Whether the last line was skipped, because it shows the progress of a paused k6.
-    has_left_out_line: bool,
+    /// Whether the previous line was left out of the copy, because it shows the progress of a paused k6.
+    is_previous_line_hidden: bool,
 }
 
 impl StdoutReader {
     pub fn new(resumed_at: ResumedAt) -> Self {
-        Self { logged: LoggedErrors::default(), resumed_at, has_left_out_line: false }
+        Self {
+            logged: LoggedErrors::default(),
+            resumed_at,
+            is_previous_line_hidden: false,
+        }
     }
 
     /// Copies the output to its end. The output only contains errors if it goes to a terminal, or if the user sends
@@ -113,35 +119,39 @@ impl StdoutReader {
         self.logged
     }
 
+    /// Collects any error in the line. Empties the line if it shows the progress of a paused k6.
     fn read_line(&mut self, line: &mut Vec<u8>) {
-        // k6 writes UTF-8. If a script writes anything else, the line is copied unchanged.
+        // A line that is not UTF-8 counts as empty text, so nothing below matches its content.
         let text = plain_text(str::from_utf8(line).unwrap_or_default());
         let is_progress_on_terminal = is_progress(line);
         if !is_progress_on_terminal {
             self.logged.read_line(&text);
         }
         let is_paused = self.resumed_at.get().is_none();
-        let leaves_out_line = if begins_progress(line) {
+        // On a terminal, k6 draws its progress as a block of lines, and later moves the cursor up by their number to
+        // redraw it. The first line therefore decides whether the whole block is hidden.
+        let begins_progress_block = begins_progress(line);
+        let continues_progress_block = is_progress_on_terminal && !begins_progress_block;
+        let is_hidden = if begins_progress_block {
             is_paused
-        } else if is_progress_on_terminal {
-            // k6 draws several progress lines together, and later moves up by their number. So show all of them, or
-            // none.
-            self.has_left_out_line
+        } else if continues_progress_block {
+            self.is_previous_line_hidden
         } else {
-            is_paused && is_progress_while_paused(&text, self.has_left_out_line)
+            is_paused && is_progress_while_paused(&text, self.is_previous_line_hidden)
         };
-        if leaves_out_line {
+        if is_hidden {
             line.clear();
-        } else if self.has_left_out_line {
-            // The last progress is not on the terminal. If k6 moved up, it would overwrite other text.
+        } else if self.is_previous_line_hidden {
+            // Remove k6's command to move the cursor up. The block that it wants to overwrite was hidden, so it would
+            // overwrite other text.
             *line = without_going_back(line).to_owned();
         }
-        self.has_left_out_line = leaves_out_line;
+        self.is_previous_line_hidden = is_hidden;
     }
 }
 
-/// Whether a line shows the progress of a paused k6. Each second, a paused k6 prints `Run … paused`, then a line for
-/// each scenario, and an empty line.
+/// Whether a line shows the progress of a paused k6 that has no terminal. Each second, it prints `Run … paused`, then a
+/// line such as `default [ 0% ]` for each scenario, and an empty line.
 ///
 /// `last_was_progress`: whether the line before this one shows the progress, too.
 fn is_progress_while_paused(line: &str, last_was_progress: bool) -> bool {
@@ -178,8 +188,8 @@ async fn copy_lines(
         // An error means that the agent's own output is closed. Keep reading k6's output to its end, because k6 would
         // exit early otherwise.
         let _ = to.write_all(&line).await;
-        // Flush lines together if they arrived together, because each flush wakes another thread, which may need more
-        // CPU than k6's test.
+        // Flush only when no more input is waiting. Each flush wakes another thread, and doing that for every line can
+        // cost more CPU time than the test itself.
         if from.buffer().is_empty() {
             let _ = to.flush().await;
         }
@@ -198,7 +208,7 @@ pub fn logged_message(line: &str) -> String {
         Some(Entry { message, error: None }) => message,
         None => line.to_owned(),
     };
-    // A script can log colours. There may be line breaks, too, as in a stack trace.
+    // Make it one plain line: remove the colours that a script can log, and the line breaks of a stack trace.
     let text = without_terminal_commands(&text);
     let words: Vec<&str> = text.split_whitespace().collect();
     words.join(" ").chars().take(LONGEST_ERROR).collect()
@@ -231,10 +241,12 @@ fn read_text(line: &str) -> Option<Entry> {
 fn read_text_on_terminal(line: &str) -> Option<Entry> {
     let (_, seconds_and_message) = line.split_once("ERRO[")?;
     let (_seconds, message_and_fields) = seconds_and_message.split_once("] ")?;
-    let positions = FIELDS
-        .iter()
-        .filter_map(|field| message_and_fields.find(field));
-    let end_of_message = positions.min().unwrap_or(message_and_fields.len());
+    let mut end_of_message = message_and_fields.len();
+    for field in FIELDS_AFTER_MESSAGE {
+        if let Some(start_of_field) = message_and_fields.find(field) {
+            end_of_message = end_of_message.min(start_of_field);
+        }
+    }
     let (message, fields) = message_and_fields.split_at(end_of_message);
     Some(Entry {
         // The line is padded with spaces up to the fields.
@@ -248,22 +260,26 @@ fn read_fields(text: &str) -> BTreeMap<&str, String> {
     let mut fields = BTreeMap::new();
     let mut rest = text;
     while let Some((before, value_and_rest)) = rest.split_once('=') {
+        // The field's name is the last word before the `=`.
         let name = before.rsplit(' ').next().unwrap_or_default();
-        let value;
-        if let Some(quoted) = value_and_rest.strip_prefix('"') {
-            (value, rest) = unquote(quoted);
-        } else {
-            let (word, after) = value_and_rest
-                .split_once(' ')
-                .unwrap_or((value_and_rest, ""));
-            (value, rest) = (word.to_owned(), after);
-        }
+        let (value, after_value) = read_value(value_and_rest);
         fields.insert(name, value);
+        rest = after_value;
     }
     fields
 }
 
-/// Reads a text that Go quoted, and returns it with what follows the closing quote.
+/// Reads the value at the start of `text`, which is either quoted or a single word. Returns it and the remaining text.
+fn read_value(text: &str) -> (String, &str) {
+    if let Some(after_opening_quote) = text.strip_prefix('"') {
+        return unquote(after_opening_quote);
+    }
+    let (word, rest) = text.split_once(' ').unwrap_or((text, ""));
+    (word.to_owned(), rest)
+}
+
+/// Reads a Go string literal, starting after its opening quote. Returns its content and the text after the closing
+/// quote.
 fn unquote(text: &str) -> (String, &str) {
     let mut unquoted = String::new();
     let mut chars = text.chars();
@@ -277,9 +293,10 @@ fn unquote(text: &str) -> (String, &str) {
     (unquoted, chars.as_str())
 }
 
-/// Reads what follows a `\`, such as `n` for a line break, or `x1b`.
+/// Decodes the escape sequence after a `\`, such as `x1b`. Line breaks and tabs become spaces. None if the character
+/// should be dropped.
 fn read_escaped(chars: &mut Chars) -> Option<char> {
-    let number_of_digits = match chars.next()? {
+    let hex_digit_count = match chars.next()? {
         'x' => 2,
         'u' => 4,
         'U' => 8,
@@ -288,7 +305,7 @@ fn read_escaped(chars: &mut Chars) -> Option<char> {
         'a' | 'b' => return None,
         quote_or_backslash => return Some(quote_or_backslash),
     };
-    let digits: String = chars.take(number_of_digits).collect();
+    let digits: String = chars.take(hex_digit_count).collect();
     char::from_u32(u32::from_str_radix(&digits, 16).ok()?)
 }
 

@@ -6,9 +6,10 @@ use std::path::{Path, PathBuf};
 
 use protocol::k6_command::{WRITING_FLAGS, rewrite_path_in_value, variable_for_flag};
 
-/// `tminus local` sets this variable to the runner's name if there are several.
+/// `tminus local` sets this environment variable to the runner's name if it starts several runners.
 const NAME_IN_FILES: &str = "TMINUS_NAME_IN_FILES";
-/// Settings that name a file to write, and have no flag, but only a variable, such as K6_WEB_DASHBOARD_EXPORT.
+/// [`WRITING_FLAGS`] lists the k6 flags that name a file to write. These settings name one too, but exist only as
+/// environment variables, such as `K6_WEB_DASHBOARD_EXPORT`.
 const WITHOUT_FLAG: [&str; 3] =
     ["web-dashboard-export", "web-dashboard-record", "web-dashboard-report"];
 
@@ -18,23 +19,27 @@ pub fn name_in_files() -> Option<String> {
 }
 
 /// Returns a flag's value with a runner's name in its file names: `csv=rows.runner-1.csv` for `csv=rows.csv`. None if
-/// the value stays unchanged.
+/// the value stays unchanged. This also gives a web dashboard a port of its own.
 pub fn value_with_name(flag: &str, value: &str, runner: &str) -> Option<String> {
     if !WRITING_FLAGS.contains(&flag) {
         return None;
     }
-    // Several runners' dashboards cannot share a port. With 0, each uses a free one.
-    if let Some(settings) = value.strip_prefix("web-dashboard=")
-        && let Some(port_setting) = settings
-            .split(['&', ','])
-            .find(|setting| setting.starts_with("port="))
-    {
-        let without_port = value.replace(port_setting, "port=0");
-        return Some(with_named_files(flag, &without_port, runner).unwrap_or(without_port));
+    if let Some(port_setting) = dashboard_port_setting(value) {
+        // Several runners' dashboards cannot share a port. With 0, each uses a free one.
+        let with_free_port = value.replace(port_setting, "port=0");
+        let with_files_renamed = with_named_files(flag, &with_free_port, runner);
+        return Some(with_files_renamed.unwrap_or(with_free_port));
     }
     with_named_files(flag, value, runner)
 }
 
+/// Finds `port=5665` in `web-dashboard=port=5665&report=day.html`.
+fn dashboard_port_setting(value: &str) -> Option<&str> {
+    let mut settings = value.strip_prefix("web-dashboard=")?.split(['&', ',']);
+    settings.find(|setting| setting.starts_with("port="))
+}
+
+/// Adds the runner's name to the file names in a flag's value. None if the value stays unchanged.
 fn with_named_files(flag: &str, value: &str, runner: &str) -> Option<String> {
     let changed = rewrite_path_in_value(flag, value, |path| with_name(path, runner))?;
     Some(changed.to_string_lossy().into_owned())
@@ -57,11 +62,12 @@ pub fn variables_with_name(runner: &str) -> Vec<(String, String)> {
 /// `results/rows.runner-1.csv` for `results/rows.csv`. None if the path already contains the runner's name, or if it
 /// leads to standard output or a device.
 fn with_name(path: &Path, runner: &str) -> Option<PathBuf> {
-    let is_no_file =
+    let is_not_a_file =
         path == Path::new("-") || path.as_os_str().is_empty() || path.starts_with("/dev");
-    if is_no_file || path.to_string_lossy().contains(runner) {
+    if is_not_a_file || path.to_string_lossy().contains(runner) {
         return None;
     }
+    // Replace the extension with the runner's name, then append the original extension again.
     let with_runner = path.with_extension(runner);
     Some(match path.extension() {
         Some(extension) => with_runner.with_added_extension(extension),

@@ -40,9 +40,9 @@ pub struct Script {
     pub has_handle_summary: bool,
     /// Whether the code mentions setup(), and so probably has one.
     pub has_setup: bool,
-    /// The whole test. None if k6 cannot pack it, or if there is no room for it.
+    /// The whole test. None if k6 cannot pack it, or if there is no disk space for it.
     pub archive: Option<Archive>,
-    /// Why nothing is known about the test.
+    /// The error, if k6 could not read the test. The other fields are then only defaults.
     pub unknown_because: Option<String>,
 }
 
@@ -68,10 +68,11 @@ pub fn read(
         Ok(mut script) => {
             if k6.switch("no-thresholds") == Some(true) {
                 // The user wants k6 to ignore the script's thresholds.
-                script.options["thresholds"].take();
+                script.options["thresholds"] = Value::Null;
             }
             add_thresholds(&mut script.options, added);
-            if !is_older_than(&script.k6_version, 2, 1) {
+            let is_before_v2_1 = is_older_than(&script.k6_version, 2, 1);
+            if !is_before_v2_1 {
                 let_vus_replace_scenarios(&mut script.options);
             }
             script
@@ -91,29 +92,35 @@ fn pack_and_read(
     standard_input: &StandardInput,
     folder: &Path,
 ) -> Result<Script, String> {
+    // The names of the flags that `k6 archive` does not get, separated by spaces.
     let mut left_out_flags = FLAGS_NOT_FOR_ARCHIVE.to_owned();
-    // k6 before 0.52 would treat `-` as a file name.
+    // Not the usual `-`, because k6 before 0.52 would treat that as a file name.
     let to_stdout = ["--archive-out", "/dev/stdout"];
     loop {
-        // With None, each flag keeps its value.
-        let new_value = |_flag: &str, _value: &str| None;
-        let words = k6.with_action("archive", &to_stdout, &left_out_flags, new_value);
+        let keep_value = |_flag: &str, _value: &str| None;
+        let words = k6.with_action("archive", &to_stdout, &left_out_flags, keep_value);
         let reason = match run_archive_command(&words, variables, standard_input, folder) {
             Ok(script) => return Ok(script),
             Err(error) => error.to_string(),
         };
-        // `k6 archive` of a newer k6 may reject more flags than `FLAGS_NOT_FOR_ARCHIVE` lists. Try again without this
-        // one, because it does not change the archive.
-        let unknown_flag = reason.split_once(UNKNOWN_FLAG).map(|(_, flag)| flag.trim());
-        match unknown_flag {
-            Some(flag) if k6.flag_names().any(|name| name == flag) => {
-                left_out_flags = format!("{left_out_flags} {flag}");
-            }
-            _ => return Err(reason),
-        }
+        // `k6 archive` of a newer k6 may reject more flags than `FLAGS_NOT_FOR_ARCHIVE` lists. Try again without the
+        // rejected flag: one that `k6 archive` does not know cannot affect the archive.
+        let Some(flag) = rejected_flag(&reason, k6) else {
+            return Err(reason);
+        };
+        left_out_flags = format!("{left_out_flags} {flag}");
     }
 }
 
+/// The flag in the user's command that an error from k6 rejects as unknown. None for any other error.
+fn rejected_flag<'a>(error: &'a str, k6: &K6Command) -> Option<&'a str> {
+    let (_, after_message) = error.split_once(UNKNOWN_FLAG)?;
+    let flag = after_message.trim();
+    let is_users_flag = k6.flag_names().any(|name| name == flag);
+    is_users_flag.then_some(flag)
+}
+
+/// Runs `k6 archive`, and reads its output. If k6 fails, the error is the last line of its log.
 fn run_archive_command(
     words: &[OsString],
     variables: &Variables,
@@ -126,10 +133,12 @@ fn run_archive_command(
         .args(&words[1..])
         .envs(variables.iter().cloned())
         .env("K6_LOG_OUTPUT", "stderr")
+        // The input is empty unless the script itself comes from there, as in `k6 run -`.
         .stdin(standard_input.or_nothing()?)
         .stdout(Stdio::piped())
         .stderr(log.try_clone()?);
     if env::var_os(ENVIRONMENT_SWITCH).is_none() {
+        // Let the script see the environment as it will in `k6 run`, because its options may depend on it.
         command.env(ENVIRONMENT_SWITCH, "true");
     }
     signals::end_with_parent(&mut command, Signal::SIGKILL);
@@ -140,10 +149,10 @@ fn run_archive_command(
     if child.wait()?.success() {
         return Ok(script?);
     }
-    let mut text = Vec::new();
+    let mut bytes = Vec::new();
     log.rewind()?;
-    log.read_to_end(&mut text)?;
-    let text = String::from_utf8_lossy(&text);
+    log.read_to_end(&mut bytes)?;
+    let text = String::from_utf8_lossy(&bytes);
     let last_line = text.lines().rfind(|line| !line.trim().is_empty());
     bail!(logged_message(last_line.unwrap_or("k6 archive fails")))
 }
@@ -152,8 +161,8 @@ fn run_archive_command(
 fn read_archive(archive: &mut ChildStdout, folder: &Path) -> io::Result<Script> {
     let mut script = Script::default();
     let mut script_url = String::new();
-    let mut copying = Copying { from: archive, copy: unnamed_file(folder).ok() };
-    for entry in tar::Archive::new(&mut copying).entries()? {
+    let mut reader = CopyingReader { from: archive, copy: unnamed_file(folder).ok() };
+    for entry in tar::Archive::new(&mut reader).entries()? {
         let entry = entry?;
         let name = entry.path()?.into_owned();
         if name == Path::new(METADATA) {
@@ -167,21 +176,21 @@ fn read_archive(archive: &mut ChildStdout, folder: &Path) -> io::Result<Script> 
             script.has_setup |= contains(&code, b"setup");
         }
     }
-    // Copy the empty blocks at the end of the archive, too.
-    io::copy(&mut copying, &mut io::sink())?;
-    let copy = copying.copy;
+    // Read to the very end, so that the copy also gets the empty blocks that end a tar file.
+    io::copy(&mut reader, &mut io::sink())?;
+    let copy = reader.copy;
     script.archive = copy.map(|file| Archive::new(file, script_url, folder));
     Ok(script)
 }
 
-/// Copies what it reads.
-struct Copying<'a> {
+/// A reader that also writes everything it reads to a file, like `tee`.
+struct CopyingReader<'a> {
     from: &'a mut ChildStdout,
-    /// None if there is no room for it.
+    /// None if the file could not be created or written, for example on a full disk. Reading continues without it.
     copy: Option<File>,
 }
 
-impl Read for Copying<'_> {
+impl Read for CopyingReader<'_> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         let length = self.from.read(buffer)?;
         if let Some(copy) = &mut self.copy
@@ -193,18 +202,18 @@ impl Read for Copying<'_> {
     }
 }
 
-/// Since v2.1, k6 ignores `scenarios` if the option `vus` is set, and no other option of this kind. It then runs one
-/// iteration for each VU.
+/// Changes the options to what k6 really runs. Since v2.1, k6 ignores `scenarios` if `vus` is set without `iterations`,
+/// `duration` or `stages`. It then runs one iteration per VU.
 fn let_vus_replace_scenarios(options: &mut Value) {
     let vus = options["vus"].clone();
     let is_set = |name: &str| !options[name].is_null();
     if is_set("vus") && !is_set("iterations") && !is_set("duration") && !is_set("stages") {
-        options["scenarios"].take();
+        options["scenarios"] = Value::Null;
         options["iterations"] = vus;
     }
 }
 
-/// Whether a k6 version, such as `2.2.0`, is older than another one. False if it is unknown.
+/// Whether a k6 version, such as `2.2.0`, is older than `major.minor`. False if it is unknown.
 pub fn is_older_than(version: &str, major: u32, minor: u32) -> bool {
     let mut numbers = version.split('.').map(str::parse::<u32>);
     match (numbers.next(), numbers.next()) {
@@ -217,10 +226,10 @@ fn text(value: &Value) -> String {
     value.as_str().unwrap_or_default().to_owned()
 }
 
-/// Whether an archive entry is a module.
+/// Whether an archive entry contains JavaScript or TypeScript.
 fn is_code(name: &Path) -> bool {
     let extension = name.extension().unwrap_or_default().to_string_lossy();
-    name == Path::new(MAIN_MODULE) || ["js", "mjs", "cjs", "ts"].contains(&&*extension)
+    name == Path::new(MAIN_MODULE) || ["js", "mjs", "cjs", "ts"].contains(&extension.as_ref())
 }
 
 fn read_all(mut entry: Entry<impl Read>) -> io::Result<Vec<u8>> {

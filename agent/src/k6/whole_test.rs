@@ -16,8 +16,9 @@ use super::archive::{Archive, command_for_module, literal};
 use super::log::logged_message;
 use crate::cli::Variables;
 
-/// The module that k6 runs.
-const WHOLE_TEST: &str = include_str!("whole_test.js");
+/// The JavaScript module that k6 runs in place of the script. It calls the script's handleSummary(), and prints the
+/// result to standard output as JSON.
+const SUMMARY_MODULE: &str = include_str!("whole_test.js");
 
 /// The flags in the user's command that this k6 process also gets.
 const KEPT_FLAGS: [&str; 7] = [
@@ -29,8 +30,10 @@ const KEPT_FLAGS: [&str; 7] = [
     "no-color",
     "secret-source",
 ];
-/// These keep k6 from generating load. It still needs one iteration, because it refuses to run without any.
+/// These flags make k6 run a single iteration, which the module leaves empty, and do nothing else. k6 refuses to run
+/// without any iterations.
 const ADDED_FLAGS: [&str; 8] = [
+    // An empty address turns off k6's REST API.
     "--address=",
     "--iterations=1",
     "--no-teardown",
@@ -41,8 +44,9 @@ const ADDED_FLAGS: [&str; 8] = [
     "--vus=1",
 ];
 /// With these variables, k6 sends its samples nowhere, calls handleSummary(), and exits.
-const VARIABLES: [(&str, &str); 6] = [
+const FIXED_VARIABLES: [(&str, &str); 6] = [
     ("K6_LINGER", "false"),
+    // The module has its own setup(), which only returns the saved data for handleSummary().
     ("K6_NO_SETUP", "false"),
     ("K6_NO_SUMMARY", "false"),
     ("K6_OUT", ""),
@@ -58,12 +62,13 @@ pub struct WholeTest<'a> {
     pub paths_in_order: Vec<String>,
     /// What setup() returned, as JSON. Empty if that is unknown.
     pub setup_data: &'a str,
-    /// Whether the user sees the `stdout` that handleSummary() returns on a terminal.
+    /// Whether the summary will be shown on a terminal. The script gets this as `data.state.isStdOutTTY`.
     pub is_on_terminal: bool,
 }
 
 /// Returns what the script's handleSummary() returns for the metrics of all runners.
 ///
+/// - `variables`: the agent's environment variables for the script.
 /// - `folder`: where to put temporary files.
 /// - `limit`: how long handleSummary() may take.
 pub async fn summarize(
@@ -75,13 +80,15 @@ pub async fn summarize(
     limit: Duration,
 ) -> Result<ScriptSummary> {
     let setup_data = if test.setup_data.is_empty() { "undefined" } else { test.setup_data };
+    // Each of these texts in the module is replaced with a JavaScript expression.
     let placeholders = [
         ("'IS_ON_TERMINAL'", test.is_on_terminal.to_string()),
         ("'PATHS_IN_ORDER'", json!(test.paths_in_order).to_string()),
         ("'FIGURES_OF_ALL'", literal(test.figures_of_all)),
+        // This becomes the body of an arrow function, where an object needs parentheses.
         ("'SETUP_DATA'", format!("({setup_data})")),
     ];
-    let module = archive.with_module(WHOLE_TEST, &placeholders)?;
+    let module = archive.with_module(SUMMARY_MODULE, &placeholders)?;
     // The user's config file may set outputs, so k6 gets an empty one.
     let config_file = folder.join("empty-config.json");
     fs::write(&config_file, "{}")?;
@@ -90,18 +97,19 @@ pub async fn summarize(
     added_flags.push(&config_flag);
 
     let words = command_for_module(k6, "run", &KEPT_FLAGS, &added_flags);
+    let module_as_stdin = module.or_nothing()?;
     let mut command = Command::new(&words[0]);
     command
         .args(&words[1..])
         .envs(variables)
-        .envs(VARIABLES)
+        .envs(FIXED_VARIABLES)
         .kill_on_drop(true)
-        .stdin(module.or_nothing()?);
+        .stdin(module_as_stdin);
     signals::end_with_parent(command.as_std_mut(), Signal::SIGKILL);
-    let Ok(ended) = timeout(limit, command.output()).await else {
+    let Ok(output) = timeout(limit, command.output()).await else {
         bail!("it took longer than {limit:?}");
     };
-    let Output { status, stdout, stderr } = ended?;
+    let Output { status, stdout, stderr } = output?;
     let log = String::from_utf8_lossy(&stderr);
     // The script's log output belongs in this runner's log.
     eprint!("{log}");
