@@ -1,10 +1,10 @@
 //! Finds the current time in UTC, and its possible error: the earliest and the latest time that it can be now.
 //!
 //! The clock is measured regularly, by asking NTP servers or the kernel, which also report their possible error. All
-//! measurements are combined: the time is in the range that they share.
+//! measurements are combined: the true time is in the range where they overlap.
 //!
 //! If chronyd or a PTP daemon sets this machine's own clock, that clock is more exact than any NTP server's answer.
-//! Runners then start by it unless the servers contradict it, so all pods of a node start by the same clock.
+//! Runners then use it unless the servers contradict it, so all pods on a node use the same clock.
 
 mod kernel;
 mod majority;
@@ -24,10 +24,10 @@ pub use measurement::{Bounds, ClockError, Measurement, largest_drift};
 /// What the clock showed when this runner resumed its paused k6. Empty before that.
 pub type ResumedAt = Arc<OnceLock<Bounds>>;
 
-/// How often to measure the clock. In between, the error grows by 16 s × 500 ppm = 8 ms.
+/// How often to measure the clock. A clock can drift by 0.5 ms per second, so the error grows by 8 ms in between.
 const MEASURE_EVERY: Duration = Duration::from_secs(16);
 /// The largest clock error with which a runner may start, unless the user sets another one.
-const MAX_ERROR: Duration = Duration::from_millis(50);
+const DEFAULT_MAX_ERROR: Duration = Duration::from_millis(50);
 
 /// A clock that is measured regularly. Clones share their measurements.
 #[derive(Debug, Clone)]
@@ -35,14 +35,14 @@ pub struct Clock {
     source: TimeSource,
     /// The largest error with which a runner may start.
     pub max_error: Duration,
-    known_error: KnownError,
+    error_bound: ErrorBound,
     /// The measurement in use, or why there is none.
     measurement: Arc<Mutex<Result<Measurement, ClockError>>>,
 }
 
-/// Whether the clock's largest possible error must be known.
+/// Whether a runner needs an upper bound for its clock's error.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum KnownError {
+enum ErrorBound {
     /// No runner may start without it.
     Required,
     /// If there is no measurement with a known and small error, use this machine's clock, whatever its error.
@@ -53,20 +53,20 @@ enum KnownError {
 
 impl Clock {
     pub fn new(options: &ClockSource) -> Self {
-        let known_error = if options.require_ntp {
-            KnownError::Required
+        let error_bound = if options.require_ntp {
+            ErrorBound::Required
         } else if options.ntp == TimeSource::None {
-            KnownError::NotNeeded
+            ErrorBound::NotNeeded
         } else if options.ntp == TimeSource::Auto && options.max_clock_error.is_none() {
-            KnownError::Preferred
+            ErrorBound::Preferred
         } else {
-            // The user set NTP servers, or the largest error.
-            KnownError::Required
+            // The user set NTP servers or `--max-clock-error`, and so expects the clock to be checked.
+            ErrorBound::Required
         };
         Self {
             source: options.ntp.clone(),
-            max_error: options.max_clock_error.unwrap_or(MAX_ERROR),
-            known_error,
+            max_error: options.max_clock_error.unwrap_or(DEFAULT_MAX_ERROR),
+            error_bound,
             measurement: Arc::new(Mutex::new(Err(ClockError::NotReadYet))),
         }
     }
@@ -97,7 +97,7 @@ impl Clock {
             TimeSource::None => {
                 let measurement = kernel::clock_as_it_is()?;
                 // The user combined `--ntp none` with `--require-ntp`.
-                if self.known_error == KnownError::Required {
+                if self.error_bound == ErrorBound::Required {
                     return Err(ClockError::NotMeasured);
                 }
                 Ok(measurement)
@@ -105,15 +105,14 @@ impl Clock {
         }
     }
 
-    /// Returns the measurement to use from now on.
-    ///
-    /// `previous`: the one used until now.
+    /// Returns the measurement to use from now on, given the `latest` one and the `previous` one that was in use.
     fn choose(
         &self,
         latest: Result<Measurement, ClockError>,
         previous: &Result<Measurement, ClockError>,
     ) -> Result<Measurement, ClockError> {
-        if self.known_error == KnownError::NotNeeded {
+        if self.error_bound == ErrorBound::NotNeeded {
+            // This is only a reading of this machine's clock, so there is nothing to combine.
             return latest;
         }
         let combined = match (latest, previous) {
@@ -123,11 +122,10 @@ impl Clock {
             // There is no previous measurement to keep.
             (latest, _) => latest,
         };
-        // The error grows until the start time, and no runner starts if it is above `max_error` by then. A runner that
-        // can use this machine's clock instead has to switch to it before that.
-        if self.known_error == KnownError::Preferred
-            && possible_error(&combined) > self.max_error * 9 / 10
-        {
+        // A runner refuses to start if its error exceeds `max_error`, and the error keeps growing after a measurement.
+        // So fall back to this machine's unchecked clock a little earlier, at 90% of `max_error`.
+        let may_fall_back = self.error_bound == ErrorBound::Preferred;
+        if may_fall_back && possible_error(&combined) > self.max_error * 9 / 10 {
             let reason = match combined {
                 Ok(_) => "its error is too large".to_owned(),
                 Err(error) => error.to_string(),
@@ -147,7 +145,7 @@ impl Clock {
         Ok(self.measurement()?.now())
     }
 
-    /// Reads the clock, and fails if it is not good enough to start by.
+    /// Reads the clock, and fails if it is not accurate enough to start the test.
     pub fn check(&self) -> Result<Bounds, ClockError> {
         self.now()?.within(self.max_error)
     }
@@ -159,8 +157,8 @@ impl Clock {
     }
 }
 
-/// The largest possible error now if this measurement is used. [`Duration::MAX`] if it is unknown, or if there is no
-/// measurement.
+/// How far off the current time can be according to this measurement. [`Duration::MAX`] if that is unknown, or if there
+/// is no measurement.
 fn possible_error(measurement: &Result<Measurement, ClockError>) -> Duration {
     match measurement {
         Ok(measurement) => measurement.now().error().unwrap_or(Duration::MAX),

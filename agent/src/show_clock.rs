@@ -1,4 +1,4 @@
-//! `tminus-agent clock`: shows whether a runner could start by this machine's clock.
+//! `tminus-agent clock`: shows whether this machine's clock is accurate enough for a runner.
 
 use protocol::{Output, exit};
 use serde_json::json;
@@ -21,7 +21,7 @@ pub async fn show_clock(options: &ClockOptions) -> u8 {
     }
 }
 
-/// `reading`: the time with its error, or why no runner could start by this clock.
+/// `reading`: the time with its possible error, or why the clock is not accurate enough.
 fn as_json(reading: &Result<Bounds, ClockError>) -> String {
     let document = match reading {
         Ok(now) => json!({

@@ -4,8 +4,8 @@ use chrono::{DateTime, TimeDelta, Utc};
 
 use super::measurement::{ClockError, Measurement, read_both_clocks};
 
-/// A day before this program was written. A clock that shows an earlier time was never set.
-const FIRST_DAY: DateTime<Utc> =
+/// This day is in the past, so a clock that shows an earlier time was never set.
+const EARLIEST_PLAUSIBLE_TIME: DateTime<Utc> =
     DateTime::from_timestamp_secs(1_767_225_600).expect("this is 2026-01-01");
 /// This is added to the error that the kernel knows. chronyd corrects the clock gradually by changing its speed, and
 /// the kernel does not know how much of the last correction is still to come.
@@ -13,8 +13,9 @@ const MARGIN: TimeDelta = TimeDelta::milliseconds(10);
 
 /// Uses this machine's clock as it is, with an unknown error. Fails if it was never set.
 pub fn clock_as_it_is() -> Result<Measurement, ClockError> {
+    // The raw clock counts from about when the machine booted. `zero_time` is the UTC time at which it showed zero.
     let (raw, now) = read_both_clocks();
-    if now < FIRST_DAY {
+    if now < EARLIEST_PLAUSIBLE_TIME {
         return Err(ClockError::InThePast(now));
     }
     let zero_time = now - raw;
@@ -22,7 +23,7 @@ pub fn clock_as_it_is() -> Result<Measurement, ClockError> {
         made_at: raw,
         zero_time: zero_time..=zero_time,
         is_error_known: false,
-        // No other clock is known to be more exact, and all runners on this machine have this one.
+        // This means "prefer this machine's clock": no better one is known, and all runners here share it.
         is_machine_exact: true,
     })
 }
@@ -32,8 +33,8 @@ pub fn is_clock_exact() -> bool {
     read_state().is_some_and(|timex| !is_corrected_by_kernel(&timex))
 }
 
-/// Whether a daemon reports the clock's error to the kernel, which then corrects the clock. systemd-timesyncd and ntpd
-/// do so. chronyd and PTP daemons change the clock's speed themselves.
+/// Whether the time daemon leaves it to the kernel to correct the clock, as systemd-timesyncd and ntpd do. The more
+/// exact chronyd and PTP daemons change the clock's speed themselves.
 fn is_corrected_by_kernel(timex: &libc::timex) -> bool {
     timex.status & libc::STA_PLL != 0
 }
@@ -44,16 +45,17 @@ fn largest_error(timex: &libc::timex) -> Option<TimeDelta> {
     // as time passes.
     let estimated = timex.esterror;
     let largest = timex.maxerror;
-    // systemd-timesyncd does not measure the error, and sets both fields to 0. If chronyd sets `esterror` to 0, the
-    // error is less than a microsecond.
+    // systemd-timesyncd does not measure the error, and sets both fields to 0. chronyd can also report an estimate of
+    // 0, for an error below a microsecond, but it does not let the kernel correct the clock.
     let is_timesyncd = estimated == 0 && is_corrected_by_kernel(timex);
-    // ptp4l does not measure the error either, and sets only `maxerror` to 0. `esterror` is still 16 s, as after a boot.
-    let is_measured = estimated <= largest && !is_timesyncd;
-    if !is_measured {
+    // ptp4l does not measure the error either. It resets `maxerror`, but leaves `esterror` at its initial 16 s.
+    let is_ptp4l = estimated > largest;
+    if is_timesyncd || is_ptp4l {
         return None;
     }
     // How much the kernel still has to correct the clock, which it does gradually.
-    let to_correct = if timex.status & libc::STA_NANO != 0 {
+    let is_in_nanoseconds = timex.status & libc::STA_NANO != 0;
+    let to_correct = if is_in_nanoseconds {
         TimeDelta::nanoseconds(timex.offset)
     } else {
         TimeDelta::microseconds(timex.offset)
@@ -67,7 +69,8 @@ fn read_state() -> Option<libc::timex> {
     let mut timex: libc::timex = unsafe { std::mem::zeroed() };
     // SAFETY: a whole timex is passed, and adjtimex(2) only reads the clock's state, because `modes` is 0.
     let state = unsafe { libc::adjtimex(&raw mut timex) };
-    let is_synchronised = state >= 0 && state != libc::TIME_ERROR;
+    let has_succeeded = state >= 0;
+    let is_synchronised = has_succeeded && state != libc::TIME_ERROR;
     is_synchronised.then_some(timex)
 }
 
@@ -75,7 +78,7 @@ fn read_state() -> Option<libc::timex> {
 pub fn measure() -> Result<Measurement, ClockError> {
     let timex = read_state().ok_or(ClockError::KernelUnsynchronised)?;
     let error = largest_error(&timex).ok_or(ClockError::UnknownToKernel)?;
-    // `clock_as_it_is` returns a range without an error, so its start is also its end.
+    // This measurement's range is a single instant. Widen it by the error on both sides.
     let mut measurement = clock_as_it_is()?;
     let zero_time = *measurement.zero_time.start();
     measurement.zero_time = zero_time - error..=zero_time + error;

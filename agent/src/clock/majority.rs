@@ -2,20 +2,19 @@
 
 use super::measurement::ZeroTime;
 
-/// Finds the range that a majority of the given ranges covers. Of 1–4, 2–5 and 8–9, for instance, two cover 2–4. None
-/// if no majority agrees.
+/// Takes one range of possible times per server, and finds the range that a majority of them covers. For 1–4, 2–5 and
+/// 8–9, that is 2–4. None if no majority agrees.
 ///
 /// The true time is in that range as long as fewer than half of the servers are wrong. This is Marzullo's algorithm.
-/// The one in RFC 5905 also requires the middles of the ranges to agree, so it more often finds no majority even if all
-/// servers are right.
+/// NTP's own variant (RFC 5905) is not used, because it can fail to find a majority even if all servers are right.
 pub fn majority(ranges: &[ZeroTime]) -> Option<ZeroTime> {
     // The common range begins and ends where one of the given ranges does, so only these times are checked.
     let mut agreed = Vec::new();
     for range in ranges {
-        for end in [range.start(), range.end()] {
-            let count = ranges.iter().filter(|other| other.contains(end)).count();
-            if count > ranges.len() / 2 {
-                agreed.push(*end);
+        for time in [range.start(), range.end()] {
+            let votes = ranges.iter().filter(|other| other.contains(time)).count();
+            if votes > ranges.len() / 2 {
+                agreed.push(*time);
             }
         }
     }

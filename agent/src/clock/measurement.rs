@@ -10,18 +10,18 @@ use std::time::Duration;
 use chrono::{DateTime, TimeDelta, Utc};
 use nix::time::{ClockId, clock_gettime};
 
-/// By how many millionths the raw clock may run too fast or too slowly. Linux corrects its other clocks by at most this
-/// much (`MAXFREQ`).
+/// How much too fast or too slow the raw clock can run, in parts per million. This is the largest drift that Linux is
+/// designed to correct (`MAXFREQ`).
 const DRIFT_PPM: i32 = 500;
-/// The longest time between two clock readings that count as simultaneous. It is usually a tenth of a microsecond.
+/// Two clock readings count as simultaneous if they are at most this far apart. Usually they are 0.1 µs apart.
 const SAME_MOMENT: TimeDelta = TimeDelta::microseconds(5);
-/// How often to read two clocks until the readings are simultaneous. On an emulated processor, they never are.
-const MOST_ATTEMPTS: usize = 10;
+/// How many times to try for simultaneous readings. An emulated processor is too slow to ever get them.
+const MAX_ATTEMPTS: usize = 10;
 
 /// What time it was in UTC when the raw clock was at zero: the earliest and the latest possible time.
 pub type ZeroTime = RangeInclusive<DateTime<Utc>>;
 
-/// Why the clock is not good enough to start by. These texts are shown after `clock: `.
+/// Why the clock is not accurate enough to start the test. These texts are shown after `clock: `.
 #[derive(Debug, Clone, PartialEq, thiserror::Error)]
 pub enum ClockError {
     #[error("the time is not known yet")]
@@ -53,7 +53,8 @@ pub struct Bounds {
     pub is_error_known: bool,
     /// What this machine's own clock shows.
     pub machine_time: DateTime<Utc>,
-    /// Whether this machine's clock is more exact than the middle between `earliest` and `latest`.
+    /// Whether this machine's clock is more exact than the midpoint of `earliest` and `latest`, for example because
+    /// chronyd sets it.
     pub is_machine_exact: bool,
 }
 
@@ -77,8 +78,8 @@ impl Bounds {
         Some(error.to_std().expect("`latest` is not before `earliest`"))
     }
 
-    /// Fails if the error is known and larger than `max_error`. An unknown error is accepted here, because a
-    /// [`Clock`](super::Clock) returns a time with an unknown error only if the runner may start by it.
+    /// Fails if the error is known and larger than `max_error`. An unknown error passes, because it only occurs if the
+    /// user's options allow an unchecked clock.
     pub fn within(self, max_error: Duration) -> Result<Self, ClockError> {
         if let Some(error) = self.error()
             && error > max_error
@@ -126,10 +127,11 @@ impl Measurement {
         if !self.is_error_known || !earlier.is_error_known {
             return self;
         }
-        // Two measurements can overlap, so the one that finished first may have begun last.
+        // Compare both at the later of their times. That can be `earlier`'s, because measurements can run concurrently.
         let made_at = self.made_at.max(earlier.made_at);
         let this = self.zero_time_at(made_at);
         let other = earlier.zero_time_at(made_at);
+        // The true time is in both ranges, so keep their intersection.
         let start = *this.start().max(other.start());
         let end = *this.end().min(other.end());
         if start > end {
@@ -156,11 +158,11 @@ pub fn read_both_clocks() -> (TimeDelta, DateTime<Utc>) {
     let mut attempts = 1;
     loop {
         let raw = raw_now();
-        // `Utc::now` panics before 1970.
+        // Avoid `Utc::now`, because it panics if the clock is set to a time before 1970.
         let machine_time = DateTime::UNIX_EPOCH + read(ClockId::CLOCK_REALTIME);
         // If the thread was interrupted between the two readings, they are not from the same moment.
         let was_interrupted = raw_now() - raw > SAME_MOMENT;
-        if !was_interrupted || attempts == MOST_ATTEMPTS {
+        if !was_interrupted || attempts == MAX_ATTEMPTS {
             return (raw, machine_time);
         }
         attempts += 1;
