@@ -22,17 +22,18 @@ pub use cpu_use::cpu_use_of_k6;
 /// How long the thread of a [`ResourceWatch`] sleeps at a time.
 const TICK: Duration = Duration::from_millis(20);
 /// A thread may wake up this late even if a CPU is free for it, so only longer delays count.
-const USUAL_DELAY: Duration = Duration::from_millis(5);
+const NORMAL_WAKE_UP_DELAY: Duration = Duration::from_millis(5);
 /// The runner is short of CPU time if it spent more than this share of the test waiting for a CPU. Above this share,
 /// latencies are clearly too high.
-const LONG_WAIT: f64 = 0.05;
-/// The runner is also short of CPU time if none was left in more than this share of the test's seconds. Below it,
-/// latencies hardly suffer: with a fifth, a light load still had its usual 95th percentile.
-const LONG_WITHOUT_CPU: f64 = 0.3;
+const MAX_WAITING_SHARE: f64 = 0.05;
+/// The runner is also short of CPU time if none was left in more than this share of the test's seconds. Smaller shares
+/// hardly affect latencies: in a measurement at 20%, the 95th percentile of a light load did not change.
+const MAX_SHARE_WITHOUT_CPU: f64 = 0.3;
 
 /// Watches this runner's CPU and memory during the test.
 ///
-/// A thread sleeps repeatedly. Whenever no CPU is free, this thread wakes up late, and k6 has to wait as well.
+/// A thread sleeps repeatedly, and measures how late it wakes up. It is late when no CPU is free, so its delays show
+/// how long k6 has to wait for a CPU, too.
 pub struct ResourceWatch {
     /// How often the container had reached its limits before the test.
     limits_reached_before: LimitsReached,
@@ -58,7 +59,7 @@ impl ResourceWatch {
                 let began = Instant::now();
                 sleep(TICK);
                 let delay = began.elapsed().saturating_sub(TICK);
-                if delay > USUAL_DELAY {
+                if delay > NORMAL_WAKE_UP_DELAY {
                     waited_milliseconds.fetch_add(delay.as_millis() as u64, Ordering::Relaxed);
                 }
                 if let Some(supply) = cpu_meter.read_each_second() {
@@ -75,8 +76,8 @@ impl ResourceWatch {
         self.waited_milliseconds.swap(0, Ordering::Relaxed)
     }
 
-    /// What the runner was short of during the test, such as `was short of memory: raise its limit`. The scheduler puts
-    /// the runner's name before each of these texts, and parses the [`Shortage`] at their beginning.
+    /// What the runner was short of during the test, such as `was short of memory: raise its limit`. Each text must
+    /// begin with the words of a [`Shortage`], because `tminus` parses them. It shows the text after the runner's name.
     pub fn shortages(&self, timeline: &Timeline) -> Vec<String> {
         let container = Cgroup::of_this_container();
         let limits_reached = container.limits_reached();
@@ -109,11 +110,16 @@ fn share_of_waiting(timeline: &Timeline) -> f64 {
     for interval in &timeline.intervals {
         waited_milliseconds += interval.milliseconds_without_cpu;
     }
-    let seconds = timeline.step * timeline.intervals.len();
+    let seconds = test_seconds(timeline);
     if seconds == 0 {
         return 0.0;
     }
     waited_milliseconds as f64 / 1000.0 / seconds as f64
+}
+
+/// How long the test took. The timeline divides it into intervals of `step` seconds.
+fn test_seconds(timeline: &Timeline) -> usize {
+    timeline.step * timeline.intervals.len()
 }
 
 /// Share of the test's seconds in which the CPU supply was `wanted`.
@@ -121,16 +127,16 @@ fn share_of_waiting(timeline: &Timeline) -> f64 {
 /// `supplies`: the supply in each second since the start of the test. Unlike the timeline, this list may continue after
 /// the test, while the runner waits for others.
 fn share_of_seconds(wanted: CpuSupply, supplies: &[CpuSupply], timeline: &Timeline) -> f64 {
-    let seconds_of_load = timeline.step * timeline.intervals.len();
-    let during_load = &supplies[..seconds_of_load.min(supplies.len())];
-    if during_load.is_empty() {
+    let measured_seconds = test_seconds(timeline).min(supplies.len());
+    let during_test = &supplies[..measured_seconds];
+    if during_test.is_empty() {
         return 0.0;
     }
-    let seconds = during_load
+    let seconds = during_test
         .iter()
         .filter(|supply| **supply == wanted)
         .count();
-    seconds as f64 / during_load.len() as f64
+    seconds as f64 / during_test.len() as f64
 }
 
 /// The runner's CPU time during the test. Shares are between 0 and 1.
@@ -150,27 +156,27 @@ struct CpuFindings {
 impl CpuFindings {
     /// Explains in one sentence what the runner was short of, and what to do about it. None if it had enough CPU time.
     fn shortage(&self) -> Option<String> {
-        let had_to_wait = self.waiting_share > LONG_WAIT;
-        let had_busy_machine = self.busy_machine_share > LONG_WITHOUT_CPU;
-        let has_used_up_limit = self.used_up_limit_share > LONG_WITHOUT_CPU;
-        let waiting_sentence =
-            |advice: &str| cpu_sentence(Shortage::WaitedForCpu, self.waiting_share, advice);
+        let had_to_wait = self.waiting_share > MAX_WAITING_SHARE;
+        let had_busy_machine = self.busy_machine_share > MAX_SHARE_WITHOUT_CPU;
+        let has_used_up_limit = self.used_up_limit_share > MAX_SHARE_WITHOUT_CPU;
 
         // Check this first, because a larger machine does not help a runner that is throttled.
         if let Some(limit) = self.limit
             && self.was_throttled
             && had_to_wait
         {
-            return Some(waiting_sentence(&advice_to_raise(limit)));
+            let advice = advice_to_raise(limit);
+            return Some(cpu_sentence(Shortage::WaitedForCpu, self.waiting_share, &advice));
         }
-        // If the runner also had to wait, the sentence is about the larger of the two shares.
+        // A runner on a busy machine may also have had to wait. Report whichever lasted longer.
         if had_busy_machine && self.busy_machine_share > self.waiting_share {
             let advice = "Use larger machines, or put less on each of them";
             return Some(cpu_sentence(Shortage::NoCpuLeft, self.busy_machine_share, advice));
         }
         if had_to_wait {
-            // Other programs used the CPUs.
-            return Some(waiting_sentence("Run fewer others on its machine"));
+            // The runner was not throttled, so other programs must have used the CPUs.
+            let advice = "Run fewer others on its machine";
+            return Some(cpu_sentence(Shortage::WaitedForCpu, self.waiting_share, advice));
         }
         if let Some(limit) = self.limit
             && has_used_up_limit
@@ -187,8 +193,7 @@ fn advice_to_raise(limit: u64) -> String {
 }
 
 fn cpu_sentence(shortage: Shortage, share: f64, advice: &str) -> String {
-    // The scheduler shows equal sentences from several runners only once. The share is rounded to a multiple of 5%,
-    // because exact shares are rarely equal.
+    // Round to a multiple of 5%, so that similar runners report the same sentence, which `tminus` shows only once.
     let percent = (share * 100.0 / 5.0).round() * 5.0;
     format!(
         "{shortage} for about {percent:.0} % of the time, so it may be the bottleneck, and \

@@ -4,8 +4,8 @@ use std::fs;
 use std::path::PathBuf;
 use std::time::Duration;
 
-/// No machine has a pebibyte of memory.
-const LARGEST_MEMORY: u64 = 1 << 50;
+/// A memory limit of a pebibyte or more means "no limit", because no machine has that much.
+const UNLIMITED_MEMORY: u64 = 1 << 50;
 
 /// A cgroup's directory. In cgroups v1, it contains a directory for each resource, such as `cpu/`; in v2, it does not.
 pub struct Cgroup {
@@ -15,7 +15,7 @@ pub struct Cgroup {
 /// How often a container has reached its limits since it was created.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct LimitsReached {
-    /// In how many periods, usually of 100 ms, the kernel throttled it because of its CPU limit.
+    /// The number of scheduling periods (usually 100 ms each) in which the kernel throttled it.
     pub cpu: u64,
     /// How often it needed more memory than the kernel could free for it.
     pub memory: u64,
@@ -57,7 +57,7 @@ impl Cgroup {
         let limit_v1 = self.read_number("memory/memory.limit_in_bytes");
         limit_v2
             .or(limit_v1)
-            .filter(|limit| *limit < LARGEST_MEMORY)
+            .filter(|limit| *limit < UNLIMITED_MEMORY)
     }
 
     /// How much CPU time the container has used since it was created. Zero if the kernel does not report it.
@@ -72,20 +72,23 @@ impl Cgroup {
     pub fn limits_reached(&self) -> LimitsReached {
         let cpu_v2 = self.read_field("cpu.stat", "nr_throttled");
         let cpu_v1 = self.read_field("cpu/cpu.stat", "nr_throttled");
-        LimitsReached { cpu: cpu_v2.or(cpu_v1).unwrap_or(0), memory: self.out_of_memory() }
+        LimitsReached {
+            cpu: cpu_v2.or(cpu_v1).unwrap_or(0),
+            memory: self.out_of_memory_count(),
+        }
     }
 
     /// How often the container needed more memory than the kernel could free for it.
     ///
-    /// The kernel has other counters, such as `max` in `memory.events`. But they also grow whenever the kernel only
-    /// drops cached files, which happens thousands of times with large files.
-    fn out_of_memory(&self) -> u64 {
+    /// The counter `max` in `memory.events` is of no use here, because it also grows whenever the kernel only drops
+    /// cached files.
+    fn out_of_memory_count(&self) -> u64 {
         // The kernel counts under `oom` that memory ran out, and under `oom_kill` that it killed a process because of
-        // that. These are mostly the same events, so they are not added up.
-        let missing_v2 = self.read_field("memory.events", "oom");
+        // that. These are mostly the same events, so take the largest count instead of the sum.
+        let ran_out_v2 = self.read_field("memory.events", "oom");
         let killed_v2 = self.read_field("memory.events", "oom_kill");
         let killed_v1 = self.read_field("memory/memory.oom_control", "oom_kill");
-        let counts = [missing_v2, killed_v2, killed_v1];
+        let counts = [ran_out_v2, killed_v2, killed_v1];
         counts.into_iter().flatten().max().unwrap_or(0)
     }
 

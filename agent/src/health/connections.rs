@@ -26,7 +26,7 @@ pub fn shortage_of_error(error: &str) -> Option<Shortage> {
 #[derive(Debug, Default)]
 pub struct MissingConnections {
     requests: u64,
-    /// What the runner was short of for the last of them.
+    /// What the runner lacked when the latest of these requests failed. None if none has failed.
     shortage: Option<Shortage>,
 }
 
@@ -42,10 +42,11 @@ impl MissingConnections {
     /// `failed`: how many requests failed for any reason.
     pub fn shortage(&self, failed: u64) -> Option<String> {
         let shortage = self.shortage?;
-        let is_main_reason = 2 * self.requests >= failed;
-        if !is_main_reason {
+        let explains_half_of_failures = 2 * self.requests >= failed;
+        if !explains_half_of_failures {
             return None;
         }
+        // The sentence begins with "reached its limit of open files", or with "ran out of ports".
         let advice = if shortage == Shortage::OpenFiles {
             "Raise it (ulimit -n)"
         } else {

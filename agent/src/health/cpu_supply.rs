@@ -8,7 +8,7 @@ use super::cgroup::Cgroup;
 
 /// CPU time counts as used up if less than this share of it is left. Some is always left, because a CPU is idle for a
 /// moment whenever it switches threads.
-const NEARLY_NOTHING: f64 = 0.03;
+const NEGLIGIBLE_SHARE: f64 = 0.03;
 
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -20,8 +20,8 @@ pub enum CpuSupply {
     MachineIsBusy,
     /// The container used all the CPU time that its limit allows.
     ///
-    /// It need not have been throttled: k6 v2 starts only as many threads as the limit has CPUs, so they can use up the
-    /// limit, but not exceed it.
+    /// This can happen without throttling: with a limit of two CPUs, k6 v2 runs only two threads, which can use up the
+    /// limit but not exceed it.
     LimitIsUsedUp,
 }
 
@@ -49,8 +49,8 @@ impl CpuMeter {
         }
     }
 
-    /// Returns once a second whether there was enough CPU time in that second, and None in between. Call this several
-    /// times a second.
+    /// Call this several times a second. Whenever another second has passed, it returns whether there was enough CPU
+    /// time in that second. All other calls return None.
     pub fn read_each_second(&mut self) -> Option<CpuSupply> {
         let now = Instant::now();
         if now < self.next_read_at {
@@ -80,11 +80,11 @@ impl CpuMeter {
     }
 }
 
-/// Whether a container `used` nearly all the CPU time that it may use in the time that `passed`. With a `limit` of 2000
-/// thousandths of a CPU, it may use 2 s in each second.
-fn is_used_up(limit: u64, used: Duration, passed: Duration) -> bool {
-    let allowed = passed.as_secs_f64() * limit as f64 / 1000.0;
-    used.as_secs_f64() > allowed * (1.0 - NEARLY_NOTHING)
+/// Whether a container `used` nearly all the CPU time that its limit allows for the time that has `passed`. A limit of
+/// 2000 millicores allows 2 s of CPU time per second.
+fn is_used_up(limit_millicores: u64, used: Duration, passed: Duration) -> bool {
+    let allowed = passed.as_secs_f64() * limit_millicores as f64 / 1000.0;
+    used.as_secs_f64() > allowed * (1.0 - NEGLIGIBLE_SHARE)
 }
 
 /// Times since the machine booted, added up over the CPUs that k6 may use. In a pod, these are its node's CPUs. The
@@ -110,14 +110,13 @@ impl CpuTimes {
     /// use, such as `Cpus_allowed_list: 0-3,8`.
     fn read(stat: &str, status: &str) -> Self {
         let mut sum = Self::default();
-        let mut lines = status.lines();
-        let allowed = lines.find_map(|line| line.strip_prefix("Cpus_allowed_list:"));
+        let allowed_cpus = status
+            .lines()
+            .find_map(|line| line.strip_prefix("Cpus_allowed_list:"))
+            .unwrap_or_default();
         for line in stat.lines() {
-            if let Some(line) = line.strip_prefix("cpu")
-                && let Some((number, times)) = line.split_once(' ')
-                // One more line contains the times of all CPUs together, and no number.
-                && let Ok(cpu) = number.parse()
-                && is_in_list(cpu, allowed.unwrap_or_default())
+            if let Some((cpu, times)) = split_cpu_line(line)
+                && is_in_list(cpu, allowed_cpus)
                 && let Some(times) = Self::of_one_cpu(times)
             {
                 sum.idle += times.idle;
@@ -133,26 +132,35 @@ impl CpuTimes {
         for number in numbers.split(' ') {
             times.push(number.parse::<u64>().ok()?);
         }
-        // Two more times may follow, for virtual machines on this machine. `user` and `nice` already include them.
+        // Skip the last two columns, `guest` and `guest_nice`, because `user` and `nice` already include them.
         let [user, nice, system, idle, io_wait, irq, soft_irq, steal, ..] = times[..] else {
             return None;
         };
-        // A CPU is also free for k6 while it only waits for a disk.
-        let idle = idle + io_wait;
-        Some(Self { idle, total: user + nice + system + idle + irq + soft_irq + steal })
+        // A CPU that only waits for a disk is free for k6, too.
+        let free = idle + io_wait;
+        let busy = user + nice + system + irq + soft_irq + steal;
+        Some(Self { idle: free, total: free + busy })
     }
 
     fn had_no_idle_cpu_since(self, earlier: Self) -> bool {
         let idle = self.idle.saturating_sub(earlier.idle);
         let total = self.total.saturating_sub(earlier.total);
         // If the kernel does not report the times, both are 0, and this is false.
-        (idle as f64) < NEARLY_NOTHING * total as f64
+        (idle as f64) < NEGLIGIBLE_SHARE * total as f64
     }
+}
+
+/// Splits a line such as `cpu3 1000 50 300` into the CPU's number and its times. None for any other line, including the
+/// one for all CPUs together, which has no number.
+fn split_cpu_line(line: &str) -> Option<(u32, &str)> {
+    let (number, times) = line.strip_prefix("cpu")?.split_once(' ')?;
+    Some((number.parse().ok()?, times))
 }
 
 /// Whether a CPU is in a list such as `0-3,8`.
 fn is_in_list(cpu: u32, list: &str) -> bool {
     for range in list.trim().split(',') {
+        // A single number, such as `8`, is the range `8-8`.
         let (first, last) = range.split_once('-').unwrap_or((range, range));
         if let (Ok(first), Ok(last)) = (first.parse(), last.parse())
             && (first..=last).contains(&cpu)

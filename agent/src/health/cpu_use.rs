@@ -1,4 +1,4 @@
-//! How much of its CPU time k6 used. If that is little, but no CPU was idle, other programs used the CPUs.
+//! How much of the available CPU time k6 used. On a busy machine, this shows whether k6 or other programs kept it busy.
 
 use std::thread;
 use std::time::Duration;
@@ -12,14 +12,15 @@ use super::cgroup::Cgroup;
 ///
 /// It includes what k6 used earlier to read the script and to create its VUs. That is little compared to a test.
 pub fn cpu_use_of_k6(since_start: Duration) -> Option<f64> {
-    // The agent's only other children were short runs of k6, such as `k6 archive`.
-    let of_children = getrusage(UsageWho::RUSAGE_CHILDREN).ok()?;
-    let used = seconds(of_children.user_time()) + seconds(of_children.system_time());
+    // This covers all of the agent's child processes, but the others are only short commands such as `k6 archive`.
+    let children_usage = getrusage(UsageWho::RUSAGE_CHILDREN).ok()?;
+    let used_seconds = seconds(children_usage.user_time()) + seconds(children_usage.system_time());
     let mut cpus = thread::available_parallelism().map_or(1, usize::from) as f64;
-    if let Some(limit) = Cgroup::of_this_container().cpu_limit() {
-        cpus = cpus.min(limit as f64 / 1000.0);
+    if let Some(millicores) = Cgroup::of_this_container().cpu_limit() {
+        cpus = cpus.min(millicores as f64 / 1000.0);
     }
-    let share = used / (cpus * since_start.as_secs_f64());
+    let share = used_seconds / (cpus * since_start.as_secs_f64());
+    // The share is not finite if no time has passed. It can exceed 1 because of the CPU time used before the start.
     if share.is_finite() { Some(share.min(1.0)) } else { None }
 }
 
