@@ -1,4 +1,4 @@
-//! The options of `tminus-agent`. `protocol::program` lets an environment variable set each of them, too.
+//! The command-line options of `tminus-agent`. Each of them can also be set by an environment variable.
 
 use std::env;
 use std::ffi::OsString;
@@ -33,7 +33,7 @@ Exits with k6's own code (0 instead of 99 if tminus evaluates the thresholds), o
   70 k6 hung                     75 no start time      126, 127 k6 cannot be run
   71 clock not accurate enough   76 aborted";
 
-/// Options of 0.1 that have no effect since 0.2. They are accepted, because manifests for 0.1 set them.
+/// Options from version 0.1 that no longer have an effect. They are still accepted, because old manifests set them.
 pub const OPTIONS_WITHOUT_EFFECT: [&str; 4] = ["name", "container", "node", "setup-max-age"];
 
 #[derive(Debug, Subcommand)]
@@ -45,8 +45,8 @@ pub enum Command {
 /// Names and values of variables for k6's environment.
 pub type Variables = Vec<(&'static str, String)>;
 
-// `run` and `runner` are empty if the user does not set them. If this runner needs them, `main.rs` explains how to set
-// them.
+// `--run` and `--runner` default to an empty string. clap does not require them, so that the agent can print its own
+// advice if one is missing.
 #[derive(Debug, Clone, Args)]
 pub struct RunOptions {
     /// ID of the run to join. On Kubernetes, this is the Job's UID
@@ -139,7 +139,7 @@ pub struct RunOptions {
     pub k6: Vec<OsString>,
 }
 
-/// Where this runner gets the scheduler's messages, such as the start time, and publishes its reports.
+/// Where this runner reads messages from `tminus`, such as the start time, and publishes its status reports.
 #[derive(Debug, Clone)]
 enum StoreOption {
     /// In this pod's cluster, which is the default.
@@ -148,8 +148,8 @@ enum StoreOption {
 }
 
 fn parse_store(text: &str) -> Result<StoreOption, &'static str> {
-    // Manifests for 0.1 name a ConfigMap here, as `kubernetes:NAME`. That name is ignored, because the ConfigMap is now
-    // named after the run.
+    // Manifests for version 0.1 name a ConfigMap here, as `kubernetes:NAME`. That name is ignored, because the
+    // ConfigMap is named after the run.
     if text.starts_with("kubernetes:") {
         return Ok(StoreOption::Cluster);
     }
@@ -158,7 +158,7 @@ fn parse_store(text: &str) -> Result<StoreOption, &'static str> {
 }
 
 impl RunOptions {
-    /// The directory shared with the scheduler. None in a cluster.
+    /// The directory that the runners of `tminus local` share with it. None in a cluster.
     pub fn directory(&self) -> Option<&Path> {
         match &self.store {
             Some(StoreOption::Directory(path)) => Some(path),
@@ -166,8 +166,8 @@ impl RunOptions {
         }
     }
 
-    /// The directory that `in_place_of_k6.rs` puts on the `PATH`, with links to this program that have names such as
-    /// `k6`.
+    /// The directory for a link named `k6` that points to the agent. With this directory on the `PATH`, a command such
+    /// as `npm run load` starts the agent instead of k6.
     pub fn folder_for_links(&self) -> PathBuf {
         let folder = match self.directory() {
             Some(path) => path.join(&self.run),
@@ -177,22 +177,30 @@ impl RunOptions {
         folder.join(format!("tminus-bin-{}", &*self.runner))
     }
 
+    /// Whether this runner runs without Kubernetes, as with `tminus local`.
+    pub fn is_local(&self) -> bool {
+        self.directory().is_some()
+    }
+
     /// How many runners share this machine's memory. In a cluster, each runner has its own container.
     pub fn runners_here(&self) -> u32 {
-        match self.directory() {
-            Some(_) => self.all_runners.or(self.runners).unwrap_or(1),
-            None => 1,
+        if !self.is_local() {
+            return 1;
         }
+        // With several scripts, `runners` counts only the runners of this runner's script.
+        self.all_runners.or(self.runners).unwrap_or(1)
     }
 
     /// Whether this is the only runner of `tminus local`, so there are no others to start together with.
     pub fn is_only_runner(&self) -> bool {
-        self.directory().is_some() && self.runners == Some(1) && self.runners_here() == 1
+        let is_alone_with_its_script = self.runners == Some(1);
+        let is_alone_on_machine = self.runners_here() == 1;
+        self.is_local() && is_alone_with_its_script && is_alone_on_machine
     }
 
     /// Whether the user started `tminus local` on a terminal.
     pub fn is_on_terminal(&self) -> bool {
-        self.directory().is_some() && env::var_os("TMINUS_IS_ON_TERMINAL").is_some()
+        self.is_local() && env::var_os("TMINUS_IS_ON_TERMINAL").is_some()
     }
 
     /// This runner's index, starting at 0: from `--index`, or else from the pod of an Indexed Job.
@@ -200,13 +208,14 @@ impl RunOptions {
         if self.index.is_some() {
             return self.index;
         }
-        // Kubernetes sets this variable, and starts at 0 in each cluster.
+        // Kubernetes counts from 0 in each cluster. Adding `first_index` makes the index unique across clusters.
         let index_of_pod = env::var("JOB_COMPLETION_INDEX").ok()?;
         let index_in_cluster: u32 = index_of_pod.parse().ok()?;
         index_in_cluster.checked_add(self.first_index)
     }
 
-    /// The start plan with this runner's own options in place of the scheduler's.
+    /// Applies this runner's `--late` and `--late-tolerance` to the start plan, in which `tminus` sets the start time
+    /// and what late runners do.
     pub fn own_plan(&self, mut plan: Plan) -> Plan {
         if let Some(late) = self.late {
             plan.late = late;
@@ -322,7 +331,7 @@ fn parse_runner(text: &str) -> Result<RunnerName, &'static str> {
     Ok(RunnerName::new(name))
 }
 
-/// Allows only characters that can be in the names of files and of Kubernetes objects.
+/// Accepts only characters that are valid in the names of files and of Kubernetes objects.
 fn parse_name(text: &str) -> Result<String, &'static str> {
     let is_allowed = |letter: char| letter.is_ascii_alphanumeric() || "-._".contains(letter);
     // A file whose name begins with a dot would be hidden.

@@ -30,13 +30,14 @@ use find_k6::{is_other_command_of_k6, k6_command};
 use in_place_of_k6::{container_program_of_k6, start_with_agent_as_k6};
 use show_clock::show_clock;
 
-// The kernel kills k6 as soon as the thread that started it ends. So the main thread starts k6, because it lives as
-// long as this program, and tokio gets no other threads for its tasks.
+// k6 is started so that the kernel kills it when its parent thread ends. Only the main thread lives as long as the
+// agent, so all tasks run on it, including the one that starts k6.
 #[tokio::main(flavor = "current_thread")]
 async fn main() {
-    // This program may have been started under the name `k6`, and with arguments for k6.
+    // If this program was started through a link named `k6`, this turns k6's arguments into the agent's.
     let arguments = in_place_of_k6::agent_arguments();
-    let cli: Cli = program::options(arguments, &OPTIONS_WITHOUT_EFFECT, None);
+    let hint_for_unknown_option = None;
+    let cli: Cli = program::options(arguments, &OPTIONS_WITHOUT_EFFECT, hint_for_unknown_option);
     let exit_code = match cli.command {
         Some(Command::Clock(clock_options)) => {
             program::log("info", Output::Text);
@@ -53,35 +54,37 @@ async fn main() {
 
 /// Runs the command after `--`, which should start k6, and returns the agent's exit code.
 async fn run(mut options: RunOptions) -> u8 {
-    // tokio panics if it cannot start a thread, so find that out first.
+    // tokio panics if it cannot start a thread. Try one first, to fail with a helpful message instead.
     if let Err(error) = thread::Builder::new().spawn(|| ()) {
         return end_without_k6(&EndReason::NoThreads(error), &options);
     }
-    let words = options.k6.clone();
-    if let Some(mistake) = mistake_in_command(&words) {
+    let command_line = options.k6.clone();
+    if let Some(mistake) = mistake_in_command(&command_line) {
         return end_without_k6(&EndReason::Usage(mistake), &options);
     }
-    let cannot_run = |error| EndReason::CannotRun(words[0].clone(), error);
-    if is_other_command_of_k6(&words) {
+    let cannot_run = |error| EndReason::CannotRun(command_line[0].clone(), error);
+    if is_other_command_of_k6(&command_line) {
         // In an image whose entrypoint is the agent, all other commands of k6 must work, too. k6 replaces this process,
         // so `exec` returns only if that fails.
-        let error = process::Command::new(&words[0]).args(&words[1..]).exec();
+        let error = process::Command::new(&command_line[0])
+            .args(&command_line[1..])
+            .exec();
         return end_without_k6(&cannot_run(error), &options);
     }
-    let folder = options.folder_for_links();
-    let Some(command) = k6_command(&words, &folder).await else {
-        // Another program may start k6, such as npm. That program replaces this process, and then starts the agent
-        // again in place of k6.
-        let error = start_with_agent_as_k6(&words, &folder);
+    let link_folder = options.folder_for_links();
+    let Some(command) = k6_command(&command_line, &link_folder).await else {
+        // The command is not k6, but may start it, as `npm run load` does. Run it with the agent on the `PATH` under
+        // the name `k6`. The command replaces this process, so this call returns only if that fails.
+        let error = start_with_agent_as_k6(&command_line, &link_folder);
         return end_without_k6(&cannot_run(error), &options);
     };
 
     // From here on, a signal no longer ends this process. The runner stops k6 first.
     let signals = Signals::listen();
-    if let Some(mistake) = find_mistake(&options) {
+    if let Some(mistake) = mistake_in_options(&options) {
         return end_without_k6(&EndReason::Usage(mistake.to_owned()), &options);
     }
-    if options.directory().is_none() {
+    if !options.is_local() {
         // In a cluster, the scheduler identifies a runner by its pod's name, whatever --runner says.
         match pod::runner_name() {
             Ok(name) => options.runner = name,
@@ -95,11 +98,12 @@ async fn run(mut options: RunOptions) -> u8 {
 }
 
 /// Returns why the agent cannot start k6 with this command, and what to do.
-fn mistake_in_command(words: &[OsString]) -> Option<String> {
-    if words.is_empty() {
+fn mistake_in_command(command_line: &[OsString]) -> Option<String> {
+    if command_line.is_empty() {
         return Some("add the k6 command: tminus-agent -- k6 run script.js".to_owned());
     }
-    let program = container_program_of_k6(words)?.display();
+    // The only other mistake is to start k6 through a program such as `docker`.
+    let program = container_program_of_k6(command_line)?.display();
     Some(format!(
         "{program} would start k6 in a container, where tminus cannot reach it: install k6 on this machine, or copy \
          it out of the image with `{program} cp $({program} create grafana/k6):/usr/bin/k6 .`, and start that copy"
@@ -107,7 +111,7 @@ fn mistake_in_command(words: &[OsString]) -> Option<String> {
 }
 
 /// Returns what is wrong with the options, and how to correct it.
-fn find_mistake(options: &RunOptions) -> Option<&'static str> {
+fn mistake_in_options(options: &RunOptions) -> Option<&'static str> {
     if options.run.is_empty() {
         return Some(
             "TMINUS_RUN is not set: in a pod, set it to the Job's UID with a fieldRef to \
@@ -115,7 +119,7 @@ fn find_mistake(options: &RunOptions) -> Option<&'static str> {
         );
     }
     // In a cluster, the runner's name is its pod's.
-    let needs_name = options.directory().is_some();
+    let needs_name = options.is_local();
     if needs_name && options.runner.is_empty() {
         return Some("give this runner a name: --runner");
     }

@@ -13,7 +13,7 @@ use serde_json::Value;
 /// Where Kubernetes puts the token of the pod's service account.
 const TOKEN: &str = "/var/run/secrets/kubernetes.io/serviceaccount/token";
 
-/// The name of the pod that this process runs in. The scheduler identifies the runner by that name.
+/// The name of the pod that this process runs in. `tminus` identifies the runner by that name.
 pub fn runner_name() -> Result<RunnerName> {
     let token = fs::read_to_string(TOKEN).context(
         "there is no service-account token: give the pod one (serviceAccountName, automountServiceAccountToken), or --store dir:PATH on one machine",
@@ -34,12 +34,12 @@ fn pod_of_token(token: &str) -> Result<String> {
     Ok(name.context("it is not bound to a pod")?.to_owned())
 }
 
-/// Opens the store in this pod's cluster: the ConfigMap and the Leases that the runners of `run` and their scheduler
-/// use to communicate.
+/// Opens the store in this pod's cluster: the ConfigMap and the Leases that the runners and `tminus` use to
+/// communicate. `run` is the Job's UID.
 pub fn open_store(run: &str) -> Result<kubernetes::Store> {
-    // `Config::infer` would first look for a kubeconfig, and an image may contain one by accident.
+    // Avoid `Config::infer`, because it prefers a kubeconfig, which an image may contain by accident.
     let client = kubernetes::client(kube::Config::incluster()?)?;
-    // The scheduler creates the ConfigMap, so only the scheduler has to know the Job that the ConfigMap belongs to.
+    // A runner does not know its Job. The store copies the Job's metadata from the ConfigMap instead.
     let job = None;
     Ok(kubernetes::Store::new(client, run, job))
 }

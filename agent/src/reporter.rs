@@ -1,12 +1,12 @@
-//! Publishes this runner's status report, which shows the scheduler what the runner is doing and how it ended.
+//! Publishes this runner's status report, which shows the scheduler (the `tminus` command) what the runner is doing and
+//! how it ended.
 //!
 //! The report goes through the store: the cluster, or a directory that one machine's runners share with their
-//! scheduler. The scheduler's messages to the runners, such as the start plan, go the same way.
+//! scheduler. The scheduler's messages to the runners, such as the start plan with the start time, go the same way.
 
 use std::rc::Rc;
 use std::time::Duration;
 
-use chrono::{DateTime, Utc};
 use protocol::store::retry::Patience;
 use protocol::{
     Phase, Published, RENEW_EVERY, Report, Start, Store, StoreError, report_interval_during_load,
@@ -22,15 +22,14 @@ use crate::clock::{Clock, ResumedAt, largest_drift};
 use crate::k6::samples::Samples;
 
 /// How long to wait after an error before publishing the report again.
-const AGAIN_AFTER: Duration = Duration::from_secs(2);
-/// How long a runner may wait before it publishes its report, when all runners have something to report at the same
-/// moment.
-const SPREAD_OVER: Duration = Duration::from_secs(2);
+const RETRY_DELAY: Duration = Duration::from_secs(2);
+/// The longest random delay before a report, which keeps the runners from all reporting at the same moment.
+const MAX_RANDOM_DELAY: Duration = Duration::from_secs(2);
 
 pub struct Reporter {
     store: Store,
     clock: Clock,
-    /// When this runner resumed its paused k6, which then started the test. `trigger.rs` sets this time.
+    /// When this runner resumed its paused k6, which then started the test. Empty before that.
     pub resumed_at: ResumedAt,
     /// What k6 measures while it runs.
     samples: Rc<Samples>,
@@ -52,7 +51,8 @@ impl Reporter {
 
     /// Reports and logs that the runner has reached the next phase.
     pub fn set_phase(&self, phase: Phase) {
-        info!("{}", format!("{phase:?}").to_lowercase());
+        let phase_name = format!("{phase:?}").to_lowercase();
+        info!("{phase_name}");
         self.change(|report| {
             report.phase = phase;
             // The old reason explained why the runner had not reached this phase yet.
@@ -73,7 +73,7 @@ impl Reporter {
 
     /// Publishes the report whenever it changes, and regularly in between.
     ///
-    /// Returns only if the store rejects the report for some seconds, for example because the runner has no write
+    /// Returns only if the store keeps rejecting the report, for example because the runner has no write
     /// permission. Once the runner knows its start time, it can do without the store, and this never returns.
     ///
     /// `published`: the scheduler's messages to the runners.
@@ -84,55 +84,60 @@ impl Reporter {
         loop {
             let report = reports.borrow_and_update().clone();
             let phase = report.phase;
+            // Schedulers since version 0.5 announce in the start plan that they can read compressed metrics.
             let reads_packed_figures = match &published.borrow().plan {
                 Some(plan) => plan.reads_packed_figures,
                 None => false,
             };
-            let again_after = match self.publish(report, reads_packed_figures).await {
+            let next_report_in = match self.publish(report, reads_packed_figures).await {
                 Ok(()) => {
                     patience.renew();
                     time_to_next_report(phase, &published.borrow())
                 }
                 Err(error) => {
                     let is_refused = patience.gives_up_after(&error);
-                    // In all later phases, the runner knows its start time.
-                    let needs_store = phase <= Phase::Ready;
-                    if is_refused && needs_store {
+                    let waits_for_start_time = matches!(phase, Phase::Starting | Phase::Ready);
+                    if is_refused && waits_for_start_time {
                         return error;
                     }
                     warn_once(error);
-                    AGAIN_AFTER
+                    RETRY_DELAY
                 }
             };
             tokio::select! {
                 _ = reports.changed() => {}
-                // The scheduler may have just started. It then needs a new report from each runner, because it finds
-                // out the current time from their clocks.
+                // A new message may come from a scheduler that has just started. It needs a fresh report from each
+                // runner, because it derives the current time from the reports' timestamps.
                 _ = published.changed() => {}
-                () = sleep(again_after) => {}
+                () = sleep(next_report_in) => {}
             }
             // All runners receive the start time at the same moment, and start the test at the same moment. If they
             // also reported at these moments, k6 and the API server would lack CPU time. So each runner first waits for
             // a random time.
             let has_start_time = published.borrow().plan.is_some();
             if has_start_time {
-                sleep(SPREAD_OVER.mul_f64(random_range(0.0..1.0))).await;
+                sleep(MAX_RANDOM_DELAY.mul_f64(random_range(0.0..1.0))).await;
             }
         }
     }
 
-    /// Publishes the last report, to which `complete` adds how the runner ended. Gives up after `within`. Returns
+    /// Publishes the last report, to which `add_end` adds how the runner ended. Gives up after `time_limit`. Returns
     /// whether the scheduler can read the test's result.
-    pub async fn publish_end(&self, complete: impl FnOnce(&mut Report), within: Duration) -> bool {
+    pub async fn publish_end(
+        &self,
+        add_end: impl FnOnce(&mut Report),
+        time_limit: Duration,
+    ) -> bool {
         self.change(|report| {
             report.phase = Phase::Finished;
-            complete(report);
+            add_end(report);
         });
-        let accepted = timeout(within, self.publish_until_accepted()).await;
-        // This is an error if the time ran out first.
-        let is_published = accepted == Ok(true);
+        let is_published = match timeout(time_limit, self.publish_until_accepted()).await {
+            Ok(is_accepted) => is_accepted,
+            Err(_timed_out) => false,
+        };
         if !is_published {
-            warn!("the last report could not be written within {within:?}");
+            warn!("the last report could not be written within {time_limit:?}");
         }
         // If the store rejected the result, the report was published without it.
         let has_result = self.report.borrow().result.is_some();
@@ -146,8 +151,9 @@ impl Reporter {
         let mut patience = Patience::default();
         loop {
             let report = self.report.borrow().clone();
-            // Only reports during the test contain metrics that could be packed.
-            let Err(error) = self.publish(report, false).await else {
+            // The last report contains no recent metrics, so there is nothing to compress.
+            let packs_figures = false;
+            let Err(error) = self.publish(report, packs_figures).await else {
                 return true;
             };
             warn_once(&error);
@@ -158,23 +164,22 @@ impl Reporter {
                 if !has_result {
                     return false;
                 }
-                // The result may be too large for an annotation, so the next attempt omits it.
+                // In a cluster, the report is a Lease's annotation. The result may be too large for that, so omit it.
                 self.change(|report| {
                     report.result = None;
                     report.reason = Some(error.to_string());
                 });
             }
-            // All runners finish at about the same time. The longer the API server has been busy with their reports,
-            // the longer it still needs: after 20 s, the next attempt follows within 5 s. The time is random, so that
-            // the runners do not all retry at the same moment.
-            let longest_wait = AGAIN_AFTER.max(began.elapsed() / 4);
+            // All runners finish at about the same time, which can overload the API server. So the wait grows with the
+            // time spent so far, and is random, so that the runners do not all retry at the same moment.
+            let longest_wait = RETRY_DELAY.max(began.elapsed() / 4);
             sleep(longest_wait.mul_f64(random_range(0.2..1.0))).await;
         }
     }
 
     /// Publishes a report once, with the time and the latest metrics.
     ///
-    /// `packs_figures`: whether the scheduler can read packed metrics.
+    /// `packs_figures`: whether to compress the metrics of the last few seconds.
     async fn publish(&self, mut report: Report, packs_figures: bool) -> Result<(), StoreError> {
         if let Ok(now) = self.clock.now() {
             report.written_at = Some(now.best_guess());
@@ -183,7 +188,7 @@ impl Reporter {
             let figures = self.samples.figures();
             report.recent = figures.over_time.recent.clone();
             for interval in report.recent.values_mut() {
-                // Only the HTML report shows latencies by name, and uses those in the result.
+                // Omit the latencies per request name. Only the HTML report needs them, and gets them from the result.
                 interval.by_name.clear();
             }
             (report.requests, report.failed_requests) = figures.request_counts();
@@ -196,17 +201,17 @@ impl Reporter {
         self.store.publish_report(&report).await
     }
 
-    /// When the test began. None before that.
+    /// When k6 was resumed, sent its first request, and got its first response. None until it is resumed.
     fn start(&self) -> Option<Start> {
         let resumed_at = self.resumed_at.get()?;
         let at = resumed_at.best_guess();
-        // k6 writes its samples with this machine's time, which may be wrong. But the time between the start and a
-        // sample is right.
-        let correct = |machine_time: DateTime<Utc>| at + (machine_time - resumed_at.machine_time);
+        // k6 stamps its samples with this machine's clock, which may be off. Shift them by the offset at the start.
+        let clock_offset = at - resumed_at.machine_time;
         let first_load = &self.samples.figures().first_load;
-        let load_began_at = first_load.began_at().map(correct);
-        let answered_at = first_load.answered_at().map(correct);
+        let load_began_at = first_load.began_at().map(|time| time + clock_offset);
+        let answered_at = first_load.answered_at().map(|time| time + clock_offset);
 
+        // The error must hold for all three times, so add how far the clock can have drifted until the last one.
         let last_time = answered_at.or(load_began_at).unwrap_or(at);
         let drift = largest_drift(last_time - at).to_std().unwrap_or_default();
         let clock_error = resumed_at.error().map(|error| error + drift);
