@@ -1,9 +1,9 @@
 //! A runner's life, from top to bottom: it starts k6 paused, gets ready, resumes k6 at the start time, runs the test,
 //! and ends.
 //!
-//! The runner and the scheduler communicate through a [`Store`]. The scheduler publishes messages to all runners there,
-//! such as the start plan. The runner publishes its status report, which shows what it is doing, and in the end
-//! contains its result.
+//! The runner and the scheduler (the `tminus` command) communicate through a [`Store`]: objects in the cluster, or a
+//! directory. The scheduler publishes *notices* there, which are messages to all runners, such as the start plan with
+//! the start time. The runner publishes its status report, which shows what it is doing, and finally its result.
 
 mod abort_on_fail;
 mod call_handle_summary;
@@ -44,18 +44,18 @@ use read_notices::{read_notices, wait_for_error};
 use single_runner::wait_for_start_time;
 
 /// How often to ask k6 for its status before the test.
-const ASK_BEFORE_LOAD_EVERY: Duration = Duration::from_millis(100);
-/// During the test, k6 needs the CPU for other things than responses.
-const ASK_DURING_LOAD_EVERY: Duration = Duration::from_millis(250);
-/// How long to wait for a clock that is good enough. A node that has just booted sets its clock within some seconds.
-const CLOCK_WITHIN: Duration = Duration::from_secs(30);
-const ASK_CLOCK_EVERY: Duration = Duration::from_secs(2);
-/// How long k6 may take to resume. It usually takes some milliseconds.
-const RUNS_WITHIN: Duration = Duration::from_secs(10);
+const POLL_INTERVAL_BEFORE_TEST: Duration = Duration::from_millis(100);
+/// k6 is asked less often during the test, because it needs its CPU time to generate load.
+const POLL_INTERVAL_DURING_TEST: Duration = Duration::from_millis(250);
+/// How long to wait for the clock to be accurate enough. A node that has just booted needs a few seconds to set it.
+const CLOCK_TIMEOUT: Duration = Duration::from_secs(30);
+const CLOCK_RETRY_DELAY: Duration = Duration::from_secs(2);
+/// How long k6 may take to resume. It usually takes a few milliseconds.
+const RESUME_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long to try to report why k6 cannot run.
-const REPORTED_WITHIN: Duration = Duration::from_secs(5);
+const REPORT_TIMEOUT: Duration = Duration::from_secs(5);
 /// How long to wait for k6 to exit if it does not respond, because it may have been killed.
-const SILENT_K6_ENDS_WITHIN: Duration = Duration::from_millis(250);
+const SILENT_K6_TIMEOUT: Duration = Duration::from_millis(250);
 
 /// Runs k6, and returns the agent's exit code.
 pub async fn run(
@@ -72,10 +72,10 @@ pub async fn run(
         return end_without_k6(&EndReason::AlreadyStarted, options);
     }
 
-    // Wait on another thread, because k6 may take a while to read the whole script.
+    // Reading the test runs k6 on the script, which may take a while. Do it on another thread, to react to signals.
     let options_for_reading = options.clone();
     let reading = spawn_blocking(move || LoadTest::read(command, &options_for_reading, marker));
-    let test = tokio::select! {
+    let test_or_error = tokio::select! {
         test = reading => test.expect("reading the script's options does not panic"),
         // k6 itself exits with this code when it gets a signal.
         _ = signals.next() => return exit::INTERRUPTED,
@@ -84,7 +84,7 @@ pub async fn run(
         }
     };
 
-    let mut test = match test {
+    let mut test = match test_or_error {
         Ok(test) => test,
         Err(end) => return end_without_k6(&end, options),
     };
@@ -92,8 +92,8 @@ pub async fn run(
     loop {
         match run_k6(options, &test, &store, &mut signals).await {
             Outcome::ExitWith(exit_code) => return exit_code,
-            // The next k6 process runs setup() itself, so this happens only once.
-            Outcome::SetupNeedsLoad => test.setup = Setup::K6,
+            // With `Setup::K6`, k6 runs setup() itself after the start time, so there is no second restart.
+            Outcome::RestartWithLaterSetup => test.setup = Setup::K6,
         }
     }
 }
@@ -104,7 +104,7 @@ enum Outcome {
     ExitWith(u8),
     /// The script's setup() needs something that k6 has only during the test. So k6 must be started again, and runs
     /// setup() after the start time.
-    SetupNeedsLoad,
+    RestartWithLaterSetup,
 }
 
 /// Starts k6, and waits for it to exit.
@@ -128,7 +128,9 @@ async fn run_k6(
     let resumed_at = ResumedAt::default();
     let reporter =
         Reporter::new(options, store.clone(), clock.clone(), samples.clone(), resumed_at.clone());
+    // With `--find-limit`, the scheduler needs to know which part of the script's load this runner generates.
     reporter.change(|report| report.scaled_load = test.scaled_load(options));
+    // A single local runner waits before it starts k6, so that k6 is barely paused and behaves as without tminus.
     if options.is_only_runner()
         && let Err(end) = wait_for_start_time(&reporter, &notices, signals).await
     {
@@ -162,12 +164,12 @@ async fn run_k6(
     // test.
     let mut end = tokio::select! {
         k6_exit = process.wait_for_end() => EndReason::K6Exited(k6_exit),
-        // If all goes well, this tells k6 to exit after the test, and the branch above returns k6's exit.
+        // This takes k6 through the test, and returns only if something goes wrong.
         Err(end) = runner.run_load() => end,
         signal = signals.next() => EndReason::Signal(signal),
         reason = runner.wait_for_notice(|notices| notices.abort.clone()) => EndReason::Aborted(reason),
         // These two return only after an error, for example if this runner has no permission to read messages or to
-        // write reports. The reporter gets the messages because it writes a new report after each of them.
+        // write reports.
         error = wait_for_error(&mut notice_reader) => EndReason::Store(error),
         error = runner.reporter.keep_publishing(notices) => EndReason::Store(error),
         // This never returns.
@@ -181,14 +183,13 @@ async fn run_k6(
         // k6 has not run the test here, so it has no summary to write.
         process.group.signal(Signal::SIGKILL);
         process.wait_for_end().await;
-        return Outcome::SetupNeedsLoad;
+        return Outcome::RestartWithLaterSetup;
     }
 
-    // These errors may only mean that k6 did not respond. If k6 has exited, for example because it was killed, report
-    // that.
+    // A failed request to k6 can mean that k6 has just died. In that case, report its exit instead of the request.
     let k6_may_have_ended = matches!(end, EndReason::Setup(_) | EndReason::NotResumed(_));
     if k6_may_have_ended
-        && let Ok(k6_exit) = timeout(SILENT_K6_ENDS_WITHIN, process.wait_for_end()).await
+        && let Ok(k6_exit) = timeout(SILENT_K6_TIMEOUT, process.wait_for_end()).await
     {
         end = EndReason::K6Exited(k6_exit);
     }
@@ -198,9 +199,10 @@ async fn run_k6(
         // After any other end, k6 still runs.
         _ => runner.stop_k6(&end, &mut process, signals).await,
     };
+    // The result needs each metric's type, such as Counter or Trend, and k6 may not have reported all of them.
     if runner.has_started() {
         tokio::select! {
-            () = runner.ask_script_for_metrics() => {}
+            () = runner.read_metric_types_from_script() => {}
             // The script may take long to load, and the scheduler considers a silent runner lost.
             _error = runner.reporter.keep_publishing(runner.notices.clone()) => {}
             _signal = signals.next() => {}
@@ -208,8 +210,8 @@ async fn run_k6(
     }
     let exit_code = runner.report_end(end, k6_exit).await;
     tokio::select! {
-        () = runner.summarize_whole_test() => {}
-        // Kubernetes may stop the pod, and kills it soon after that.
+        () = runner.summarize_whole_test_if_chosen() => {}
+        // Give up on a signal, because Kubernetes kills the pod soon after it.
         _ = signals.next() => {}
     }
     Outcome::ExitWith(exit_code)
@@ -218,6 +220,7 @@ async fn run_k6(
 /// Reports to the scheduler why k6 does not run, and returns the agent's exit code.
 async fn report_end_without_k6(end: &EndReason, options: &RunOptions, reporter: &Reporter) -> u8 {
     let exit_code = match end {
+        // k6 itself exits with this code when it gets a signal.
         EndReason::Signal(_) => exit::INTERRUPTED,
         _ => end_without_k6(end, options),
     };
@@ -225,8 +228,13 @@ async fn report_end_without_k6(end: &EndReason, options: &RunOptions, reporter: 
         report.exit_code = Some(exit_code);
         report.reason = end.explanation();
     };
-    reporter.publish_end(add_end, REPORTED_WITHIN).await;
+    reporter.publish_end(add_end, REPORT_TIMEOUT).await;
     exit_code
+}
+
+/// Formats a duration without spaces, such as `10m30s`.
+fn format_like_k6(duration: Duration) -> String {
+    format_duration(duration).to_string().replace(' ', "")
 }
 
 /// A runner that has started k6.
@@ -242,27 +250,27 @@ struct Runner<'a> {
     setup_data: RefCell<Vec<u8>>,
     /// How long setup() ran here before the start time, and teardown() after the test.
     setup_took: Cell<Duration>,
-    /// When the test ended, if k6 waits for a signal after that. Otherwise k6 exits right after the test.
+    /// When the test ended. Set only if k6 keeps running after the test (`--linger`).
     load_ended_at: Cell<Option<Instant>>,
     /// What k6 measures.
     samples: Rc<Samples>,
-    /// The metrics' types.
+    /// The type of each metric, such as Counter or Trend.
     known_metrics: RefCell<KnownMetrics>,
-    /// Whether k6 has thresholds that the agent could not find out.
+    /// Whether k6 has thresholds that the agent does not know, because it could not read the script's options.
     has_unknown_thresholds: Cell<bool>,
 
-    /// The scheduler's messages so far to the runners of this test stage.
+    /// The messages that the scheduler has published so far.
     notices: watch::Receiver<Published>,
     /// Publishes this runner's report.
     reporter: Reporter,
-    /// Where the runners share setup()'s data.
+    /// Holds the data that setup() and handleSummary() return for all runners.
     store: &'a Store,
 }
 
 /// A runner's k6 process.
 struct K6 {
     api: Api,
-    /// Passes signals on to k6 and to everything that it started.
+    /// k6's process group, for sending signals to k6 and to everything that it started.
     group: Group,
     /// Whether k6 was told to write its summary and exit. One more signal would stop it before the summary is complete.
     is_finishing: Cell<bool>,
@@ -283,10 +291,12 @@ impl Runner<'_> {
         self.reporter.set_phase(Phase::Running);
 
         self.wait_until_load_has_ended().await?;
-        // This does nothing, except in the one runner that the scheduler chose for `--setup once`.
-        self.run_teardown_for_all().await;
+        // With `--setup once`, the scheduler chooses one runner to run teardown() for all.
+        self.run_teardown_for_all_if_chosen().await;
         self.k6.finish();
-        Err(self.wait_for_hung_summary().await)
+        // Normally k6 now exits, and the caller drops this future. The wait ends only if k6 hangs.
+        let hung = self.wait_for_hung_summary().await;
+        Err(hung)
     }
 
     /// Does everything that must be done before the test, and returns the start plan.
@@ -297,7 +307,7 @@ impl Runner<'_> {
 
         // The scheduler publishes the start plan once enough runners are ready.
         let plan = self.wait_for_plan().await?;
-        // From now on, the runner starts even if it can no longer reach the store.
+        // An armed runner knows its start time, and starts even if it can no longer reach the store.
         self.reporter.set_phase(Phase::Armed);
         Ok(plan)
     }
@@ -312,43 +322,43 @@ impl Runner<'_> {
         if timeout(limit, paused).await.is_err() {
             return Err(EndReason::NotReady(limit));
         }
+        // k6 has opened the pipe for its samples by now, so the agent no longer needs to hold it open.
         self.samples.leave_pipe_to_k6();
-        // By now, k6 knows all metrics that have thresholds, unless it should not evaluate them.
-        self.ask_for_metrics().await;
-        if self.test.script.unknown_because.is_some() {
+        // A paused k6 can already report the types of the metrics whose thresholds it evaluates.
+        self.ask_k6_for_metric_types().await;
+        let are_options_unknown = self.test.script.unknown_because.is_some();
+        if are_options_unknown {
             let has_thresholds = self.k6.api.has_thresholds().await;
             self.has_unknown_thresholds.set(has_thresholds);
         }
         Ok(())
     }
 
-    /// Waits until the clock is good enough to start by it.
+    /// Waits until the clock is accurate enough to start the test.
     async fn wait_for_clock(&self) -> Result<(), EndReason> {
         let began = Instant::now();
         while let Err(error) = self.clock.check() {
-            if began.elapsed() > CLOCK_WITHIN {
+            if began.elapsed() > CLOCK_TIMEOUT {
                 return Err(error.into());
             }
             self.reporter.set_reason(&format!("clock: {error}"));
-            sleep(ASK_CLOCK_EVERY).await;
+            sleep(CLOCK_RETRY_DELAY).await;
             self.clock.measure().await;
         }
         Ok(())
     }
 
-    /// Waits until k6 has resumed. k6 responds to the request before it resumes, so only its status shows that.
+    /// Waits until k6 has resumed. Only its status shows that, because k6 confirms the request before it acts on it.
     async fn wait_until_k6_runs(&self) -> Result<(), EndReason> {
         let running = self.k6.wait_for_status(has_load_begun);
-        // If k6 does not respond, it may be busy with the test.
-        if timeout(RUNS_WITHIN, running).await.is_err()
+        // A timeout alone is no failure, because k6 may be too busy with the test to respond.
+        if timeout(RESUME_TIMEOUT, running).await.is_err()
             && self.k6.api.status().await == Some(PAUSED_BEFORE_RUN)
         {
             return Err(EndReason::NotResumed("it stays paused".to_owned()));
         }
-        // `10m30s`, as k6 prints it.
-        let max_duration = self
-            .max_duration()
-            .map(|duration| format_duration(duration).to_string().replace(' ', ""));
+        // Now that the test runs, tell the scheduler how long it can take.
+        let max_duration = self.max_duration().map(format_like_k6);
         self.reporter
             .change(|report| report.max_duration = max_duration);
         Ok(())
@@ -365,12 +375,14 @@ impl Runner<'_> {
             () = self.wait_for_last_samples() => {}
             () = sleep(limit) => return Err(EndReason::RanTooLong(limit)),
             hung = self.wait_for_hung_load() => return Err(hung),
-            joined = self.wait_for_end_of_others() => return Err(joined),
-            never = self.learn_metrics() => match never {},
+            // A runner that started late (`--late join`) stops when the others do.
+            end = self.wait_for_end_of_joined_test() => return Err(end),
+            never = self.keep_learning_metric_types() => match never {},
             threshold = self.wait_for_failed_threshold() => {
                 return Err(EndReason::Threshold(threshold));
             }
         }
+        // A k6 with `--linger` keeps running, so its exit does not show when the test ended.
         if self.k6.group.lingers {
             self.load_ended_at.set(Some(Instant::now()));
         }
@@ -379,7 +391,7 @@ impl Runner<'_> {
 
     async fn wait_for_last_samples(&self) {
         while !self.samples.have_ended() {
-            sleep(ASK_DURING_LOAD_EVERY).await;
+            sleep(POLL_INTERVAL_DURING_TEST).await;
         }
     }
 
@@ -396,8 +408,8 @@ impl Runner<'_> {
         self.reporter.resumed_at.get().is_some()
     }
 
-    /// Whether setup() can still run after the start time, because it failed only for lack of something that k6 does
-    /// not have before, such as `exec.instance`.
+    /// Whether to retry a failed setup() after the start time. That helps if it used something that is only available
+    /// while the test runs, such as `exec.instance`.
     fn can_run_setup_later(&self, error: &SetupError) -> bool {
         // With `--setup once`, the other runners need setup()'s data before the start time.
         let is_needed_earlier = self.test.setup == Setup::Once;
@@ -414,8 +426,8 @@ impl K6 {
                 return;
             }
             let pause = match status {
-                Some(status) if has_load_begun(status) => ASK_DURING_LOAD_EVERY,
-                _ => ASK_BEFORE_LOAD_EVERY,
+                Some(status) if has_load_begun(status) => POLL_INTERVAL_DURING_TEST,
+                _ => POLL_INTERVAL_BEFORE_TEST,
             };
             sleep(pause).await;
         }

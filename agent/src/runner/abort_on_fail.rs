@@ -7,40 +7,42 @@ use tokio::time::interval;
 
 use super::Runner;
 use crate::k6::results::failed_thresholds;
+use crate::k6::thresholds::Threshold;
 
-/// k6 checks its thresholds equally often.
+/// The same interval at which k6 checks its own thresholds.
 const CHECK_EVERY: Duration = Duration::from_secs(2);
 
 impl Runner<'_> {
     /// Returns the threshold that should stop the test, such as `checks rate>0.9`. Call this when the test begins.
     pub(super) async fn wait_for_failed_threshold(&self) -> String {
-        if !self.test.judges_thresholds {
+        if !self.test.agent_evaluates_thresholds {
             // k6 evaluates them, and exits by itself.
             return pending().await;
         }
         let mut checks = interval(CHECK_EVERY);
-        // The first tick comes immediately.
+        // Skip the first tick, which comes immediately.
         checks.tick().await;
         loop {
             checks.tick().await;
-            if let Some(threshold) = self.threshold_that_ends_load() {
+            if let Some(threshold) = self.failed_aborting_thresholds() {
                 return threshold;
             }
         }
     }
 
-    /// The thresholds with abortOnFail that have failed so far, such as `checks rate>0.9`.
-    pub(super) fn threshold_that_ends_load(&self) -> Option<String> {
-        let load_took = self.time_since_start()?;
+    /// The thresholds with abortOnFail that have failed so far, separated by commas. None if there are none.
+    pub(super) fn failed_aborting_thresholds(&self) -> Option<String> {
+        let elapsed = self.time_since_start()?;
         let thresholds = self.test.thresholds.iter();
-        let aborting = thresholds.filter(|threshold| {
-            threshold
-                .aborts_after
-                .is_some_and(|delay| delay <= load_took)
-        });
+        let aborting = thresholds.filter(|threshold| can_abort(threshold, elapsed));
         let figures = self.samples.figures();
         let known_metrics = self.known_metrics.borrow();
-        let failed = failed_thresholds(aborting, &figures, &known_metrics, load_took);
+        let failed = failed_thresholds(aborting, &figures, &known_metrics, elapsed);
         if failed.is_empty() { None } else { Some(failed.join(", ")) }
     }
+}
+
+/// Whether a threshold has abortOnFail, and its delayAbortEval is over when the test has run for `elapsed`.
+fn can_abort(threshold: &Threshold, elapsed: Duration) -> bool {
+    threshold.aborts_after.is_some_and(|delay| delay <= elapsed)
 }

@@ -1,5 +1,5 @@
-//! Calls the script's handleSummary() once more when all runners have finished, with the metrics of all of them. The
-//! scheduler chooses the runner that does it, in its start plan.
+//! Each k6 process calls the script's handleSummary() with its own metrics only. So when all runners have finished, one
+//! of them calls it again, with the metrics of all. The scheduler (the `tminus` command) chooses that runner.
 
 use std::time::Duration;
 
@@ -14,16 +14,16 @@ use super::Runner;
 use crate::k6::arguments::with_variables;
 use crate::k6::whole_test::{self, WholeTest};
 
-/// How long the other runners may take for what follows the test, such as teardown(). A runner that waits longer would
-/// keep its Job running after the scheduler was killed.
-const OTHERS_END_WITHIN: Duration = Duration::from_secs(60);
-/// How long the scheduler may take to publish the metrics of all runners, once all have finished or were told to. After
-/// an abort, runners may take 26 s to finish.
-const FIGURES_WITHIN: Duration = Duration::from_secs(60);
+/// How long to wait for the other runners' work after the test, such as teardown(). Without this timeout, the Job would
+/// never end if the scheduler was killed.
+const OTHERS_FINISH_TIMEOUT: Duration = Duration::from_secs(60);
+/// How long to wait for the merged metrics once the run has ended or was aborted. This leaves enough time for aborted
+/// runners to stop k6 and report their results.
+const METRICS_TIMEOUT: Duration = Duration::from_secs(60);
 /// The maximum size of the metrics of all runners, in bytes. Most are about 10 kB.
-const MOST_FIGURES: u64 = 10 << 20;
+const MAX_METRICS_BYTES: u64 = 10 << 20;
 /// How long to try to report to the scheduler that handleSummary() has finished.
-const REPORTED_WITHIN: Duration = Duration::from_secs(20);
+const REPORT_TIMEOUT: Duration = Duration::from_secs(20);
 
 impl Runner<'_> {
     /// Whether this runner should call handleSummary() for the whole test: the scheduler chose it, and the script has
@@ -32,6 +32,7 @@ impl Runner<'_> {
         let is_chosen = match &self.notices.borrow().plan {
             Some(plan) => {
                 let runner = &self.options.runner;
+                // With several scripts, the scheduler chooses one runner per script instead of one for all.
                 plan.runner_for_summary.as_ref() == Some(runner)
                     || plan.runners_for_script_summaries.contains(runner)
             }
@@ -42,18 +43,18 @@ impl Runner<'_> {
 
     /// If this runner was chosen for it, waits for the metrics of all runners, and makes k6 call handleSummary() with
     /// them. Otherwise does nothing.
-    pub(super) async fn summarize_whole_test(&self) {
+    pub(super) async fn summarize_whole_test_if_chosen(&self) {
         if !self.is_chosen_for_summary() {
             return;
         }
-        let Some(figures) = self.wait_for_figures_of_all().await else {
+        let Some(metrics) = self.wait_for_merged_metrics().await else {
             warn!(
                 "handleSummary() does not run for the whole test, because tminus did not send the metrics"
             );
             return;
         };
         info!("handleSummary() runs with the metrics of all runners");
-        let summary = match self.call_handle_summary(&figures).await {
+        let summary = match self.call_handle_summary(&metrics).await {
             Ok(summary) => summary,
             Err(error) => ScriptSummary::Failed(format!("{error:#}")),
         };
@@ -62,27 +63,34 @@ impl Runner<'_> {
         }
     }
 
-    /// None if the scheduler is gone.
-    async fn wait_for_figures_of_all(&self) -> Option<String> {
-        let figures_for_this_runner = |notices: &Published| {
-            let of_script = notices.figures_by_runner.get(&self.options.runner);
-            of_script.or(notices.figures_of_all.as_ref()).cloned()
-        };
-        let others_ended = self.wait_until(|notices| {
-            notices.is_over || notices.abort.is_some() || figures_for_this_runner(notices).is_some()
+    /// Waits for the scheduler to publish the merged metrics, which are compressed. None if they do not arrive in time.
+    async fn wait_for_merged_metrics(&self) -> Option<String> {
+        let run_ended = self.wait_until(|notices| {
+            let has_metrics = self.merged_metrics(notices).is_some();
+            notices.is_over || notices.abort.is_some() || has_metrics
         });
-        timeout(self.longest_time_left() + OTHERS_END_WITHIN, others_ended)
-            .await
-            .ok()?;
-        let figures = self.wait_for_notice(figures_for_this_runner);
-        timeout(FIGURES_WITHIN, figures).await.ok()
+        let time_for_others = self.longest_time_left() + OTHERS_FINISH_TIMEOUT;
+        timeout(time_for_others, run_ended).await.ok()?;
+
+        let metrics = self.wait_for_notice(|notices| self.merged_metrics(notices));
+        timeout(METRICS_TIMEOUT, metrics).await.ok()
     }
 
-    async fn call_handle_summary(&self, packed_figures: &str) -> Result<ScriptSummary> {
-        let figures = String::from_utf8(inflate(packed_figures, MOST_FIGURES)?)?;
+    /// Finds the merged metrics in the scheduler's messages. With several scripts, they cover only the runners that
+    /// have the same script as this one.
+    fn merged_metrics(&self, notices: &Published) -> Option<String> {
+        match notices.figures_by_runner.get(&self.options.runner) {
+            Some(of_this_script) => Some(of_this_script.clone()),
+            None => notices.figures_of_all.clone(),
+        }
+    }
+
+    async fn call_handle_summary(&self, compressed_metrics: &str) -> Result<ScriptSummary> {
+        let metrics_json = String::from_utf8(inflate(compressed_metrics, MAX_METRICS_BYTES)?)?;
         let setup_data = String::from_utf8(self.setup_data.borrow().clone())?;
         let whole_test = WholeTest {
-            figures_of_all: &figures,
+            figures_of_all: &metrics_json,
+            // The script's groups and checks, in the order in which it reached them.
             paths_in_order: self.samples.figures().groups.paths_in_order(),
             setup_data: &setup_data,
             is_on_terminal: self.options.is_on_terminal(),
@@ -91,15 +99,17 @@ impl Runner<'_> {
         for (name, value) in &mut variables {
             if *name == "TMINUS_RUNNER" {
                 // This lets the script distinguish this call from the one for a single runner.
-                "all".clone_into(value);
+                *value = "all".to_owned();
             }
         }
+        // k6 runs the script from an archive made before the test, which is missing if there was no disk space for it.
         let Some(archive) = &self.test.script.archive else {
             bail!("there was no room to keep the test");
         };
         let k6 = with_variables(&self.test.command, &variables);
-        let (folder, limit) = (self.test.folder(), self.longest_summary());
-        whole_test::summarize(whole_test, &k6, archive, variables, folder, limit).await
+        let folder = self.test.folder();
+        let time_limit = self.longest_summary();
+        whole_test::summarize(whole_test, &k6, archive, variables, folder, time_limit).await
     }
 
     async fn publish_summary(&self, summary: &ScriptSummary) -> Result<()> {
@@ -109,8 +119,9 @@ impl Runner<'_> {
             .store
             .write_data(DataOf::Summary, &options.stage, &options.runner, &json)
             .await?;
+        // The summary is stored in parts. Repeat the last status report with their number, so the scheduler reads them.
         let add_parts = |report: &mut Report| report.summary_parts = Some(parts);
-        self.reporter.publish_end(add_parts, REPORTED_WITHIN).await;
+        self.reporter.publish_end(add_parts, REPORT_TIMEOUT).await;
         Ok(())
     }
 }

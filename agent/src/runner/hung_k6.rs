@@ -1,5 +1,5 @@
-//! Detects that k6 hangs. k6 limits the time for the test and for the script's functions itself, so it must hang if it
-//! takes much longer. The other runners, and everyone waiting for the result, would wait in vain.
+//! Detects a hung k6, which would keep the other runners and the result waiting forever. k6 has its own timeouts for
+//! the test and for the script's functions, so it counts as hung if it runs much longer than they allow.
 
 use std::future::pending;
 use std::time::Duration;
@@ -11,24 +11,24 @@ use super::Runner;
 use crate::cli::Setup;
 use crate::end::EndReason;
 
-/// How much longer than its own limits k6 may take, for example on a machine without a free CPU.
+/// How much longer than its own timeouts k6 may take, for example on a machine without a free CPU.
 const TOLERANCE: Duration = Duration::from_secs(30);
 
 /// k6's timeout for a function of the script.
-struct TimeLimit {
-    /// The option that sets it in a script.
-    option: &'static str,
+struct TimeoutOption {
+    /// The option's name in a script.
+    name: &'static str,
     /// The timeout if the script does not set one.
-    usual: Duration,
+    default: Duration,
 }
 
-const LIMIT_OF_SETUP: TimeLimit =
-    TimeLimit { option: "setupTimeout", usual: Duration::from_secs(60) };
-const LIMIT_OF_TEARDOWN: TimeLimit =
-    TimeLimit { option: "teardownTimeout", usual: Duration::from_secs(60) };
+const SETUP_TIMEOUT: TimeoutOption =
+    TimeoutOption { name: "setupTimeout", default: Duration::from_secs(60) };
+const TEARDOWN_TIMEOUT: TimeoutOption =
+    TimeoutOption { name: "teardownTimeout", default: Duration::from_secs(60) };
 /// k6 before 2.2 does not have this option, and always uses this time.
-const LIMIT_OF_HANDLE_SUMMARY: TimeLimit =
-    TimeLimit { option: "handleSummaryTimeout", usual: Duration::from_secs(120) };
+const HANDLE_SUMMARY_TIMEOUT: TimeoutOption =
+    TimeoutOption { name: "handleSummaryTimeout", default: Duration::from_secs(120) };
 
 impl Runner<'_> {
     /// Waits until the test and teardown() would have finished if k6 did not hang. Call this when the test begins. If
@@ -42,17 +42,16 @@ impl Runner<'_> {
         let mut limit = longest_load + self.longest_teardown();
         // With `--setup k6`, setup() runs only now. Otherwise it ran before the start time.
         if self.test.setup == Setup::K6 {
-            limit += self.time_limit(&LIMIT_OF_SETUP);
+            limit += self.timeout_of(&SETUP_TIMEOUT);
         }
         sleep(limit).await;
         EndReason::Hung(limit)
     }
 
-    /// Returns when k6 has taken so long for its summary that it must be hanging. Call this after the test.
+    /// Waits until k6 would have written its summary if it did not hang. Call this after the test.
     pub(super) async fn wait_for_hung_summary(&self) -> EndReason {
         if self.options.is_only_runner() {
-            // No other runner waits for it. And if k6 shows its dashboard, it exits only when the user closes that in
-            // the browser.
+            // No timeout: no other runner is waiting, and a k6 with a web dashboard runs until the user closes it.
             return pending().await;
         }
         let limit = self.longest_summary() + TOLERANCE;
@@ -62,12 +61,12 @@ impl Runner<'_> {
 
     /// The longest time that handleSummary() can take.
     pub(super) fn longest_summary(&self) -> Duration {
-        self.time_limit(&LIMIT_OF_HANDLE_SUMMARY)
+        self.timeout_of(&HANDLE_SUMMARY_TIMEOUT)
     }
 
     /// The longest time that teardown() can take, unless k6 hangs.
     pub(super) fn longest_teardown(&self) -> Duration {
-        self.time_limit(&LIMIT_OF_TEARDOWN) + TOLERANCE
+        self.timeout_of(&TEARDOWN_TIMEOUT) + TOLERANCE
     }
 
     /// The longest time that this runner's test can take. None if that is unknown, or if the test never ends by itself.
@@ -75,10 +74,10 @@ impl Runner<'_> {
         measurements::longest_load(&self.test.script.options)
     }
 
-    fn time_limit(&self, limit: &TimeLimit) -> Duration {
-        let Some(limit_of_script) = self.test.script.options[limit.option].as_str() else {
-            return limit.usual;
+    fn timeout_of(&self, option: &TimeoutOption) -> Duration {
+        let Some(value_in_script) = self.test.script.options[option.name].as_str() else {
+            return option.default;
         };
-        humantime::parse_duration(limit_of_script).unwrap_or(limit.usual)
+        humantime::parse_duration(value_in_script).unwrap_or(option.default)
     }
 }

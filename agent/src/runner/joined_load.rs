@@ -15,33 +15,29 @@ use crate::end::EndReason;
 impl Runner<'_> {
     /// Waits until the other runners' test should end, and returns the reason why this runner then ends. Waits forever
     /// if this runner started with the others. Call this when the test begins.
-    pub(super) async fn wait_for_end_of_others(&self) -> EndReason {
+    pub(super) async fn wait_for_end_of_joined_test(&self) -> EndReason {
         let Some(joined) = self.joined_load() else {
-            // The caller also waits for k6 to exit.
             return pending().await;
         };
-        let time_left = joined.whole.saturating_sub(joined.missed);
-        sleep(time_left).await;
+        sleep(joined.time_left()).await;
         EndReason::EndedWithOthers(joined.missed)
     }
 
     /// The share of the test's time in which this runner takes part: 1, unless it started late.
     pub(super) fn share_of_time(&self) -> f64 {
         match self.joined_load() {
-            Some(JoinedLoad { whole, missed }) => {
-                let time_left = whole.saturating_sub(missed);
-                time_left.as_secs_f64() / whole.as_secs_f64()
-            }
+            Some(joined) => joined.time_left().as_secs_f64() / joined.whole.as_secs_f64(),
             None => 1.0,
         }
     }
 
-    /// None without `--late join`, if this runner started in time, or if its test ends after a number of iterations,
-    /// not after a time.
+    /// How much of the test this runner missed by joining late. None if it did not join late, or if the test has no
+    /// fixed duration.
     fn joined_load(&self) -> Option<JoinedLoad> {
         if self.options.is_only_runner() {
             return None;
         }
+        // `tminus` publishes the start time and the policy for late runners, which this runner's options can override.
         let published_plan = self.notices.borrow().plan.clone()?;
         let plan = self.options.own_plan(published_plan);
         if plan.late != LatePolicy::Join {
@@ -49,11 +45,11 @@ impl Runner<'_> {
         }
         let resumed_at = self.reporter.resumed_at.get()?;
         let began_at = resumed_at.best_guess();
-        // The conversion fails if the runner started some microseconds before the start time.
+        // A runner that started slightly early missed nothing: the negative difference converts to None.
         let missed = (began_at - plan.start_at).to_std().ok()?;
         let whole = planned_duration(&self.test.script.options)?;
         let is_late = missed > plan.late_tolerance;
-        // `share_of_time` divides by this time.
+        // Exclude a duration of zero, because `share_of_time` divides by it.
         if is_late && !whole.is_zero() {
             Some(JoinedLoad { whole, missed })
         } else {
@@ -68,4 +64,11 @@ struct JoinedLoad {
     whole: Duration,
     /// How much of it was over when this runner started.
     missed: Duration,
+}
+
+impl JoinedLoad {
+    /// How much of the test was left when this runner started.
+    fn time_left(&self) -> Duration {
+        self.whole.saturating_sub(self.missed)
+    }
 }

@@ -1,5 +1,5 @@
-//! What happens after k6 exits: the runner's last status report to the scheduler, which contains the test's result, and
-//! the agent's exit code.
+//! After k6 exits, the runner sends its last status report to the scheduler (the `tminus` command), with the test's
+//! result. This module creates that report, and determines the agent's exit code.
 
 use std::time::Duration;
 
@@ -16,10 +16,10 @@ use crate::k6::arguments::Part;
 use crate::k6::results::{failed_thresholds, runner_result};
 
 /// How long to try to publish the last report after the test. The API server may be unreachable at that moment.
-const LIMIT_AFTER_LOAD: Duration = Duration::from_secs(120);
+const TIMEOUT_AFTER_TEST: Duration = Duration::from_secs(120);
 /// How long to try to publish the last report of a runner that was stopped. If Kubernetes stopped the pod, it kills it
 /// after 30 s, of which k6 may have used 20 s (`--grace`).
-const LIMIT_AFTER_STOP: Duration = Duration::from_secs(5);
+const TIMEOUT_AFTER_STOP: Duration = Duration::from_secs(5);
 
 impl Runner<'_> {
     /// Reports to the scheduler how this runner ended, with its result, and returns the agent's exit code.
@@ -35,14 +35,13 @@ impl Runner<'_> {
         if let Some(result) = &result
             && let Some(threshold) = threshold_that_ended_k6(result, &k6_exit, self.reads_log())
         {
-            // Even if the scheduler aborted this runner, report the threshold: the scheduler aborts all runners after a
-            // threshold with abortOnFail has stopped one, and the same threshold may be stopping k6 here at that
-            // moment.
+            // This replaces any other reason, even an abort. The scheduler aborts all runners when a threshold stops
+            // one of them, so the abort may have arrived while the same threshold was already stopping k6 here.
             end = EndReason::Threshold(threshold);
         }
 
         let mut exit_code = end.exit_code(k6_exit.code);
-        // k6 exits with 0 if the agent evaluates the thresholds instead.
+        // If the agent evaluates the thresholds instead of k6, k6 exits with 0 even if one of them failed.
         if let Some(result) = &result
             && exit_code == 0
             && self.agent_finds_failed_threshold(result)
@@ -54,6 +53,7 @@ impl Runner<'_> {
         end.log_reason(&k6_exit.errors, &self.options.termination_log);
         info!("exit code {exit_code}");
 
+        // Compress the result, so that it fits into the report.
         let mut packed_result = None;
         match result.map(RunnerResult::pack) {
             Some(Ok(packed)) => packed_result = Some(packed),
@@ -67,22 +67,26 @@ impl Runner<'_> {
             None => {}
         }
 
-        // The scheduler then sends the metrics of all runners to this runner, for the script's handleSummary().
-        let awaits_figures_of_all = packed_result.is_some() && self.is_chosen_for_summary();
+        // One runner calls the script's handleSummary() for the whole test, and needs the metrics of all for that.
+        let awaits_merged_metrics = packed_result.is_some() && self.is_chosen_for_summary();
         let add_end = |report: &mut Report| {
             report.exit_code = Some(exit_code);
             report.reason = reason;
             report.ended_by_threshold = Some(matches!(end, EndReason::Threshold(_)));
-            report.awaits_figures = awaits_figures_of_all;
+            report.awaits_figures = awaits_merged_metrics;
             report.result = packed_result;
         };
-        // In these cases, nothing stopped the runner from outside, so there is time to wait for the API server.
-        let was_load_over = matches!(
+        // If nothing stopped the runner from outside, there is time to wait for the API server.
+        let has_ended_by_itself = matches!(
             end,
             EndReason::K6Exited(_) | EndReason::Threshold(_) | EndReason::EndedWithOthers(_)
         );
-        let limit = if was_load_over { LIMIT_AFTER_LOAD } else { LIMIT_AFTER_STOP };
-        let scheduler_has_result = self.reporter.publish_end(add_end, limit).await;
+        let timeout = if has_ended_by_itself {
+            TIMEOUT_AFTER_TEST
+        } else {
+            TIMEOUT_AFTER_STOP
+        };
+        let scheduler_has_result = self.reporter.publish_end(add_end, timeout).await;
 
         let is_left_to_scheduler = scheduler_has_result && self.scheduler_judges_thresholds();
         if meaning == ExitMeaning::ThresholdFailed && is_left_to_scheduler {
@@ -96,9 +100,9 @@ impl Runner<'_> {
     ///
     /// `last_sample_at`: when k6 had written its last samples.
     fn result(&self, k6_exit: &K6Exit, last_sample_at: Instant) -> RunnerResult {
-        // The start time and the end time are from different clocks, which may disagree. But the time that has passed
-        // since each of them is right.
+        // The end is recorded only if k6 keeps running after the test. Otherwise its last sample marks the end.
         let load_ended_at = self.load_ended_at.get().unwrap_or(last_sample_at);
+        // The start is a UTC time and the end is an `Instant`, so compare how long ago each of them was.
         let time_since_start = self.time_since_start().unwrap_or_default();
         let time_since_end = load_ended_at.elapsed();
         let load_took = time_since_start.saturating_sub(time_since_end);
@@ -122,8 +126,10 @@ impl Runner<'_> {
             result.exceptions = Some(k6_exit.exceptions);
         }
         if self.has_unknown_thresholds.get() {
+            // The agent could not read the script's thresholds, so pass on the reason.
             result.thresholds_unknown = self.test.script.unknown_because.clone();
         }
+        // The k6 version, the names of the `--env` variables, and the container's limits.
         result.made_with = Some(self.test.made_with());
         result.cpu_use = self.time_since_start().and_then(cpu_use_of_k6);
         result.setup_seconds = self.setup_took.get().as_secs_f64();
@@ -132,7 +138,7 @@ impl Runner<'_> {
 
     /// Whether the agent evaluates the thresholds instead of k6, and one of them failed.
     fn agent_finds_failed_threshold(&self, result: &RunnerResult) -> bool {
-        self.test.judges_thresholds
+        self.test.agent_evaluates_thresholds
             && (has_failed_threshold(result) || self.has_failed_threshold_on_infinity(result))
     }
 
@@ -157,7 +163,8 @@ impl Runner<'_> {
     /// Whether k6 writes its log to the agent, and not to a file or a server.
     fn reads_log(&self) -> bool {
         let log_output = self.test.command.setting("log-output").unwrap_or_default();
-        matches!(&*log_output, "" | "stderr" | "stdout")
+        // Empty means k6's default, which is stderr.
+        matches!(log_output.as_str(), "" | "stderr" | "stdout")
     }
 
     /// Whether the scheduler evaluates the thresholds over all runners, according to its start plan.
@@ -181,8 +188,8 @@ fn threshold_that_ended_k6(
         return None;
     }
     // k6 also uses this exit code if a threshold failed after the whole test. Only its log shows the difference.
-    let log_denies_it = reads_log && !k6_exit.ended_by_threshold;
-    if log_denies_it {
+    let log_shows_no_abort = reads_log && !k6_exit.ended_by_threshold;
+    if log_shows_no_abort {
         return None;
     }
     let mut failed = Vec::new();
@@ -199,8 +206,10 @@ fn threshold_that_ended_k6(
 
 /// Whether a threshold failed according to this runner's samples.
 fn has_failed_threshold(result: &RunnerResult) -> bool {
-    let metrics = result.metrics.values();
-    metrics
-        .flat_map(|metric| metric.thresholds.values())
-        .any(|has_failed| *has_failed)
+    for metric in result.metrics.values() {
+        if metric.thresholds.values().any(|has_failed| *has_failed) {
+            return true;
+        }
+    }
+    false
 }

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use protocol::measurements::{MadeWith, has_arrival_rate, longest_load, planned_duration};
 use protocol::{K6Command, ScaledLoad, StandardInput};
+use serde_json::Value;
 use tracing::info;
 
 use crate::cli::{RunOptions, Setup, Variables};
@@ -14,7 +15,7 @@ use crate::clock::ResumedAt;
 use crate::end::EndReason;
 use crate::figures::Figures;
 use crate::health::Cgroup;
-use crate::k6::archive::literal;
+use crate::k6::archive::{Archive, literal};
 use crate::k6::arguments::{AddedArguments, Part, with_variables};
 use crate::k6::known_metrics::{KnownMetrics, command_for_kinds, kinds_in_log};
 use crate::k6::named_files::{name_in_files, variables_with_name};
@@ -23,13 +24,13 @@ use crate::k6::script_facts::{self, Script};
 use crate::k6::thresholds::{Threshold, selections, thresholds};
 use crate::k6::{self, Api, Process, Start, flags, go_runtime};
 
-/// k6 keeps every sample for its summary and its thresholds, about 180 bytes per request. In an hour, that can be
-/// gigabytes.
-const LONGEST_LOAD_WITH_SAMPLES: Duration = Duration::from_secs(3600);
+/// For a longer test, k6 is told not to keep its samples. It keeps about 180 bytes per request for its summary and its
+/// thresholds, which can add up to gigabytes in an hour.
+const LONGEST_TEST_WITH_SAMPLES: Duration = Duration::from_secs(3600);
 /// If one of these is set, the user wants k6's own summary.
-const SETTINGS_OF_SUMMARY: [&str; 2] = ["summary-export", "summary-mode"];
-/// The module that k6 runs in place of a script whose handleSummary() would write the same files in several runners.
-const NAMED_FILES: &str = include_str!("../k6/named_files.js");
+const SUMMARY_SETTINGS: [&str; 2] = ["summary-export", "summary-mode"];
+/// A JavaScript module that wraps the user's script, and adds the runner's name to the files of its handleSummary().
+const RENAME_FILES_MODULE: &str = include_str!("../k6/named_files.js");
 
 /// A k6 test as this runner runs it.
 pub struct LoadTest {
@@ -37,28 +38,30 @@ pub struct LoadTest {
     pub command: K6Command,
     pub script: Script,
     pub thresholds: Vec<Threshold>,
+    /// What k6 reads from its standard input: a script, an archive, or by default the agent's own input.
     pub standard_input: StandardInput,
     /// Environment variables that identify the runner to the script.
     variables: Variables,
-    /// When setup() runs, as decided by `when_setup_runs`.
+    /// When setup() runs. This can differ from the user's `--setup`.
     pub setup: Setup,
     /// Whether the agent evaluates the thresholds instead of k6, using this runner's samples. A failed threshold with
-    /// `abortOnFail` then stops the test. Any failed threshold determines the exit code, unless a scheduler evaluates
+    /// `abortOnFail` then stops the test. Any failed threshold determines the exit code, unless `tminus` evaluates
     /// the thresholds over all runners.
-    pub judges_thresholds: bool,
+    pub agent_evaluates_thresholds: bool,
     /// Whether k6 writes no summary, and so does not need to keep its samples.
     pub has_no_summary: bool,
     /// The file that this runner creates right before the test. If the container is restarted, the agent finds it, and
     /// does not repeat the test.
     pub marker: PathBuf,
-    /// The name to add to file names, because other runners write the same ones. None if they stay unchanged.
+    /// The runner's name, to add to the names of output files so that runners on one machine do not overwrite each
+    /// other's. None if there is no need to.
     name_in_files: Option<String>,
-    /// The types of k6's own metrics, and of those whose thresholds k6 does not evaluate.
+    /// The types, such as Counter or Trend, of k6's built-in metrics and of those whose thresholds the agent evaluates.
     pub known_metrics: KnownMetrics,
 }
 
 impl LoadTest {
-    /// Reads the user's test. To do this, k6 runs the script's init code, and packs the test. This blocks the thread.
+    /// Reads the user's test with `k6 archive`, which runs the script's init code. This blocks the thread.
     ///
     /// `marker`: see [`LoadTest::marker`]. This runner's other files are put into its directory.
     pub fn read(
@@ -68,13 +71,13 @@ impl LoadTest {
     ) -> Result<Self, EndReason> {
         let program = command.words[0].clone();
         let cannot_run = |error| EndReason::CannotRun(program.clone(), error);
-        // In `k6 run --new-flag script.js`, only k6 itself may know whether `script.js` is that flag's value.
+        // Find the script among the arguments. In `k6 run --new-flag a.js`, `a.js` could also be the flag's value.
         let command = flags::with_script_found(command);
         let variables = options.variables();
         let folder = folder_of(&marker);
-        let is_script_in_input = command.script().is_some_and(|script| script == "-");
+        let is_script_on_stdin = command.script().is_some_and(|script| script == "-");
         let mut standard_input = StandardInput::default();
-        if is_script_in_input {
+        if is_script_on_stdin {
             standard_input = StandardInput::read(folder).map_err(cannot_run)?;
         }
         let script = script_facts::read(
@@ -87,7 +90,7 @@ impl LoadTest {
         let mut test = Self {
             setup: when_setup_runs(options, &script),
             thresholds: thresholds(&script.options),
-            judges_thresholds: false,
+            agent_evaluates_thresholds: false,
             has_no_summary: false,
             name_in_files: name_in_files(),
             known_metrics: KnownMetrics::default(),
@@ -97,33 +100,31 @@ impl LoadTest {
             variables,
             marker,
         };
-        // A single runner of `local` does what k6 does without tminus.
+        // A single runner of `tminus local` leaves the summary and the thresholds to k6, as without tminus.
         if !options.is_only_runner() {
             test.has_no_summary = test.has_too_many_samples();
             // k6 cannot evaluate thresholds without samples. And some thresholds would stop k6 while it waits for the
             // start time.
-            test.judges_thresholds = test.has_no_summary || test.may_fail_without_load();
+            test.agent_evaluates_thresholds = test.has_no_summary || test.may_fail_without_load();
         }
-        test.learn_metrics_of_thresholds(options)?;
-        test.name_files_of_summary().map_err(cannot_run)?;
+        test.learn_types_of_threshold_metrics(options)?;
+        test.add_runner_name_to_summary_files()
+            .map_err(cannot_run)?;
         Ok(test)
     }
 
-    /// Finds out the types of the metrics whose thresholds k6 does not evaluate. Fails if there is no such metric.
-    fn learn_metrics_of_thresholds(&mut self, options: &RunOptions) -> Result<(), EndReason> {
+    /// Finds the types of the metrics whose thresholds the agent evaluates. Fails if one of these metrics does not
+    /// exist in the script.
+    fn learn_types_of_threshold_metrics(&mut self, options: &RunOptions) -> Result<(), EndReason> {
+        // The types are read from the output of `k6 archive`. Without that, they stay unknown for now.
         let Some(archive) = &self.script.archive else {
             return Ok(());
-        };
-        let is_added = |threshold: &Threshold| {
-            let mut added = options.thresholds.iter();
-            added.any(|added| {
-                added.metric == threshold.selection.name && added.expression == threshold.expression
-            })
         };
         let mut unknown = Vec::new();
         for threshold in &self.thresholds {
             let metric = &threshold.selection.metric;
-            let is_left_to_agent = self.judges_thresholds || is_added(threshold);
+            let is_left_to_agent =
+                self.agent_evaluates_thresholds || is_from_command_line(threshold, options);
             if is_left_to_agent && !self.known_metrics.contains(metric) {
                 unknown.push(metric.clone());
             }
@@ -132,10 +133,7 @@ impl LoadTest {
             return Ok(());
         }
         let k6 = with_variables(&self.command, &self.variables);
-        let output = command_for_kinds(&unknown, &k6, archive)
-            .and_then(|mut command| command.output())
-            .and_then(|output| kinds_in_log(&output.stderr));
-        match output {
+        match types_in_script(&unknown, &k6, archive) {
             Ok(kinds) => self.known_metrics.add_all(&kinds),
             // If the script cannot run, k6 reports that when it is started for the test.
             Err(error) => {
@@ -143,23 +141,22 @@ impl LoadTest {
                 return Ok(());
             }
         }
-        match unknown
-            .into_iter()
-            .find(|name| !self.known_metrics.contains(name))
-        {
-            Some(name) => Err(EndReason::UnknownMetric(name)),
-            None => Ok(()),
+        for name in unknown {
+            if !self.known_metrics.contains(&name) {
+                return Err(EndReason::UnknownMetric(name));
+            }
         }
+        Ok(())
     }
 
-    /// Makes k6 run a module in place of the script that adds the runner's name to handleSummary()'s files.
-    fn name_files_of_summary(&mut self) -> io::Result<()> {
+    /// Wraps the script in [`RENAME_FILES_MODULE`] if needed. k6 then gets both as an archive on its standard input.
+    fn add_runner_name_to_summary_files(&mut self) -> io::Result<()> {
         if let Some(name) = &self.name_in_files
             && let Some(archive) = &self.script.archive
             && self.script.has_handle_summary
         {
-            self.standard_input =
-                archive.with_module(NAMED_FILES, &[("'RUNNER'", literal(name))])?;
+            let placeholders = [("'RUNNER'", literal(name))];
+            self.standard_input = archive.with_module(RENAME_FILES_MODULE, &placeholders)?;
             self.command.read_archive_from_input();
         }
         Ok(())
@@ -168,18 +165,18 @@ impl LoadTest {
     /// Whether k6 could run out of memory if it kept the samples of the whole test, and the user does not need them for
     /// a summary. If so, this tells the user that k6 keeps no samples.
     fn has_too_many_samples(&self) -> bool {
-        let wants_summary = SETTINGS_OF_SUMMARY.iter().any(|name| {
+        let wants_summary = SUMMARY_SETTINGS.iter().any(|name| {
             let value = self.command.setting(name).unwrap_or_default();
             !value.is_empty() && value != "disabled"
         });
-        // If k6 cannot read the script, it reports that when the agent starts it for the test.
+        // The options are null if k6 could not read the script. The test's duration is then unknown.
         let is_script_readable = !self.script.options.is_null();
         if wants_summary || !is_script_readable {
             return false;
         }
         // None means that the test never ends by itself.
         let longest = longest_load(&self.script.options);
-        if longest.is_some_and(|longest| longest <= LONGEST_LOAD_WITH_SAMPLES) {
+        if longest.is_some_and(|longest| longest <= LONGEST_TEST_WITH_SAMPLES) {
             return false;
         }
         let time = match longest {
@@ -207,14 +204,13 @@ impl LoadTest {
         false
     }
 
-    /// Whether k6 waits for a signal after the test: with `--setup once`, this runner may have to run teardown() for
-    /// all at the end.
+    /// Whether k6 keeps running after the test until it gets a signal. That is needed with `--setup once`, where one
+    /// runner runs teardown() after all others have finished.
     fn waits_after_load(&self) -> bool {
         self.setup == Setup::Once
     }
 
-    /// The beginning of this runner's file names: the marker's name, which differs from those of other runners on this
-    /// machine.
+    /// A prefix for this runner's temporary files. It is the marker file's name, which is unique on this machine.
     fn unique_name(&self) -> String {
         let marker_name = self.marker.file_name().unwrap_or_default();
         marker_name.to_string_lossy().into_owned()
@@ -230,13 +226,12 @@ impl LoadTest {
         self.script.options["noTeardown"] != true
     }
 
-    /// In a search for the maximum load, each trial generates a certain part of the script's load, such as 3/16. This
-    /// is what the search must know about the trial. None in any other run, and if the runner cannot generate a part of
-    /// its load.
+    /// Describes this runner's load for `--find-limit`, whose trials each generate a part of the script's load, such as
+    /// 3/16. None without `--find-limit`, or if the load cannot be scaled.
     pub fn scaled_load(&self, options: &RunOptions) -> Option<ScaledLoad> {
         let has_own_segment = !self.script.options["executionSegment"].is_null();
         if has_own_segment {
-            // k6 accepts only one segment, and the agent's would replace the user's.
+            // The agent scales the load with an execution segment, which would replace the user's own.
             return None;
         }
         let part_in_this_trial = options.load?;
@@ -252,7 +247,7 @@ impl LoadTest {
     /// The k6 version, the variables and the CPU and memory limits that this runner uses. The result shows them.
     pub fn made_with(&self) -> MadeWith {
         let mut variables = Vec::new();
-        // Only their names, because the values may be secrets.
+        // Keep only the name of each `--env NAME=VALUE`, because the value may be a secret.
         for variable in self.command.values("env") {
             let name = variable.split('=').next().unwrap_or_default();
             variables.push(name.to_owned());
@@ -294,14 +289,14 @@ impl LoadTest {
             script: options.script.as_deref(),
             part: Part::of_runner(options),
             setup: self.setup,
-            judges_thresholds: self.judges_thresholds,
+            judges_thresholds: self.agent_evaluates_thresholds,
             has_no_summary: self.has_no_summary,
             k6_version: &self.script.k6_version,
             name_in_files,
         };
         let start = Start {
             command: &with_variables(&self.command, &self.variables),
-            variables: self.variables_of_k6(options),
+            variables: self.k6_environment(options),
             output_for_agent: samples.value_of_out_flag(&self.script.k6_version),
             added_arguments: added.words(),
             name_in_files,
@@ -312,12 +307,12 @@ impl LoadTest {
             has_terminal: options.is_only_runner() && options.is_on_terminal(),
         };
         let cannot_run = |error| EndReason::CannotRun(self.command.words[0].clone(), error);
-        // If k6 reads the script from a file, the script may read the user's input.
+        // Unless k6 gets the test on its standard input, it inherits the agent's, because the script may read from it.
         let input = self.standard_input.or_inherited().map_err(cannot_run)?;
         k6::start(start, input).map_err(cannot_run)
     }
 
-    fn variables_of_k6(&self, options: &RunOptions) -> Vec<(String, String)> {
+    fn k6_environment(&self, options: &RunOptions) -> Vec<(String, String)> {
         // These limit k6's memory and CPUs, which the runners on one machine share.
         let runtime_variables = go_runtime::variables(options.runners_here());
         let mut variables = Vec::new();
@@ -336,19 +331,32 @@ impl LoadTest {
     fn users_address(&self) -> Option<SocketAddr> {
         let address = self.command.setting("address")?;
         let addresses: Vec<_> = address.to_socket_addrs().ok()?.collect();
-        // `localhost` has two addresses, of which k6 uses this one.
-        let of_version_4 = addresses.iter().find(|address| address.is_ipv4());
-        of_version_4.or(addresses.first()).copied()
+        // If a name such as `localhost` has an IPv4 and an IPv6 address, k6 listens on the IPv4 one.
+        let ipv4_address = addresses.iter().find(|address| address.is_ipv4());
+        ipv4_address.or(addresses.first()).copied()
     }
 }
 
-/// When setup() runs. This may differ from the user's value, because some would be wrong or useless.
+/// Whether the user added this threshold with `--threshold`. k6 does not know such thresholds.
+fn is_from_command_line(threshold: &Threshold, options: &RunOptions) -> bool {
+    options.thresholds.iter().any(|added| {
+        added.metric == threshold.selection.name && added.expression == threshold.expression
+    })
+}
+
+/// Makes k6 run the script's init code, and log the types of these metrics.
+fn types_in_script(metrics: &[String], k6: &K6Command, archive: &Archive) -> io::Result<Value> {
+    let output = command_for_kinds(metrics, k6, archive)?.output()?;
+    kinds_in_log(&output.stderr)
+}
+
+/// When setup() runs: as `--setup` says, except in two cases that leave it to k6 (`Setup::K6`).
 fn when_setup_runs(options: &RunOptions, script: &Script) -> Setup {
     if options.is_only_runner() {
         // There are no other runners to share setup() with, or to start with.
         return Setup::K6;
     }
-    // k6 would run setup() for the agent even if the user has disabled it.
+    // The script has no setup(), or the user disabled it. k6's API, which runs it early, would ignore `--no-setup`.
     if options.setup == Setup::Early && !script.wants_setup() {
         return Setup::K6;
     }

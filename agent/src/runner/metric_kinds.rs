@@ -1,76 +1,80 @@
 //! Finds the type of each metric in the test, such as Counter or Trend, because k6 does not write it with its samples.
 
 use std::convert::Infallible;
+use std::io;
 use std::time::Duration;
 
+use serde_json::Value;
 use tokio::process::Command;
 use tokio::time::sleep;
 use tracing::warn;
 
-use super::{ASK_DURING_LOAD_EVERY, Runner};
+use super::{POLL_INTERVAL_DURING_TEST, Runner};
+use crate::k6::archive::Archive;
 use crate::k6::known_metrics::{command_for_kinds, kinds_in_log};
 
-const ASK_FOR_END_EVERY: Duration = Duration::from_millis(5);
+const POLL_INTERVAL_FOR_LAST_SAMPLES: Duration = Duration::from_millis(5);
 
 impl Runner<'_> {
-    /// Asks k6 for its metrics' types whenever there are samples of a new metric. k6 does not know the types if it
-    /// writes no summary. They are then read from the script, but only after the test, because that takes time and
-    /// memory.
-    pub(super) async fn learn_metrics(&self) -> Infallible {
-        let mut asked_in_vain = Vec::new();
+    /// Asks k6 for its metrics' types whenever there are samples of a new metric. Runs for as long as the test does.
+    pub(super) async fn keep_learning_metric_types(&self) -> Infallible {
+        let mut unknown_after_last_request = Vec::new();
         loop {
             let unknown = self.unknown_metrics();
-            if unknown != asked_in_vain {
-                self.ask_for_metrics().await;
-                asked_in_vain = self.unknown_metrics();
+            // Do not ask again for the same metrics: k6 never reports their types if its summary is disabled.
+            if unknown != unknown_after_last_request {
+                self.ask_k6_for_metric_types().await;
+                unknown_after_last_request = self.unknown_metrics();
             }
-            sleep(ASK_DURING_LOAD_EVERY).await;
+            sleep(POLL_INTERVAL_DURING_TEST).await;
         }
     }
 
-    pub(super) async fn ask_for_metrics(&self) {
-        // k6 does not respond if a metric has infinite samples, which JSON cannot express.
+    pub(super) async fn ask_k6_for_metric_types(&self) {
+        // There is no response if a sample's value is `Infinity`, which JSON cannot express.
         if let Some(answer) = self.k6.api.metrics().await {
             self.known_metrics.borrow_mut().learn(&answer);
         }
     }
 
-    /// Finds out the types that k6 has not reported, because the test was too short, or because it writes no summary.
-    /// k6 then reads the script again. Call this after k6 exits.
-    pub(super) async fn ask_script_for_metrics(&self) {
+    /// Finds the types that k6 did not report, because the test was too short or its summary is disabled. Call this
+    /// only after k6 exits, because it starts another k6 process, which takes time and memory.
+    pub(super) async fn read_metric_types_from_script(&self) {
         while !self.samples.have_ended() {
-            sleep(ASK_FOR_END_EVERY).await;
+            sleep(POLL_INTERVAL_FOR_LAST_SAMPLES).await;
         }
         let unknown = self.unknown_metrics();
+        // The script is read from the output of `k6 archive`. Without that, the types stay unknown.
         let Some(archive) = &self.test.script.archive else {
             return;
         };
         if unknown.is_empty() {
             return;
         }
-        let answer = async {
-            let command = command_for_kinds(&unknown, &self.test.command, archive)?;
-            let mut command = Command::from(command);
-            let output = command.kill_on_drop(true).output().await?;
-            kinds_in_log(&output.stderr)
-        };
-        match answer.await {
+        match self.types_in_script(&unknown, archive).await {
             Ok(kinds) => self.known_metrics.borrow_mut().add_all(&kinds),
             Err(error) => warn!("k6 does not report the types of all metrics: {error}"),
         }
     }
 
-    /// The metrics with samples whose type is unknown.
+    /// Makes k6 run the script's init code, and log the types of these metrics.
+    async fn types_in_script(&self, metrics: &[String], archive: &Archive) -> io::Result<Value> {
+        let mut command = Command::from(command_for_kinds(metrics, &self.test.command, archive)?);
+        let output = command.kill_on_drop(true).output().await?;
+        kinds_in_log(&output.stderr)
+    }
+
+    /// The names of the metrics that have samples, but no known type.
     fn unknown_metrics(&self) -> Vec<String> {
         let known = self.known_metrics.borrow();
         let figures = self.samples.figures();
-        let names = figures
-            .metrics()
-            .iter()
-            .map(|measured| &measured.selection.metric);
-        names
-            .filter(|name| !known.contains(name))
-            .cloned()
-            .collect()
+        let mut unknown = Vec::new();
+        for measured in figures.metrics() {
+            let name = &measured.selection.metric;
+            if !known.contains(name) {
+                unknown.push(name.clone());
+            }
+        }
+        unknown
     }
 }

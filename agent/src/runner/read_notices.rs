@@ -1,4 +1,5 @@
-//! The scheduler's messages to a runner. A task reads them, and each step of the runner waits for those that it needs.
+//! Notices are the messages from the scheduler (the `tminus` command) to the runners, such as the start time. A task
+//! reads them, and each step of the runner waits for those that it needs.
 
 use std::future::pending;
 
@@ -8,8 +9,8 @@ use tokio::task::JoinSet;
 
 use super::Runner;
 
-/// Starts a task that reads the scheduler's messages for a test stage. The task ends when the returned `JoinSet` is
-/// dropped.
+/// Starts a task that reads the scheduler's messages for a test stage (a warm-up or the main test). Returns the
+/// messages so far, and the task. The task is in a `JoinSet`, so that dropping it cancels the task.
 pub fn read_notices(
     store: Store,
     stage: StageName,
@@ -36,7 +37,7 @@ impl Runner<'_> {
                 return found;
             }
             if notices.changed().await.is_err() {
-                // The task that reads messages failed. `run_k6` notices that, too, and ends the runner.
+                // The task that reads messages failed. Just wait, because `wait_for_error` then ends the runner.
                 pending::<()>().await;
             }
         }
@@ -44,7 +45,7 @@ impl Runner<'_> {
 
     /// Waits until `condition` is true for the scheduler's messages.
     pub(super) async fn wait_until(&self, condition: impl Fn(&Published) -> bool) {
-        self.wait_for_notice(|notices| if condition(notices) { Some(()) } else { None })
+        self.wait_for_notice(|notices| condition(notices).then_some(()))
             .await;
     }
 }

@@ -1,7 +1,8 @@
 //! Makes k6 run the script's setup() before the start time.
 //!
-//! With `--setup once`, one runner runs setup() for all runners, and one runs teardown() for all. The scheduler chooses
-//! them, and publishes their names in its messages to the runners. Otherwise each k6 process runs teardown() itself.
+//! With `--setup once`, one runner runs setup() for all runners, and one runs teardown() for all. The scheduler (the
+//! `tminus` command) chooses them, and publishes their names in its messages to the runners, called *notices*. Without
+//! `--setup once`, each k6 process runs teardown() itself.
 
 use std::time::Duration;
 
@@ -15,12 +16,12 @@ use crate::cli::Setup;
 use crate::end::EndReason;
 use crate::k6::api::SetupError;
 
-/// How much longer a runner waits, before it runs teardown() for all, than the test of the other runners can take.
-/// Usually, the scheduler tells it earlier that they have finished.
+/// The scheduler announces when all runners have finished. If that message never comes, teardown() runs anyway, this
+/// long after the latest possible end of the test.
 const EXTRA_WAIT: Duration = Duration::from_secs(600);
 
 /// How long to try to remove setup()'s data.
-const REMOVED_WITHIN: Duration = Duration::from_secs(5);
+const REMOVAL_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// What a runner must do next with `--setup once`.
 enum SetupTask {
@@ -28,16 +29,18 @@ enum SetupTask {
     Run,
     /// Give k6 the data that setup() returned in another runner.
     TakeData(SharedSetup),
-    /// Nothing more: setup() ran here, and the scheduler has told the other runners where its data are.
+    /// Nothing more: setup() ran here, and the scheduler has told the other runners where its data is.
     Done,
 }
 
-/// Whether a runner may run setup() now. Its data may not be valid for long, for example a token.
+/// Whether a runner may run setup() now. It runs as late as possible, because its data, such as a token, may expire.
 fn may_set_up(notices: &Published) -> bool {
-    // A scheduler before 0.6 waits for runners that have run setup(), and never tells them when to run it.
+    // Every scheduler publishes `max_wait` when it begins to wait for runners. Since version 0.6, it also announces
+    // that it will say when to run setup(). An older one expects runners to run it right away.
     let is_older_scheduler = notices.max_wait.is_some() && !notices.setup_follows;
-    // A runner may get a start time without having been told to run setup(), for example from another scheduler.
-    notices.set_up_now || notices.plan.is_some() || is_older_scheduler
+    // Once the start time is set, there is no point in waiting any longer.
+    let has_start_time = notices.plan.is_some();
+    notices.set_up_now || has_start_time || is_older_scheduler
 }
 
 impl Runner<'_> {
@@ -56,8 +59,8 @@ impl Runner<'_> {
                 Ok(())
             }
             Setup::Once => {
-                // Wait for as long as a runner waits for a scheduler, because the scheduler chooses the runner for
-                // setup().
+                // Nothing happens until the scheduler chooses a runner for setup(). So this has the same timeout, and
+                // the same error, as waiting for the start time.
                 let limit = self.options.deadline;
                 match timeout(limit, self.share_setup()).await {
                     Ok(result) => result,
@@ -78,8 +81,8 @@ impl Runner<'_> {
 
     /// Takes part in `--setup once`, until k6 has setup()'s data.
     async fn share_setup(&self) -> Result<(), EndReason> {
-        // The report contains the number of parts in which this runner has stored setup()'s data. With a 0, it offers
-        // to run setup().
+        // Offer to run setup(). Its data is stored in parts, and `Some(0)` tells the scheduler that this runner takes
+        // part in `--setup once`, but has stored nothing yet.
         self.reporter.change(|report| report.setup_parts = Some(0));
         loop {
             self.reporter.set_reason("waiting for the setup() data");
@@ -124,7 +127,7 @@ impl Runner<'_> {
             .store
             .write_data(DataOf::Setup, &self.options.stage, &self.options.runner, &data)
             .await?;
-        // This report shows the scheduler that the data are there, and it tells the other runners.
+        // The scheduler learns from this that the data is stored, and tells the other runners.
         self.reporter
             .change(|report| report.setup_parts = Some(parts));
         Ok(())
@@ -157,17 +160,17 @@ impl Runner<'_> {
 
     /// If this runner runs teardown() for all, waits until the others have finished the test, and makes k6 run
     /// teardown(). Otherwise does nothing.
-    pub(super) async fn run_teardown_for_all(&self) {
+    pub(super) async fn run_teardown_for_all_if_chosen(&self) {
         if !self.is_chosen_for_teardown() {
             return;
         }
         // If a threshold with abortOnFail stopped the test here, the scheduler has to stop the other runners as well.
         // So report this before teardown() runs.
-        let threshold = self.threshold_that_ends_load().map(EndReason::Threshold);
+        let end_by_threshold = self.failed_aborting_thresholds().map(EndReason::Threshold);
         self.reporter.change(|report| {
             report.awaits_teardown = true;
-            report.ended_by_threshold = Some(threshold.is_some());
-            report.reason = threshold.and_then(|end| end.explanation());
+            report.ended_by_threshold = Some(end_by_threshold.is_some());
+            report.reason = end_by_threshold.and_then(|end| end.explanation());
         });
 
         let end_of_others = self.wait_until(|notices| notices.tear_down);
@@ -184,14 +187,15 @@ impl Runner<'_> {
                 Err(_too_late) => warn!("teardown() did not finish"),
             }
         }
+        // `setup_took` is the total time of setup() and teardown().
         self.setup_took.set(self.setup_took.get() + began.elapsed());
         self.remove_setup_data().await;
     }
 
-    /// Removes the data that setup() returned for all runners. They are no longer needed, and may contain secrets, such
-    /// as test users' tokens.
+    /// Removes the data that setup() returned for all runners. It is no longer needed, and may contain secrets, such as
+    /// test users' tokens.
     pub(super) async fn remove_setup_data(&self) {
-        // If the runner that ran setup() was lost, another one ran it again.
+        // Several runners may have stored data, because setup() runs again elsewhere if its runner is lost.
         let runners = self.notices.borrow().chosen_for_setup.clone();
         let remove_all = async {
             for runner in &runners {
@@ -199,7 +203,7 @@ impl Runner<'_> {
             }
             Ok::<(), StoreError>(())
         };
-        match timeout(REMOVED_WITHIN, remove_all).await {
+        match timeout(REMOVAL_TIMEOUT, remove_all).await {
             Ok(Ok(())) => {}
             Ok(Err(error)) => warn!("the setup() data remains until the Job is deleted: {error}"),
             Err(_too_late) => warn!("the setup() data remains until the Job is deleted"),

@@ -14,23 +14,29 @@ use crate::end::EndReason;
 use crate::reporter::Reporter;
 
 /// Waits for the start time, which is in the future only if the user set it (`--at`).
+///
+/// `notices`: the messages from `tminus`. They include the start plan, which contains the start time.
 pub async fn wait_for_start_time(
     reporter: &Reporter,
     notices: &watch::Receiver<Published>,
     signals: &mut Signals,
 ) -> Result<(), EndReason> {
     reporter.set_phase(Phase::Ready);
-    let start = async {
-        let start_at = published_start_time(notices.clone()).await?;
-        sleep((start_at - Utc::now()).to_std().unwrap_or_default()).await;
-        Ok::<(), EndReason>(())
-    };
     tokio::select! {
-        started = start => started?,
+        slept = sleep_until_start_time(notices) => slept?,
         signal = signals.next() => return Err(EndReason::Signal(signal)),
+        // This keeps reporting the runner's status to `tminus`, and returns only after an error.
         error = reporter.keep_publishing(notices.clone()) => return Err(EndReason::Store(error)),
     }
+    // "Armed" means that the runner has its start time.
     reporter.set_phase(Phase::Armed);
+    Ok(())
+}
+
+async fn sleep_until_start_time(notices: &watch::Receiver<Published>) -> Result<(), EndReason> {
+    let start_at = published_start_time(notices.clone()).await?;
+    let time_left = (start_at - Utc::now()).to_std().unwrap_or(Duration::ZERO);
+    sleep(time_left).await;
     Ok(())
 }
 
@@ -40,6 +46,8 @@ async fn published_start_time(
 ) -> Result<DateTime<Utc>, EndReason> {
     let has_decision = |notices: &Published| notices.plan.is_some() || notices.abort.is_some();
     let Ok(published) = notices.wait_for(has_decision).await else {
+        // The channel closes when reading the messages fails. They are files in a directory shared with `tminus`, so
+        // the likely cause is that this directory was deleted.
         return Err(EndReason::Aborted("its directory is gone".to_owned()));
     };
     if let Some(reason) = &published.abort {
@@ -56,9 +64,12 @@ impl Runner<'_> {
     /// The start plan that resumes k6 immediately.
     pub(super) fn plan_for_now(&self) -> Result<Plan, EndReason> {
         let published_plan = self.notices.borrow().plan.clone();
-        let plan = published_plan.ok_or(EndReason::NoPlan(Duration::ZERO))?;
+        // `wait_for_start_time` has already received the plan. It could only be missing if its file was deleted since.
+        let time_waited = Duration::ZERO;
+        let plan = published_plan.ok_or(EndReason::NoPlan(time_waited))?;
         Ok(Plan {
             start_at: self.clock.now()?.best_guess(),
+            // With no other runners, this one can never be too late.
             late: LatePolicy::Join,
             late_tolerance: Duration::MAX,
             ..plan

@@ -1,4 +1,5 @@
-//! From the start plan to the moment when k6 is resumed.
+//! Waits for the start plan, and resumes k6 at the start time. The scheduler (the `tminus` command) publishes that plan
+//! as one of its messages to the runners, called *notices*. It contains the start time, and what late runners do.
 
 use std::time::Duration;
 
@@ -13,10 +14,10 @@ use crate::figures::FirstLoad;
 use crate::trigger::Trigger;
 
 /// How long before the start time to measure the clock once more. The clock error grows from then on.
-const MEASURE_BEFORE: Duration = Duration::from_secs(3);
+const LAST_MEASUREMENT_LEAD_TIME: Duration = Duration::from_secs(3);
 /// If less time than this is left, the clock is not measured again, because the measurement may take 1 s, and
 /// connecting to k6 takes some time as well.
-const ENOUGH_TO_MEASURE: Duration = Duration::from_millis(1500);
+const MIN_TIME_TO_MEASURE: Duration = Duration::from_millis(1500);
 /// The shortest time that this runner sleeps before it looks at the clock again.
 const SHORTEST_SLEEP: Duration = Duration::from_millis(250);
 
@@ -26,15 +27,16 @@ impl Runner<'_> {
         let ready_at = self.clock.now()?.best_guess();
         let published_plan = self.wait_for_published_plan().await?;
         let mut plan = self.options.own_plan(published_plan);
-        if is_for_one_runner(&plan, ready_at) {
+        if is_for_this_runner_alone(&plan, ready_at) {
             // There are no other runners that this one could be late for.
             plan.late_tolerance = Duration::MAX;
         }
+        // The scheduler compares the runners' clocks, and lists those that contradict the others.
         if plan.wrong_clocks.contains(&self.options.runner) {
             return Err(ClockError::Contradicted.into());
         }
-        // With `--late join`, a runner can start during the others' test, but not after it. `trigger.rs` handles the
-        // other policies, because only the trigger knows how late this runner is.
+        // With `--late join`, a runner can start during the others' test, but not after it. The other policies are
+        // applied right before k6 is resumed, when the exact delay is known.
         if plan.late == LatePolicy::Join && self.notices.borrow().is_over {
             return Err(EndReason::Over);
         }
@@ -46,8 +48,8 @@ impl Runner<'_> {
             .await
     }
 
-    /// Waits for something in the scheduler's messages for as long as `--deadline` says, or for as long as the scheduler
-    /// itself waits, once it has said so.
+    /// Waits until `find` finds something in the scheduler's messages. Gives up after `--deadline`, plus the time that
+    /// the scheduler itself waits for runners, if it has published that.
     pub(super) async fn wait_for_scheduler<T>(
         &self,
         find: impl Fn(&Published) -> Option<T>,
@@ -56,7 +58,7 @@ impl Runner<'_> {
         if let Ok(found) = timeout(deadline, self.wait_for_notice(&find)).await {
             return Ok(found);
         }
-        // A scheduler that waits for other runners has published its longest waiting time.
+        // The scheduler may still be waiting for other runners, for up to `max_wait`. Do not give up before it does.
         let Some(max_wait) = self.notices.borrow().max_wait else {
             return Err(EndReason::NoPlan(deadline));
         };
@@ -68,16 +70,17 @@ impl Runner<'_> {
 
     /// Measures the clock once more, and resumes k6 at the start time.
     pub(super) async fn resume_k6_at_start_time(&self, plan: Plan) -> Result<(), EndReason> {
-        self.sleep_until(plan.start_at - MEASURE_BEFORE).await?;
-        if self.time_until(plan.start_at)? > ENOUGH_TO_MEASURE {
+        self.sleep_until(plan.start_at - LAST_MEASUREMENT_LEAD_TIME)
+            .await?;
+        if self.time_until(plan.start_at)? > MIN_TIME_TO_MEASURE {
             // If no NTP server responds in time, the earlier measurements still count.
             self.clock.measure().await;
         }
         // k6 writes its samples with this machine's time. That may be wrong, so calculate what this machine's clock
         // will show at the start.
         let now = self.clock.now()?;
-        let start_by_machine = now.machine_time + (plan.start_at - now.best_guess());
-        self.set_start_of_figures(start_by_machine);
+        let start_on_machine_clock = now.machine_time + (plan.start_at - now.best_guess());
+        self.count_metrics_from(start_on_machine_clock);
         let trigger = Trigger {
             k6: self.k6.api.address,
             clock: self.clock.measurement()?,
@@ -87,13 +90,14 @@ impl Runner<'_> {
             marker: self.test.marker.clone(),
             resumed_at: self.reporter.resumed_at.clone(),
         };
+        // The trigger waits out the remaining time on its own thread, and then resumes k6.
         trigger.fire().await
     }
 
-    fn set_start_of_figures(&self, start: DateTime<Utc>) {
+    fn count_metrics_from(&self, start: DateTime<Utc>) {
         let mut figures = self.samples.figures();
         figures.over_time.set_start(start.timestamp_millis());
-        // k6 is still paused, so all requests until now came from setup().
+        // k6 is still paused, so any requests so far came from setup(), and none of them is the test's first.
         figures.first_load = FirstLoad::default();
     }
 
@@ -107,7 +111,7 @@ impl Runner<'_> {
             if left.is_zero() {
                 return Ok(());
             }
-            // Halves alone would get shorter and shorter, and never reach the end.
+            // Without the added minimum, the sleeps would get ever shorter, and never reach `time`.
             sleep(left / 2 + SHORTEST_SLEEP).await;
         }
     }
@@ -120,9 +124,8 @@ impl Runner<'_> {
     }
 }
 
-/// Whether the start was planned for this runner alone, which was ready at `ready_at`.
-///
-/// If it was ready only after the start time, the start was planned for another runner.
-fn is_for_one_runner(plan: &Plan, ready_at: DateTime<Utc>) -> bool {
+/// Whether the plan is for a single runner, and that runner is this one. It cannot be this one if it became ready
+/// (`ready_at`) only after the start time.
+fn is_for_this_runner_alone(plan: &Plan, ready_at: DateTime<Utc>) -> bool {
     plan.runners == 1 && ready_at < plan.start_at
 }

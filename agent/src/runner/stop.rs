@@ -1,7 +1,8 @@
 //! Stops k6 if it still runs when its runner must end, for example after a signal. k6 then has the time set by
 //! `--grace` to run teardown() and to write its summary.
 //!
-//! With `--setup once`, one runner runs teardown() for all when the last one has finished.
+//! With `--setup once`, the scheduler (the `tminus` command) chooses one runner to run teardown() for all, after the
+//! others have finished.
 
 use nix::sys::signal::Signal;
 use protocol::Signals;
@@ -24,7 +25,7 @@ impl Runner<'_> {
         signals: &mut Signals,
     ) -> K6Exit {
         tokio::select! {
-            k6_exit = self.stop_in_good_order(end, process, signals) => return k6_exit,
+            k6_exit = self.stop_gracefully(end, process, signals) => return k6_exit,
             () = self.wait_until(|notices| notices.kill) => {}
             () = sleep(self.options.grace) => {}
         }
@@ -33,7 +34,7 @@ impl Runner<'_> {
     }
 
     /// Lets k6 run teardown() and write its summary, and waits for it to exit.
-    async fn stop_in_good_order(
+    async fn stop_gracefully(
         &self,
         end: &EndReason,
         process: &mut Process,
@@ -46,12 +47,12 @@ impl Runner<'_> {
                 // A user who sends a signal now does not want to wait for teardown().
                 _ = signals.next() => {}
             }
-            // No other runner will run a test that needs the data, which exist only with `--setup once`.
+            // With `--setup once`, setup()'s data was stored for the other runners. None of them will need it now.
             self.remove_setup_data().await;
         }
 
-        let already_writes_summary = self.k6.is_finishing.get();
-        if !already_writes_summary {
+        let is_writing_summary = self.k6.is_finishing.get();
+        if !is_writing_summary {
             match end {
                 // k6 gets the user's signal, and exits as it would without an agent.
                 EndReason::Signal(signal) if !self.is_chosen_for_teardown() => {
@@ -65,18 +66,17 @@ impl Runner<'_> {
         loop {
             tokio::select! {
                 k6_exit = process.wait_for_end() => return k6_exit,
-                // A user who sends a signal now wants k6 to exit without its summary. k6 does so after a second signal.
+                // Pass further signals on, because a second one makes k6 exit at once, without its summary.
                 signal = signals.next() => self.k6.group.signal(signal),
             }
         }
     }
 
-    /// Makes k6 stop the test. If this runner runs teardown() for all, it first waits for the other runners and does
-    /// so. Then it tells k6 to write its summary and exit.
+    /// Makes k6 stop the test, run teardown() for all if this runner was chosen for that, write its summary, and exit.
     async fn end_load(&self, process: &mut Process, signals: &mut Signals) {
         let has_answered = self.k6.api.stop().await;
         if !has_answered {
-            // k6 may still be reading the script.
+            // k6's API is not up while k6 still reads the script, so use a signal instead.
             self.k6.group.signal(Signal::SIGTERM);
             return;
         }
@@ -86,15 +86,15 @@ impl Runner<'_> {
             _ = process.wait_for_end() => return,
         }
         tokio::select! {
-            // If another runner runs teardown() for all, this returns at once.
-            () = self.run_teardown_for_all() => {}
+            () = self.run_teardown_for_all_if_chosen() => {}
             // The last quarter of the grace period is left for the summary.
             () = sleep(self.options.grace * 3 / 4) => {}
-            // The reports show the scheduler that this runner waits for the others. This returns only after an error.
+            // Keep reporting to the scheduler that this runner waits for the others. This returns only after an error.
             _ = self.reporter.keep_publishing(self.notices.clone()) => {}
             // A user who sends a signal now does not want to wait for teardown().
             _ = signals.next() => {}
         }
+        // Tell k6 to write its summary and exit.
         self.k6.finish();
     }
 
