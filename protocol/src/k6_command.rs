@@ -17,8 +17,8 @@ use words::{Flag, Words};
 pub const FLAGS_NOT_FOR_ARCHIVE: &str =
     "address console-output features linger log-output no-usage-report out paused";
 
-/// If a command starts k6 by its path, the agent cannot take k6's place. It then makes k6 fail with this message, and
-/// the scheduler looks for it in the log.
+/// The agent intercepts k6 by putting itself on the PATH as `k6`. A k6 that is started by its path bypasses that, so
+/// the agent makes it fail with this message. `tminus` looks for the message in the runner's log.
 pub const NEEDS_PLAIN_NAME: &str = "tminus needs k6 to be started as `k6`, without a path";
 
 /// What the command does.
@@ -34,35 +34,33 @@ pub enum Action {
 pub struct K6Command {
     pub words: Vec<OsString>,
     pub action: Action,
-    /// The position of a `--` after k6's program. k6 treats no word after it as a flag, so none can be added at the
-    /// end.
+    /// The position of a `--` in `words`. Added flags must go before it, because k6 reads no flags after it.
     end_of_flags: Option<usize>,
     flags: Vec<Flag>,
     /// The position of k6's program in `words`. There may be another program before it, as in `nice -n 5 k6 run a.js`.
     pub program: usize,
-    /// The position of `run` in `words`.
-    run: Option<usize>,
     /// The position of the script in `words`.
     script: Option<usize>,
-    /// The positions of further arguments in `words`. k6 rejects them.
+    /// The positions in `words` of any arguments after the script. They are passed on, so that k6 can reject them.
     surplus: Vec<usize>,
 }
 
 impl K6Command {
     /// Reads a command in which the word at the position `program` is k6's program.
     pub fn with_program(words: Vec<OsString>, program: usize) -> Self {
-        let is_run = first_argument(&texts(&words), program) == Some("run");
+        let is_run = first_argument(&to_strings(&words), program) == Some("run");
         let action = if is_run { Action::Run } else { Action::Other };
         Self::read(words, program, action, &[])
     }
 
     /// Reads a command that does not seem to run a test with k6.
     pub fn without_run(words: Vec<OsString>) -> Self {
-        Self::read(words, 0, Action::Other, &[])
+        let first_word = 0;
+        Self::read(words, first_word, Action::Other, &[])
     }
 
-    /// Reads the same words again. `switches`: the flags of this k6 version that need no value. Without them, only
-    /// those of k6 v1 and v2.2 are known.
+    /// Reads the same words again with the installed k6's `switches`, which are the flags that take no value. By
+    /// default, only the switches of k6 v1 and v2.2 are known.
     #[must_use]
     pub fn with_switches(self, switches: Vec<String>) -> Self {
         Self::read(self.words, self.program, self.action, &switches)
@@ -70,29 +68,26 @@ impl K6Command {
 
     fn read(words: Vec<OsString>, program: usize, action: Action, switches: &[String]) -> Self {
         let Words { flags, argument_positions, end_of_flags } =
-            Words::read(&texts(&words), program, switches);
-        let mut run = None;
+            Words::read(&to_strings(&words), program, switches);
         let mut script = None;
         let mut surplus = Vec::new();
         if action == Action::Run {
-            // The script is the second argument, after `run`.
-            let mut arguments = argument_positions.into_iter();
-            run = arguments.next();
-            script = arguments.next();
-            surplus = arguments.collect();
+            let mut arguments_after_run = argument_positions.into_iter().skip(1);
+            script = arguments_after_run.next();
+            surplus = arguments_after_run.collect();
         }
-        Self { words, action, end_of_flags, flags, program, run, script, surplus }
+        Self { words, action, end_of_flags, flags, program, script, surplus }
     }
 
-    /// Whether this `k6 run` seems to contain a switch that is unknown here. In `k6 run --new a.js`, the script is
-    /// mistaken for the value of `--new`, and in `k6 run --new --vus 3 a.js`, `--vus` is.
+    /// Whether this `k6 run` seems to contain a switch of a newer k6. The word after an unknown switch is mistaken for
+    /// its value. So `k6 run --new a.js` seems to have no script, and `--new --vus 3` seems to have the value `--vus`.
     pub fn may_have_unknown_switch(&self) -> bool {
         let lacks_script = self.script.is_none();
         let has_flag_as_value = self.flags().any(|(_name, value)| value.starts_with('-'));
         self.action == Action::Run && (lacks_script || has_flag_as_value)
     }
 
-    /// The words that make k6 print its flags.
+    /// The command `k6 run --help`, with k6 started in the same way as in this command.
     pub fn help_of_run(&self) -> Vec<OsString> {
         let mut words = self.words[..=self.program].to_vec();
         words.extend(["run".into(), "--help".into()]);
@@ -112,8 +107,10 @@ impl K6Command {
 
     /// The names and values of all flags that have a value, such as `env` and `A=1`.
     pub fn flags(&self) -> impl Iterator<Item = (&str, &str)> {
-        let flags = self.flags.iter();
-        flags.filter_map(|flag| Some((flag.name.as_str(), flag.value.as_deref()?)))
+        self.flags.iter().filter_map(|flag| {
+            let value = flag.value.as_deref()?;
+            Some((flag.name.as_str(), value))
+        })
     }
 
     /// The names of all flags, with and without a value.
@@ -134,12 +131,11 @@ impl K6Command {
     pub fn switch(&self, flag: &str) -> Option<bool> {
         let last_flag = self.flags.iter().rfind(|given| given.name == flag);
         let value = match last_flag {
-            Some(flag) => match &flag.value {
-                // `--no-thresholds=false`
-                Some(value) => value.clone(),
-                // `--no-thresholds`
-                None => return Some(true),
-            },
+            // `--no-thresholds`
+            Some(Flag { value: None, .. }) => return Some(true),
+            // `--no-thresholds=false`
+            Some(Flag { value: Some(value), .. }) => value.clone(),
+            // `K6_NO_THRESHOLDS=false`
             None => env::var(variable_for_flag(flag)).ok()?,
         };
         if value.is_empty() {
@@ -166,12 +162,12 @@ impl K6Command {
     /// Makes k6 read the output of `k6 archive` from its standard input.
     pub fn read_archive_from_input(&mut self) {
         self.set_script("-".into());
-        // The user's `--type` may say that the script is JavaScript, which an archive is not.
+        // Drop the user's `--type=js`, which would make k6 read the archive as JavaScript.
         self.flags.retain(|flag| flag.name != "type");
     }
 
-    /// Adds an `--env` flag for each variable. The command's `words` stay unchanged, so get the new ones from
-    /// [`with_action`](Self::with_action).
+    /// Adds an `--env` flag for each variable. The new flags do not appear in `self.words`, but only in the words that
+    /// [`with_action`](Self::with_action) returns.
     #[must_use]
     pub fn with_env_flags(mut self, variables: &[(&str, String)]) -> Self {
         for (name, value) in variables {
@@ -182,13 +178,13 @@ impl K6Command {
         self
     }
 
-    /// Returns the words that start a k6 command with the script of this `k6 run`, such as `k6 archive`. Call this only
-    /// for an [`Action::Run`].
+    /// Rebuilds this `k6 run` with `action` as k6's subcommand, such as `archive`, and with the same flags and script.
+    /// Call this only for an [`Action::Run`].
     ///
     /// - `added_words` come right after the action.
-    /// - `left_out_flags` are the names of the flags that this action does not know, separated by spaces.
-    /// - `new_value` is called with each flag's name and value. It is also called with an empty name and a path: the
-    ///   script's path, and those of programs, such as `./my-k6`. If it returns None, the old value is kept.
+    /// - `left_out_flags` are the names of the flags to drop, separated by spaces.
+    /// - `new_value(flag_name, old_value)` returns a replacement for a flag's value, or None to keep it. It can also
+    ///   replace the path of the script or of a program such as `./my-k6`. For those, `flag_name` is empty.
     pub fn with_action(
         &self,
         action: &str,
@@ -196,8 +192,9 @@ impl K6Command {
         left_out_flags: &str,
         new_value: impl Fn(&str, &str) -> Option<String>,
     ) -> Vec<OsString> {
-        let new_path = |path: &OsString| match new_value("", &path.to_string_lossy()) {
-            Some(new_path) => new_path.into(),
+        let no_flag_name = "";
+        let new_path = |path: &OsString| match new_value(no_flag_name, &path.to_string_lossy()) {
+            Some(replacement) => replacement.into(),
             None => path.clone(),
         };
         let mut words = Vec::new();
@@ -234,7 +231,7 @@ impl K6Command {
     }
 }
 
-fn texts(words: &[OsString]) -> Vec<String> {
+fn to_strings(words: &[OsString]) -> Vec<String> {
     let to_text = |word: &OsString| word.to_string_lossy().into_owned();
     words.iter().map(to_text).collect()
 }

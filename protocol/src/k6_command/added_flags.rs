@@ -5,16 +5,17 @@ use std::ffi::OsString;
 
 use super::{Action, K6Command};
 
-/// The environment variable that contains these flags as a JSON list. The scheduler sets it if a manifest does not
-/// contain k6's command, because the command is in a shell script or in the image. The agent then adds the flags.
+/// The environment variable that contains these flags as a JSON list. `tminus` sets it when it cannot edit k6's
+/// command, which may be in a shell script or in the image. The agent in the runner then adds the flags.
 pub const ADDED_FLAGS: &str = "TMINUS_K6_FLAGS";
 
 /// Adds the flags of the variable [`ADDED_FLAGS`] to a command that begins with `k6`, if it is a `k6 run`.
 ///
-/// `variable`: its value. None if it is not set.
-pub fn add_flags_of_variable(words: &mut Vec<OsString>, variable: Option<&str>) {
-    let command = K6Command::with_program(words.clone(), 0);
-    if let Some(json) = variable
+/// `variable_value` is None if the variable is not set.
+pub fn add_flags_of_variable(words: &mut Vec<OsString>, variable_value: Option<&str>) {
+    let position_of_k6 = 0;
+    let command = K6Command::with_program(words.clone(), position_of_k6);
+    if let Some(json) = variable_value
         && command.action == Action::Run
         && let Ok(flags) = serde_json::from_str::<Vec<String>>(json)
     {
@@ -23,16 +24,17 @@ pub fn add_flags_of_variable(words: &mut Vec<OsString>, variable: Option<&str>) 
 }
 
 impl K6Command {
-    /// Where to add flags to a `k6 run`, so that they override those before them.
+    /// Where to add flags so that they override the existing ones: before a `--` if there is one, or else at the end.
     pub fn position_for_flags(&self) -> usize {
         self.end_of_flags.unwrap_or(self.words.len())
     }
 
     /// The words of the command with more flags.
     pub fn words_with_flags(&self, flags: impl IntoIterator<Item = OsString>) -> Vec<OsString> {
-        let mut words = self.words.clone();
-        let position = self.position_for_flags();
-        words.splice(position..position, flags);
+        let (before, after) = self.words.split_at(self.position_for_flags());
+        let mut words = before.to_vec();
+        words.extend(flags);
+        words.extend_from_slice(after);
         words
     }
 }

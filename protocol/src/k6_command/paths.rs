@@ -5,9 +5,9 @@ use std::path::Path;
 
 /// Flags that name a file to write.
 pub const WRITING_FLAGS: [&str; 4] = ["console-output", "log-output", "out", "summary-export"];
-/// The settings whose value is only a path. The others contain more, such as `--log-output file=k6.log,level=debug`.
-/// The dashboard's settings have no flag, but a variable, such as K6_WEB_DASHBOARD_EXPORT.
-const ONLY_PATH: [&str; 6] = [
+/// The flags whose whole value is a path, unlike `--log-output file=k6.log,level=debug`. The `web-dashboard-` entries
+/// are not real flags: they stand for environment variables such as K6_WEB_DASHBOARD_EXPORT.
+const PATH_ONLY_FLAGS: [&str; 6] = [
     "config",
     "console-output",
     "summary-export",
@@ -15,10 +15,9 @@ const ONLY_PATH: [&str; 6] = [
     "web-dashboard-record",
     "web-dashboard-report",
 ];
-/// What comes before a path in the other flags' values, as in `csv=fileName=rows.csv,saveInterval=1s` and in
-/// `url=config=keys.json`. `web-dashboard=` alone is missing, because no path follows it, but a setting, as in
-/// `web-dashboard=open`.
-const NAMES_OF_PATHS: [&str; 14] = [
+/// The prefixes that introduce a path in any other flag's value, as in `csv=rows.csv` or `url=config=keys.json`.
+/// A bare `web-dashboard=` is not listed, because the `open` in `web-dashboard=open` is not a path.
+const PATH_PREFIXES: [&str; 14] = [
     "csv=",
     "json=",
     "file=",
@@ -35,7 +34,7 @@ const NAMES_OF_PATHS: [&str; 14] = [
     "report=",
 ];
 
-/// The separators between the settings in a value.
+/// The separators between the settings in a value: `&` for `web-dashboard`, and a comma for all others.
 const SEPARATORS: [char; 2] = [',', '&'];
 
 /// A piece of a flag's value. All pieces together are the whole value.
@@ -45,7 +44,7 @@ pub enum Piece<'a> {
     Other(&'a str),
 }
 
-/// Returns a flag's value with other paths in it: `csv=/tmp/rows.csv` for `csv=rows.csv`. None if it is unchanged.
+/// Replaces the paths in a flag's value, so `csv=rows.csv` may become `csv=/tmp/rows.csv`. None if nothing changes.
 ///
 /// `new_path`: returns what to write instead of a path, or None to keep it.
 pub fn rewrite_path_in_value<P: Into<OsString>>(
@@ -70,15 +69,15 @@ pub fn rewrite_path_in_value<P: Into<OsString>>(
     has_changed.then_some(new_value)
 }
 
+/// Splits a flag's value into its paths and the text around them.
 pub fn pieces<'a>(flag: &str, value: &'a str) -> Vec<Piece<'a>> {
-    if ONLY_PATH.contains(&flag) {
+    if PATH_ONLY_FLAGS.contains(&flag) {
         return vec![Piece::Path(value)];
     }
     let mut pieces = Vec::new();
-    // The settings of `web-dashboard` are separated by `&`, and all others by commas.
-    for part in value.split_inclusive(SEPARATORS) {
-        let setting = part.trim_end_matches(SEPARATORS);
-        let separator = &part[setting.len()..];
+    for setting_and_separator in value.split_inclusive(SEPARATORS) {
+        let setting = setting_and_separator.trim_end_matches(SEPARATORS);
+        let separator = &setting_and_separator[setting.len()..];
         let (before_path, path) = split_before_path(setting);
         pieces.push(Piece::Other(before_path));
         if !path.is_empty() {
@@ -89,26 +88,28 @@ pub fn pieces<'a>(flag: &str, value: &'a str) -> Vec<Piece<'a>> {
     pieces
 }
 
-/// Returns a part of a flag's value up to its path, and the path: `csv=` and `rows.csv`. The path is empty if there is
-/// none, as in `level=debug`.
-fn split_before_path(part: &str) -> (&str, &str) {
-    let mut path = part;
-    // There can be two of these names, as in `csv=fileName=rows.csv`.
-    while let Some(rest) = NAMES_OF_PATHS
-        .iter()
-        .find_map(|name| path.strip_prefix(name))
-    {
-        path = rest;
+/// Splits a setting such as `csv=rows.csv` into `csv=` and `rows.csv`. The second half is empty if the setting contains
+/// no path, as in `level=debug`.
+fn split_before_path(setting: &str) -> (&str, &str) {
+    let mut rest = setting;
+    // There can be two prefixes in a row, as in `csv=fileName=rows.csv`.
+    while let Some(after_prefix) = strip_path_prefix(rest) {
+        rest = after_prefix;
     }
-    // Other outputs have an address instead of a path, as in `influxdb=http://127.0.0.1:8086`. And `csv=` may be
-    // followed by another setting, as in `csv=saveInterval=1s`.
-    let is_named = path.len() < part.len();
-    let has_path = is_named && !path.contains('=');
-    if has_path {
-        part.split_at(part.len() - path.len())
+    let prefix_length = setting.len() - rest.len();
+    // As in `csv=saveInterval=1s`.
+    let is_rest_another_setting = rest.contains('=');
+    if prefix_length > 0 && !is_rest_another_setting {
+        setting.split_at(prefix_length)
     } else {
-        (part, "")
+        (setting, "")
     }
+}
+
+fn strip_path_prefix(text: &str) -> Option<&str> {
+    PATH_PREFIXES
+        .iter()
+        .find_map(|prefix| text.strip_prefix(prefix))
 }
 
 #[cfg(test)]

@@ -74,8 +74,8 @@ impl Words {
         let mut flags = Vec::new();
         let mut argument_positions = Vec::new();
         let mut end_of_flags = None;
-        let mut rest = words.iter().enumerate().skip(program + 1);
-        while let Some((position, word)) = rest.next() {
+        let mut remaining_words = words.iter().enumerate().skip(program + 1);
+        while let Some((position, word)) = remaining_words.next() {
             // A `-` alone is an argument, and means that the script comes from standard input.
             let is_argument = end_of_flags.is_some() || !word.starts_with('-') || word == "-";
             if is_argument {
@@ -85,12 +85,12 @@ impl Words {
             } else {
                 flags.extend(flags_in(word));
                 // Only the last flag in a word can lack its value, which is then the next word.
-                if let Some(last) = flags.last_mut()
-                    && last.value.is_none()
-                    && !is_switch(&last.name)
-                    && let Some((_position, value)) = rest.next()
+                if let Some(last_flag) = flags.last_mut()
+                    && last_flag.value.is_none()
+                    && !is_switch(&last_flag.name)
+                    && let Some((_position, next_word)) = remaining_words.next()
                 {
-                    last.value = Some(value.clone());
+                    last_flag.value = Some(next_word.clone());
                 }
             }
         }
@@ -101,18 +101,21 @@ impl Words {
 /// The first word after a program that is neither a flag nor a flag's value, such as `run`. This may be wrong if the
 /// program is not k6, because other programs have other flags.
 pub fn first_argument(words: &[String], program: usize) -> Option<&str> {
-    let positions = Words::read(words, program, &[]).argument_positions;
-    let mut arguments = positions
-        .into_iter()
-        .map(|position| words[position].as_str());
-    // A variable such as `$OPTIONS` may contain flags.
-    arguments.find(|argument| !argument.starts_with('$'))
+    for position in Words::read(words, program, &[]).argument_positions {
+        let argument = &words[position];
+        // Skip a shell variable, as in `k6 $OPTIONS run a.js`, because it may expand to flags.
+        if !argument.starts_with('$') {
+            return Some(argument);
+        }
+    }
+    None
 }
 
 /// The flags in one word. There can be several in their one-letter form: `-qd10s` is `-q -d 10s`.
 fn flags_in(word: &str) -> Vec<Flag> {
     let Some(long) = word.strip_prefix("--") else {
-        return flags_of_letters(&word[1..]);
+        let without_dash = &word[1..];
+        return flags_of_letters(without_dash);
     };
     let flag = match long.split_once('=') {
         Some((name, value)) => Flag { name: name.to_owned(), value: Some(value.to_owned()) },
