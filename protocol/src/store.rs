@@ -1,9 +1,10 @@
-//! Where the scheduler and the agents exchange notices and reports: in a cluster, or in a directory for runners on one
-//! machine.
+//! Where the scheduler (the `tminus` command) and the runners exchange notices and reports: in a cluster, or in a
+//! directory for runners on one machine.
 //!
-//! A notice is a message from the scheduler to the runners, such as the start plan. All of a run's notices are stored
-//! in one map from keys to texts: the start plan of the stage `main`, for instance, has the key `main`. A report is a
-//! runner's status report to the scheduler.
+//! - A notice is a message from the scheduler to the runners, such as the start plan, which contains the start time.
+//!   Most notices are for one test stage, such as a warm-up or the main test. All of a run's notices are stored in one
+//!   map from keys to texts.
+//! - A report is a runner's status report to the scheduler.
 
 pub mod directory;
 pub mod kubernetes;
@@ -28,7 +29,8 @@ use crate::{Report, RunnerName, StageName, VERSION};
 const READ_AGAIN_AFTER: Duration = Duration::from_secs(2);
 /// The longest text that is written into one Lease. All of a Lease's annotations together can be up to 256 KiB.
 pub const LEASE_CAPACITY: usize = 240_000;
-/// A runner's data are stored in parts, each in its own Lease. 60 parts are enough for 10,000 users with a token each.
+/// Large data, such as what setup() returned, is split into parts, each in its own Lease. 60 parts are enough for a
+/// setup() that returns 10,000 login tokens.
 pub(crate) const MOST_PARTS: usize = 60;
 
 /// The script functions whose data a runner can store for others.
@@ -41,7 +43,7 @@ pub enum DataOf {
 }
 
 impl DataOf {
-    /// The name in the store.
+    /// The word for this data in the names of its Leases or files.
     fn name(self) -> &'static str {
         match self {
             Self::Setup => "setup",
@@ -53,7 +55,7 @@ impl DataOf {
     fn most_bytes(self) -> u64 {
         match self {
             Self::Setup => 100 << 20,
-            // The scheduler reads them, often in a container with little memory.
+            // Smaller, because the scheduler reads it, and often runs in a container with little memory.
             Self::Summary => 20 << 20,
         }
     }
@@ -81,10 +83,12 @@ impl StoreError {
     /// or busy, so callers must set their own timeout.
     pub fn worth_retrying_for(&self) -> Duration {
         match self {
-            // An API server that has just started does not know the roles yet, and rejects everything for some seconds.
+            // Retry even a refusal briefly, because a freshly started API server rejects everything until it has loaded
+            // the RBAC roles.
             Self::Kubernetes(kube::Error::Api(status)) if is_refusal(status.code) => {
                 Duration::from_secs(10)
             }
+            // Any other error, such as a broken connection.
             Self::Kubernetes(_) => Duration::MAX,
             // A retry would change nothing.
             Self::MayNotWrite(_)
@@ -111,7 +115,8 @@ pub enum Store {
 impl Store {
     /// Keeps `published` up to date with a stage's notices.
     ///
-    /// Returns an error only until there is a start plan. A runner that knows its start time can do without the store.
+    /// Returns only if an error occurs before the start plan has arrived. Later errors are retried forever, because a
+    /// runner that knows its start time can run the test without the store.
     pub async fn follow(
         &self,
         stage: &StageName,
@@ -131,7 +136,7 @@ impl Store {
     }
 
     /// Publishes a notice for a stage's runners, unless there is one of its kind already. Returns all of the stage's
-    /// notices, so the caller knows which one is in effect.
+    /// notices, so that the caller can see whether its own notice or an earlier one is in effect.
     pub async fn publish(
         &self,
         stage: &StageName,
@@ -175,7 +180,7 @@ impl Store {
         data: &[u8],
     ) -> Result<usize, StoreError> {
         let packed = deflate(data).map_err(|error| StoreError::Data(error.to_string()))?;
-        // Each character of this text is one byte, so it can be cut anywhere.
+        // The packed text is Base64, so cutting it at any byte never splits a character.
         let parts: Vec<_> = packed
             .as_bytes()
             .chunks(LEASE_CAPACITY)
@@ -222,7 +227,7 @@ impl Store {
         inflate(&packed, data_of.most_bytes()).map_err(|error| StoreError::Data(error.to_string()))
     }
 
-    /// Removes the data from a setup() that ran in this runner, if there are any.
+    /// Removes the setup() data that this runner has stored, if any.
     pub async fn remove_data(
         &self,
         stage: &StageName,
@@ -233,6 +238,7 @@ impl Store {
                 Self::Kubernetes(store) => store.remove_part(stage, runner, number).await?,
                 Self::Directory(store) => store.remove_part(stage, runner, number)?,
             };
+            // The parts are numbered without gaps, so no more can follow.
             if !was_there {
                 break;
             }
@@ -240,8 +246,8 @@ impl Store {
         Ok(())
     }
 
-    /// A directory for files that must outlive a runner's process, such as the marker that the test has started. It is
-    /// deleted with the run.
+    /// A directory for files that must outlive a runner's process, such as the marker file that keeps a restarted
+    /// container from repeating the test. It is deleted with the run.
     pub fn runner_directory(&self) -> PathBuf {
         match self {
             // A pod's shared memory still exists when one of its containers is restarted.
@@ -259,6 +265,7 @@ struct NoticeReader<'a> {
 }
 
 impl NoticeReader<'_> {
+    /// Parses the stage's notices, and passes them on to the runner.
     fn read(&self, entries: &Entries) -> Result<(), StoreError> {
         let new = Published::from_entries(entries, self.stage)?;
         // Wake the runner only if something has changed.
@@ -278,7 +285,7 @@ impl NoticeReader<'_> {
 
 /// Parses a document. If another version wrote one that this version cannot read, the error says so.
 ///
-/// Texts in an error come from the document, so they are cleaned.
+/// An error may quote the document, which is untrusted. So its text is made safe to print.
 pub(crate) fn decode<T: DeserializeOwned>(json: &str) -> Result<T, StoreError> {
     /// What documents of every version contain.
     #[derive(Deserialize)]

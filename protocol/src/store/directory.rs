@@ -1,11 +1,12 @@
-//! Notices and reports as files, for runners on one machine. Each run has its own directory.
+//! How `tminus` and the runners on one machine communicate: through files in a directory for each run. `tminus` writes
+//! *notices*, such as the start time, and each runner writes a status *report*.
 
 use std::fs;
 use std::io::{self, ErrorKind, Write};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use tempfile::NamedTempFile;
+use tempfile::{NamedTempFile, PersistError};
 
 use super::{DataOf, Entries, NoticeReader, StoreError};
 use crate::{Report, RunnerName, StageName};
@@ -38,7 +39,7 @@ impl Store {
         &self.path
     }
 
-    /// Reads the notices repeatedly. Returns the first error.
+    /// Keeps passing the current notices to `reader`. Returns only if an error occurs.
     pub(super) async fn follow(&self, reader: &NoticeReader<'_>) -> StoreError {
         loop {
             let entries = match self.notices() {
@@ -60,11 +61,10 @@ impl Store {
     pub(super) fn set_once(&self, key: &str, value: &str) -> Result<Entries, StoreError> {
         let path = self.path.join(NOTICES).join(key);
         let draft = self.write_draft(value.as_bytes())?;
-        if let Err(error) = draft.persist_noclobber(&path) {
-            let is_there_already = error.error.kind() == ErrorKind::AlreadyExists;
-            if !is_there_already {
-                return Err(store_error(&path, error.error));
-            }
+        if let Err(PersistError { error, .. }) = draft.persist_noclobber(&path)
+            && error.kind() != ErrorKind::AlreadyExists
+        {
+            return Err(store_error(&path, error));
         }
         self.notices()
     }
@@ -76,11 +76,12 @@ impl Store {
         let draft = self.write_draft(&json)?;
         match draft.persist(&path) {
             Ok(_file) => Ok(()),
-            Err(error) => Err(store_error(&path, error.error)),
+            Err(PersistError { error, .. }) => Err(store_error(&path, error)),
         }
     }
 
-    /// Writes a part of a runner's data. There are parts because in a cluster one Lease may be too small for all.
+    /// Writes one part of what a runner's setup() or handleSummary() returned. The caller splits that data into parts,
+    /// because in a cluster each must fit into a Lease.
     pub(super) fn write_part(
         &self,
         data_of: DataOf,
@@ -104,7 +105,7 @@ impl Store {
         fs::read_to_string(&path).map_err(|error| store_error(&path, error))
     }
 
-    /// Returns false if there is no such part.
+    /// Removes one part of setup()'s data. Returns false if there is no such part.
     pub(super) fn remove_part(
         &self,
         stage: &StageName,
@@ -126,12 +127,12 @@ impl Store {
         runner: &RunnerName,
         number: usize,
     ) -> PathBuf {
-        let function = data_of.name();
-        self.path
-            .join(format!("{function}.{stage}.{runner}.{number}"))
+        // Such as `setup.main.runner-1.0`.
+        let file_name = format!("{}.{stage}.{runner}.{number}", data_of.name());
+        self.path.join(file_name)
     }
 
-    /// The reports from all of a stage's runners.
+    /// The reports of all runners for one test stage, such as a warm-up. Skips those with invalid names or times.
     pub fn reports(&self, stage: &StageName) -> Result<Vec<Report>, StoreError> {
         let mut reports = Vec::new();
         for json in self.read_folder(REPORTS)?.into_values() {
@@ -152,10 +153,10 @@ impl Store {
 
     /// Writes a temporary file, which the caller then moves to its place, so that no reader finds a half-written file.
     fn write_draft(&self, content: &[u8]) -> Result<NamedTempFile, StoreError> {
-        // Do not use the directory that it is moved to, because readers treat each file there as a notice or a report.
+        // Write it outside `NOTICES` and `REPORTS`, because readers take every file in those for a finished one.
         write_temporary_file(&self.path, content).map_err(|error| {
-            // The error's text contains the file's random name. So it would differ each time, and `warn_once` would log
-            // it repeatedly. The error's kind says enough.
+            // Keep only the error's kind. Its full text contains the file's random name, so the log could not recognize
+            // a repeated error, and would show it every time.
             store_error(&self.path, error.kind().into())
         })
     }

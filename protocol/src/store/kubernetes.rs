@@ -1,4 +1,5 @@
-//! Notices and reports in a cluster.
+//! How the scheduler (the `tminus` command) and the runners communicate in a cluster. The scheduler writes *notices*,
+//! such as the start time, and each runner writes a status *report*.
 //!
 //! All of a run's notices are in one ConfigMap, `tminus-RUN`. Each report is in its own Lease. All of these objects
 //! belong to the runners' Job, and are deleted with it.
@@ -30,18 +31,18 @@ pub use connection::{client, in_short, pause_after_watch_error, watch_config};
 /// The label on every Lease with a report. Its value is the run, which is the Job's UID.
 pub const RUN_LABEL: &str = "tminus/run";
 /// The annotation that contains a report.
-const REPORT: &str = "tminus/report";
-/// The annotation that contains a part of a runner's data. It was first used for setup()'s data.
-const DATA: &str = "tminus/setup";
+const REPORT_ANNOTATION: &str = "tminus/report";
+/// The annotation that contains a part of what setup() returned or, despite its name, of what handleSummary() returned.
+const DATA_ANNOTATION: &str = "tminus/setup";
 
-/// How often a runner also reads the notices over another connection. If the connection of its watch is dead, the
-/// runner could otherwise miss the start time.
-const READ_EVERY: Duration = Duration::from_secs(3);
-/// The initial timeout for a response on that other connection. It doubles whenever a response takes longer.
-const READ_WITHIN: Duration = Duration::from_secs(1);
+/// How often a runner polls the notices in addition to watching them. Otherwise it could miss the start time if the
+/// watch's connection dies unnoticed.
+const POLL_EVERY: Duration = Duration::from_secs(3);
+/// The timeout for a poll starts at this value, and doubles whenever a poll times out.
+const FIRST_POLL_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// The result of [`Store::ask_for_notices`].
-enum Answer {
+/// The result of [`Store::poll_notices`].
+enum PollResult {
     Notices(Box<ConfigMap>),
     NothingPublished,
     TooSlow,
@@ -54,16 +55,16 @@ pub struct Store {
     leases: Api<Lease>,
     /// The Job's UID.
     run: String,
-    /// What [`metadata_from_job`] returns for the runners' Job. Empty until that is known.
+    /// The owner reference and the labels that tie new objects to the runners' Job. Empty until the Job is known.
     metadata_from_job: Arc<OnceLock<ObjectMeta>>,
-    /// How long the API server has rejected notices. All calls of `set_once` share it, because a caller may give up one
-    /// call and begin another.
+    /// Tracks how long the API server has been refusing to store notices. It is kept between calls of `set_once`, so
+    /// that this time keeps counting if a caller cancels a call and tries again.
     patience: Arc<Mutex<Patience>>,
 }
 
 impl Store {
-    /// `job`: the runners' Job. An agent does not know it, and passes None. It gets what it needs from the ConfigMap
-    /// that the scheduler creates.
+    /// `job`: the runners' Job. A runner does not know it, and passes None. It later copies the owner reference and the
+    /// labels from the ConfigMap that the scheduler creates.
     pub fn new(client: Client, run: &str, job: Option<&Job>) -> Self {
         let metadata_from_job = match job {
             Some(job) => OnceLock::from(metadata_from_job(job)),
@@ -88,19 +89,20 @@ impl Store {
         format!("tminus-{}", self.run)
     }
 
-    /// Watches the notices, and also reads them now and then over another connection. Returns the first final error.
+    /// Keeps passing the current notices to `reader`, by both watching and polling them. Returns only after an error
+    /// that is not worth another retry.
     pub(super) async fn follow(&self, reader: &NoticeReader<'_>) -> StoreError {
         let name = self.config_map_name();
         let only_this_map = watch_config().fields(&format!("metadata.name={name}"));
         let mut watch = pin!(watcher(self.config_maps.clone(), only_this_map).applied_objects());
         let mut patience = Patience::default();
-        let mut read_within = READ_WITHIN;
+        let mut poll_timeout = FIRST_POLL_TIMEOUT;
         loop {
-            // Only the start plan is urgent. Later notices can wait until the watch's connection is known to be dead.
-            let read_after = if reader.has_plan() { SILENT_FOR } else { READ_EVERY };
-            let read_over_other_connection = async {
-                sleep(read_after).await;
-                self.ask_for_notices(read_within).await
+            // Poll less often once the start time is known, because no later notice is as urgent.
+            let poll_after = if reader.has_plan() { SILENT_FOR } else { POLL_EVERY };
+            let poll = async {
+                sleep(poll_after).await;
+                self.poll_notices(poll_timeout).await
             };
             let result = tokio::select! {
                 Some(event) = watch.next() => match event {
@@ -111,20 +113,20 @@ impl Store {
                         None => Ok(()),
                     },
                 },
-                answer = read_over_other_connection => match answer {
-                    Answer::Notices(map) => self.read_notices(*map, reader),
-                    Answer::NothingPublished => Ok(()),
-                    Answer::Failed(error) => Err(error.into()),
-                    Answer::TooSlow => {
-                        // The next request needs a new connection. With a thousand runners, these alone can keep an API
-                        // server busy. So the next response may take longer.
-                        read_within *= 2;
+                poll_result = poll => match poll_result {
+                    PollResult::Notices(map) => self.read_notices(*map, reader),
+                    PollResult::NothingPublished => Ok(()),
+                    PollResult::Failed(error) => Err(error.into()),
+                    PollResult::TooSlow => {
+                        // Be more patient next time. Each timeout forces a new connection, and with a thousand runners,
+                        // those reconnects alone can overload the API server.
+                        poll_timeout *= 2;
                         Ok(())
                     }
                 },
             };
             match result {
-                // Give up only after uninterrupted rejections.
+                // A success resets the time after which repeated errors become final.
                 Ok(()) => patience.renew(),
                 Err(error) => {
                     if patience.gives_up_after(&error) {
@@ -136,27 +138,27 @@ impl Store {
         }
     }
 
-    /// Requests the notices over another connection than the watch's. kube uses HTTP/1.1, where a watch occupies its
-    /// connection, so no other request can use the same one.
-    async fn ask_for_notices(&self, longest_wait: Duration) -> Answer {
+    /// Requests the notices once. This works even if the watch's connection is dead, because kube uses HTTP/1.1, where
+    /// no other request can share a connection with a watch.
+    async fn poll_notices(&self, longest_wait: Duration) -> PollResult {
         let name = self.config_map_name();
         match timeout(longest_wait, self.config_maps.get_opt(&name)).await {
-            Ok(Ok(Some(map))) => Answer::Notices(Box::new(map)),
-            Ok(Ok(None)) => Answer::NothingPublished,
-            Ok(Err(error)) => Answer::Failed(error),
-            Err(_too_slow) => Answer::TooSlow,
+            Ok(Ok(Some(map))) => PollResult::Notices(Box::new(map)),
+            Ok(Ok(None)) => PollResult::NothingPublished,
+            Ok(Err(error)) => PollResult::Failed(error),
+            Err(_too_slow) => PollResult::TooSlow,
         }
     }
 
     fn read_notices(&self, map: ConfigMap, reader: &NoticeReader<'_>) -> Result<(), StoreError> {
-        // Like the ConfigMap, this runner's Leases must belong to the Job.
+        // Remember the ConfigMap's owner, which is the Job, and its labels. This runner's Leases need the same ones.
         if !map.owner_references().is_empty() {
             let metadata_from_job = ObjectMeta {
                 owner_references: map.metadata.owner_references.clone(),
                 labels: map.metadata.labels.clone(),
                 ..ObjectMeta::default()
             };
-            // This fails if the Job is known already.
+            // Only the first `set` succeeds, and one is enough.
             let _ = self.metadata_from_job.set(metadata_from_job);
         }
         reader.read(&map.data.unwrap_or_default())
@@ -164,8 +166,8 @@ impl Store {
 
     /// Adds a notice to the ConfigMap, unless its key is there already. Returns all notices.
     ///
-    /// Fails if the API server rejects that for some seconds. While it does not respond, this retries forever, so
-    /// callers set a timeout.
+    /// Fails if the API server keeps rejecting the request for some seconds. If the API server is unreachable, this
+    /// retries forever, so callers must set a timeout.
     pub(super) async fn set_once(&self, key: &str, value: &str) -> Result<Entries, StoreError> {
         loop {
             let error = match self.try_set_once(key, value).await {
@@ -176,7 +178,7 @@ impl Store {
                 Err(error) => error,
             };
             if is_conflict(&error) {
-                // Another program wrote at the same time. Read the new content immediately.
+                // Another program wrote at the same time. Try again immediately, based on its version.
                 continue;
             }
             let is_final = self.patience().gives_up_after(&error);
@@ -229,12 +231,13 @@ impl Store {
         let mut metadata = self.metadata(&lease_name(&report.runner, &report.stage));
         let labels = metadata.labels.get_or_insert_default();
         labels.insert(RUN_LABEL.to_owned(), self.run.clone());
-        metadata.annotations = Some(BTreeMap::from([(REPORT.to_owned(), json)]));
+        metadata.annotations = Some(BTreeMap::from([(REPORT_ANNOTATION.to_owned(), json)]));
         self.write_lease(metadata).await?;
         Ok(())
     }
 
-    /// Writes a part of a runner's data. One Lease may be too small for all, so each part has its own Lease.
+    /// Writes one part of what a runner's setup() or handleSummary() returned. Each part has its own Lease, because all
+    /// of the data may not fit into one.
     pub(super) async fn write_part(
         &self,
         data_of: DataOf,
@@ -243,10 +246,10 @@ impl Store {
         number: usize,
         part: &str,
     ) -> Result<(), StoreError> {
-        // These Leases do not get the run's label, because the scheduler reads all Leases that have it, and expects a
-        // report in each.
+        // Do not add `RUN_LABEL`, because the scheduler expects a report in every Lease with that label.
         let mut metadata = self.metadata(&part_name(data_of, runner, stage, number));
-        metadata.annotations = Some(BTreeMap::from([(DATA.to_owned(), part.to_owned())]));
+        metadata.annotations =
+            Some(BTreeMap::from([(DATA_ANNOTATION.to_owned(), part.to_owned())]));
         retry_while_away(|| self.write_lease(metadata.clone())).await
     }
 
@@ -260,21 +263,27 @@ impl Store {
         let name = part_name(data_of, runner, stage, number);
         let lease = retry_while_away(|| self.read_lease(&name)).await?;
         // `write_part` creates no Lease without this annotation.
-        Ok(lease.annotations().get(DATA).cloned().unwrap_or_default())
+        Ok(lease
+            .annotations()
+            .get(DATA_ANNOTATION)
+            .cloned()
+            .unwrap_or_default())
     }
 
-    /// Reads a Lease. Runners have permission to get one, and the scheduler only has permission to list them.
+    /// Reads a Lease with `get`, or with `list` if that is forbidden. Runners are allowed to get Leases, but the
+    /// scheduler is only allowed to list them.
     async fn read_lease(&self, name: &str) -> Result<Lease, Error> {
-        let refusal = match self.leases.get(name).await {
-            Err(Error::Api(status)) if status.code == 403 => status,
-            answer => return answer,
+        let forbidden = match self.leases.get(name).await {
+            Ok(lease) => return Ok(lease),
+            Err(Error::Api(status)) if status.code == 403 => Error::Api(status),
+            Err(other) => return Err(other),
         };
         let only_this_lease = ListParams::default().fields(&format!("metadata.name={name}"));
         let found = self.leases.list(&only_this_lease).await?.items;
-        found.into_iter().next().ok_or(Error::Api(refusal))
+        found.into_iter().next().ok_or(forbidden)
     }
 
-    /// Removes a part of setup()'s data. Its Lease stays, because agents have no permission to delete one. Returns
+    /// Removes a part of setup()'s data. Its Lease stays, because runners have no permission to delete one. Returns
     /// false if there is no such Lease.
     pub(super) async fn remove_part(
         &self,
@@ -283,22 +292,21 @@ impl Store {
         number: usize,
     ) -> Result<bool, StoreError> {
         let name = part_name(DataOf::Setup, runner, stage, number);
-        let without_part = Patch::Merge(json!({"metadata": {"annotations": {DATA: null}}}));
+        let without_part =
+            Patch::Merge(json!({"metadata": {"annotations": {DATA_ANNOTATION: null}}}));
         let options = PatchParams::default();
-        let removed = retry_while_away(async || {
-            match self.leases.patch(&name, &options, &without_part).await {
-                Ok(_) => Ok(true),
-                Err(Error::Api(status)) if status.code == 404 => Ok(false),
-                Err(error) => Err(error),
-            }
-        });
-        removed.await
+        let remove = async || match self.leases.patch(&name, &options, &without_part).await {
+            Ok(_) => Ok(true),
+            Err(Error::Api(status)) if status.code == 404 => Ok(false),
+            Err(error) => Err(error),
+        };
+        retry_while_away(remove).await
     }
 
     /// Changes a Lease, or creates it if it does not exist. A server-side apply would do the same with one request, but
     /// cause twice the work for the API server.
     async fn write_lease(&self, metadata: ObjectMeta) -> Result<(), Error> {
-        // `self.metadata` always sets a name.
+        // The name is never missing, because all callers build the metadata with `Self::metadata`.
         let name = metadata.name.clone().unwrap_or_default();
         let lease = Lease { metadata, spec: None };
         let patched = self
@@ -327,15 +335,15 @@ impl Store {
 /// They have its labels, because a cluster's policies may require some, such as the team that pays.
 pub fn metadata_from_job(job: &Job) -> ObjectMeta {
     ObjectMeta {
-        // A Job that has not been created yet cannot be an owner.
+        // `owner_ref` returns None for a Job that has not been created yet, because it has no UID.
         owner_references: job.owner_ref(&()).map(|owner| vec![owner]),
         labels: job.metadata.labels.clone(),
         ..ObjectMeta::default()
     }
 }
 
-/// The error from a write that follows a successful read. An API server that has just started rejects both. So if only
-/// the write is rejected, that is final.
+/// Converts the error of a write that follows a successful read. A 403 becomes `MayNotWrite`, which is never retried:
+/// an API server that is merely starting up would have rejected the read too, so the permission really is missing.
 fn write_error(error: Error) -> StoreError {
     match error {
         Error::Api(status) if status.is_forbidden() => StoreError::MayNotWrite(status.message),
@@ -349,13 +357,13 @@ fn is_conflict(error: &StoreError) -> bool {
 
 /// Reads the report in a Lease. Returns None if there is none, or if the scheduler cannot use it.
 pub fn report(lease: &Lease) -> Result<Option<Report>, StoreError> {
-    let Some(json) = lease.annotations().get(REPORT) else {
+    let Some(json) = lease.annotations().get(REPORT_ANNOTATION) else {
         return Ok(None);
     };
     let Some(report) = Report::read(json)? else {
         return Ok(None);
     };
-    // A copy of a Lease has another name. It must not replace its runner's report.
+    // Ignore a report in any Lease but its runner's own, so that a copied Lease cannot override the real report.
     let is_in_its_lease = lease.metadata.name == Some(lease_name(&report.runner, &report.stage));
     Ok(if is_in_its_lease { Some(report) } else { None })
 }
@@ -367,17 +375,22 @@ fn part_name(data_of: DataOf, runner: &RunnerName, stage: &StageName, number: us
 
 /// The name of the Lease that contains a runner's report, such as `tminus-load-0-main`.
 ///
-/// Kubernetes allows only lower case and no `_`. So `load_0` becomes `load-0`, and the name then ends with a hash of
-/// the original one, because there may be another runner `load-0`.
+/// Kubernetes allows neither capitals nor `_`, so `Load_0` becomes `load-0`. A name that was changed like this gets a
+/// hash of the original as a suffix, so that it cannot collide with a runner that really is called `load-0`.
 fn lease_name(runner: &RunnerName, stage: &StageName) -> String {
     let name = format!("tminus-{runner}-{stage}");
     let allowed = name.to_lowercase().replace('_', "-");
     if allowed == name {
         return name;
     }
+    format!("{allowed}-{:x}", stable_hash(&name))
+}
+
+/// A simple hash that, unlike Rust's default hasher, gives the same result in every version of this program.
+fn stable_hash(text: &str) -> u32 {
     let mut hash = 0_u32;
-    for byte in name.bytes() {
+    for byte in text.bytes() {
         hash = hash.wrapping_mul(31).wrapping_add(byte.into());
     }
-    format!("{allowed}-{hash:x}")
+    hash
 }

@@ -1,4 +1,5 @@
-//! Notices, which are messages from the scheduler to the runners, and the map in which they are stored.
+//! Notices, which are messages from the scheduler (the `tminus` command) to the runners, and the map in which they are
+//! stored. A notice is either for the whole run, or for one test stage, such as a warm-up or the main test.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -22,14 +23,15 @@ pub enum Notice {
     MaxWait(Duration),
     /// The start time.
     Plan(Plan),
-    /// The scheduler will say when to run setup(). With schedulers before 0.6, runners run it as soon as they can.
+    /// Runners must wait for `SetUpNow` before they run setup(). Schedulers before 0.6 send neither notice, and runners
+    /// then run setup() as soon as they can.
     SetupFollows,
     /// Enough runners are ready except for setup(). So they run it now, right before the start time.
     SetUpNow,
-    /// With `--setup once`: this runner runs setup() for all. If it is lost, the scheduler chooses another one, in a
-    /// notice with the next number. The first one has the number 0.
+    /// With `--setup once`: this runner runs setup() for all. `attempt` counts from 0. If the runner is lost, the
+    /// scheduler chooses another one, and publishes it as the next attempt.
     SetUp { attempt: usize, runner: RunnerName },
-    /// With `--setup once`: setup() has run, and here are its data for the other runners.
+    /// With `--setup once`: setup() has run, and this is where the other runners find its data.
     SetupData(SharedSetup),
     /// With `--setup once`: all other runners have finished, so the last one can run teardown().
     TearDown,
@@ -37,8 +39,8 @@ pub enum Notice {
     Over,
     /// The metrics of all runners together, for the script's handleSummary(): JSON, packed into a text.
     FiguresOfAll(String),
-    /// If the runners have different scripts: the metrics of all runners with the same script as this one, which calls
-    /// its handleSummary() with them.
+    /// Replaces `FiguresOfAll` if the runners have different scripts: the metrics of all runners of one script, and the
+    /// runner that passes them to that script's handleSummary().
     FiguresOfScript { runner: RunnerName, figures: String },
 }
 
@@ -107,17 +109,18 @@ pub struct Published {
 impl Published {
     /// Reads a stage's notices from those for the whole run.
     pub fn from_entries(entries: &Entries, stage: &StageName) -> Result<Self, StoreError> {
-        let of_stage = |name: &str| entries.get(&format!("{stage}.{name}"));
+        let stage_entry = |name: &str| entries.get(&format!("{stage}.{name}"));
         let mut published = Self {
-            setup_follows: of_stage("setup-follows").is_some(),
-            set_up_now: of_stage("setup-now").is_some(),
-            tear_down: of_stage("teardown").is_some(),
-            is_over: of_stage("over").is_some(),
-            figures_of_all: of_stage("figures").cloned(),
+            setup_follows: stage_entry("setup-follows").is_some(),
+            set_up_now: stage_entry("setup-now").is_some(),
+            tear_down: stage_entry("teardown").is_some(),
+            is_over: stage_entry("over").is_some(),
+            figures_of_all: stage_entry("figures").cloned(),
             abort: entries.get(ABORT).cloned(),
             kill: entries.contains_key(KILL),
             ..Self::default()
         };
+        // The start plan's key is the stage's name, without a suffix.
         let key_of_plan: &str = stage;
         if let Some(json) = entries.get(key_of_plan) {
             let plan: Plan = decode(json)?;
@@ -127,22 +130,22 @@ impl Published {
                 published.plan = Some(plan);
             }
         }
-        if let Some(json) = of_stage("max-wait") {
+        if let Some(json) = stage_entry("max-wait") {
             published.max_wait = Some(decode(json)?);
         }
-        if let Some(json) = of_stage("setup-data") {
+        if let Some(json) = stage_entry("setup-data") {
             published.setup_data = Some(decode(json)?);
         }
-        let figures_for = format!("{stage}.{FIGURES_FOR}");
+        let figures_key_prefix = format!("{stage}.{FIGURES_FOR}");
         for (key, figures) in entries {
-            if let Some(runner) = key.strip_prefix(&figures_for) {
+            if let Some(runner) = key.strip_prefix(&figures_key_prefix) {
                 let runner = RunnerName::new(runner);
                 published.figures_by_runner.insert(runner, figures.clone());
             }
         }
         // The attempts are numbered without gaps.
         for attempt in 0.. {
-            let Some(runner) = of_stage(&format!("setup-{attempt}")) else {
+            let Some(runner) = stage_entry(&format!("setup-{attempt}")) else {
                 break;
             };
             published.chosen_for_setup.push(RunnerName::new(runner));

@@ -1,7 +1,8 @@
 //! Retries failed requests to the API server, because kube does not.
 //!
 //! - [`retry_while_busy`] gives up after a minute. It is for single requests while a user waits.
-//! - [`retry_while_away`] retries for as long as the API server is unreachable. It is for what a run depends on.
+//! - [`retry_while_away`] retries for as long as the API server is unreachable. It is for requests that must succeed
+//!   for the load test to go on.
 //! - [`retry_unless_refused`] does so, too, but treats the first rejection as final.
 //! - [`retry`] lets the caller decide when to give up.
 
@@ -17,7 +18,8 @@ use crate::warn_if_it_lasts;
 pub(super) const RETRY_AFTER: Duration = Duration::from_millis(500);
 /// How long an API server may be busy while a user waits for a single request.
 const BUSY_FOR: Duration = Duration::from_secs(60);
-/// How long it may not respond at all. That is shorter, because the address may be wrong, and the user should know.
+/// How long to retry if the API server does not respond at all. This is shorter, so that a user with a wrong address
+/// finds out soon.
 const NO_ANSWER_FOR: Duration = Duration::from_secs(10);
 
 /// Retries a request until it succeeds, or the API server has rejected it for some seconds.
@@ -35,25 +37,33 @@ where
 /// Retries a request until it succeeds, or the API server rejects it. An unreachable API server is no reason to give
 /// up.
 ///
-/// Call this when another request has just succeeded. An API server that has only just started would have rejected that
-/// request as well.
+/// Call this only right after another request has succeeded. That rules out an API server that is still starting up and
+/// rejects everything, so a rejection can be trusted.
 pub async fn retry_unless_refused<T, F>(request: impl Fn() -> F) -> Result<T, StoreError>
 where
     F: Future<Output = Result<T, kube::Error>>,
 {
     let mut patience = Patience::default();
-    let mut was_away = false;
+    let mut was_unreachable = false;
     let attempt = async || request().await.map_err(StoreError::from);
     let is_final = |error: &StoreError| {
         let is_out_of_patience = patience.gives_up_after(error);
-        let is_refusal = error.worth_retrying_for() < Duration::MAX;
-        if !is_refusal {
-            was_away = true;
+        if !is_refusal(error) {
+            was_unreachable = true;
         }
-        // An API server that was unreachable may have just started, and then rejects everything for some seconds.
-        if was_away { is_out_of_patience } else { is_refusal }
+        if was_unreachable {
+            // The API server may have restarted, and then rejects everything for some seconds.
+            is_out_of_patience
+        } else {
+            is_refusal(error)
+        }
     };
     retry(attempt, is_final).await
+}
+
+/// Whether the request was rejected. Otherwise the API server is unreachable or busy, which is worth retrying forever.
+fn is_refusal(error: &StoreError) -> bool {
+    error.worth_retrying_for() < Duration::MAX
 }
 
 /// Retries a request while the API server is busy, for at most a minute, or while it does not respond, for some
@@ -63,11 +73,10 @@ where
     F: Future<Output = Result<T, kube::Error>>,
 {
     let began = Instant::now();
-    let attempt = async || request().await.map_err(InShort);
-    let is_final = |InShort(error): &InShort| began.elapsed() >= longest_wait(error);
-    retry(attempt, is_final)
-        .await
-        .map_err(|InShort(error)| error)
+    // `retry` logs errors that persist, so wrap them to keep the log short.
+    let attempt = async || request().await.map_err(|error| BriefError { error });
+    let is_final = |brief: &BriefError| began.elapsed() >= longest_wait(&brief.error);
+    retry(attempt, is_final).await.map_err(|brief| brief.error)
 }
 
 /// How long to retry a request that fails with this error.
@@ -82,11 +91,13 @@ fn longest_wait(error: &kube::Error) -> Duration {
 }
 
 /// A kube error that is logged in a few words.
-struct InShort(kube::Error);
+struct BriefError {
+    error: kube::Error,
+}
 
-impl Display for InShort {
+impl Display for BriefError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&in_short(&self.0))
+        f.write_str(&in_short(&self.error))
     }
 }
 
@@ -128,15 +139,13 @@ impl Patience {
 
     /// Call this after each error. Returns whether to give up, because there have been only rejections for too long.
     pub fn gives_up_after(&mut self, error: &StoreError) -> bool {
-        let limit = error.worth_retrying_for();
-        let is_refusal = limit < Duration::MAX;
-        if !is_refusal {
+        if !is_refusal(error) {
             // There is no time limit while the API server is unreachable or busy.
             self.renew();
             return false;
         }
         let refused_since = *self.refused_since.get_or_insert_with(Instant::now);
-        refused_since.elapsed() >= limit
+        refused_since.elapsed() >= error.worth_retrying_for()
     }
 }
 

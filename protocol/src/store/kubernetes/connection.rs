@@ -11,7 +11,7 @@ use crate::StoreError;
 /// The API server ends each watch after this time, and a new watch begins. So the API server sends something at least
 /// this often.
 const WATCH_SECONDS: u32 = 10;
-/// If the API server sends nothing for this time, the connection is dead. A watch ends 2 s before that.
+/// A connection counts as dead if the API server sends nothing for this long: the length of a watch, plus a margin.
 pub(super) const SILENT_FOR: Duration = Duration::from_secs(WATCH_SECONDS as u64 + 2);
 /// How long to wait after an error before a watch restarts. By default, kube would wait for up to half a minute, and a
 /// runner could miss the start time.
@@ -21,10 +21,9 @@ const WATCH_AGAIN_AFTER: Duration = Duration::from_secs(2);
 pub fn client(mut config: Config) -> Result<Client, StoreError> {
     config.connect_timeout = Some(Duration::from_secs(5));
     config.read_timeout = Some(SILENT_FOR);
-    // While a large request is sent over a slow connection, no response can arrive. So `read_timeout` restarts with
-    // each part of the request.
+    // Restart `read_timeout` with each write. Otherwise it could expire while a large request is still being sent.
     config.reset_reader_on_write = true;
-    // By default, kube would wait for as long as the API server asks in `Retry-After`, which may be some minutes.
+    // Turn off kube's own retries, which wait as long as the `Retry-After` header asks. That may be some minutes.
     config.default_retry = false;
     Ok(Client::try_from(config)?)
 }
@@ -43,9 +42,9 @@ pub fn in_short(error: &Error) -> String {
     while let Some(inner) = cause.source() {
         cause = inner;
     }
-    // Only connections through a proxy have a tunnel.
-    let is_of_proxy = cause.to_string().starts_with("tunnel error");
-    let from_whom = if is_of_proxy {
+    // The HTTP client reports a "tunnel error" if it cannot connect through a proxy.
+    let is_proxy_error = cause.to_string().starts_with("tunnel error");
+    let from_whom = if is_proxy_error {
         "from the proxy (HTTPS_PROXY)"
     } else {
         "from the API server"
