@@ -21,50 +21,48 @@ const LARGEST_NUMBER: f64 = 1e100;
 /// other characters are kept, in any language.
 pub fn clean_text(text: &str) -> String {
     let mut clean = String::new();
-    let mut length = 0;
-    for char in text.chars() {
-        let kept = if is_line_break_or_tab(char) { ' ' } else { char };
-        if is_harmful(kept) {
+    let mut kept_chars = 0;
+    for original in text.chars() {
+        let char = if is_line_break_or_tab(original) { ' ' } else { original };
+        if is_harmful(char) {
             continue;
         }
-        if length == LONGEST_TEXT {
+        if kept_chars == LONGEST_TEXT {
             clean.push('…');
             break;
         }
-        clean.push(kept);
-        length += 1;
+        clean.push(char);
+        kept_chars += 1;
     }
     clean
 }
 
-/// The first line of a runner's reason, which says what is wrong. Others may follow, such as a stack trace.
+/// The cleaned first line of an error message. That line says what is wrong, and the rest is often a stack trace.
 pub fn first_clean_line(text: &str) -> String {
     clean_text(text.trim().lines().next().unwrap_or_default())
 }
 
 fn is_line_break_or_tab(char: char) -> bool {
-    // Some programs treat the last three as line breaks, too: next line, line separator and paragraph separator.
+    // The five codes are: vertical tab, form feed, next line, line separator and paragraph separator.
     matches!(
         char,
         '\n' | '\r' | '\t' | '\u{b}' | '\u{c}' | '\u{85}' | '\u{2028}' | '\u{2029}'
     )
 }
 
-/// Whether a character must be removed. If that is the control character at the beginning of an escape sequence, the
-/// rest of the sequence is plain text.
+/// Whether a character must be removed. This also disables a terminal's escape sequences, because they begin with a
+/// control character.
 fn is_harmful(char: char) -> bool {
-    // The first two are forbidden in XML. The others reverse the text that follows, including this program's own.
-    let is_special = matches!(char, '\u{fffe}' | '\u{ffff}' | '\u{202d}' | '\u{202e}');
-    char.is_control() || is_special
+    let is_forbidden_in_xml = matches!(char, '\u{fffe}' | '\u{ffff}');
+    let overrides_text_direction = matches!(char, '\u{202d}' | '\u{202e}');
+    char.is_control() || is_forbidden_in_xml || overrides_text_direction
 }
 
-/// Whether [`clean_text`] would change nothing. There may be millions of texts, and nearly all are clean.
+/// Whether [`clean_text`] would change nothing. Checking this first saves copying millions of texts that are clean.
 fn is_clean(text: &str) -> bool {
     let is_short = text.len() <= LONGEST_TEXT;
-    is_short
-        && !text
-            .chars()
-            .any(|char| is_line_break_or_tab(char) || is_harmful(char))
+    let needs_cleaning = |char| is_line_break_or_tab(char) || is_harmful(char);
+    is_short && !text.chars().any(needs_cleaning)
 }
 
 pub fn clean_texts<'a>(texts: impl IntoIterator<Item = &'a mut String>) {
@@ -75,10 +73,11 @@ pub fn clean_texts<'a>(texts: impl IntoIterator<Item = &'a mut String>) {
     }
 }
 
-/// Makes a number small enough to calculate with, and replaces a negligible one with 0.
+/// Makes a number small enough to calculate with. Infinity, NaN and tiny numbers become 0.
 pub fn clean_number(number: f64) -> f64 {
-    let is_usable = number.is_finite() && number.abs() >= 1.0 / LARGEST_NUMBER;
-    if is_usable {
+    // Dividing by a tiny number could overflow.
+    let is_tiny = number.abs() < 1.0 / LARGEST_NUMBER;
+    if number.is_finite() && !is_tiny {
         number.clamp(-LARGEST_NUMBER, LARGEST_NUMBER)
     } else {
         0.0
@@ -90,38 +89,43 @@ pub fn clean_count(count: u64) -> u64 {
     count.min(LARGEST_COUNT)
 }
 
-/// Cleans a metric's name, such as `orders{name:GET /}`. The result shows it at the beginning of a line, where it must
-/// not look like something else, such as the verdict. So before the tags, it contains only characters that k6 allows
-/// there.
+/// Cleans a metric's name, such as `orders{name:GET /}`. Before the `{`, each character that k6 does not allow becomes
+/// `_`. The name is printed at the beginning of a line, so it could otherwise imitate a verdict such as `✓ passed`.
 pub fn clean_metric_name(name: &str) -> String {
-    let mut has_tags = false;
+    let mut is_in_tags = false;
     let mut clean = String::new();
     for char in clean_text(name).chars() {
-        has_tags |= char == '{';
+        if char == '{' {
+            is_in_tags = true;
+        }
         // Older k6 versions allow all of these, and current ones only letters, digits and `_`.
         let is_allowed = char.is_alphanumeric() || "._ !?/&#()<>%-".contains(char);
-        clean.push(if has_tags || is_allowed { char } else { '_' });
+        clean.push(if is_in_tags || is_allowed { char } else { '_' });
     }
     clean
 }
 
 /// Whether k6 has this statistic for Trends, such as `med` or `p(99.9)`.
 pub fn is_statistic_of_trend(name: &str) -> bool {
-    let Some(with_bracket) = name.strip_prefix("p(") else {
-        return matches!(name, "avg" | "min" | "med" | "max" | "count");
-    };
-    let Some(percent) = with_bracket.strip_suffix(')') else {
-        return false;
-    };
-    // This name becomes the heading of a column.
-    let is_short = percent.len() <= 20;
-    is_short
-        && percent
-            .parse()
-            .is_ok_and(|percent| (0.0..=100.0).contains(&percent))
+    matches!(name, "avg" | "min" | "med" | "max" | "count") || is_percentile(name)
 }
 
-/// Cleans the names in a map, and each value with `clean_value`.
+/// Whether this is a name such as `p(99.9)`, with a number from 0 to 100.
+fn is_percentile(name: &str) -> bool {
+    let Some(after_prefix) = name.strip_prefix("p(") else {
+        return false;
+    };
+    let Some(number) = after_prefix.strip_suffix(')') else {
+        return false;
+    };
+    let Ok(percent) = number.parse::<f64>() else {
+        return false;
+    };
+    let fits_in_column_heading = number.len() <= 20;
+    fits_in_column_heading && (0.0..=100.0).contains(&percent)
+}
+
+/// Cleans a map's keys with [`clean_text`], and its values with `clean_value`.
 pub fn clean_map<V>(map: &mut BTreeMap<String, V>, clean_value: impl Fn(&mut V)) {
     if !map.keys().all(|name| is_clean(name)) {
         clean_names(map, clean_text);
@@ -129,7 +133,7 @@ pub fn clean_map<V>(map: &mut BTreeMap<String, V>, clean_value: impl Fn(&mut V))
     map.values_mut().for_each(clean_value);
 }
 
-/// Cleans the names in a map. If two of them become the same, the first one is kept.
+/// Cleans a map's keys. If two of them become the same, the first entry is kept.
 pub fn clean_names<V>(map: &mut BTreeMap<String, V>, clean_name: impl Fn(&str) -> String) {
     for (name, value) in std::mem::take(map) {
         map.entry(clean_name(&name)).or_insert(value);

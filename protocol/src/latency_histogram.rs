@@ -4,6 +4,9 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
+/// The latency doubles every 8 buckets, so each bucket is about 9% wider than the one before.
+const BUCKETS_PER_DOUBLING: f64 = 8.0;
+
 /// The number of requests in each bucket, by bucket number.
 ///
 /// Bucket n contains the requests that took more than 2^((n-1)/8) s and at most 2^(n/8) s. Bucket 0, for instance, is
@@ -21,7 +24,15 @@ impl LatencyHistogram {
         if milliseconds <= 0.0 {
             return Self::NO_TIME;
         }
-        (8.0 * (milliseconds / 1000.0).log2()).ceil() as i16
+        let seconds = milliseconds / 1000.0;
+        (BUCKETS_PER_DOUBLING * seconds.log2()).ceil() as i16
+    }
+
+    /// The latency in ms at a point in a bucket. `fraction` is 0 for the bucket's lower end, and 1 for its upper end.
+    fn latency_in(bucket: i16, fraction: f64) -> f64 {
+        let lower_end = f64::from(bucket) - 1.0;
+        let seconds = ((lower_end + fraction) / BUCKETS_PER_DOUBLING).exp2();
+        1000.0 * seconds
     }
 
     /// Adds a request to a bucket.
@@ -51,8 +62,8 @@ impl LatencyHistogram {
         let mut sum = 0.0;
         for (bucket, count) in &self.0 {
             if *bucket != Self::NO_TIME {
-                let exponent = (f64::from(*bucket) - 0.5) / 8.0;
-                sum += 1000.0 * exponent.exp2() * *count as f64;
+                let middle_latency = Self::latency_in(*bucket, 0.5);
+                sum += middle_latency * *count as f64;
             }
         }
         let count = self.count();
@@ -61,14 +72,14 @@ impl LatencyHistogram {
 
     /// The time in ms within which this percentage of the requests finished. None if there are no requests.
     ///
-    /// For example, of 100 requests 90 are in lower buckets, and 10 in bucket 0, from 917 ms to 1 s. Then the 95th
-    /// percentile is in the middle of this bucket, at 2^(-0.5/8) s, which is 958 ms.
+    /// For example, if the slowest 10 of 100 requests are in bucket 0 (917 ms to 1 s), the 95th percentile is in the
+    /// middle of that bucket, at 958 ms.
     pub fn percentile(&self, percent: f64) -> Option<f64> {
-        let wanted = percent / 100.0 * self.count() as f64;
+        let wanted_rank = percent / 100.0 * self.count() as f64;
         let mut in_lower_buckets = 0.0;
         for (bucket, count) in &self.0 {
             let in_this_bucket = *count as f64;
-            if in_lower_buckets + in_this_bucket < wanted {
+            if in_lower_buckets + in_this_bucket < wanted_rank {
                 in_lower_buckets += in_this_bucket;
                 continue;
             }
@@ -76,10 +87,8 @@ impl LatencyHistogram {
                 return Some(0.0);
             }
             // Assume that the requests are spread evenly over the bucket, because their exact times are unknown.
-            let part_of_bucket = (wanted - in_lower_buckets) / in_this_bucket;
-            let lower_end = f64::from(*bucket) - 1.0;
-            let exponent = (lower_end + part_of_bucket) / 8.0;
-            return Some(1000.0 * exponent.exp2());
+            let fraction = (wanted_rank - in_lower_buckets) / in_this_bucket;
+            return Some(Self::latency_in(*bucket, fraction));
         }
         None
     }

@@ -1,5 +1,4 @@
-//! What a runner measured while k6 ran, and k6's summary does not contain: when requests finished, which ones were
-//! slow, and why some failed.
+//! Measurements that k6's summary does not contain: when requests finished, which ones were slow, and why some failed.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -9,10 +8,10 @@ use serde::{Deserialize, Serialize};
 
 use crate::{FEW_NAMES, Interval, Timeline};
 
-/// How many request names and how many failure reasons are kept for all runners together. A runner reports up to 100,
-/// which differ between runners if the URLs contain a number.
+/// How many request names, and how many failure reasons, are kept for all runners together. Each runner reports at most
+/// 100, but these may all differ between runners, for example if the URLs contain IDs.
 const MOST_NAMES: usize = 500;
-/// All others are added up under this name.
+/// The name under which the request names or failure reasons that are not kept are added up.
 pub const OTHERS: &str = "others";
 
 /// The metrics that k6 sent to the agent while it ran, added up.
@@ -20,12 +19,12 @@ pub const OTHERS: &str = "others";
 #[serde(default)]
 pub struct LiveFigures {
     pub timeline: Timeline,
-    /// The requests by method and name, such as `GET /orders`. Here, each interval is the whole test.
+    /// The totals for each request name, such as `GET /orders`. Each `Interval` here covers the whole test.
     pub requests: BTreeMap<String, Interval>,
     /// How many requests failed for each reason, such as `GET /orders: status 503`.
     pub failures: BTreeMap<String, u64>,
-    /// What the runner was short of, in sentences that the scheduler shows after the runner's name.
-    /// [`Shortage`](crate::Shortage) parses them. Agents of 0.4.0 also report here what their metrics lack.
+    /// Warnings about the runner, which `tminus` prints after its name, such as `was short of memory: raise its limit`.
+    /// [`Shortage`](crate::Shortage) parses them. Version 0.4.0 also warns here about incomplete metrics.
     #[serde(rename = "lacked")]
     pub remarks: Vec<String>,
 }
@@ -47,16 +46,12 @@ impl LiveFigures {
                 *sum = sum.saturating_add(*count);
             }
         }
-        join_rare(&mut all.requests, |interval| interval.requests, Interval::add_other_runner);
-        join_rare(
-            &mut all.failures,
-            |count| *count,
-            |sum, count| *sum = sum.saturating_add(*count),
-        );
+        merge_rare_entries(&mut all.requests);
+        merge_rare_entries(&mut all.failures);
         all.timeline = Timeline::of_all(&timelines);
         if all.requests.len() > FEW_NAMES {
-            // With so many names, a runner stops counting latencies by name. So its intervals contain them only for its
-            // first seconds.
+            // Drop the latencies by name, because they may be incomplete: a runner stops recording them as soon as it
+            // has seen more than `FEW_NAMES` request names.
             for interval in &mut all.timeline.intervals {
                 interval.by_name.clear();
             }
@@ -69,7 +64,7 @@ impl LiveFigures {
         let mut requests: Vec<_> = self.requests.iter().collect();
         requests.sort_by_key(|(_, interval)| {
             let milliseconds = interval.latency.percentile(95.0).unwrap_or(0.0);
-            // Rust does not sort by floating-point numbers.
+            // Use whole milliseconds, because `f64` cannot be a sort key.
             Reverse(milliseconds as u64)
         });
         requests
@@ -86,22 +81,44 @@ impl LiveFigures {
     }
 }
 
-/// If there are too many entries, keeps those with the highest counts, and adds up the others.
-fn join_rare<V: Default>(
-    entries: &mut BTreeMap<String, V>,
-    count: impl Fn(&V) -> u64,
-    add: impl Fn(&mut V, &V),
-) {
+/// What is counted for one request name, or for one failure reason.
+trait Tally: Default {
+    fn request_count(&self) -> u64;
+    fn merge(&mut self, other: &Self);
+}
+
+impl Tally for Interval {
+    fn request_count(&self) -> u64 {
+        self.requests
+    }
+
+    fn merge(&mut self, other: &Self) {
+        self.add_other_runner(other);
+    }
+}
+
+impl Tally for u64 {
+    fn request_count(&self) -> u64 {
+        *self
+    }
+
+    fn merge(&mut self, other: &Self) {
+        *self = self.saturating_add(*other);
+    }
+}
+
+/// Keeps the [`MOST_NAMES`] entries with the most requests, and adds up the rest under [`OTHERS`].
+fn merge_rare_entries<V: Tally>(entries: &mut BTreeMap<String, V>) {
     if entries.len() <= MOST_NAMES {
         return;
     }
-    let mut by_count: Vec<(String, V)> = mem::take(entries).into_iter().collect();
-    by_count.sort_by_key(|(_name, value)| Reverse(count(value)));
-    let rare = by_count.split_off(MOST_NAMES);
-    entries.extend(by_count);
+    let mut frequent: Vec<(String, V)> = mem::take(entries).into_iter().collect();
+    frequent.sort_by_key(|(_name, value)| Reverse(value.request_count()));
+    let rare = frequent.split_off(MOST_NAMES);
+    entries.extend(frequent);
     let others = entries.entry(OTHERS.to_owned()).or_default();
     for (_name, value) in &rare {
-        add(others, value);
+        others.merge(value);
     }
 }
 

@@ -1,8 +1,8 @@
-//! A runner's result: what its k6 process measured. It goes to the scheduler in a Lease annotation, and must be small
-//! enough for that.
+//! A runner's result: what its k6 process measured. The runner sends it to `tminus` in an annotation of a Kubernetes
+//! Lease, so it must be small.
 //!
-//! The scheduler calculates the percentiles of all requests from the results of all runners. So each result contains
-//! about 250 percentiles of each Trend.
+//! Each result contains about 250 percentiles of each Trend, so that `tminus` can calculate the percentiles over all
+//! runners.
 
 mod checks;
 mod longest_load;
@@ -34,7 +34,7 @@ pub struct RunnerResult {
     pub metrics: BTreeMap<String, Metric>,
     /// The script's groups and checks, as k6 writes them: a group contains its checks and further groups.
     pub root_group: Value,
-    /// The number of requests over time. Only a scheduler of 0.2 reads it, because it does not know `live`.
+    /// The number of requests over time, for tminus 0.2. Later versions read it from `live`.
     pub requests: RequestCounts,
     /// Each metric's unit: `time` or `data`. Metrics of plain numbers are not in this map.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
@@ -45,25 +45,25 @@ pub struct RunnerResult {
     /// The unit that the user chose for times: `s`, `ms` or `us`. None if each time has the unit that suits it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub time_unit: Option<String>,
-    /// The load that the script plans for this runner. None if it plans no number of iterations, and in results from
-    /// 0.3.0.
+    /// How many iterations this runner should run. None if the script's options do not determine that, and in results
+    /// from version 0.3.0.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub planned: Option<PlannedLoad>,
     /// How many iterations threw an exception. None if they were not counted.
     #[serde(rename = "threw", skip_serializing_if = "Option::is_none")]
     pub exceptions: Option<u64>,
-    /// None in results from 0.3.0.
+    /// The runner's k6 version, variable names, and CPU and memory limits. None in results from version 0.3.0.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub made_with: Option<MadeWith>,
     /// The share of the available CPU time that k6 used, from 0 to 1. None if it is unknown.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub cpu_use: Option<f64>,
-    /// How long setup() ran before the test, and teardown() after it. The Counters include what both did, but k6
-    /// calculated their rates without this time.
+    /// How long setup() and teardown() took together. A Counter's `count` includes their samples, but its `rate` was
+    /// calculated without this time.
     #[serde(skip_serializing_if = "is_zero")]
     pub setup_seconds: f64,
-    /// How long the test took. Agents up to 0.4 report it only if something stopped the test early. In all their other
-    /// results, it follows from the rates.
+    /// How long the test took. Versions up to 0.4 report it only if the test was stopped early. If it is None, divide a
+    /// Counter's `count` by its `rate`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub load_seconds: Option<f64>,
     /// The thresholds that stop the test as soon as they fail (`abortOnFail`): their expressions, by metric.
@@ -73,8 +73,8 @@ pub struct RunnerResult {
     /// instance, a metric with infinite values is missing there.
     #[serde(rename = "unjudged", skip_serializing_if = "Vec::is_empty")]
     pub missing_metrics: Vec<String>,
-    /// Why the script's thresholds are unknown. Each k6 process then evaluated them only for itself. None if they are
-    /// known, or if there are none.
+    /// Why the runner could not read the script's thresholds. They then cannot be evaluated over all runners, but only
+    /// by each k6 process. None if there was no such problem.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub thresholds_unknown: Option<String>,
     /// The metrics that k6 sent while it ran. None if it could not send any.
@@ -86,12 +86,14 @@ pub struct RunnerResult {
 }
 
 impl RunnerResult {
-    /// What the runner was short of, so that its latencies may be too high.
+    /// The resources that the runner was short of, such as CPU time. A shortage can inflate the measured latencies.
     pub fn shortages(&self) -> Vec<Shortage> {
         let mut shortages = Vec::new();
         if let Some(live) = &self.live {
             for remark in &live.remarks {
-                shortages.extend(Shortage::of_sentence(remark));
+                if let Some(shortage) = Shortage::of_sentence(remark) {
+                    shortages.push(shortage);
+                }
             }
         }
         shortages
@@ -142,7 +144,7 @@ impl Metric {
         self.fields.get(field).copied()
     }
 
-    /// A Trend's percentile, as k6 calculated it. None if it is only in the distribution, where it is rounded.
+    /// A Trend's percentile from `fields`. This never falls back to `distribution`, whose values are rounded.
     pub fn exact_percentile(&self, percent: f64) -> Option<f64> {
         let is_median = percent == 50.0;
         if is_median {
@@ -161,15 +163,15 @@ impl Metric {
             },
             Kind::Rate => {
                 let has_samples = self.get("passes")? + self.get("fails")? > 0.0;
-                let is_known = has_samples && name == "rate";
-                if is_known { self.get("value") } else { None }
+                // A Rate has only one statistic. Thresholds call it `rate`, but k6's summary calls it `value`.
+                if has_samples && name == "rate" { self.get("value") } else { None }
             }
-            // Without samples, k6 uses 0 as the value.
+            // These have a value even without samples, because k6 then uses 0.
             Kind::Gauge | Kind::Counter => self.get(name),
         }
     }
 
-    /// The metric's type. k6's summary does not name it, but each type has a field that the others lack.
+    /// The metric's type. k6's summary does not name it, so it is inferred from the fields.
     pub fn kind(&self) -> Kind {
         if self.fields.contains_key("avg") {
             Kind::Trend

@@ -1,4 +1,4 @@
-//! What the script's handleSummary() returned for the whole test, as a runner reports it to the scheduler.
+//! What the script's handleSummary() returned for the whole test, as a runner reports it to `tminus`.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -9,18 +9,17 @@ use base64::{Engine, prelude::BASE64_STANDARD};
 use serde::de::{Error, MapAccess, Visitor};
 use serde::{Deserialize, Deserializer, Serialize};
 
-use crate::clean::{clean_text, clean_texts};
+use crate::clean::clean_text;
 
 /// The maximum number of files. All known scripts have fewer than ten.
 const MOST_FILES: usize = 1000;
-/// How many bytes may be shown on the terminal, which may be a pipeline's log.
+/// How many bytes of the summary's `stdout` or `stderr` are printed. More would flood a terminal or a pipeline's log.
 const MOST_SHOWN: usize = 200_000;
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum ScriptSummary {
-    /// The contents of files by their paths, as the script returned them. Those for the paths `stdout` and `stderr` are
-    /// for the terminal.
+    /// Each file's path and content, as the script returned them. As in k6, `stdout` and `stderr` are printed.
     Files(#[serde(deserialize_with = "read_files")] BTreeMap<String, Content>),
     /// Why handleSummary() returned nothing.
     Failed(String),
@@ -35,20 +34,22 @@ pub enum Content {
 }
 
 impl ScriptSummary {
-    /// Reads a runner's data, and makes the paths and the reason safe to show. The files' contents stay unchanged.
+    /// Parses what a runner sent, and makes the paths and any error message safe to show. The files' contents stay
+    /// unchanged, except that `stdout` and `stderr` may be shortened.
     pub fn read(json: &[u8]) -> Self {
-        let mut files = match serde_json::from_slice(json) {
-            Ok(Self::Files(files)) => Vec::from_iter(files),
+        let files = match serde_json::from_slice(json) {
+            Ok(Self::Files(files)) => files,
             Ok(Self::Failed(reason)) => return Self::Failed(clean_text(&reason)),
             Err(error) => return Self::Failed(clean_text(&error.to_string())),
         };
-        for (path, content) in &mut files {
+        let mut clean_files = BTreeMap::new();
+        for (path, mut content) in files {
             if path == "stdout" || path == "stderr" {
                 content.shorten();
             }
+            clean_files.insert(clean_text(&path), content);
         }
-        clean_texts(files.iter_mut().map(|(path, _content)| path));
-        Self::Files(files.into_iter().collect())
+        Self::Files(clean_files)
     }
 }
 
@@ -56,9 +57,9 @@ impl ScriptSummary {
 fn read_files<'de, D: Deserializer<'de>>(
     deserializer: D,
 ) -> Result<BTreeMap<String, Content>, D::Error> {
-    struct Files;
+    struct FilesVisitor;
 
-    impl<'de> Visitor<'de> for Files {
+    impl<'de> Visitor<'de> for FilesVisitor {
         type Value = BTreeMap<String, Content>;
 
         fn expecting(&self, f: &mut fmt::Formatter) -> fmt::Result {
@@ -79,7 +80,7 @@ fn read_files<'de, D: Deserializer<'de>>(
         }
     }
 
-    deserializer.deserialize_map(Files)
+    deserializer.deserialize_map(FilesVisitor)
 }
 
 impl Content {

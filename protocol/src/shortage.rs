@@ -1,10 +1,11 @@
-//! What a runner was short of during the test. Its latencies may then be too high.
+//! A resource that a runner was short of during the test. A shortage can inflate the latencies that it measures.
 
 use std::fmt;
 
 use clap::ValueEnum;
 
-/// An agent reports a shortage in a sentence for the user, such as `was short of memory: raise its limit`.
+/// A runner reports a shortage as a sentence for the user, such as `was short of memory: raise its limit`.
+// `ValueEnum` provides the list of all variants.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum Shortage {
     /// The runner used all the CPU time that it could get.
@@ -19,14 +20,13 @@ pub enum Shortage {
 }
 
 impl Shortage {
-    /// Parses an agent's sentence. None if that is about something else, because an agent of 0.4.0 also reports that
-    /// requests are not shown by URL.
+    /// Recognizes the shortage in a runner's sentence. None if the sentence is about something else.
     ///
-    /// All agents since 0.3.0 begin the sentence with the words from [`Display`](fmt::Display), and send nothing else
-    /// about it. So these words must not change.
+    /// The sentence begins with the shortage's [`Display`](fmt::Display) text. That text must never change, because
+    /// runners of older versions use it too, and report a shortage in no other way.
     pub(crate) fn of_sentence(sentence: &str) -> Option<Self> {
-        let mut all = Self::value_variants().iter().copied();
-        all.find(|shortage| sentence.starts_with(&shortage.to_string()))
+        let mut all_shortages = Self::value_variants().iter().copied();
+        all_shortages.find(|shortage| sentence.starts_with(&shortage.to_string()))
     }
 }
 

@@ -1,7 +1,6 @@
 //! What runners measured over time.
 //!
-//! All of a stage's runners have the same start time. So one runner's first second is the first second of all others,
-//! and their metrics for it can be added up.
+//! All runners start at the same instant, so their seconds line up, and their metrics for each second can be added up.
 
 use std::collections::BTreeMap;
 
@@ -16,9 +15,9 @@ pub const FEW_NAMES: usize = 20;
 /// A timeline has at most 240 intervals. Each is 1 s long. If the test takes more than 4 minutes, each becomes 2 s
 /// long, after 8 minutes 4 s, and so on.
 const MOST_INTERVALS: usize = 240;
-/// Agents of 0.2 may send up to 1000 intervals.
-const MOST_INTERVALS_OF_0_2: usize = 1000;
-/// No test is so long that an interval has this many seconds, which are 12 days.
+/// How many intervals a received timeline may have. Runners of version 0.2 send up to this many.
+const MOST_RECEIVED_INTERVALS: usize = 1000;
+/// An interval length of about 12 days, in seconds. No real test gets intervals this long.
 const IMPOSSIBLE_STEP: usize = 1 << 20;
 
 /// What happened in one interval of a timeline.
@@ -27,18 +26,18 @@ const IMPOSSIBLE_STEP: usize = 1 << 20;
 pub struct Interval {
     /// How many requests finished.
     pub requests: u64,
-    /// How long these requests took. Empty if the runner has an agent of 0.2, which does not measure it.
-    // Version 0.3.0 knows it by this name.
+    /// How long these requests took. Empty for runners of version 0.2, which do not measure it.
+    // The JSON name stays `took`, for compatibility with version 0.3.0.
     #[serde(rename = "took")]
     pub latency: LatencyHistogram,
-    /// How long the requests of each name took, such as `GET /orders`. Empty as soon as the test has had more than
-    /// [`FEW_NAMES`].
+    /// The latencies for each request name, such as `GET /orders`. Empty once the test has used more than [`FEW_NAMES`]
+    /// different names.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub by_name: BTreeMap<String, LatencyHistogram>,
     /// How many of the requests failed.
     pub failed: u64,
     pub vus: u64,
-    /// How many iterations finished. 0 if the runner has an agent of 0.3, which does not count them.
+    /// How many iterations finished. 0 for runners of version 0.3, which do not count them.
     #[serde(skip_serializing_if = "is_zero")]
     pub iterations: u64,
     /// The iterations that k6 dropped, because no VU was free to run them.
@@ -55,7 +54,8 @@ fn is_zero(count: &u64) -> bool {
 impl Interval {
     /// The share of the requests that failed, from 0 to 1.
     pub fn failed_share(&self) -> f64 {
-        self.failed as f64 / (self.requests as f64).max(1.0)
+        let requests_or_1 = self.requests.max(1);
+        self.failed as f64 / requests_or_1 as f64
     }
 
     /// Adds another runner's metrics for the same time. The VUs of both runners add up.
@@ -64,8 +64,8 @@ impl Interval {
         self.vus = self.vus.saturating_add(other.vus);
     }
 
-    /// Adds more of this runner's metrics, for another time or for other requests. They are from the same VUs, so these
-    /// do not add up: the larger number is kept.
+    /// Adds more of this runner's metrics, for another time or for other requests. Both come from the same VUs, so this
+    /// keeps the larger number of VUs instead of the sum.
     pub fn add_same_runner(&mut self, other: &Self) {
         self.add_all_but_vus(other);
         self.vus = self.vus.max(other.vus);
@@ -75,7 +75,7 @@ impl Interval {
         self.requests = self.requests.saturating_add(other.requests);
         self.latency.add(&other.latency);
         for (name, latency) in &other.by_name {
-            // If there are more names, no chart shows them, so their latencies are not needed.
+            // Stop adding names once there are more than `FEW_NAMES`, because no chart shows that many.
             let has_room = self.by_name.len() <= FEW_NAMES || self.by_name.contains_key(name);
             if has_room {
                 self.by_name.entry(name.clone()).or_default().add(latency);
@@ -90,13 +90,13 @@ impl Interval {
     }
 }
 
-/// The time since a stage's start, in intervals of equal length.
+/// The time since the start of the test, in intervals of equal length.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Timeline {
     /// The length of each interval in seconds. It is always a power of two, so that short intervals can be merged to
     /// match the longer ones in another runner's timeline.
     pub step: usize,
-    // Version 0.3.0 knows them by this name.
+    // The JSON name stays `moments`, for compatibility with version 0.3.0.
     #[serde(rename = "moments")]
     pub intervals: Vec<Interval>,
 }
@@ -110,7 +110,7 @@ impl Default for Timeline {
 impl Timeline {
     /// Adds what the runner did in one second. The first second after the start has the number 0.
     pub fn add(&mut self, second: usize, interval: &Interval) {
-        // Make the intervals longer until there are enough of them for this second.
+        // Double the length of the intervals until this second falls within the first `MOST_INTERVALS` of them.
         while second / self.step >= MOST_INTERVALS {
             *self = self.with_step(2 * self.step);
         }
@@ -123,9 +123,9 @@ impl Timeline {
     /// at least the old length.
     pub fn with_step(&self, step: usize) -> Self {
         // With intervals of 2 s and a `step` of 8, for instance, every 4 of them become one.
-        let joined = step / self.step;
+        let group_size = step / self.step;
         let mut intervals = Vec::new();
-        for group in self.intervals.chunks(joined) {
+        for group in self.intervals.chunks(group_size) {
             let mut sum = Interval::default();
             for interval in group {
                 sum.add_same_runner(interval);
@@ -137,7 +137,7 @@ impl Timeline {
 
     /// Adds up the timelines of several runners.
     pub fn of_all(runners: &[&Self]) -> Self {
-        // Intervals can only be made longer. So all runners get the length of the longest ones.
+        // Use the longest interval length of any runner, because intervals can be merged, but not split.
         let mut all = Self::default();
         for timeline in runners {
             all.step = all.step.max(timeline.step);
@@ -152,12 +152,11 @@ impl Timeline {
         all
     }
 
-    /// Whether the scheduler can calculate with a timeline that it read from a report. It cannot if the timeline is
-    /// damaged.
+    /// Whether it is safe to calculate with a timeline that was received from a runner, and may be damaged.
     pub fn is_sound(&self) -> bool {
         self.step.is_power_of_two()
             && self.step < IMPOSSIBLE_STEP
-            && self.intervals.len() <= MOST_INTERVALS_OF_0_2
+            && self.intervals.len() <= MOST_RECEIVED_INTERVALS
     }
 
     /// Adds empty intervals until there are at least this many.

@@ -4,34 +4,41 @@
 
 use std::borrow::Cow;
 
-/// Puts a space into each such command, so that it remains text.
+/// Disables each such command by inserting a space: `::error` becomes `: :error`, and `##[error]` becomes `# #[error]`.
 pub fn without_commands(text: &str) -> Cow<'_, str> {
     if !text.contains("::") && !text.contains("##") {
         return Cow::Borrowed(text);
     }
     let mut harmless = String::new();
     for line in text.split_inclusive('\n') {
-        let without_indent = line.trim_start();
-        let (indent, mut rest) = line.split_at(line.len() - without_indent.len());
-        harmless += indent;
-        if let Some(after_colons) = rest.strip_prefix("::") {
-            harmless += ": :";
-            rest = after_colons;
-        }
-        let mut last_char = ' ';
-        for (index, char) in rest.char_indices() {
-            let is_second_hash = last_char == '#' && char == '#';
-            if is_second_hash && is_rest_of_command(&rest[index + 1..]) {
-                harmless.push(' ');
-            }
-            harmless.push(char);
-            last_char = char;
-        }
+        harmless += &with_hashes_split(&with_leading_colons_split(line));
     }
     Cow::Owned(harmless)
 }
 
-/// Whether a command continues like this after its `##`: with an optional word, and a bracket.
+/// Inserts a space into a `::` at the beginning of a line, even if the line is indented.
+fn with_leading_colons_split(line: &str) -> String {
+    if line.trim_start().starts_with("::") {
+        line.replacen("::", ": :", 1)
+    } else {
+        line.to_owned()
+    }
+}
+
+/// Inserts a space into each `##` that begins a command.
+fn with_hashes_split(line: &str) -> String {
+    let mut harmless = String::new();
+    for (index, char) in line.char_indices() {
+        let is_second_hash = char == '#' && harmless.ends_with('#');
+        if is_second_hash && is_rest_of_command(&line[index + 1..]) {
+            harmless.push(' ');
+        }
+        harmless.push(char);
+    }
+    harmless
+}
+
+/// Whether the text after a `##` makes it a command: it begins with an optional word and a `[`, as in `vso[`.
 fn is_rest_of_command(text: &str) -> bool {
     text.trim_start_matches(|char: char| char.is_ascii_alphanumeric())
         .starts_with('[')

@@ -24,14 +24,14 @@ impl Check {
     }
 }
 
-/// Collects all checks in a part of the tree, such as a group and the groups inside it.
-pub fn checks(part: &Value) -> Vec<Check> {
-    // A group has no `passes` and `fails`, so only a check can be parsed as one.
-    if let Ok(check) = Check::deserialize(part) {
+/// Collects all checks in or below a node of the tree.
+pub fn checks(node: &Value) -> Vec<Check> {
+    // Parsing fails for a group, because it has no `passes` and `fails`.
+    if let Ok(check) = Check::deserialize(node) {
         return vec![check];
     }
     let mut checks_within = Vec::new();
-    if let Some(fields) = part.as_object() {
+    if let Some(fields) = node.as_object() {
         for field in fields.values() {
             checks_within.extend(checks(field));
         }
@@ -39,16 +39,14 @@ pub fn checks(part: &Value) -> Vec<Check> {
     checks_within
 }
 
-/// Keeps the checks that failed most often, and adds up all others into one. Returns how many others there are.
-///
-/// `most`: how many checks keep their names. If there are no more, the tree stays unchanged.
-pub fn keep_worst_checks(root_group: &mut Value, most: usize) -> usize {
+/// Keeps the `most_kept` checks that failed most often, and merges the rest into one check. Returns how many it merged.
+pub fn keep_worst_checks(root_group: &mut Value, most_kept: usize) -> usize {
     let mut kept = checks(root_group);
-    if kept.len() <= most {
+    if kept.len() <= most_kept {
         return 0;
     }
     kept.sort_by_key(|check| Reverse(check.fails));
-    let others = kept.split_off(most);
+    let others = kept.split_off(most_kept);
     let path = format!("::{} more checks", others.len());
     let mut sum = Check { path, passes: 0, fails: 0 };
     for check in &others {
@@ -60,7 +58,7 @@ pub fn keep_worst_checks(root_group: &mut Value, most: usize) -> usize {
     others.len()
 }
 
-/// Puts all checks into one group. Their paths still name their original groups.
+/// Builds a tree in k6's format whose root group contains all checks. Their paths still name their original groups.
 pub fn in_one_group(checks: &[Check]) -> Value {
     let mut by_path = json!({});
     for check in checks {
@@ -71,10 +69,11 @@ pub fn in_one_group(checks: &[Check]) -> Value {
     json!({"name": "", "path": "", "groups": {}, "checks": by_path})
 }
 
-/// Whether [`in_one_group`] created this tree. Names in k6 never contain `::`, and paths begin with it.
+/// Whether [`in_one_group`] created this tree. Its keys are the checks' paths, which begin with `::`. k6's own keys are
+/// the checks' names, which cannot contain `::`.
 pub fn is_in_one_group(root_group: &Value) -> bool {
     match root_group["checks"].as_object() {
-        Some(checks) => checks.keys().any(|name| name.starts_with("::")),
+        Some(checks) => checks.keys().any(|key| key.starts_with("::")),
         None => false,
     }
 }

@@ -7,12 +7,12 @@ use serde_json::Value;
 use super::planned_load::{scenarios, seconds};
 
 /// k6's default for `gracefulStop`, in seconds.
-const DEFAULT_GRACE: f64 = 30.0;
+const DEFAULT_GRACEFUL_STOP: f64 = 30.0;
 /// k6's default for `maxDuration`, which stops scenarios with a fixed number of iterations, in seconds.
 const DEFAULT_MAX_DURATION: f64 = 600.0;
 
-/// The longest time that the test can take, or a little more. k6 prints this time as "max duration", but not with
-/// `--quiet`. None if a scenario has no end of its own, or if `options` is null.
+/// An upper bound for the test's duration, like the "max duration" that k6 prints unless it runs with `--quiet`. None
+/// if a scenario runs until a user stops it, or if `options` is null.
 ///
 /// `options`: a script's options, as k6 writes them to an archive.
 pub fn longest_load(options: &Value) -> Option<Duration> {
@@ -23,8 +23,8 @@ pub fn longest_load(options: &Value) -> Option<Duration> {
     Duration::try_from_secs_f64(longest).ok()
 }
 
-/// How long k6 starts new iterations. After that, it only waits for the last ones to finish. None if this time is not
-/// fixed for each scenario: a scenario may also end after a number of iterations, or when the user stops it.
+/// How long k6 keeps starting new iterations. None if any scenario has no fixed duration, because it ends after a
+/// number of iterations, or when a user stops it.
 ///
 /// `options`: a script's options, as k6 writes them to an archive.
 pub fn planned_duration(options: &Value) -> Option<Duration> {
@@ -35,8 +35,7 @@ pub fn planned_duration(options: &Value) -> Option<Duration> {
     Duration::try_from_secs_f64(longest).ok()
 }
 
-/// When a scenario stops starting iterations, in seconds after the start of the test. None if that depends on more than
-/// its `duration` or its `stages`.
+/// When a scenario stops starting iterations, in seconds after the start of the test. None if it has no fixed duration.
 fn planned_end(scenario: &Value) -> Option<f64> {
     let start = seconds(&scenario["startTime"]).unwrap_or(0.0);
     if let Some(duration) = duration_of_stages(scenario) {
@@ -54,19 +53,20 @@ fn planned_end(scenario: &Value) -> Option<f64> {
 }
 
 /// The latest time at which a scenario's last iteration can finish, in seconds after the start of the test. None if the
-/// scenario has no end of its own.
+/// scenario runs until a user stops it.
 fn latest_end(scenario: &Value) -> Option<f64> {
-    let grace = seconds(&scenario["gracefulStop"]).unwrap_or(DEFAULT_GRACE);
+    let graceful_stop = seconds(&scenario["gracefulStop"]).unwrap_or(DEFAULT_GRACEFUL_STOP);
     if let Some(end) = planned_end(scenario) {
-        return Some(end + grace);
+        return Some(end + graceful_stop);
     }
     match scenario["executor"].as_str()? {
         "shared-iterations" | "per-vu-iterations" => {
             let start = seconds(&scenario["startTime"]).unwrap_or(0.0);
-            // If a script has no scenarios, `scenarios()` turns the options `vus`, `iterations` and `duration` into
-            // one. So it has a `duration` instead of a `maxDuration`.
-            let longest = seconds(&scenario["maxDuration"]).or(seconds(&scenario["duration"]));
-            Some(start + longest.unwrap_or(DEFAULT_MAX_DURATION) + grace)
+            // In a script with the top-level options `iterations` and `duration`, the latter acts as `maxDuration`.
+            let max_duration = seconds(&scenario["maxDuration"])
+                .or(seconds(&scenario["duration"]))
+                .unwrap_or(DEFAULT_MAX_DURATION);
+            Some(start + max_duration + graceful_stop)
         }
         _ => None,
     }

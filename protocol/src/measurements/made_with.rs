@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::clean::{clean_count, clean_texts};
 
-/// More variable names would not help.
+/// How many variable names are kept when a result is read. A forged result could contain any number of them.
 const MOST_VARIABLES: usize = 50;
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -12,7 +12,7 @@ const MOST_VARIABLES: usize = 50;
 pub struct MadeWith {
     /// Such as `2.2.0`. Empty if it is unknown.
     pub k6_version: String,
-    /// The names of the variables that the script gets with `-e`. Their values may be secrets.
+    /// The names of the variables that the script gets with `-e`. Their values are omitted, because they may be secret.
     pub variables: Vec<String>,
     /// In thousandths of a CPU. None if there is no limit.
     pub cpu_limit: Option<u64>,
@@ -21,6 +21,7 @@ pub struct MadeWith {
 }
 
 impl MadeWith {
+    /// Makes the texts from a runner safe to show, and its numbers safe to calculate with.
     pub(super) fn clean(&mut self) {
         self.variables.truncate(MOST_VARIABLES);
         clean_texts([&mut self.k6_version]);

@@ -13,23 +13,19 @@ use crate::store::LEASE_CAPACITY;
 use crate::{Interval, LiveFigures, Timeline};
 
 /// The maximum size of a result in JSON, before it is compressed. Most are about 20 kB. Without a maximum, a small text
-/// in an annotation could fill the scheduler's memory when it is unpacked.
+/// in an annotation could fill the memory of `tminus` when it is unpacked.
 const MOST_BYTES: u64 = 1 << 20;
 /// How many checks keep their names in a result that would be too large.
 const MOST_CHECKS: usize = 200;
-/// If a result is too large, its timeline's intervals are merged, but only while there are more than this.
+/// A timeline with at most this many intervals is not made any coarser, even if the result is too large.
 const FEW_INTERVALS: usize = 60;
 
 impl RunnerResult {
     /// Turns the result into a text for an annotation. Omits details if the result is too large for that.
     pub fn pack(mut self) -> anyhow::Result<String> {
-        // A scheduler of 0.2 does not know `live`, and reads `requests` instead.
+        // tminus 0.2 cannot read the timeline in `live`, and expects the request counts in a field of their own.
         if let Some(live) = &self.live {
-            let mut counts = Vec::new();
-            for interval in &live.timeline.intervals {
-                counts.push(interval.requests);
-            }
-            self.requests = RequestCounts { step: live.timeline.step, counts };
+            self.requests = RequestCounts::from(&live.timeline);
         }
         // If the result is too large, first give the timeline fewer and longer intervals. Its charts are then less
         // detailed, but complete.
@@ -41,26 +37,27 @@ impl RunnerResult {
             if is_small_enough {
                 return Ok(packed);
             }
-            let has_fewer_intervals = self.join_intervals();
-            if !has_fewer_intervals {
+            let was_halved = self.halve_interval_count();
+            if !was_halved {
                 break;
             }
         }
         self.leave_out_details();
-        // If this is still too large, the API server rejects it, and the agent sends its report without a result.
+        // If this is still too large, the API server rejects it, and the runner then reports its end without a result.
         deflate(&serde_json::to_vec(&self)?)
     }
 
     /// Merges the timeline's intervals in pairs, so that there are half as many. Returns false if there are too few for
     /// that.
-    pub(super) fn join_intervals(&mut self) -> bool {
+    pub(super) fn halve_interval_count(&mut self) -> bool {
         let Some(live) = &mut self.live else {
             return false;
         };
         if live.timeline.intervals.len() <= FEW_INTERVALS {
             return false;
         }
-        live.timeline = live.timeline.with_step(2 * live.timeline.step);
+        let seconds_per_interval = live.timeline.step;
+        live.timeline = live.timeline.with_step(2 * seconds_per_interval);
         true
     }
 
@@ -95,7 +92,7 @@ impl RunnerResult {
     /// Reads the output of [`pack`](Self::pack), perhaps from an older version.
     pub fn unpack(packed: &str) -> anyhow::Result<Self> {
         let mut result: Self = serde_json::from_slice(&inflate(packed, MOST_BYTES)?)?;
-        // An agent of 0.2 sends only the number of its requests over time. A newer one also includes them in `live`.
+        // A result from version 0.2 has no `live`, so build a timeline from its request counts.
         let requests = mem::take(&mut result.requests);
         if result.live.is_none() && !requests.counts.is_empty() {
             let timeline = Timeline::from(requests);
@@ -115,17 +112,17 @@ impl RunnerResult {
 impl Metric {
     /// Omits all percentiles except the [`COARSE_PERCENTILES`].
     fn leave_out_percentiles(&mut self) {
-        let [min, values @ .., max] = &self.distribution[..] else {
+        let [min, percentile_values @ .., max] = &self.distribution[..] else {
             // Only a Trend has a distribution.
             return;
         };
-        let percentiles_of_summary: Vec<f64> = percentiles().collect();
-        if values.len() != percentiles_of_summary.len() {
-            // An agent up to 0.4 got this Trend from k6's API, which returns only three percentiles. Keep them all.
+        let all_percentiles: Vec<f64> = percentiles().collect();
+        if percentile_values.len() != all_percentiles.len() {
+            // This Trend already has only a few percentiles, as in some results from versions up to 0.4.
             return;
         }
         let mut kept = vec![*min];
-        for (percentile, value) in percentiles_of_summary.iter().zip(values) {
+        for (percentile, value) in all_percentiles.iter().zip(percentile_values) {
             if COARSE_PERCENTILES.contains(percentile) {
                 kept.push(*value);
             }
@@ -134,19 +131,29 @@ impl Metric {
         self.distribution = kept;
     }
 
-    /// Whether the scheduler can calculate with this metric. It cannot if an agent of another version asked k6 for
-    /// other percentiles, or if the result is damaged.
+    /// Whether it is safe to calculate with this metric. It is not if the result is damaged, or comes from a version
+    /// that reports different percentiles.
     fn is_sound(&self) -> bool {
         let distribution = &self.distribution;
         if self.kind() != Kind::Trend {
             return distribution.is_empty();
         }
-        // `quantiles` returns nothing for a number of values that no agent sends.
+        // The number of values identifies which percentiles they are. `quantiles` is empty for an unknown number.
         let has_known_percentiles = !quantiles(distribution.len()).is_empty();
         has_known_percentiles
             && distribution.is_sorted()
             && distribution.first().copied() == self.get("min")
             && distribution.last().copied() == self.get("max")
+    }
+}
+
+impl From<&Timeline> for RequestCounts {
+    fn from(timeline: &Timeline) -> Self {
+        let mut counts = Vec::new();
+        for interval in &timeline.intervals {
+            counts.push(interval.requests);
+        }
+        Self { step: timeline.step, counts }
     }
 }
 
@@ -172,7 +179,7 @@ pub fn deflate(json: &[u8]) -> anyhow::Result<String> {
 pub fn inflate(packed: &str, most_bytes: u64) -> anyhow::Result<Vec<u8>> {
     let deflated = BASE64_STANDARD.decode(packed)?;
     let mut document = Vec::new();
-    DeflateDecoder::new(&*deflated)
+    DeflateDecoder::new(deflated.as_slice())
         .take(most_bytes)
         .read_to_end(&mut document)?;
     Ok(document)

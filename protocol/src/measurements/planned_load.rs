@@ -1,7 +1,7 @@
 //! How many iterations a script plans. With the option `--min-load`, a run fails if it completes too few of them.
 //!
-//! The script's options specify the number for each scenario with a rate or a number of iterations. Other scenarios,
-//! such as `constant-vus`, run as many iterations as their VUs manage, and plan no number.
+//! That number is known in advance for scenarios with an arrival rate or a fixed number of iterations. Other scenarios,
+//! such as `constant-vus`, run as many iterations as their VUs manage.
 
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -10,8 +10,8 @@ use serde_json::Value;
 pub struct PlannedLoad {
     /// How many iterations this runner should run.
     pub iterations: f64,
-    /// Whether the script also contains scenarios that plan no number. k6 has only one count for the iterations of all
-    /// scenarios.
+    /// Whether the script also has scenarios whose number of iterations is unknown. If so, k6's `iterations` metric
+    /// counts more than the planned ones, because it covers all scenarios.
     pub has_other_scenarios: bool,
 }
 
@@ -19,31 +19,30 @@ impl PlannedLoad {
     /// Reads a script's options, as k6 writes them to an archive. None if no scenario plans a number of iterations, or
     /// if `options` is null.
     ///
-    /// `part`: the part of the script's load that this runner generates, such as 0.25. None if the option
-    /// `executionSegment` specifies it, or if the runner generates the whole load.
-    pub fn of_script(options: &Value, part: Option<f64>) -> Option<Self> {
-        let part = match part {
+    /// `given_part`: the part of the script's load that this runner generates, such as 0.25. Defaults to the script's
+    /// `executionSegment`, or else to the whole load.
+    pub fn of_script(options: &Value, given_part: Option<f64>) -> Option<Self> {
+        let part = match given_part {
             Some(part) => part,
             None => execution_segment(options).unwrap_or(1.0),
         };
         let mut load = Self { iterations: 0.0, has_other_scenarios: false };
-        let mut plans_a_number = false;
+        let mut has_planned_iterations = false;
         for scenario in scenarios(options)? {
             match planned_iterations(&scenario) {
                 Some(iterations) => {
-                    plans_a_number = true;
-                    // With 1.5 iterations per second for 1 s, k6 runs one.
+                    has_planned_iterations = true;
+                    // Round down as k6 does: 1.5 iterations per second for 1 s are one iteration.
                     load.iterations += part * iterations.floor();
                 }
                 None => load.has_other_scenarios = true,
             }
         }
-        if plans_a_number { Some(load) } else { None }
+        if has_planned_iterations { Some(load) } else { None }
     }
 }
 
-/// Whether all scenarios start iterations at their own rate, however long responses take. Otherwise, the load is a
-/// number of users, each of whom waits for a response.
+/// Whether all scenarios have an arrival-rate executor, which starts iterations no matter how long responses take.
 ///
 /// `options`: a script's options, as k6 writes them to an archive.
 pub fn has_arrival_rate(options: &Value) -> bool {
@@ -62,30 +61,39 @@ pub(super) fn scenarios(options: &Value) -> Option<Vec<Value>> {
     if let Some(Value::Object(scenarios)) = options.get("scenarios") {
         return Some(scenarios.values().cloned().collect());
     }
-    // `stages: []` is the same as no stages.
-    let is_set = |name: &str| match options.get(name) {
-        Some(Value::Array(items)) => !items.is_empty(),
-        Some(value) => !value.is_null(),
-        None => false,
+    let has_duration = is_set(options.get("duration")) || is_set(options.get("stages"));
+    let executor = if has_duration && !is_set(options.get("iterations")) {
+        // With `stages`, k6 uses `ramping-vus`. That makes no difference here, because neither plans its iterations.
+        "constant-vus"
+    } else {
+        // This is also k6's default: without any of these options, it runs one iteration.
+        "shared-iterations"
     };
+    // The top-level options have the same names as a scenario's fields.
     let mut scenario = Value::Object(options.clone());
-    let has_duration = is_set("duration") || is_set("stages");
-    // Without any of these options, k6 runs one iteration.
-    let has_iterations = is_set("iterations") || !has_duration;
-    scenario["executor"] = if has_iterations { "shared-iterations" } else { "constant-vus" }.into();
+    scenario["executor"] = executor.into();
     Some(vec![scenario])
 }
 
-/// How many iterations a scenario plans. None if it plans no number.
+/// Whether an option has a value. An empty list, such as `stages: []`, does not count.
+fn is_set(option: Option<&Value>) -> bool {
+    match option {
+        None | Some(Value::Null) => false,
+        Some(Value::Array(items)) => !items.is_empty(),
+        Some(_) => true,
+    }
+}
+
+/// How many iterations a scenario plans. None if that is not known in advance.
 fn planned_iterations(scenario: &Value) -> Option<f64> {
-    // In k6, these fields default to 1, and `timeUnit` to 1 s.
-    let count = |field: &str| scenario[field].as_f64().unwrap_or(1.0);
+    // k6's defaults are 1 for `iterations`, `vus` and `rate`, and 1 s for `timeUnit`.
+    let number_or_1 = |field: &str| scenario[field].as_f64().unwrap_or(1.0);
     let time_unit = seconds(&scenario["timeUnit"]).unwrap_or(1.0);
     match scenario["executor"].as_str()? {
-        "shared-iterations" => Some(count("iterations")),
-        "per-vu-iterations" => Some(count("vus") * count("iterations")),
+        "shared-iterations" => Some(number_or_1("iterations")),
+        "per-vu-iterations" => Some(number_or_1("vus") * number_or_1("iterations")),
         "constant-arrival-rate" => {
-            Some(count("rate") * seconds(&scenario["duration"])? / time_unit)
+            Some(number_or_1("rate") * seconds(&scenario["duration"])? / time_unit)
         }
         "ramping-arrival-rate" => {
             let mut rate = scenario["startRate"].as_f64().unwrap_or(0.0);
@@ -105,6 +113,7 @@ fn planned_iterations(scenario: &Value) -> Option<f64> {
 
 /// Reads a duration as k6 writes it, such as `1m30s` or `1.5s`.
 pub fn seconds(duration: &Value) -> Option<f64> {
+    // k6 writes microseconds as `µs`. Give humantime the ASCII spelling, `us`.
     let text = duration.as_str()?.replace('µ', "u");
     let duration = humantime::parse_duration(&text).ok()?;
     Some(duration.as_secs_f64())

@@ -17,27 +17,28 @@ use crate::clean::{
 };
 use crate::{Interval, LatencyHistogram, LiveFigures, Report};
 
-/// How many remarks about a lack of memory or CPU time a runner can have. An agent makes at most four.
+/// How many of a runner's warnings, such as `was short of memory`, are kept. A real runner sends only a few.
 const MOST_REMARKS: usize = 10;
 /// No test takes longer: about 30 years, in seconds.
-const LONGEST_LOAD: f64 = 1e9;
-/// A `BTreeMap` stores its entries in nodes. Each node has room for this many entries.
-const ROOM_IN_NODE: usize = 11;
-/// The usual minimum number of entries in a node. The rest of its room is free, and takes up memory as well.
-const ENTRIES_IN_NODE: usize = 6;
-/// How many bytes of memory a text takes up in addition to its characters.
-const EXTRA_OF_TEXT: usize = 16;
+const LONGEST_TEST_SECONDS: f64 = 1e9;
+/// A `BTreeMap` stores its entries in nodes. Each node allocates memory for this many entries, even if it has fewer.
+const SLOTS_PER_NODE: usize = 11;
+/// How many slots of a node are assumed to be in use. Nodes are usually at least about half full.
+const USED_SLOTS_PER_NODE: usize = 6;
+/// Roughly how many bytes the allocator needs for a string in addition to its characters.
+const STRING_OVERHEAD: usize = 16;
 
 impl RunnerResult {
     /// Reads the output of [`pack`](Self::pack). If the result is too large, it loses details. Fails if it is still too
     /// large without them.
     ///
-    /// `most_memory`: how many bytes the result may take up. The more runners there are, the fewer.
+    /// `most_memory`: how many bytes the result may take up. This is one runner's share of a budget for all runners.
     pub fn unpack_within(packed: &str, most_memory: usize) -> Result<Self> {
         let mut result = Self::unpack(packed)?;
         while result.memory() > most_memory {
-            let has_fewer_intervals = result.join_intervals();
-            if !has_fewer_intervals {
+            // A coarser timeline is the smallest loss, so try that first.
+            let was_halved = result.halve_interval_count();
+            if !was_halved {
                 break;
             }
         }
@@ -57,7 +58,7 @@ impl RunnerResult {
         clean_tree(&mut self.root_group);
         clean_names(&mut self.units, clean_metric_name);
         if let Some(statistics) = &mut self.trend_stats {
-            // The statistics become the columns of a table.
+            // Keep only real statistics such as `p(99)`, because their names become the headings of a table.
             statistics.retain(|statistic| is_statistic_of_trend(statistic));
         }
         clean_texts(&mut self.time_unit);
@@ -69,10 +70,10 @@ impl RunnerResult {
             made_with.clean();
         }
         self.cpu_use = self.cpu_use.map(|share| share.clamp(0.0, 1.0));
-        self.setup_seconds = self.setup_seconds.clamp(0.0, LONGEST_LOAD);
+        self.setup_seconds = self.setup_seconds.clamp(0.0, LONGEST_TEST_SECONDS);
         self.load_seconds = self
             .load_seconds
-            .map(|seconds| seconds.clamp(0.0, LONGEST_LOAD));
+            .map(|seconds| seconds.clamp(0.0, LONGEST_TEST_SECONDS));
         clean_names(&mut self.aborting_thresholds, clean_metric_name);
         for expressions in self.aborting_thresholds.values_mut() {
             clean_texts(expressions);
@@ -137,13 +138,13 @@ fn clean_tree(tree: &mut Value) {
         if !is_field_of_tree(&name, &field) {
             continue;
         }
-        if let Value::String(text) = &mut field {
-            clean_texts([text]);
-        } else if let Value::Number(number) = &field {
-            let count = number.as_u64().unwrap_or_default();
-            field = clean_count(count).into();
-        } else {
-            clean_tree(&mut field);
+        match &mut field {
+            Value::String(text) => clean_texts([text]),
+            Value::Number(number) => {
+                let count = number.as_u64().unwrap_or_default();
+                *number = clean_count(count).into();
+            }
+            subtree => clean_tree(subtree),
         }
         // Two names may become the same when they are cleaned. Then the first field is kept.
         clean_fields.entry(clean_text(&name)).or_insert(field);
@@ -154,7 +155,7 @@ fn clean_tree(tree: &mut Value) {
 /// Whether k6 writes this field into its tree of groups and checks.
 fn is_field_of_tree(name: &str, field: &Value) -> bool {
     match field {
-        // A group or a check, or all of those in a group.
+        // A group, a check, or a map of groups or checks. Their keys are chosen by the script, so any name is valid.
         Value::Object(_) => true,
         Value::String(_) => matches!(name, "name" | "path" | "id"),
         Value::Number(_) => matches!(name, "passes" | "fails"),
@@ -163,7 +164,7 @@ fn is_field_of_tree(name: &str, field: &Value) -> bool {
 }
 
 impl LatencyHistogram {
-    /// Removes all buckets that no request can be in, so that few are left.
+    /// Removes the buckets for impossible latencies, which limits the histogram's size, and cleans the counts.
     fn clean(&mut self) {
         // Bucket n is for latencies up to 2^(n/8) s. These buckets range from far less than a nanosecond to a year.
         let possible_buckets = -400..=200;
@@ -178,7 +179,7 @@ impl LatencyHistogram {
 }
 
 impl Report {
-    /// Roughly how many bytes of memory the report's metrics take up. Its result stays packed.
+    /// Roughly how many bytes of memory a status report takes up: its packed result, and its recent metrics.
     pub fn memory(&self) -> usize {
         let mut sum = self.result.as_ref().map_or(0, String::len);
         for interval in self.recent.values() {
@@ -198,7 +199,7 @@ impl RunnerResult {
             + texts_memory(&self.missing_metrics);
         if let Some(live) = &self.live {
             sum += map_memory(&live.requests, Interval::memory)
-                + map_memory(&live.failures, |_count| 0)
+                + map_memory(&live.failures, no_heap_memory)
                 + texts_memory(&live.remarks);
             for interval in &live.timeline.intervals {
                 sum += size_of::<Interval>() + interval.memory();
@@ -210,8 +211,8 @@ impl RunnerResult {
 
 impl Metric {
     fn memory(&self) -> usize {
-        map_memory(&self.thresholds, |_has_failed| 0)
-            + map_memory(&self.fields, |_value| 0)
+        map_memory(&self.thresholds, no_heap_memory)
+            + map_memory(&self.fields, no_heap_memory)
             + self.distribution.len() * size_of::<f64>()
     }
 }
@@ -230,26 +231,31 @@ impl LatencyHistogram {
 
 /// The memory for a map with its names and values.
 ///
-/// `value_memory`: what a value takes up outside the map itself, such as a text's characters. 0 for a number.
+/// `value_memory`: what a value takes up outside the map itself, such as a text's characters.
 fn map_memory<V>(map: &BTreeMap<String, V>, value_memory: impl Fn(&V) -> usize) -> usize {
     let mut sum = nodes_memory(map.len(), size_of::<(String, V)>());
     for (name, value) in map {
-        sum += EXTRA_OF_TEXT + name.len() + value_memory(value);
+        sum += STRING_OVERHEAD + name.len() + value_memory(value);
     }
     sum
 }
 
+/// For values such as numbers, which take up nothing outside their map.
+fn no_heap_memory<V>(_value: &V) -> usize {
+    0
+}
+
 /// The memory for the nodes in which a map stores its entries.
 fn nodes_memory(entries: usize, entry_size: usize) -> usize {
-    let nodes = entries.div_ceil(ENTRIES_IN_NODE);
-    nodes * ROOM_IN_NODE * entry_size
+    let nodes = entries.div_ceil(USED_SLOTS_PER_NODE);
+    nodes * SLOTS_PER_NODE * entry_size
 }
 
 /// The memory for a list of texts.
 fn texts_memory(texts: &[String]) -> usize {
     let mut sum = 0;
     for text in texts {
-        sum += size_of::<String>() + EXTRA_OF_TEXT + text.len();
+        sum += size_of::<String>() + STRING_OVERHEAD + text.len();
     }
     sum
 }
@@ -258,7 +264,7 @@ fn texts_memory(texts: &[String]) -> usize {
 fn tree_memory(tree: &Value) -> usize {
     match tree {
         Value::Null | Value::Bool(_) | Value::Number(_) => 0,
-        Value::String(text) => EXTRA_OF_TEXT + text.len(),
+        Value::String(text) => STRING_OVERHEAD + text.len(),
         Value::Array(items) => {
             let mut sum = items.len() * size_of::<Value>();
             for item in items {
@@ -273,7 +279,7 @@ fn tree_memory(tree: &Value) -> usize {
 fn fields_memory(fields: &Map<String, Value>) -> usize {
     let mut sum = nodes_memory(fields.len(), size_of::<(String, Value)>());
     for (name, field) in fields {
-        sum += EXTRA_OF_TEXT + name.len() + tree_memory(field);
+        sum += STRING_OVERHEAD + name.len() + tree_memory(field);
     }
     sum
 }

@@ -11,7 +11,7 @@ pub const USUAL_STATS: &str = "avg,min,med,max,p(90),p(95)";
 /// The percentiles that are kept in a result that would be too large with all of them.
 pub(super) const COARSE_PERCENTILES: [f64; 8] = [10.0, 25.0, 50.0, 75.0, 90.0, 95.0, 99.0, 99.9];
 
-/// The only percentiles that agents up to 0.4 know for a Trend if the script changed it in k6's summary.
+/// The percentiles that k6's REST API returns. Versions up to 0.4 fall back to that API for some Trends.
 const API_PERCENTILES: [f64; 3] = [50.0, 90.0, 95.0];
 
 /// The percentiles that a runner reports: 0.5, 1, 1.5, … up to 99.99. The steps get smaller towards the top, because
@@ -29,15 +29,19 @@ pub fn percentiles() -> impl Iterator<Item = f64> {
     hundredths.map(|percentile| f64::from(percentile) / 100.0)
 }
 
-/// The quantiles of the values that a runner reports for a Trend: 0 for the minimum, 0.5 for the median, 1 for the
-/// maximum.
+/// Returns which quantile each value in a Trend's `distribution` is: 0 for the minimum, 0.5 for the median, and 1 for
+/// the maximum.
 ///
 /// A runner reports one of three fixed lists, each of a different length. So the number of values shows which list it
 /// is. For any other number, this returns no quantiles.
 pub fn quantiles(number_of_values: usize) -> &'static [f64] {
     static LISTS: LazyLock<[Vec<f64>; 3]> = LazyLock::new(|| {
-        let all: Vec<f64> = percentiles().collect();
-        [&all[..], &COARSE_PERCENTILES, &API_PERCENTILES].map(with_minimum_and_maximum)
+        let all_percentiles: Vec<f64> = percentiles().collect();
+        [
+            quantiles_with_min_and_max(&all_percentiles),
+            quantiles_with_min_and_max(&COARSE_PERCENTILES),
+            quantiles_with_min_and_max(&API_PERCENTILES),
+        ]
     });
     for list in LISTS.iter() {
         if list.len() == number_of_values {
@@ -47,7 +51,7 @@ pub fn quantiles(number_of_values: usize) -> &'static [f64] {
     &[]
 }
 
-fn with_minimum_and_maximum(percentiles: &[f64]) -> Vec<f64> {
+fn quantiles_with_min_and_max(percentiles: &[f64]) -> Vec<f64> {
     let mut quantiles = vec![0.0];
     for percentile in percentiles {
         quantiles.push(percentile / 100.0);
@@ -60,7 +64,7 @@ impl Metric {
     /// A Trend as a runner reports it.
     ///
     /// - `percentile`: returns a percentile of all samples: the minimum for 0, and the maximum for 100.
-    /// - `exact`: the percentiles that are not rounded.
+    /// - `exact`: the percentiles to store as fields such as `p(95)`. Unlike the distribution, these are not rounded.
     pub fn trend(count: u64, average: f64, percentile: impl Fn(f64) -> f64, exact: &[f64]) -> Self {
         let min = percentile(0.0);
         let max = percentile(100.0);
@@ -76,11 +80,12 @@ impl Metric {
         }
 
         let mut distribution = vec![min];
-        let mut last = min;
+        let mut previous = min;
         for percent in percentiles() {
-            // Rounding may move a value below the last one or above the maximum. The values must stay in order.
-            last = rounded(percentile(percent)).max(last).min(max);
-            distribution.push(last);
+            // Rounding may move a value below the previous one or above the maximum, but the list must stay sorted.
+            let value = rounded(percentile(percent)).max(previous).min(max);
+            distribution.push(value);
+            previous = value;
         }
         distribution.push(max);
         Self { thresholds: BTreeMap::new(), distribution, fields }
@@ -93,5 +98,6 @@ fn rounded(value: f64) -> f64 {
     if value.fract() == 0.0 {
         return value;
     }
+    // Scientific notation with three decimals has four significant digits, as in `1.235e1`.
     format!("{value:.3e}").parse().unwrap_or(value)
 }
