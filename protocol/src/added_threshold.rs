@@ -16,16 +16,17 @@ impl FromStr for AddedThreshold {
     type Err = &'static str;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
-        // A metric's tags may contain colons as well, but the expression contains none.
-        let (metric, expression) = text.rsplit_once(':').unwrap_or_default();
+        let usage = "write it like 'http_req_duration: p(95)<500'";
+        // Split at the last colon, because a metric's tags may contain colons, but the expression never does.
+        let (metric, expression) = text.rsplit_once(':').ok_or(usage)?;
         let metric = metric.trim();
         let expression = expression.trim();
-        // Without an expression, as in `http_reqs{name:a}`, the last colon is inside the tags.
-        let are_tags_whole = metric.contains('{') == metric.ends_with('}');
-        if metric.is_empty() || expression.is_empty() || !are_tags_whole {
-            return Err("write it like 'http_req_duration: p(95)<500'");
+        // If the user forgot the expression, as in `http_reqs{name:a}`, the metric is now `http_reqs{name`.
+        let has_unmatched_brace = metric.contains('{') != metric.ends_with('}');
+        if metric.is_empty() || expression.is_empty() || has_unmatched_brace {
+            return Err(usage);
         }
-        // k6 reports `http_reqs{ status:200 }` without these spaces.
+        // Spell the name as k6 reports it: `http_reqs{ status:200 }` becomes `http_reqs{status:200}`.
         let metric = metric.replace("{ ", "{").replace(" }", "}");
         Ok(Self { metric, expression: expression.to_owned() })
     }

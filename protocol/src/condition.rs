@@ -5,8 +5,8 @@ use crate::Metric;
 /// Compares a value (first) with the condition's limit (second).
 type Compare = fn(&f64, &f64) -> bool;
 
-/// k6's operators. `<=` must come before `<`, because an expression with `<=` also contains `<`. The same applies to
-/// `>=` and `===`.
+/// k6's operators. The first one that an expression contains is used, so `<=` must come before `<`, `>=` before `>`,
+/// and `===` before `==`.
 const OPERATORS: [(&str, Compare); 7] = [
     ("<=", f64::le),
     ("<", f64::lt),
@@ -25,7 +25,7 @@ pub struct Condition<'a> {
     compare: Compare,
     /// `500`
     pub limit: f64,
-    /// `< 500`
+    /// The operator and the limit as the user wrote them: `< 500`
     pub text: &'a str,
 }
 
@@ -33,15 +33,15 @@ impl<'a> Condition<'a> {
     /// None if the expression is not valid in k6.
     pub fn parse(expression: &'a str) -> Option<Self> {
         for (operator, compare) in OPERATORS {
-            if let Some((statistic, limit)) = expression.split_once(operator) {
-                let text = &expression[statistic.len()..];
+            if let Some((statistic, written_limit)) = expression.split_once(operator) {
+                let operator_and_limit = &expression[statistic.len()..];
                 // As in JavaScript, a number may be written as 1_000.
-                let limit = limit.trim().replace('_', "");
+                let limit = written_limit.trim().replace('_', "").parse().ok()?;
                 return Some(Self {
                     statistic: statistic.trim(),
                     compare,
-                    limit: limit.parse().ok()?,
-                    text: text.trim(),
+                    limit,
+                    text: operator_and_limit.trim(),
                 });
             }
         }
@@ -61,7 +61,7 @@ impl<'a> Condition<'a> {
 /// Whether a threshold failed according to one runner's measurements.
 pub fn has_failed(expression: &str, metric: &Metric) -> bool {
     let Some(condition) = Condition::parse(expression) else {
-        // k6 rejects a script with such an expression.
+        // This cannot happen after a test, because k6 refuses to run a script with an invalid expression.
         return false;
     };
     match metric.statistic(condition.statistic) {

@@ -1,5 +1,5 @@
-//! What both programs use: `tminus`, which is called the *scheduler* here, and the agents in the runners. This includes
-//! the documents that they exchange.
+//! The code that two programs share, including the documents that they exchange: `tminus`, which is called the
+//! *scheduler* here, and `tminus-agent`, the *agent* that runs k6 in each runner.
 //!
 //! - A *run* has one or more *stages*, such as a warm-up and the main test. Each has its own start time.
 //! - A *runner* is a k6 process with the agent that started it.
@@ -8,8 +8,8 @@
 //! - A [`Report`] is a runner's status report to the scheduler.
 //! - The [`Store`] carries notices and reports.
 //!
-//! The agents in runner images that users have built read and write these documents as well. So each new field is
-//! optional, and its default must mean the same as an older document without the field.
+//! Users' images may contain older agents, which also read and write these documents. So each new field must be
+//! optional, with a default that is correct for documents from those agents.
 
 mod added_threshold;
 pub mod clean;

@@ -1,15 +1,15 @@
-//! The part of a script's load that the runners generate. A search for the maximum load runs the same script
-//! repeatedly, each time with another part of its load.
+//! The fraction of a script's load that the runners generate. `--find-limit` runs the same script repeatedly, each time
+//! with a different fraction, which k6 gets as an execution segment.
 
 use std::fmt;
 use std::str::FromStr;
 
 use serde::{Deserialize, Serialize};
 
-/// k6 creates a table with as many rows as the denominator, so a larger one would make it slow.
+/// A larger denominator would slow k6 down, because it builds a table with that many rows for its execution segments.
 const LARGEST_DENOMINATOR: u64 = 100_000;
 
-/// A fraction such as 3/16, above 0 and up to 1. k6 accepts fractions, and calculates exactly with them.
+/// A fraction such as 3/16, greater than 0 and at most 1. It is not a float, because k6 uses exact fractions.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub struct LoadPart {
@@ -29,17 +29,19 @@ impl LoadPart {
     ///
     /// `tolerance`: the largest relative error of the result, such as 0.005.
     pub fn near(share: f64, tolerance: f64) -> Self {
-        let highest = share * (1.0 + tolerance);
+        let lowest_share = share * (1.0 - tolerance);
+        let highest_share = share * (1.0 + tolerance);
         for denominator in 1..LARGEST_DENOMINATOR {
-            // The smallest numerator that is not too small.
-            let numerator = (share * (1.0 - tolerance) * denominator as f64)
-                .ceil()
-                .max(1.0);
-            if numerator <= highest * denominator as f64 {
-                let numerator = (numerator as u64).min(denominator);
+            let lowest_numerator = lowest_share * denominator as f64;
+            let highest_numerator = highest_share * denominator as f64;
+            let whole_numerator = lowest_numerator.ceil().max(1.0);
+            if whole_numerator <= highest_numerator {
+                // The fraction must not exceed 1, even if `share` does.
+                let numerator = (whole_numerator as u64).min(denominator);
                 return Self { numerator, denominator };
             }
         }
+        // No fraction is close enough, which happens if `share` is tiny. Use the smallest fraction that is allowed.
         Self { numerator: 1, denominator: LARGEST_DENOMINATOR }
     }
 }
@@ -54,15 +56,16 @@ impl FromStr for LoadPart {
     type Err = &'static str;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
-        let mistake = "write a fraction up to 1, such as 3/16";
+        let usage = "write a fraction up to 1, such as 3/16";
+        // A plain `1` is read as `1/1`.
         let (numerator, denominator) = text.split_once('/').unwrap_or((text, "1"));
-        let numerator: u64 = numerator.trim().parse().map_err(|_error| mistake)?;
-        let denominator: u64 = denominator.trim().parse().map_err(|_error| mistake)?;
-        let is_part = 0 < numerator && numerator <= denominator;
-        if is_part && denominator <= LARGEST_DENOMINATOR {
+        let numerator: u64 = numerator.trim().parse().map_err(|_error| usage)?;
+        let denominator: u64 = denominator.trim().parse().map_err(|_error| usage)?;
+        let is_in_range = 0 < numerator && numerator <= denominator;
+        if is_in_range && denominator <= LARGEST_DENOMINATOR {
             Ok(Self { numerator, denominator })
         } else {
-            Err(mistake)
+            Err(usage)
         }
     }
 }

@@ -1,5 +1,5 @@
-//! The names of stages and runners. They have their own types, so that the compiler notices if one is passed as the
-//! other.
+//! The names of runners and of test stages, such as a warm-up and the main test. Each has its own type, so that the
+//! compiler notices if they are mixed up.
 
 use std::fmt;
 use std::ops::Deref;
@@ -8,19 +8,25 @@ use serde::{Deserialize, Serialize};
 
 use crate::clean::clean_text;
 
-/// The maximum length in Kubernetes.
+/// The maximum length of an object's name in Kubernetes.
 const LONGEST_NAME: usize = 253;
 
-/// The rule for the names of stages and runners. They become parts of file names, and appear at the beginning of lines.
+/// Whether a name is safe to use in a file name, and safe to print.
 fn is_valid_name(name: &str) -> bool {
     let is_hidden_or_parent_folder = name.starts_with('.');
     !name.is_empty()
         && name.len() <= LONGEST_NAME
         && !is_hidden_or_parent_folder
         && !name.contains('/')
-        && clean_text(name) == name
+        && is_safe_to_print(name)
 }
 
+/// `clean_text` removes line breaks and control characters, so it leaves a safe name unchanged.
+fn is_safe_to_print(name: &str) -> bool {
+    clean_text(name) == name
+}
+
+/// Defines a type that wraps a `String`, with the doc comment that is written before its name.
 macro_rules! name_type {
     ($(#[$documentation:meta])* $name:ident) => {
         $(#[$documentation])*
@@ -50,6 +56,7 @@ macro_rules! name_type {
 
         impl fmt::Display for $name {
             fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+                // Unlike `write_str`, `pad` respects a width such as `{name:20}`.
                 f.pad(&self.0)
             }
         }

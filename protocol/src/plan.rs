@@ -1,4 +1,5 @@
-//! The scheduler's instructions to a stage's runners about their start.
+//! The start plan: how the scheduler (the `tminus` command) tells the runners when to start. Each test stage, such as a
+//! warm-up or the main test, has its own.
 
 use std::time::Duration;
 
@@ -23,7 +24,7 @@ pub struct Plan {
     /// with 0 when k6 exits with 99 for a failed threshold, because that threshold may pass for all runners together.
     #[serde(rename = "judged")]
     pub scheduler_judges_thresholds: bool,
-    /// Runners that must not start, because their clocks contradict the others'.
+    /// Runners that must not start, because their clocks disagree with those of the other runners.
     pub wrong_clocks: Vec<RunnerName>,
     /// The runner that runs teardown() for all. None without `--setup once`.
     #[serde(rename = "tearsDown", default, skip_serializing_if = "Option::is_none")]
@@ -44,7 +45,8 @@ pub struct Plan {
         skip_serializing_if = "Vec::is_empty"
     )]
     pub runners_for_script_summaries: Vec<RunnerName>,
-    /// Whether the scheduler reads [`Report::packed_recent`](crate::Report::packed_recent), as it does since 0.5.
+    /// Whether runners may compress the live metrics in their status reports, into
+    /// [`Report::packed_recent`](crate::Report::packed_recent). Schedulers before version 0.5 cannot read that.
     #[serde(default)]
     pub reads_packed_figures: bool,
 }
@@ -66,6 +68,6 @@ pub enum LatePolicy {
 pub struct SharedSetup {
     /// The runner that ran setup().
     pub runner: RunnerName,
-    /// The number of parts in which the data are stored. Large data do not fit into one.
+    /// How many parts the data was split into. Each part must fit into one Kubernetes Lease.
     pub parts: usize,
 }

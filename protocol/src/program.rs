@@ -1,5 +1,5 @@
-//! What both programs do alike when they start: they read their options, including from environment variables, and set
-//! up their log.
+//! What `tminus` and `tminus-agent` share as programs: reading options from the command line and from environment
+//! variables, setting up the log, and logging warnings without repeating them.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsString;
@@ -23,6 +23,7 @@ const GONE_AFTER: Duration = Duration::from_secs(15);
 
 /// How many different warnings are logged.
 const MOST_WARNINGS: usize = 1000;
+/// How many different warnings that quote a runner are logged.
 const MOST_WARNINGS_OF_RUNNERS: usize = 10;
 
 /// How a program writes its result or its log.
@@ -37,21 +38,21 @@ pub enum Output {
 /// Reads this program's options, or exits if they are wrong. Each option can also be set by an environment variable,
 /// such as `--max-wait` by `TMINUS_MAX_WAIT`.
 ///
-/// - `without_effect` lists options of older versions. Existing manifests and pipelines may still set them, so they are
-///   accepted with a warning.
+/// - `old_options` lists options that no longer have any effect. Existing manifests and pipelines may still set them,
+///   so they are accepted with a warning.
 /// - `hint` says what to do about an unknown option.
 pub fn options<O: CommandFactory + FromArgMatches>(
     arguments: impl IntoIterator<Item = OsString>,
-    without_effect: &[&'static str],
+    old_options: &[&'static str],
     hint: Option<&str>,
 ) -> O {
-    let command = with_old_options(O::command(), without_effect);
+    let command = with_old_options(O::command(), old_options);
     let command = with_variables(command);
     let matches = match command.try_get_matches_from(arguments) {
         Ok(matches) => matches,
         Err(error) => show_and_exit(&error, hint),
     };
-    warn_of_old_options(&matches, without_effect);
+    warn_of_old_options(&matches, old_options);
     match O::from_arg_matches(&matches) {
         Ok(options) => options,
         Err(error) => show_and_exit(&error, None),
@@ -69,7 +70,7 @@ fn with_old_options(mut command: Command, names: &[&'static str]) -> Command {
 fn warn_of_old_options(matches: &ArgMatches, names: &[&'static str]) {
     // If the user specified a subcommand, the options belong to it.
     let options = match matches.subcommand() {
-        Some((_name, of_subcommand)) => of_subcommand,
+        Some((_name, subcommand_matches)) => subcommand_matches,
         None => matches,
     };
     let mut given = Vec::new();
@@ -79,14 +80,14 @@ fn warn_of_old_options(matches: &ArgMatches, names: &[&'static str]) {
         }
     }
     if !given.is_empty() {
-        // The log is not set up yet, because its format is one of the options.
+        // Write directly to standard error, because the log is set up only after the options are read.
         let _ = writeln!(io::stderr(), "warning: without effect since 0.2: {}", given.join(", "));
     }
 }
 
-/// Shows a clap message, and exits. clap also returns the texts of `--help` and `--version` as errors. Only the user's
-/// mistakes go to standard error.
+/// Shows a clap message, and exits.
 fn show_and_exit(error: &clap::Error, hint: Option<&str>) -> ! {
+    // clap also returns the texts of `--help` and `--version` as errors, but prints those to standard output.
     let is_mistake = error.use_stderr();
     let _ = error.print();
     if let Some(hint) = hint
@@ -104,6 +105,7 @@ fn with_variables(command: Command) -> Command {
         .mut_subcommands(with_variables)
 }
 
+/// Lets an environment variable such as `TMINUS_MAX_WAIT` set an option such as `--max-wait`.
 fn with_variable(argument: Arg) -> Arg {
     let variable = match argument.get_long() {
         // An argument without a long name is not an option. `--help` and `--version` only show a text.
@@ -128,12 +130,13 @@ pub fn log(level: &str, format: Output) {
         // This program logs the errors that kube returns, so kube need not log them as well.
         Err(_unset_or_invalid) => EnvFilter::new(format!("{level},kube=off")),
     };
+    let supports_colours = obeys_commands(&io::stderr());
     let log = tracing_subscriber::fmt()
         .with_env_filter(filter)
-        .with_writer(|| Log)
+        .with_writer(|| SanitizedStderr)
         .with_target(false)
-        .with_ansi(obeys_commands(&io::stderr()))
-        // If a line cannot be written, tracing would report that on standard error too, and panic if that is closed.
+        .with_ansi(supports_colours)
+        // If standard error is closed, tracing would try to report the failed write there too, and panic.
         .log_internal_errors(false);
     match format {
         Output::Text => log.init(),
@@ -141,11 +144,11 @@ pub fn log(level: &str, format: Output) {
     }
 }
 
-/// Writes to standard error. A build server that shows the log must not execute commands in quoted text, such as a
-/// request's name.
-struct Log;
+/// Writes to standard error, but disables anything that a build server would execute, such as `::error::`. The log
+/// quotes untrusted text, such as the names of requests.
+struct SanitizedStderr;
 
-impl Write for Log {
+impl Write for SanitizedStderr {
     fn write(&mut self, line: &[u8]) -> io::Result<usize> {
         let text = String::from_utf8_lossy(line);
         io::stderr().write_all(without_commands(&text).as_bytes())?;
@@ -170,18 +173,18 @@ pub fn warn_if_it_lasts(message: impl ToString) {
 
 /// When a recurring problem was first and last noticed.
 struct Problem {
-    first: Instant,
-    last: Instant,
+    first_seen: Instant,
+    last_seen: Instant,
 }
 
 /// Notes that the problem with this message exists `now`. Returns whether it has lasted long enough to log it.
 fn has_lasted(problems: &mut BTreeMap<String, Problem>, message: &str, now: Instant) -> bool {
-    problems.retain(|_message, problem| now - problem.last <= GONE_AFTER);
+    problems.retain(|_message, problem| now - problem.last_seen <= GONE_AFTER);
     let problem = problems
         .entry(message.to_owned())
-        .or_insert(Problem { first: now, last: now });
-    problem.last = now;
-    now - problem.first >= LOGGED_AFTER
+        .or_insert(Problem { first_seen: now, last_seen: now });
+    problem.last_seen = now;
+    now - problem.first_seen >= LOGGED_AFTER
 }
 
 /// Logs a warning, unless the same text has been logged before, so that a loop with retries does not fill the log.
@@ -197,13 +200,13 @@ pub fn warn_of_runner(message: impl ToString) {
     warn_if_new(&LOGGED, MOST_WARNINGS_OF_RUNNERS, message.to_string());
 }
 
-/// `logged`: all texts so far. `most`: how many texts are logged at most.
-fn warn_if_new(logged: &Mutex<BTreeSet<String>>, most: usize, message: String) {
+/// Logs a warning and adds it to `logged`, unless that set already contains it or is full.
+fn warn_if_new(logged: &Mutex<BTreeSet<String>>, most_warnings: usize, message: String) {
     let mut logged = logged.lock().unwrap_or_else(PoisonError::into_inner);
-    if logged.len() < most && !logged.contains(&message) {
+    if logged.len() < most_warnings && !logged.contains(&message) {
         tracing::warn!("{message}");
         logged.insert(message);
-        if logged.len() == most {
+        if logged.len() == most_warnings {
             tracing::warn!("more warnings of this kind are left out");
         }
     }

@@ -1,4 +1,5 @@
-//! A runner's status report to the scheduler: whether it is ready, how the test is going, and at the end its result.
+//! A runner's status report: whether it is ready, how the test is going, and at the end its result. The agent, which
+//! runs k6 in the runner, writes it to a Lease or a file. The scheduler (the `tminus` command) reads it.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -11,13 +12,13 @@ use crate::measurements::{deflate, inflate};
 use crate::store::{MOST_PARTS, decode};
 use crate::{Interval, LoadPart, Plan, RunnerName, StageName, StoreError, VERSION, is_plausible};
 
-/// How many seconds a report can contain metrics for. An agent reports the last 12.
+/// How many seconds of live metrics are kept when a report is read. A real agent sends only the last 12.
 const MOST_RECENT_SECONDS: usize = 60;
 /// The maximum size of these seconds' metrics in JSON. With 20 request names, they take up about 30 kB.
 const MOST_BYTES_OF_RECENT: u64 = 256 << 10;
-/// No test takes this long, which is three years. Metrics for a later second are dropped.
+/// About three years after the start, when no test is still running. Metrics from this second on are dropped.
 const IMPOSSIBLE_SECOND: u32 = 100_000_000;
-/// A larger clock error is replaced by this one, so that it can be added to any time. No runner starts by such a clock.
+/// A reported clock error is capped at one day, so that adding it to a time cannot overflow.
 const LARGEST_CLOCK_ERROR: Duration = Duration::from_secs(86_400);
 
 /// How often a runner publishes its report if nothing changes, so that the scheduler knows that it is still there. A
@@ -61,12 +62,12 @@ pub struct Report {
     /// What k6 measured in each of the last seconds. The key 0 is the first second after the start time.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub recent: BTreeMap<u32, Interval>,
-    /// `recent`, packed into a text if the scheduler can read that. This reduces the size to a fifth, because a
-    /// cluster's database keeps each version of a report for some minutes.
+    /// `recent`, compressed to about a fifth. It is sent instead of `recent` if the scheduler is new enough to read it.
+    /// The size matters, because etcd keeps every version of a report for some minutes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub packed_recent: Option<String>,
-    /// With `--setup once`, one runner runs setup() and stores its data for the others. This is the number of parts in
-    /// which this runner has stored them, and 0 until it has. None without `--setup once`.
+    /// With `--setup once`, one runner runs setup() and stores its data for the others, split into parts that each fit
+    /// into a Lease. This is how many parts this runner has stored, which may be 0. None without `--setup once`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub setup_parts: Option<usize>,
     /// Whether this runner is ready except for setup(), which it is about to run, or is running. Agents before 0.6 run
@@ -80,11 +81,11 @@ pub struct Report {
     /// with them.
     #[serde(default, skip_serializing_if = "is_false")]
     pub awaits_figures: bool,
-    /// The number of stored parts of this runner's [`ScriptSummary`](crate::ScriptSummary). None if it stored none.
+    /// How many parts this runner has stored of what handleSummary() returned. None if it has stored nothing.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub summary_parts: Option<usize>,
-    /// The load of a runner that should generate only a part of it (`TMINUS_LOAD`). None for any other runner, and for
-    /// agents before 0.4, which cannot do that.
+    /// Set if the runner was told to generate only a part of the script's load, as with `--find-limit`. Agents before
+    /// 0.4 cannot do that, and never set it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub scaled_load: Option<ScaledLoad>,
     /// The [`RunnerResult`](crate::RunnerResult), packed into a text. Only a runner's last report contains it.
@@ -115,13 +116,13 @@ pub enum Phase {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct ScaledLoad {
-    /// The part of the load that it would generate otherwise.
+    /// The fraction of its normal load that the runner generates.
     pub part: LoadPart,
-    /// Whether the test has thresholds, which show that a load is too high.
+    /// Whether the test has thresholds that can show when the load is too high.
     pub has_thresholds: bool,
     /// Whether all scenarios start iterations at their own rate, however long responses take.
     pub has_arrival_rate: bool,
-    /// How long k6 starts iterations, in ms. `None` if the script does not specify it, and in reports from 0.4.0.
+    /// How long k6 keeps starting iterations. `None` if the script does not specify it, and in reports from 0.4.0.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub planned_milliseconds: Option<u64>,
 }
@@ -134,14 +135,23 @@ pub struct Start {
     pub at: DateTime<Utc>,
     /// That clock's largest possible error. None if it is unknown.
     pub clock_error: Option<Duration>,
-    /// When the runner sent its first request, or began its first iteration if it makes no requests. None until one of
-    /// them has finished, and in reports up to 0.5.0.
+    /// When the runner sent its first request, or began its first iteration if it makes no requests. None until that
+    /// request or iteration has finished, and in reports up to 0.5.0.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub load_began_at: Option<DateTime<Utc>>,
-    /// When the runner got its first response. The target got the first request before that. None without requests, and
-    /// in reports up to 0.5.0.
+    /// When the runner got its first response, which proves that its load had reached the target. None without
+    /// requests, and in reports up to 0.5.0.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub answered_at: Option<DateTime<Utc>>,
+}
+
+impl Start {
+    /// Makes the clock error and the optional times safe to calculate with.
+    fn clean(&mut self) {
+        self.clock_error = self.clock_error.map(|error| error.min(LARGEST_CLOCK_ERROR));
+        self.load_began_at = self.load_began_at.filter(|time| is_plausible(*time));
+        self.answered_at = self.answered_at.filter(|time| is_plausible(*time));
+    }
 }
 
 impl Report {
@@ -154,7 +164,7 @@ impl Report {
         }
     }
 
-    /// Packs the metrics of the last seconds.
+    /// Compresses `recent`, and moves it to `packed_recent`.
     pub fn pack_recent(&mut self) {
         let json = serde_json::to_vec(&self.recent).unwrap_or_default();
         // If this fails, the metrics stay unpacked.
@@ -172,9 +182,9 @@ impl Report {
     pub fn read(json: &str) -> Result<Option<Self>, StoreError> {
         let mut report: Self = decode(json)?;
         if let Some(packed) = report.packed_recent.take() {
-            // If these metrics are damaged, they are left out. The next report contains most of them, too.
-            let figures = inflate(&packed, MOST_BYTES_OF_RECENT).unwrap_or_default();
-            report.recent = serde_json::from_slice(&figures).unwrap_or_default();
+            // Damaged metrics are dropped. Little is lost, because the next report repeats most of these seconds.
+            let recent_json = inflate(&packed, MOST_BYTES_OF_RECENT).unwrap_or_default();
+            report.recent = serde_json::from_slice(&recent_json).unwrap_or_default();
         }
         let has_plausible_times = report.written_at.is_none_or(is_plausible)
             && report.start.is_none_or(|start| is_plausible(start.at));
@@ -190,14 +200,10 @@ impl Report {
     fn clean(&mut self) {
         clean_texts([&mut self.version]);
         if let Some(start) = &mut self.start {
-            start.clock_error = start
-                .clock_error
-                .map(|error| error.min(LARGEST_CLOCK_ERROR));
-            start.load_began_at = start.load_began_at.filter(|time| is_plausible(*time));
-            start.answered_at = start.answered_at.filter(|time| is_plausible(*time));
+            start.clean();
         }
-        // This must come before the reason is cut to its first line, because an agent of 0.2.0 may name the threshold
-        // in any line.
+        // An agent of version 0.2.0 does not set this field, but writes `abortOnFail` in any line of its reason. So
+        // derive the field now, before the reason is cut to its first line.
         if self.phase == Phase::Finished {
             self.ended_by_threshold = Some(self.ended_by_threshold());
         }
@@ -223,7 +229,7 @@ impl Report {
         if let Some(ended_by_threshold) = self.ended_by_threshold {
             return ended_by_threshold;
         }
-        // An agent of 0.2.0 only names the threshold in the reason.
+        // An agent of version 0.2.0 does not set the field, and only mentions this in its reason.
         self.reason
             .as_ref()
             .is_some_and(|reason| reason.contains("abortOnFail"))

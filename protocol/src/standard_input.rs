@@ -6,7 +6,8 @@ use std::os::fd::AsRawFd;
 use std::path::Path;
 use std::process::Stdio;
 
-/// A copy of the standard input. k6 is started several times and needs it each time, but it can be read only once.
+/// A copy of the standard input, which itself can be read only once. k6 needs the script more than once, for example
+/// for `k6 archive` and then for `k6 run`.
 #[derive(Debug, Default)]
 pub struct StandardInput {
     /// None if k6 reads its script from a file.
@@ -43,14 +44,15 @@ impl StandardInput {
         let Some(copy) = &self.copy else {
             return Ok(otherwise);
         };
-        // Opens the copy again, so that each program reads it from its beginning.
+        // Reopen the file through /proc, because it has no name, and a cloned handle would share its read position.
+        // This way, each process reads from the beginning.
         let path = format!("/proc/self/fd/{}", copy.as_raw_fd());
         Ok(File::open(path)?.into())
     }
 }
 
-/// A file without a name, which is gone once it is closed. It is in the system's temporary directory if there is one,
-/// and otherwise in `folder`, which may be a small file system in memory.
+/// Creates a file without a name, which is gone once it is closed. It goes into the system's temporary directory if
+/// possible. `folder` is only the fallback, because it may be a small file system in memory.
 pub fn unnamed_file(folder: &Path) -> io::Result<File> {
     tempfile::tempfile().or_else(|_no_such_folder| tempfile::tempfile_in(folder))
 }

@@ -5,11 +5,12 @@ use std::io::IsTerminal;
 
 /// How each progress line ends. Any other line ends with `\x1b[0K` and a line break.
 const END_OF_PROGRESS: &[u8] = b"\x1b[K\n";
-/// How k6 begins to redraw its progress. After this, it writes how many lines the terminal should move up, and an `A`.
-const GO_BACK: &[u8] = b"\r\x1b[J\x1b[";
+/// The beginning of the escape sequence that moves the cursor up before k6 redraws its progress. The number of lines
+/// and an `A` complete it, as in `\r\x1b[J\x1b[3A`.
+const CURSOR_UP_PREFIX: &[u8] = b"\r\x1b[J\x1b[";
 
-/// Whether this is a terminal that supports commands, for example for colours. Like k6, this checks for the name
-/// `dumb`, which Emacs and some build servers use.
+/// Whether this is a terminal that supports escape sequences, for example for colours. Like k6, this excludes
+/// `TERM=dumb`, which Emacs and some build servers set.
 pub fn obeys_commands(output: &impl IsTerminal) -> bool {
     let is_dumb = env::var_os("TERM").is_some_and(|name| name == "dumb");
     output.is_terminal() && !is_dumb
@@ -20,18 +21,18 @@ pub fn is_progress(line: &[u8]) -> bool {
     line.ends_with(END_OF_PROGRESS)
 }
 
-/// Whether a line is the first progress line, which has no text.
+/// Whether this is the empty line with which k6 begins each block of progress lines.
 pub fn begins_progress(line: &[u8]) -> bool {
     without_going_back(line) == END_OF_PROGRESS
 }
 
-/// A line without the command that moves the terminal up to where k6 drew its progress before.
+/// Removes the escape sequence that moves the cursor up from the beginning of a line.
 pub fn without_going_back(line: &[u8]) -> &[u8] {
-    let Some(command) = line.strip_prefix(GO_BACK) else {
+    let Some(after_prefix) = line.strip_prefix(CURSOR_UP_PREFIX) else {
         return line;
     };
-    match command.iter().position(|byte| *byte == b'A') {
-        Some(end) => &command[end + 1..],
+    match after_prefix.iter().position(|byte| *byte == b'A') {
+        Some(end_of_sequence) => &after_prefix[end_of_sequence + 1..],
         None => line,
     }
 }
@@ -39,8 +40,8 @@ pub fn without_going_back(line: &[u8]) -> &[u8] {
 /// A line as plain text for a log: without colours, and without text that k6 has overwritten.
 pub fn plain_text(line: &str) -> String {
     let mut text = without_terminal_commands(line);
-    // With a `\r`, k6 returns to the beginning of the line, and overwrites what is there. Only at the end of a line, a
-    // `\r` belongs to the line break.
+    // Keep what follows the last `\r`, because it overwrites the text before it. A `\r` at the very end does not count,
+    // because it is part of the line break.
     match text.trim_end().rfind('\r') {
         Some(position) => text.split_off(position + 1),
         None => text,
@@ -53,9 +54,9 @@ pub fn without_terminal_commands(line: &str) -> String {
     let mut rest = line;
     while let Some((before, command)) = rest.split_once("\x1b[") {
         text += before;
-        // A command consists of numbers, and then one letter.
-        let is_of_numbers = |char: char| char.is_ascii_digit() || char == ';';
-        let mut letter_and_rest = command.trim_start_matches(is_of_numbers).chars();
+        // Skip the command: numbers separated by `;`, and then one letter, as in `1;36m`.
+        let is_parameter = |char: char| char.is_ascii_digit() || char == ';';
+        let mut letter_and_rest = command.trim_start_matches(is_parameter).chars();
         let _letter = letter_and_rest.next();
         rest = letter_and_rest.as_str();
     }
