@@ -1,4 +1,5 @@
-//! The program's commands, one per file. `job.rs` and `stages.rs` contain what several commands share.
+//! The program's commands, one per file. The exceptions are `find_limit.rs`, `job.rs`, `job_end.rs` and `stages.rs`,
+//! which contain code that several commands share.
 
 mod abort;
 mod find_limit;

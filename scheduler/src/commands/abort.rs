@@ -3,7 +3,7 @@
 use futures_util::future::join_all;
 use protocol::{RunNotice, StageName};
 
-use super::status::look_with_notices;
+use super::status::complete_snapshot;
 use crate::cli::{JobAddress, PlaceOptions};
 use crate::error::Error;
 use crate::place::machine::Machine;
@@ -11,15 +11,16 @@ use crate::place::{Place, cluster};
 use crate::result::ExitReason;
 use crate::terminal::print_error_line;
 
-/// `reason`: each runner logs it.
+/// Aborts the run that the options in `place` identify. Each runner logs `reason`.
 pub async fn abort(place: &PlaceOptions, reason: &str) -> Result<ExitReason, Error> {
-    let is_aborted = if let Some((path, run)) = place.directory() {
-        let machine = Machine::open_existing(path, run)?;
+    let was_running = if let Some((path, run_id)) = place.directory() {
+        // The runners are on this machine, and get their messages through a directory (`--store`).
+        let machine = Machine::open_existing(path, run_id)?;
         abort_on_machine(machine, reason).await?
     } else {
         abort_jobs(&place.jobs()?, reason).await?
     };
-    print_error_line(if is_aborted {
+    print_error_line(if was_running {
         "the run is aborted: any runners that are still running stop now"
     } else {
         "the run is over, so there is nothing to abort"
@@ -29,27 +30,28 @@ pub async fn abort(place: &PlaceOptions, reason: &str) -> Result<ExitReason, Err
 
 /// Returns false if the run was already over. If a cluster is unreachable, the others still get the message.
 async fn abort_jobs(jobs: &[JobAddress], reason: &str) -> Result<bool, Error> {
-    let aborting = jobs.iter().map(|job| cluster::abort(job, reason));
-    let mut is_aborted = false;
-    let mut failure = None;
-    for (job, aborted) in jobs.iter().zip(join_all(aborting).await) {
-        match aborted {
-            Ok(was_running) => is_aborted |= was_running,
-            Err(error) => {
-                let error = error.in_cluster(job.cluster.name.as_deref());
-                if let Some(before) = failure.replace(error) {
-                    print_error_line(format_args!("error: {before}"));
-                }
-            }
+    let requests = jobs.iter().map(|job| cluster::abort(job, reason));
+    let results = join_all(requests).await;
+    let mut is_any_aborted = false;
+    let mut errors = Vec::new();
+    for (job, result) in jobs.iter().zip(results) {
+        match result {
+            Ok(was_running) => is_any_aborted |= was_running,
+            Err(error) => errors.push(error.in_cluster(job.cluster.name.as_deref())),
         }
     }
-    let Some(error) = failure else {
-        return Ok(is_aborted);
+    let Some(last_error) = errors.pop() else {
+        return Ok(is_any_aborted);
     };
-    if is_aborted {
+    // Only one error can be returned, so print the others here.
+    for error in errors {
+        print_error_line(format_args!("error: {error}"));
+    }
+    if is_any_aborted {
+        // The returned error is printed right after this line.
         print_error_line("the run is aborted in the other Jobs, but may continue in this one:");
     }
-    Err(error)
+    Err(last_error)
 }
 
 /// Returns false if the run was already over.
@@ -57,6 +59,8 @@ async fn abort_on_machine(mut machine: Machine, reason: &str) -> Result<bool, Er
     machine
         .publish_to_run(RunNotice::Abort(reason.to_owned()))
         .await?;
-    let snapshot = look_with_notices(&mut machine, &StageName::main()).await?;
+    // Find out whether there was anything left to abort. A run is over when its main test is, which follows any
+    // warm-ups.
+    let snapshot = complete_snapshot(&mut machine, &StageName::main()).await?;
     Ok(!snapshot.published.is_over)
 }

@@ -15,39 +15,45 @@ use crate::place::jobs::Member;
 use crate::result::ExitReason;
 use crate::terminal::print_error_line;
 
-/// If the pods take longer than this to finish, the user gets a message that this program is waiting for them.
-const TOLD_AFTER: Duration = Duration::from_secs(2);
-const LOOK_EVERY: Duration = Duration::from_millis(200);
+/// If the pods take longer than this to finish, the user gets a message that `tminus` is waiting for them.
+const ANNOUNCE_WAIT_AFTER: Duration = Duration::from_secs(2);
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// How long to try to end a Job. The API server may be unreachable.
 pub const ENDED_WITHIN: Duration = Duration::from_secs(25);
 
-/// Waits for the pods to finish, and then ends the Job if it would continue.
+/// Waits for the pods to finish, and then ends the Job if it does not end on its own.
 ///
-/// Returns [`ExitReason::Incomplete`] if a container tried to run a second test, which the agent refused. Otherwise
+/// `member`: one of the load test's Jobs, with the connection to its cluster.
+///
+/// Returns [`ExitReason::Incomplete`] if a container tried to run a second test, which tminus-agent refuses. Otherwise
 /// returns [`ExitReason::Passed`].
 pub async fn end_job(member: &Member) -> ExitReason {
     let began = Instant::now();
-    let mut is_user_told = false;
+    let mut has_announced_wait = false;
     loop {
         let Ok((job, pods)) = member.cluster.job_and_pods() else {
             // The Job was deleted.
             return ExitReason::Passed;
         };
         let waited = began.elapsed();
-        match remainder(&job, &pods, waited) {
+        let left_of_job = remainder(&job, &pods, waited);
+        match left_of_job {
+            // The pods may still finish on their own. `remainder` stops returning this after `CONTAINERS_END_WITHIN`.
             Remainder::MayEnd => {
-                if waited > TOLD_AFTER && !is_user_told {
+                if waited > ANNOUNCE_WAIT_AFTER && !has_announced_wait {
                     let limit = CONTAINERS_END_WITHIN.as_secs();
                     print_error_line(format_args!(
                         "waiting at most {limit} s for the pods to finish"
                     ));
-                    is_user_told = true;
+                    has_announced_wait = true;
                 }
-                sleep(LOOK_EVERY).await;
+                sleep(POLL_INTERVAL).await;
                 continue;
             }
             Remainder::Nothing => {}
+            // Pods are still waiting to start, or the Job would create more.
             Remainder::Waits => end_job_at_once(member).await,
+            // Leave the Job running, because ending it would delete these containers' pods and their logs.
             Remainder::Runs(containers) => {
                 let containers = Vec::from_iter(containers).join(", ");
                 print_error_line(format_args!(
@@ -56,8 +62,8 @@ pub async fn end_job(member: &Member) -> ExitReason {
                 ));
             }
         }
-        // The pods have finished, or this program no longer waits for them.
-        return check_for_second_loads(&pods);
+        // The wait is over, whether or not the pods have finished.
+        return check_for_second_tests(&pods);
     }
 }
 
@@ -75,16 +81,17 @@ pub async fn end_job_at_once(member: &Member) {
     ));
 }
 
-/// `kubectl delete job load -n load-test`
+/// The command that the user can run to delete the Job, such as `kubectl delete job checkout -n load-test`.
 fn command_to_delete(member: &Member) -> String {
     let job = &member.cluster.job;
     let name = job.name_any();
-    let options = options_to_find(job, &member.address.cluster);
-    format!("kubectl delete job {name}{options}")
+    let namespace_and_context = options_to_find(job, &member.address.cluster);
+    format!("kubectl delete job {name}{namespace_and_context}")
 }
 
-/// Warns the user if a container started k6 a second time. The agent refuses that, so part of the load is missing.
-fn check_for_second_loads(pods: &[Arc<Pod>]) -> ExitReason {
+/// Warns the user if a container started k6 a second time. The run is then incomplete, because tminus-agent refuses to
+/// run the second test.
+fn check_for_second_tests(pods: &[Arc<Pod>]) -> ExitReason {
     for pod in pods {
         if let Some(container) = containers_with_second_load(pod).first() {
             print_error_line(format_args!(

@@ -1,4 +1,4 @@
-//! `status`: prints the status of each stage's runners, without waiting for anything.
+//! `status`: prints the current status of the runners in each test stage (a warm-up, or the main test).
 
 use std::time::Duration;
 
@@ -15,38 +15,46 @@ use crate::result::ExitReason;
 use crate::stage::progress;
 use crate::terminal;
 
-/// How long a stage's messages to the runners take to arrive after the first request for them.
-const NOTICES_WITHIN: Duration = Duration::from_secs(1);
+/// The time allowed for reading the messages that were published for the runners, such as the start time.
+const TIME_TO_READ_MESSAGES: Duration = Duration::from_secs(1);
 
 /// `stages`: the stages to show. If it is empty, all of them are shown.
 pub async fn status(place: &PlaceOptions, stages: &[StageName]) -> Result<ExitReason, Error> {
-    if let Some((path, run)) = place.directory() {
-        let machine = Machine::open_existing(path, run)?;
-        // A directory does not show its stages. Usually, there is only this one.
+    if let Some((path, run_id)) = place.directory() {
+        // The runners are on this machine, and report through a directory (`--store`).
+        let machine = Machine::open_existing(path, run_id)?;
+        // Unlike a Job, a directory has no list of stages. Assume the usual case: a main test without warm-ups.
         let all_stages = [StageName::main()];
         show(machine, if stages.is_empty() { &all_stages } else { stages }).await?;
     } else {
-        let mut members = Vec::new();
-        for address in place.jobs()? {
-            let opened = Cluster::open(&address).await;
-            let cluster =
-                opened.map_err(|error| error.in_cluster(address.cluster.name.as_deref()))?;
-            members.push(Member { address, cluster });
-        }
-        let jobs = Jobs::new(members)?;
+        let jobs = open_jobs(place).await?;
         let all_stages = jobs.stages()?;
         show(jobs, if stages.is_empty() { &all_stages } else { stages }).await?;
     }
     Ok(ExitReason::Passed)
 }
 
+/// Connects to all Jobs of the run: one for each script in each cluster.
+async fn open_jobs(place: &PlaceOptions) -> Result<Jobs, Error> {
+    let mut members = Vec::new();
+    for address in place.jobs()? {
+        let cluster_name = address.cluster.name.as_deref();
+        let cluster = Cluster::open(&address)
+            .await
+            .map_err(|error| error.in_cluster(cluster_name))?;
+        members.push(Member { address, cluster });
+    }
+    Jobs::new(members)
+}
+
 async fn show(mut place: impl Place, stages: &[StageName]) -> Result<(), Error> {
     for stage in stages {
-        let mut snapshot = look_with_notices(&mut place, stage).await?;
+        let mut snapshot = complete_snapshot(&mut place, stage).await?;
         for runner in &mut snapshot.runners {
-            // The time on the runners' clocks is unknown. So no runner is shown as lost, however old its report is.
-            let earliest_renewal = None;
-            runner.update_status(earliest_renewal);
+            // Show no runner as lost because of an old report. Reports are dated by the runners' clocks, which may
+            // differ from this machine's.
+            let lost_if_reported_before = None;
+            runner.update_status(lost_if_reported_before);
         }
         let start = describe_start(&snapshot.published);
         let runners = progress::status_of_all(&snapshot.runners);
@@ -55,14 +63,14 @@ async fn show(mut place: impl Place, stages: &[StageName]) -> Result<(), Error> 
     Ok(())
 }
 
-/// Looks at a stage, and waits for its messages to the runners.
-pub async fn look_with_notices(
+/// Returns the current state of a stage: its runners, and the messages that were published for them.
+pub async fn complete_snapshot(
     place: &mut impl Place,
     stage: &StageName,
 ) -> Result<Snapshot, Error> {
-    // The first look at a stage only requests its messages, and the second one gets them.
+    // The first snapshot of a stage contains no messages, because `look` only starts reading them in the background.
     place.look(stage).await?;
-    sleep(NOTICES_WITHIN).await;
+    sleep(TIME_TO_READ_MESSAGES).await;
     place.look(stage).await
 }
 

@@ -20,7 +20,8 @@ use crate::stage::Supervisor;
 pub struct TrialRun {
     /// The part of the script's load that the runners have to generate.
     pub part: LoadPart,
-    /// The run ends early once the target answers as well as this. `None` if the test should run to its end.
+    /// Set if the run only waits for the target to recover from an overload: how well the target must respond for the
+    /// run to end early. `None` if the test should run to its end.
     recovery_goal: Option<RecoveryGoal>,
     /// Whether the target has reached the recovery goal.
     pub has_recovered: Cell<bool>,
@@ -70,9 +71,12 @@ impl Supervisor for TrialRun {
                 "the script has no thresholds to show when a load is too high: add one, such as --threshold \
                  'http_req_duration: p(95)<500'",
             )?;
-            let mistake =
-                format!("{} generates {} of the load, not {}", runner.name, load.part, self.part);
-            check(load.part == self.part, mistake)?;
+            // The parts can differ if the user's manifest sets TMINUS_LOAD itself.
+            check(
+                load.part == self.part,
+                format!("{} generates {} of the load, not {}", runner.name, load.part, self.part),
+            )?;
+
             self.has_arrival_rate.set(load.has_arrival_rate);
             let planned_seconds = load.planned_milliseconds.map(|ms| ms as f64 / 1000.0);
             self.planned_seconds.set(planned_seconds);
@@ -80,6 +84,7 @@ impl Supervisor for TrialRun {
         Ok(())
     }
 
+    /// Stops a run that has a recovery goal as soon as the target reaches it. Gives the reason only once.
     fn reason_to_stop(&self, runners: &[Runner]) -> Option<String> {
         let goal = self.recovery_goal?;
         if self.has_recovered.get() {
@@ -98,13 +103,14 @@ impl Supervisor for TrialRun {
 ///
 /// `version`: the version of the runner's tminus-agent.
 fn why_not_scalable(version: &str) -> String {
-    // Agents of 0.1 write no reports.
+    // Version 0.1 is too old as well, but cannot occur here, because it writes no status reports.
     let is_too_old = version.starts_with("0.2.") || version.starts_with("0.3.");
     if is_too_old {
         return format!(
             "has tminus-agent {version}, which cannot scale its load: --find-limit needs 0.4 or later"
         );
     }
+    // Newer agents scale the load with k6's execution segment, which they cannot do if the user has set one.
     "cannot scale its load: leave out --execution-segment, because --find-limit sets it".to_owned()
 }
 
@@ -112,34 +118,37 @@ fn why_not_scalable(version: &str) -> String {
 /// result can be used, even if some runners were lost.
 pub fn failure_of_run(summary: &Summary) -> Option<String> {
     if let Some(problem) = &summary.stage_problem {
-        // What happened to a runner says more than "not enough runners are left". `problems` contains a line for each
-        // kind of problem.
+        // The test failed as a whole, for example with "not enough runners are left". If the runners' own problems
+        // caused that, the first of them is more useful to the user.
         if problem.is_explained_by_runners
-            && let Some(problem_of_runners) = problems(summary).first()
+            && let Some(first_runner_problem) = problems(summary).first()
         {
-            return Some(problem_of_runners.clone());
+            return Some(first_runner_problem.clone());
         }
         return Some(problem.error.clone());
     }
-    let is_useless = match summary.reason {
-        // If a runner was stopped from outside, or if the script marked the test as failed, `search/judge.rs` decides
-        // what the result means. Otherwise, k6 itself failed, for example because it could not write a file.
-        ExitReason::Runner(code) => {
-            let meaning = ExitMeaning::of(code);
-            !meaning.was_stopped() && meaning != ExitMeaning::FailedByScript
-        }
-        // A report came from none of the runners, so the result cannot be trusted.
-        ExitReason::Invented => true,
-        // A failed threshold is what the search looks for.
-        _ => false,
-    };
-    if !is_useless {
+    if is_result_usable(summary.reason) {
         return None;
     }
-    // `Runner` and `Invented` always come from a finding about a runner.
-    let finding = summary.worst_finding()?;
-    // The line names all runners with the same finding, and their exit code.
-    Some(summary.line_of(finding))
+    // Describe the problem that determined the run's exit code, with the names of all runners that had it.
+    let problem = summary.worst_finding()?;
+    Some(summary.line_of(problem))
+}
+
+/// Whether the search can learn something from a run that ended for this reason.
+fn is_result_usable(reason: ExitReason) -> bool {
+    match reason {
+        // A runner exited with this code. The result still counts if the runner was stopped from outside, or if the
+        // script marked the test as failed. Any other code means that k6 itself failed.
+        ExitReason::Runner(code) => {
+            let meaning = ExitMeaning::of(code);
+            meaning.was_stopped() || meaning == ExitMeaning::FailedByScript
+        }
+        // Results were reported under a name that no runner has, so they may be forged.
+        ExitReason::Invented => false,
+        // This includes a failed threshold, which is what the search looks for.
+        _ => true,
+    }
 }
 
 #[cfg(test)]

@@ -1,4 +1,4 @@
-//! The NetworkPolicy rules with which `setup --egress` limits what the load tests' pods can reach.
+//! The NetworkPolicy rules for `tminus setup --egress`, which limit what the load tests' pods can reach.
 
 use k8s_openapi::api::core::v1::Service;
 use k8s_openapi::api::discovery::v1::EndpointSlice;
@@ -14,7 +14,7 @@ pub fn egress_rules(destinations: &[Destination], api_server_rule: Value) -> Val
     let mut peers = Vec::new();
     for destination in destinations {
         match destination {
-            // With `--egress any`, `setup` does not limit egress, and does not call this function.
+            // Cannot occur: with `--egress any`, the NetworkPolicy gets no egress rules at all.
             Destination::Any => {}
             Destination::Addresses(addresses) => peers.push(ip_block(&addresses.to_string())),
             Destination::Namespace(name) => {
@@ -28,13 +28,15 @@ pub fn egress_rules(destinations: &[Destination], api_server_rule: Value) -> Val
     for (protocol, port) in [("UDP", 53), ("TCP", 53), ("UDP", 5353), ("TCP", 5353), ("UDP", 123)] {
         ports.push(json!({"protocol": protocol, "port": port}));
     }
-    json!([{"ports": ports}, api_server_rule, {"to": peers}])
+    let dns_and_ntp_rule = json!({"ports": ports});
+    let destinations_rule = json!({"to": peers});
+    json!([dns_and_ntp_rule, api_server_rule, destinations_rule])
 }
 
 /// Returns the rule that lets pods reach the API server.
 ///
 /// Pods call the address of the Service `kubernetes`, which forwards them to the API server's own address. The rule
-/// contains both, because some networks compare it with the first address, and others with the second one.
+/// allows both addresses, because some network plugins apply it before the forwarding, and others after it.
 pub async fn find_api_server_rule(client: &Client) -> kube::Result<Value> {
     let services = Api::<Service>::namespaced(client.clone(), "default");
     let service = services.get("kubernetes").await?.spec.unwrap_or_default();
@@ -55,8 +57,8 @@ pub async fn find_api_server_rule(client: &Client) -> kube::Result<Value> {
     let mut peers = Vec::new();
     for address in addresses {
         let is_ipv6 = address.contains(':');
-        let bits = if is_ipv6 { 128 } else { 32 };
-        peers.push(ip_block(&format!("{address}/{bits}")));
+        let prefix_length = if is_ipv6 { 128 } else { 32 };
+        peers.push(ip_block(&format!("{address}/{prefix_length}")));
     }
     Ok(json!({"to": peers, "ports": ports}))
 }

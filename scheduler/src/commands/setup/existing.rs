@@ -1,4 +1,7 @@
-//! Finds out what already exists in a cluster, so that `setup` leaves it as it is.
+//! Finds out what already exists in a cluster, so that `tminus setup` leaves it as it is.
+//!
+//! `tminus setup` creates two namespaces: one for the load tests, and one for the service account of the CI pipeline
+//! that starts them. Up to version 0.4, the pipeline had its account in the load tests' namespace: the "old account".
 
 use std::fmt::Debug;
 use std::time::Duration;
@@ -18,7 +21,7 @@ use crate::manifest::{AGENT_ACCOUNT, is_role_of_older_version};
 const PIPELINE_BINDING: &str = "tminus-pipeline";
 /// How long to wait for the API server to list what exists. The time includes a login, for which the kubeconfig may
 /// start a program.
-const ANSWERED_WITHIN: Duration = Duration::from_secs(30);
+const LOOKUP_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// What already exists in the cluster.
 #[derive(Default)]
@@ -27,23 +30,25 @@ pub struct Existing {
     pub has_namespace: bool,
     /// Whether that namespace has the label [`POD_SECURITY`].
     pub has_pod_security: bool,
-    /// Whether that namespace has the quota for Leases.
+    /// Whether that namespace has the quota that limits the number of Leases, which hold the runners' status reports.
     pub has_quota: bool,
     pub has_pipeline_namespace: bool,
-    /// Whether the pipeline's namespace exists, and has no quota that forbids pods.
+    /// Whether the pipeline's namespace exists, and has no quota that forbids pods. A pod there could use the
+    /// pipeline's account.
     pub pipeline_may_have_pods: bool,
-    /// Whether the runners have a Role that `setup` must not replace, because it may have been changed on purpose.
+    /// Whether the runners have a Role that must not be replaced, because it may have been changed on purpose.
     pub keeps_agent_role: bool,
-    /// Whether [`RUN_BINDING`], or its equivalent in 0.4, was deleted.
+    /// Whether an administrator deleted the RoleBinding that lets the pipeline create Jobs.
     pub lacks_run_binding: bool,
-    /// Whether [`OLD_PIPELINE`] is a Role from 0.2 or 0.3, which lets the old account create Jobs. Today's Role does
-    /// not allow that.
+    /// Whether the old account's Role allows creating Jobs, as it did in versions 0.2 and 0.3. Later versions have a
+    /// separate Role for that.
     pub old_role_creates_jobs: bool,
 }
 
-/// Asks the cluster what exists. Fails without an answer, because the manifest could replace something by mistake.
+/// Asks the cluster what exists. Fails if the cluster does not respond, because the manifest that `tminus setup` prints
+/// could then replace existing objects.
 pub async fn find_existing(client: &Client, namespace: &str) -> Result<Existing, Error> {
-    match timeout(ANSWERED_WITHIN, look_up(client, namespace)).await {
+    match timeout(LOOKUP_TIMEOUT, look_up(client, namespace)).await {
         Ok(existing) => Ok(existing?),
         Err(_too_late) => {
             let why = "the API server did not list the existing objects in time, and without that list tminus could \
@@ -63,13 +68,16 @@ async fn look_up(client: &Client, namespace: &str) -> kube::Result<Existing> {
 
     let has_pipeline_namespace = exists(&namespaces, &pipeline_namespace).await?;
     let pipeline_forbids_pods = exists_with(&pipeline_quotas, QUOTA, forbids_pods).await?;
-    // If the user cannot read the Role, no account gets permissions because of it.
+    // Treat an unreadable Role as missing, so that the old account gets no permissions based on a guess.
     let old_role = roles.get_opt(OLD_PIPELINE).await.unwrap_or_default();
     let old_role_creates_jobs = old_role.as_ref().is_some_and(creates_jobs);
-    // `setup` creates both RoleBindings of an account. If only the first one exists, the other was deleted.
-    let was_taken_away =
+    // `tminus setup` gives the pipeline two RoleBindings: one to start load tests, and the "run binding" to create
+    // Jobs. If only the first one exists, the run binding was deleted.
+    let is_run_binding_deleted =
         exists(&bindings, PIPELINE_BINDING).await? && !exists(&bindings, RUN_BINDING).await?;
-    let was_taken_away_before_0_5 = !old_role_creates_jobs
+    // The same check for the old account, whose RoleBindings are named after their Roles. If its own Role allows
+    // creating Jobs, it never had a run binding.
+    let is_old_run_binding_deleted = !old_role_creates_jobs
         && exists(&bindings, OLD_PIPELINE).await?
         && !exists(&bindings, RUN_ROLE).await?;
     Ok(Existing {
@@ -79,7 +87,7 @@ async fn look_up(client: &Client, namespace: &str) -> kube::Result<Existing> {
         has_pipeline_namespace,
         pipeline_may_have_pods: has_pipeline_namespace && !pipeline_forbids_pods,
         keeps_agent_role: exists_with(&roles, AGENT_ACCOUNT, is_role_to_keep).await?,
-        lacks_run_binding: was_taken_away || was_taken_away_before_0_5,
+        lacks_run_binding: is_run_binding_deleted || is_old_run_binding_deleted,
         old_role_creates_jobs,
     })
 }
@@ -94,8 +102,8 @@ where
 
 /// Whether an object with this name exists and meets `condition`.
 ///
-/// Also true if the user is not allowed to read the object. Then `setup` does not try to create or change it, because
-/// the user has no permission for that either.
+/// Also true if the user is not allowed to read the object. `tminus setup` then leaves the object alone, which is right
+/// because such a user cannot create or change it either.
 async fn exists_with<K>(
     objects: &Api<K>,
     name: &str,
@@ -112,19 +120,22 @@ where
     }
 }
 
-/// Whether `setup` leaves a Role of the runners as it is. A Role from an older version is replaced, because it gives
+/// Whether to leave the runners' existing Role as it is. A Role from an older version is replaced, because it gives
 /// the runners too few permissions.
 fn is_role_to_keep(role: &Role) -> bool {
     !is_role_of_older_version(&json!(role.rules))
 }
 
 fn creates_jobs(role: &Role) -> bool {
-    let mut rules = role.rules.iter().flatten();
-    rules.any(|rule| {
-        let resources = rule.resources.iter().flatten();
-        let has_jobs = resources.into_iter().any(|resource| resource == "jobs");
-        has_jobs && rule.verbs.iter().any(|verb| verb == "create")
-    })
+    for rule in role.rules.iter().flatten() {
+        let resources = rule.resources.as_deref().unwrap_or_default();
+        let is_about_jobs = resources.iter().any(|resource| resource == "jobs");
+        let allows_create = rule.verbs.iter().any(|verb| verb == "create");
+        if is_about_jobs && allows_create {
+            return true;
+        }
+    }
+    false
 }
 
 fn has_pod_security(namespace: &Namespace) -> bool {
