@@ -1,5 +1,7 @@
-//! Runners on this machine. They share a directory with this program, which contains their reports and the scheduler's
-//! notices.
+//! Runners on this machine. Each runner is an agent (a tminus-agent process) that starts and controls one k6.
+//!
+//! The agents communicate with `tminus` through a shared directory. It contains their status reports, and the notices:
+//! messages from `tminus`, such as the start time.
 
 mod job_control;
 mod local_agent;
@@ -34,15 +36,16 @@ pub struct Machine {
     /// The directory shared with the runners.
     store: directory::Store,
     notices: Notices,
-    /// The agents that `local` started. Empty for `start --store`, where the agents are started separately.
+    /// The agents that `tminus local` started, grouped by script. Empty for commands with `--store`, where the user
+    /// starts the agents.
     agents: Vec<Agent>,
     /// The directory with the agents' logs, as the user named it.
     log_folder: PathBuf,
-    /// Whether the terminal shows all of k6's output: there is one runner, and no search for the highest load.
-    prints_k6: bool,
+    /// Whether the terminal shows all of k6's output. True if there is only one runner, and no `--find-limit`.
+    shows_all_k6_output: bool,
     /// The format of the run's result on standard output.
     result_format: Output,
-    /// The shared directory if `local` created it. It is removed when this value is dropped.
+    /// The shared directory if `tminus local` created it. It is removed when this value is dropped.
     temporary_directory: Option<TempDir>,
 }
 
@@ -57,13 +60,13 @@ impl Machine {
             notices,
             agents: Vec::new(),
             log_folder: PathBuf::new(),
-            prints_k6: false,
+            shows_all_k6_output: false,
             result_format: Output::Text,
             temporary_directory: None,
         })
     }
 
-    /// Opens a run's shared directory. Fails if neither an agent nor another scheduler has created it.
+    /// Opens a run's shared directory. Fails if neither an agent nor another `tminus` process has created it.
     pub fn open_existing(path: &Path, run: &str) -> Result<Self, Error> {
         let mistake = format!("there is no run {run} in {}", path.display());
         check(path.join(run).exists(), mistake)?;
@@ -78,15 +81,15 @@ impl Machine {
         }
     }
 
-    /// How a runner's command failed after its k6 passed. Call this after the agents have exited.
+    /// Finds a runner whose k6 passed, but whose command then failed, such as an `npm run load` that also uploads a
+    /// file. Call this after the agents have exited.
     pub fn failure_after_k6(&mut self, runners: &[Runner]) -> Option<(RunnerName, RunnerEnd)> {
         for agent in &mut self.agents {
-            agent.note_end();
+            agent.check_for_exit();
             let runner = runners.iter().find(|runner| runner.name == agent.runner);
             let report = runner.and_then(|runner| runner.report.as_ref());
-            if report.is_some_and(|report| report.exit_code == Some(0))
-                && let Some(end) = agent.failure_after_k6()
-            {
+            let has_k6_passed = report.is_some_and(|report| report.exit_code == Some(0));
+            if has_k6_passed && let Some(end) = agent.failure_after_k6() {
                 return Some((agent.runner.clone(), end));
             }
         }
@@ -104,7 +107,7 @@ impl Machine {
         job_control::follow_terminal(processes)
     }
 
-    /// Kills a lost runner's agent. If it is still running, it hangs or is suspended.
+    /// Kills the agent of a runner that stopped reporting, in case its process hangs or is suspended.
     pub async fn kill_agent(&mut self, runner: &RunnerName) {
         for agent in &mut self.agents {
             if agent.runner == *runner {
@@ -120,28 +123,27 @@ impl Machine {
         }
     }
 
-    /// Copies the runners' output to their logs. Shows on the terminal what plain k6 would show there: all of it if
-    /// there is only one runner, and otherwise k6's messages about the test.
+    /// Copies the runners' new output to their logs, and shows some of it on the terminal: all of it if
+    /// `shows_all_k6_output` is set, and otherwise only what k6 logs before the test starts.
+    ///
+    /// `published`: the notices, which contain the start time once there is one.
     pub fn show_output(&mut self, published: &Published) {
-        let prints_k6 = self.prints_k6;
-        let load_has_begun = match &published.plan {
+        let has_test_started = match &published.plan {
             Some(plan) => plan.start_at <= Utc::now(),
             None => false,
         };
-        let mut scripts_shown = HashSet::new();
+        let mut seen_scripts = HashSet::new();
         for agent in &mut self.agents {
             let NewLines { stdout, logged_by_k6 } = agent.output.copy_to_log();
-            if prints_k6 {
+            let is_first_runner_of_script = seen_scripts.insert(agent.script.clone());
+            if self.shows_all_k6_output {
                 show(&stdout, self.result_format);
-            }
-            // Show only the messages of each script's first runner until the test begins, because they are the same in
-            // all of its runners, such as that a flag replaces the script's scenarios.
-            let is_first_of_script = scripts_shown.insert(agent.script.clone());
-            let speaks_for_all = is_first_of_script && !load_has_begun;
-            if prints_k6 || speaks_for_all {
                 progress_line::write_error_text(&logged_by_k6);
-            } else if load_has_begun && !logged_by_k6.is_empty() {
-                agent.log_has_unshown_text = true;
+            } else if has_test_started {
+                agent.log_has_unshown_text |= !logged_by_k6.is_empty();
+            } else if is_first_runner_of_script {
+                // Before the test, all runners of a script log the same warnings, so one runner's are enough.
+                progress_line::write_error_text(&logged_by_k6);
             }
         }
     }
@@ -151,7 +153,7 @@ impl Machine {
 fn show(stdout: &[u8], result_format: Output) {
     match result_format {
         Output::Text => terminal::print(&String::from_utf8_lossy(stdout)),
-        // A program reads standard output, and expects nothing there except the result.
+        // Use standard error, because standard output must contain only the JSON result.
         Output::Json => progress_line::write_error_text(stdout),
     }
 }
@@ -174,6 +176,7 @@ impl Place for Machine {
                 // All runners have the same script.
                 continue;
             };
+            // Count each script's runners. The agents of one script are next to each other.
             match scripts.last_mut() {
                 Some(script) if script.name == *name => script.wanted += 1,
                 _ => scripts.push(Script { name: name.clone(), wanted: 1 }),
@@ -182,41 +185,45 @@ impl Place for Machine {
         scripts
     }
 
+    /// Shows k6's last output. Returns a text that names the logs with output that the terminal has not shown.
     fn finish_output(&mut self) -> Option<String> {
+        // Pass no start time, so that k6's last messages are shown like those before the test: once for each script.
         self.show_output(&Published::default());
-        if self.prints_k6
-            && let [only] = &mut self.agents[..]
+        if self.shows_all_k6_output
+            && let [only_agent] = &mut self.agents[..]
         {
-            show(&only.output.take_unfinished_line(), self.result_format);
+            show(&only_agent.output.take_unfinished_line(), self.result_format);
         }
-        let mut names = Vec::new();
+        let mut unshown_logs = Vec::new();
         for agent in &self.agents {
             if agent.log_has_unshown_text {
-                names.push(format!("{}.log", agent.runner));
+                unshown_logs.push(format!("{}.log", agent.runner));
             }
         }
-        if names.is_empty() {
+        if unshown_logs.is_empty() {
             return None;
         }
-        let are_all = names.len() == self.agents.len();
-        let logs = match self.agents[0].script {
-            None if are_all => "runner-*.log".to_owned(),
-            Some(_) if are_all => "*.log".to_owned(),
-            _ => names.join(", "),
+        let has_several_scripts = self.agents[0].script.is_some();
+        // With several scripts, runners are named after their scripts, so their logs have no common prefix.
+        let all_logs = if has_several_scripts { "*.log" } else { "runner-*.log" };
+        let logs = if unshown_logs.len() == self.agents.len() {
+            all_logs.to_owned()
+        } else {
+            unshown_logs.join(", ")
         };
         Some(format!("{logs} in {}", self.log_folder.display()))
     }
 
     fn has_stages(&self) -> bool {
-        let was_started_by_local = !self.agents.is_empty();
-        !was_started_by_local
+        // `tminus local` runs only the main test. Agents that the user starts can run warm-ups too.
+        self.agents.is_empty()
     }
 
     async fn look(&mut self, stage: &StageName) -> Result<Snapshot, Error> {
         // Check the processes before reading the reports, because an agent writes its last report before it exits. This
         // way, the last report of each process that has exited is included.
         for agent in &mut self.agents {
-            agent.note_end();
+            agent.check_for_exit();
         }
         let reports = self.store.reports(stage)?;
         let published = self.notices.of_stage(stage);
@@ -232,18 +239,19 @@ impl Place for Machine {
         for report in reports {
             let name = report.runner.clone();
             let agent = self.agents.iter().find(|agent| agent.runner == name);
-            let status = match agent {
+            // This is only the status of the process. The caller refines it with what the report says.
+            let process_status = match agent {
                 Some(agent) => agent.status(),
-                // This agent was started separately, so nothing is known about its process.
+                // The user started this agent, so its process is unknown. Assume the status of one that is running.
                 None => Status::Waiting(Waiting::NoReport),
             };
-            runners.push(Runner::new(&name, Some(Arc::new(report)), status));
+            runners.push(Runner::new(&name, Some(Arc::new(report)), process_status));
         }
         for runner in &mut runners {
             let agent = self.agents.iter().find(|agent| agent.runner == runner.name);
             runner.script = agent.and_then(|agent| agent.script.clone());
         }
-        // Sort by the length of the name first, because runner-10 comes after runner-9.
+        // Within each script, shorter names come first, so that runner-9 is before runner-10.
         runners.sort_by_cached_key(|runner| {
             (runner.script.clone(), runner.name.len(), runner.name.clone())
         });

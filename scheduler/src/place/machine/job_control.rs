@@ -1,5 +1,6 @@
-//! Makes the runners follow the terminal, which sends them no signals, because each has its own process group. Ctrl-Z
-//! pauses the test until `fg`, and the test ends when the terminal is closed.
+//! Job control for `tminus local`: Ctrl-Z pauses the test until `fg`, and closing the terminal ends it.
+//!
+//! The terminal's signals do not reach the runners by themselves, because each runner has its own process group.
 
 use std::future::pending;
 use std::io;
@@ -13,18 +14,21 @@ use tokio::signal::unix::{SignalKind, signal};
 
 use super::local_agent::signal_with_children;
 
-/// `agents`: the processes that `local` started. Never returns.
+/// Reacts to Ctrl-Z and to a closed terminal. Never returns.
+///
+/// `agents`: the runners' tminus-agent processes, each of which has started a k6.
 pub async fn follow_terminal(agents: Vec<Pid>) {
-    tokio::join!(follow_ctrl_z(agents), end_when_output_is_closed());
+    tokio::join!(follow_ctrl_z(agents), end_when_stderr_is_closed());
 }
 
 async fn follow_ctrl_z(agents: Vec<Pid>) {
-    let stop = SignalKind::from_raw(Signal::SIGTSTP as i32);
-    let Ok(mut stops) = signal(stop) else {
+    let ctrl_z = SignalKind::from_raw(Signal::SIGTSTP as i32);
+    let Ok(mut ctrl_z_presses) = signal(ctrl_z) else {
+        // Without a handler, Ctrl-Z pauses only this process.
         return;
     };
     loop {
-        stops.recv().await;
+        ctrl_z_presses.recv().await;
         for agent in &agents {
             signal_with_children(*agent, Signal::SIGSTOP);
         }
@@ -36,19 +40,23 @@ async fn follow_ctrl_z(agents: Vec<Pid>) {
     }
 }
 
-/// Ends this run, as closing the terminal would, once standard error is closed: by a lost `ssh` connection, or a
-/// cancelled pipeline. `tminus local … | head` closes only standard output, and the test continues.
-async fn end_when_output_is_closed() {
-    if wait_until_closed().await.is_ok() {
+/// Ends the run when standard error is closed, for example by a lost `ssh` connection or a cancelled pipeline.
+///
+/// Standard output is not watched, because the test should continue after `tminus local … | head`.
+async fn end_when_stderr_is_closed() {
+    if wait_until_stderr_is_closed().await.is_ok() {
+        // A terminal sends the same signal when it is closed, and `tminus` then aborts the run.
         let _ = raise(Signal::SIGHUP);
     }
-    // Standard error is a file, which is never closed.
+    // There is nothing more to watch, but `follow_terminal` must not return.
     pending().await
 }
 
-async fn wait_until_closed() -> io::Result<()> {
-    let copy = io::stderr().as_fd().try_clone_to_owned()?;
-    let pipe = Sender::from_owned_fd_unchecked(copy)?;
+/// Fails at once if standard error cannot be watched, for example because it is a regular file.
+async fn wait_until_stderr_is_closed() -> io::Result<()> {
+    let stderr = io::stderr().as_fd().try_clone_to_owned()?;
+    let pipe = Sender::from_owned_fd_unchecked(stderr)?;
+    // The writing end of a pipe reports an error as soon as its reader is gone.
     pipe.ready(Interest::ERROR).await?;
     Ok(())
 }

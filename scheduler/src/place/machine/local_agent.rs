@@ -1,4 +1,7 @@
-//! An agent that `local` started, as a child of this process.
+//! An agent that `tminus local` started as a child process.
+//!
+//! Each runner has one agent, which runs the user's command: `k6 run`, or one that starts k6, such as `npm run load`.
+//! For the latter, the agent puts itself on the PATH under the name `k6`, so that it can control the real k6.
 
 use std::env;
 use std::fs;
@@ -29,18 +32,18 @@ pub struct Agent {
     pub log_has_unshown_text: bool,
     /// The file that the agent writes its reason for exiting to.
     pub termination_log: PathBuf,
-    /// `None` until `note_end` finds that the process has exited.
+    /// `None` until `check_for_exit` finds that the process has exited.
     pub end: Option<RunnerEnd>,
 }
 
 impl Agent {
     /// Records the end of the process if it has exited since the last call.
-    pub fn note_end(&mut self) {
+    pub fn check_for_exit(&mut self) {
         if self.end.is_none()
             && let Ok(Some(status)) = self.process.try_wait()
         {
             let code = exit::code_of(status);
-            // The reason is in the runner's last report.
+            // The exit status gives no reason. The agent sends that in its last status report.
             self.end = Some(RunnerEnd { code, reason: None, at: Some(Utc::now()) });
         }
     }
@@ -51,7 +54,8 @@ impl Agent {
             // The agent has exited, and its k6 with it.
             return;
         };
-        // The kernel ends k6 together with its agent, but not a k6 that was started by a shell script or by another k6.
+        // Kill all descendants too. The kernel ends only a direct child together with the agent, but k6 may have been
+        // started indirectly, for example by a shell script.
         signal_with_children(Pid::from_raw(id.cast_signed()), Signal::SIGKILL);
         // An error means that the agent has already exited.
         let _ = self.process.kill().await;
@@ -61,6 +65,7 @@ impl Agent {
     pub fn status(&self) -> Status {
         match &self.end {
             Some(end) => Status::Ended(end.clone()),
+            // The process is running, and only a status report can show more than that.
             None => Status::Waiting(Waiting::NoReport),
         }
     }
@@ -70,7 +75,8 @@ impl Agent {
     pub fn failure_after_k6(&self) -> Option<RunnerEnd> {
         let mut end = self.end.clone()?;
         let termination_log = fs::read_to_string(&self.termination_log).unwrap_or_default();
-        if termination_log.contains(exit::DOES_NOT_REPEAT) {
+        let was_second_test_refused = termination_log.contains(exit::DOES_NOT_REPEAT);
+        if was_second_test_refused {
             let reason = "the command starts k6 more than once, and only its first test ran: run `tminus local` once for \
                           each test";
             end.code = exit::INCOMPLETE;
@@ -90,7 +96,7 @@ impl Agent {
         let mut status = self.status();
         if let Status::Ended(end) = &mut status {
             if end.code == 0 {
-                // A command such as `npm run load` exited successfully, but no agent was started in place of k6.
+                // The user's command succeeded, but it cannot have started `k6`, or there would be a report.
                 end.code = exit::USAGE;
                 let log = self.log.display();
                 end.reason = Some(format!(
@@ -103,7 +109,8 @@ impl Agent {
         status
     }
 
-    /// Why the agent exited, in its own words. If no agent was started, the log's last line usually explains it.
+    /// Why the process exited: the reason that the agent wrote to its termination log, or else the last line of the
+    /// runner's log, which is usually the error message of the user's command.
     fn logged_reason(&self) -> String {
         let termination_log = fs::read_to_string(&self.termination_log).unwrap_or_default();
         if let Some(reason) = termination_log.lines().next() {
@@ -111,8 +118,8 @@ impl Agent {
         }
         let log = fs::read(&self.log).unwrap_or_default();
         let log = String::from_utf8_lossy(&log);
-        // k6 prints this if it was started by its path. Search for it, because the program that started k6 may have
-        // logged its own failure after it.
+        // If the command bypasses the agent by starting k6 with a path, the agent makes k6 fail with this message.
+        // Search the whole log, because the command may have logged its own failure afterwards.
         if log.contains(NEEDS_PLAIN_NAME) {
             return format!("{NEEDS_PLAIN_NAME}. Write `k6`, and add its directory to the PATH");
         }
@@ -157,11 +164,11 @@ pub fn agent_program(named_by_user: Option<&PathBuf>) -> PathBuf {
     if let Some(program) = named_by_user {
         return program.clone();
     }
-    // If the path is unknown because there is no /proc, use one that has no agent next to it.
+    // `current_exe` fails without /proc. The fallback path then does not exist, so the search goes on to the PATH.
     let this_program = env::current_exe().unwrap_or("/proc/self/exe".into());
-    let beside = this_program.with_file_name(PROGRAM);
-    if beside.is_file() {
-        return beside;
+    let next_to_this_program = this_program.with_file_name(PROGRAM);
+    if next_to_this_program.is_file() {
+        return next_to_this_program;
     }
     for folder in env::split_paths(&env::var_os("PATH").unwrap_or_default()) {
         let program = folder.join(PROGRAM);
@@ -170,5 +177,5 @@ pub fn agent_program(named_by_user: Option<&PathBuf>) -> PathBuf {
             return program;
         }
     }
-    beside
+    next_to_this_program
 }

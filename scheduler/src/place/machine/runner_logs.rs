@@ -1,8 +1,9 @@
 //! The output of the runners of `tminus local`. Each runner has a log with all of it.
 //!
-//! A runner is k6 with its agent. The agent writes to two files:
-//! - its standard output contains k6's standard output,
-//! - its standard error contains k6's log and the agent's own.
+//! A runner is an agent (a tminus-agent process) with the k6 that it started. The agent's two output streams go to
+//! temporary files, and this module merges them into the log:
+//! - standard output contains k6's standard output,
+//! - standard error contains k6's log, and the agent's own log as JSON lines.
 
 use std::collections::BTreeMap;
 use std::env;
@@ -20,7 +21,7 @@ use serde_json::Value;
 const ESCAPE: u8 = 0x1b;
 
 pub struct RunnerOutput {
-    /// The runner's log, for people.
+    /// The log file that the user reads.
     log: File,
     stdout: GrowingFile,
     stderr: GrowingFile,
@@ -28,7 +29,7 @@ pub struct RunnerOutput {
     wants_json: bool,
 }
 
-/// What a runner has written since the last look.
+/// What k6 has written since the last call of [`RunnerOutput::copy_to_log`].
 pub struct NewLines {
     /// k6's standard output.
     pub stdout: Vec<u8>,
@@ -43,10 +44,10 @@ pub struct Streams {
 }
 
 impl RunnerOutput {
-    /// Creates the two files that a runner's agent writes to. They have no names, and are stored where the logs are,
-    /// because there is enough room.
+    /// Creates the two unnamed temporary files that a runner's agent writes to.
     ///
-    /// `log`: the runner's empty log.
+    /// - `log`: the runner's empty log.
+    /// - `folder`: the directory with the logs. The temporary files go there too, because they need as much room.
     pub fn create(log: File, folder: &Path) -> io::Result<(Self, Streams)> {
         let streams = Streams {
             stdout: tempfile::tempfile_in(folder)?,
@@ -65,22 +66,23 @@ impl RunnerOutput {
     pub fn copy_to_log(&mut self) -> NewLines {
         let stdout = self.stdout.new_lines();
         let mut logged_by_k6 = Vec::new();
-        let mut new_text = text_for_log(&stdout);
+        let mut text_to_log = without_terminal_effects(&stdout);
         let stderr = self.stderr.new_lines();
         for line in stderr.split_inclusive(|byte| *byte == b'\n') {
             let Some(agent_line) = AgentLine::read(line) else {
-                new_text.extend(line);
+                // k6 wrote this line.
+                text_to_log.extend(line);
                 logged_by_k6.extend(line);
                 continue;
             };
             if self.wants_json {
-                new_text.extend(line);
+                text_to_log.extend(line);
             } else {
-                new_text.extend(agent_line.text().bytes());
+                text_to_log.extend(agent_line.text().bytes());
             }
         }
         // If the disk is full, the test continues without its log.
-        let _ = self.log.write_all(&new_text);
+        let _ = self.log.write_all(&text_to_log);
         NewLines { stdout, logged_by_k6 }
     }
 
@@ -93,8 +95,8 @@ impl RunnerOutput {
     }
 }
 
-/// k6's output without what it adds on a terminal: colours, and its progress ten times a second.
-fn text_for_log(stdout: &[u8]) -> Vec<u8> {
+/// Removes what k6 adds to its output for a terminal: colours and progress bars.
+fn without_terminal_effects(stdout: &[u8]) -> Vec<u8> {
     let mut text = Vec::new();
     for line in stdout.split_inclusive(|byte| *byte == b'\n') {
         if is_progress(line) {
@@ -112,31 +114,33 @@ fn text_for_log(stdout: &[u8]) -> Vec<u8> {
 /// A file that another process is still writing to.
 struct GrowingFile {
     file: File,
-    /// How many bytes have been read. The file's own position is where the other process writes.
-    read: u64,
+    /// Where the next read begins. The file's own position cannot be used, because the writing process shares it.
+    read_position: u64,
     /// The beginning of a line that was not complete yet.
     unfinished_line: Vec<u8>,
 }
 
 impl GrowingFile {
     fn new(file: &File) -> io::Result<Self> {
-        Ok(Self { file: file.try_clone()?, read: 0, unfinished_line: Vec::new() })
+        Ok(Self { file: file.try_clone()?, read_position: 0, unfinished_line: Vec::new() })
     }
 
     /// Returns the lines that were completed since the last call.
     fn new_lines(&mut self) -> Vec<u8> {
         let mut lines = mem::take(&mut self.unfinished_line);
         let mut buffer = [0; 8192];
-        // If reading fails, the next call continues from the same position.
-        while let Ok(length @ 1..) = self.file.read_at(&mut buffer, self.read) {
+        // Read to the end of the file. If reading fails, the next call continues from the same position.
+        while let Ok(length) = self.file.read_at(&mut buffer, self.read_position)
+            && length > 0
+        {
             lines.extend(&buffer[..length]);
-            self.read += length as u64;
+            self.read_position += length as u64;
         }
-        let end = match lines.iter().rposition(|byte| *byte == b'\n') {
+        let end_of_complete_lines = match lines.iter().rposition(|byte| *byte == b'\n') {
             Some(last_line_break) => last_line_break + 1,
             None => 0,
         };
-        self.unfinished_line = lines.split_off(end);
+        self.unfinished_line = lines.split_off(end_of_complete_lines);
         lines
     }
 }
@@ -153,7 +157,7 @@ struct AgentLine {
 impl AgentLine {
     /// Parses a line. `None` if k6 wrote it.
     fn read(line: &[u8]) -> Option<Self> {
-        // Parse only lines that can be JSON, because k6 may log very many.
+        // Check the first byte before parsing, because k6 may log a great many lines.
         if line.starts_with(b"{") {
             serde_json::from_slice(line).ok()
         } else {

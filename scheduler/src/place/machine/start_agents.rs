@@ -1,4 +1,5 @@
-//! Starts the agents of `tminus local`. Each agent then starts its k6 in the user's directory.
+//! Starts the agents of `tminus local`: one tminus-agent process for each runner. Each agent then starts its k6 in the
+//! user's working directory.
 
 use std::ffi::OsString;
 use std::fs::{self, Permissions};
@@ -20,17 +21,20 @@ use crate::cli::{LocalOptions, LocalScript, is_script};
 use crate::error::{Error, on_file};
 use crate::output_folder::OutputFolder;
 
-/// The run's name in the directory that the agents share. It can be constant, because each run of `local` has its own
-/// directory.
-const RUN: &str = "run";
+/// The run's ID, which is the name of its subdirectory in the directory that the agents share. It can be constant,
+/// because each `tminus local` creates its own shared directory.
+const RUN_ID: &str = "run";
 
 impl Machine {
-    /// Starts the agents of a new run. Their logs go to `directory`, which the user named as `log_folder`.
+    /// Starts the agents of a new run.
+    ///
+    /// - `log_directory`: where the runners' logs go, as an absolute path.
+    /// - `displayed_log_path`: the same directory as the user wrote it, for messages.
     pub fn start_agents(
         options: &LocalOptions,
         scripts: &[LocalScript],
-        directory: &OutputFolder,
-        log_folder: PathBuf,
+        log_directory: &OutputFolder,
+        displayed_log_path: PathBuf,
     ) -> Result<Self, Error> {
         let program = agent_program(options.agent.as_ref());
         let agent_program = absolute(&program).map_err(on_file(&program))?;
@@ -38,22 +42,21 @@ impl Machine {
         fs::metadata(&agent_program).map_err(agent_error(&agent_program))?;
 
         // If the results cannot be written, the user should know that before the test.
-        check_writable(directory, "--dir")?;
+        check_writable(log_directory, "--dir")?;
         if let Some(results) = &options.stage.results {
             check_writable(results, "--results")?;
         }
 
-        let path = directory.path();
-        let shared_directory = shared_directory(&path)?;
-        let mut machine = Self::open(shared_directory.path(), RUN)?;
+        let shared_directory = create_shared_directory(&log_directory.path())?;
+        let mut machine = Self::open(shared_directory.path(), RUN_ID)?;
         let names: Vec<String> = scripts
             .iter()
             .map(|script| name_of_test(&script.command))
             .collect();
         machine.test_name = names.join(", ");
-        machine.log_folder = log_folder;
-        let all_runners = scripts.iter().map(|script| script.runners).sum();
-        machine.prints_k6 = all_runners == 1 && options.limit.find_limit.is_none();
+        machine.log_folder = displayed_log_path;
+        let total_runners = scripts.iter().map(|script| script.runners).sum();
+        machine.shows_all_k6_output = total_runners == 1 && options.limit.find_limit.is_none();
         machine.result_format = options.stage.output;
         for script in scripts {
             let launcher = Launcher {
@@ -61,8 +64,8 @@ impl Machine {
                 agent_program: &agent_program,
                 standard_input: read_standard_input(&script.command, shared_directory.path())?,
                 script,
-                all_runners,
-                directory,
+                total_runners,
+                log_directory,
                 shared_directory: shared_directory.path(),
             };
             for index in 0..script.runners {
@@ -75,22 +78,26 @@ impl Machine {
     }
 }
 
-/// Creates the directory that a run's agents share. It is in the system's directory for temporary files, because users'
-/// directories may not support hard links and pipes. If there is none, it is in `folder`.
-fn shared_directory(folder: &Path) -> Result<TempDir, Error> {
+/// Creates the directory through which `tminus` and the agents communicate.
+///
+/// It goes into the system's temporary directory, because the agents need hard links and named pipes, which the user's
+/// file system may not support. If that fails, it goes into `fallback`.
+fn create_shared_directory(fallback: &Path) -> Result<TempDir, Error> {
     let directory = TempDir::with_prefix("tminus-")
-        .or_else(|_no_such_directory| TempDir::with_prefix_in(".run-", folder))
-        .map_err(on_file(folder))?;
+        .or_else(|_no_such_directory| TempDir::with_prefix_in(".run-", fallback))
+        .map_err(on_file(fallback))?;
     let path = directory.path();
-    let is_root = fs::metadata(path).is_ok_and(|metadata| metadata.uid() == 0);
-    if is_root {
-        // `sudo -u load k6 run` starts k6 as another user, who needs access to the pipe for its samples.
+    let is_owned_by_root = fs::metadata(path).is_ok_and(|metadata| metadata.uid() == 0);
+    if is_owned_by_root {
+        // Root's command may start k6 as another user, as in `sudo -u load k6 run`. Let other users enter the
+        // directory, because k6 writes its metric samples to a named pipe there.
         fs::set_permissions(path, Permissions::from_mode(0o711)).map_err(on_file(path))?;
     }
     Ok(directory)
 }
 
-/// Reads standard input if k6 should read its script from there, as in `k6 run -`.
+/// If k6 should read its script from standard input, as in `k6 run -`, copies that input to a file in `folder`, so that
+/// every runner can read it.
 fn read_standard_input(command: &[OsString], folder: &Path) -> Result<StandardInput, Error> {
     if command.iter().any(|word| word == "-") {
         StandardInput::read(folder).map_err(on_file("standard input"))
@@ -101,7 +108,7 @@ fn read_standard_input(command: &[OsString], folder: &Path) -> Result<StandardIn
 
 /// Creates a directory if it does not exist, and fails if no file can be created in it.
 ///
-/// `option`: the option that selects another directory.
+/// `option`: the command-line option that sets this directory, for the error message.
 fn check_writable(folder: &OutputFolder, option: &str) -> Result<(), Error> {
     let path = folder.path();
     // The file has no name, and disappears at once.
@@ -117,13 +124,11 @@ fn check_writable(folder: &OutputFolder, option: &str) -> Result<(), Error> {
 /// The script's name without its directory, or the last word of a command such as `npm run load`.
 fn name_of_test(command: &[OsString]) -> String {
     let script = command.iter().find(|word| is_script(word));
-    let Some(name) = script
-        .or(command.last())
-        .and_then(|path| Path::new(path).file_name())
-    else {
+    let Some(word) = script.or(command.last()) else {
         return String::new();
     };
-    name.to_string_lossy().into_owned()
+    let file_name = Path::new(word).file_name().unwrap_or_default();
+    file_name.to_string_lossy().into_owned()
 }
 
 /// Starts the agents of one script. The fields are the same for all of them.
@@ -132,26 +137,32 @@ struct Launcher<'a> {
     agent_program: &'a Path,
     script: &'a LocalScript,
     /// The number of runners of all scripts.
-    all_runners: usize,
+    total_runners: usize,
     standard_input: StandardInput,
-    /// Contains the runners' logs.
-    directory: &'a OutputFolder,
-    /// Contains the runners' reports and the scheduler's notices.
+    log_directory: &'a OutputFolder,
+    /// Contains the runners' status reports, and the messages from `tminus` to the runners.
     shared_directory: &'a Path,
 }
 
 impl Launcher<'_> {
     fn start_agent(&self, index: usize) -> Result<Agent, Error> {
-        let script = self.script.name.as_deref();
-        let runner = RunnerName::new(format!("{}-{}", script.unwrap_or("runner"), index + 1));
+        // A script has a name only if there are several: `checkout-1`, or otherwise `runner-1`.
+        let prefix = self.script.name.as_deref().unwrap_or("runner");
+        let runner = RunnerName::new(format!("{prefix}-{}", index + 1));
         let log_name = format!("{runner}.log");
-        let log = self.directory.path().join(&log_name);
-        let created = self
-            .directory
+        let log = self.log_directory.path().join(&log_name);
+        let log_file = self
+            .log_directory
             .create_file(&log_name)
-            .and_then(|log| RunnerOutput::create(log, &self.directory.path()));
-        let (output, streams) = created.map_err(on_file(&log))?;
+            .map_err(on_file(&log))?;
+        let (output, streams) =
+            RunnerOutput::create(log_file, &self.log_directory.path()).map_err(on_file(&log))?;
+        // The agent writes its reason for exiting to this file, as it does in a container.
         let termination_log = self.shared_directory.join(format!("{runner}.end"));
+        let script_or_empty_input = self
+            .standard_input
+            .or_nothing()
+            .map_err(on_file("standard input"))?;
 
         let mut command = self.agent_command(&runner, index);
         command
@@ -160,15 +171,11 @@ impl Launcher<'_> {
             .arg("--")
             .args(&self.script.command)
             .envs(self.options.env.iter().cloned())
-            .stdin(
-                self.standard_input
-                    .or_nothing()
-                    .map_err(on_file("standard input"))?,
-            )
+            .stdin(script_or_empty_input)
             .stdout(streams.stdout)
             .stderr(streams.stderr);
-        // If this process is killed, the kernel sends the agent a SIGTERM. After Ctrl-C, the agent gets no signal: this
-        // process aborts the run, so that all agents exit gracefully.
+        // If this process is killed, the kernel sends the agent a SIGTERM. The call also gives the agent its own
+        // process group, so that Ctrl-C reaches only this process, which then aborts the run gracefully.
         signals::end_with_parent(command.as_std_mut(), Signal::SIGTERM);
         let process = command.spawn().map_err(agent_error(self.agent_program))?;
         Ok(Agent {
@@ -183,7 +190,10 @@ impl Launcher<'_> {
         })
     }
 
-    /// The command that starts an agent, with all options and variables that do not depend on the runner's directory.
+    /// The command that starts an agent. The caller adds the runner's files, and the user's command and variables.
+    ///
+    /// Newer settings are passed as environment variables, because `--agent` can select an older agent, which would
+    /// reject an unknown option.
     fn agent_command(&self, runner: &RunnerName, index: usize) -> Command {
         let mut store = OsString::from("dir:");
         store.push(self.shared_directory);
@@ -192,38 +202,39 @@ impl Launcher<'_> {
         command
             .arg("--store")
             .arg(store)
-            .args(["--run", RUN, "--stage", protocol::MAIN, "--runner", runner])
+            .args(["--run", RUN_ID, "--stage", protocol::MAIN, "--runner", runner])
             .args(["--runners", &runners.to_string(), "--index", &index.to_string()])
             .args(["--setup", &self.options.setup])
             // All runners share this machine's clock, so no NTP server is needed.
             .args(["--ntp", "none"])
-            // k6 and its agent write to the same file, where only the agent's lines are JSON of this form. This is a
-            // variable because agents of 0.2 would reject an unknown option.
+            // k6 and its agent share standard error. JSON lets `RunnerOutput` tell the agent's lines from k6's.
             .env("TMINUS_LOG_FORMAT", "json")
-            // For the same reason. The runners share this machine's memory.
-            .env("TMINUS_ALL_RUNNERS", self.all_runners.to_string());
+            // The agent needs to know how many runners share this machine's memory.
+            .env("TMINUS_ALL_RUNNERS", self.total_runners.to_string());
         if let Some(script) = &self.script.name {
             command.env(SCRIPT_VARIABLE, script);
         }
         if self.options.split {
             command.arg("--split");
         }
-        let is_text = self.options.stage.output == Output::Text;
+        let is_result_text = self.options.stage.output == Output::Text;
         let is_on_terminal = io::stdout().is_terminal() && io::stderr().is_terminal();
-        if is_text && is_on_terminal {
-            // k6 shows its colours and its progress bar only on a terminal.
+        if is_result_text && is_on_terminal {
+            // The agent writes to files, so it cannot see for itself that k6 should show colours and a progress bar.
             command.env("TMINUS_IS_ON_TERMINAL", "true");
         }
-        if self.all_runners > 1 {
-            // Otherwise, all runners would write the same files.
-            command.env("TMINUS_NAME_IN_FILES", &**runner);
+        if self.total_runners > 1 {
+            // The agent adds this name to k6's output files, as in `rows.runner-1.csv`. Otherwise, all runners would
+            // write to the same files.
+            let runner_name: &str = runner;
+            command.env("TMINUS_NAME_IN_FILES", runner_name);
         }
-        // These are variables for the same reason.
+        // The thresholds from the command line, and the part of the load that `--find-limit` is trying.
         command.envs(agent_variables(&self.options.stage));
-        // An agent keeps a core busy for the last millisecond before the start, so that it is not late. If agents share
-        // a core, that makes the others late.
+        // An agent busy-waits for the last millisecond before the start, to be on time. Turn that off if agents must
+        // share cores, because they would delay each other.
         let cores = thread::available_parallelism().map_or(1, usize::from);
-        if self.all_runners > cores {
+        if self.total_runners > cores {
             command.args(["--spin", "0s"]);
         }
         command
