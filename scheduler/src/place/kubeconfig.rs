@@ -1,5 +1,6 @@
-//! Finds the cluster and the user's credentials as kubectl does. On its own, kube fails if one of the files in
-//! `KUBECONFIG` is missing, and falls back to its own pod's cluster after any error.
+//! Finds the cluster and the user's credentials as kubectl does. The kube crate's own search differs in two ways: it
+//! fails if one of the files in `KUBECONFIG` is missing, and it falls back to the in-cluster configuration after any
+//! error.
 
 use std::env;
 use std::path::PathBuf;
@@ -17,15 +18,16 @@ pub struct Access {
     pub context: Option<String>,
 }
 
-/// `context`: the context that the user chose. `None` for the current one.
-pub async fn find_access(context: Option<&str>) -> Result<Access, Error> {
+/// `chosen_context`: the context that the user chose. `None` for the current one.
+pub async fn find_access(chosen_context: Option<&str>) -> Result<Access, Error> {
     let kubeconfig = read().map_err(|error| no_cluster(&error.to_string()))?;
-    let context = context.or(kubeconfig.current_context.as_deref());
+    let context = chosen_context.or(kubeconfig.current_context.as_deref());
     let Some(context) = context.map(str::to_owned) else {
-        if files_in_variable().is_empty() {
-            return access_of_pod();
+        if files_in_kubeconfig_variable().is_empty() {
+            return in_cluster_access();
         }
-        // The user wants another cluster than the pod's own, where the load test could hit the wrong system.
+        // Do not fall back to the cluster that this program may be running in. The user set KUBECONFIG to choose
+        // another one, and the load test could hit the wrong target.
         return Err(no_cluster(
             "the files in KUBECONFIG are missing, or have no current context. `kubectl config get-contexts` lists the \
              contexts, and --context chooses one",
@@ -43,7 +45,7 @@ pub async fn find_access(context: Option<&str>) -> Result<Access, Error> {
 }
 
 /// The cluster of the pod that this program runs in, accessed with the pod's service account.
-fn access_of_pod() -> Result<Access, Error> {
+fn in_cluster_access() -> Result<Access, Error> {
     match Config::incluster() {
         Ok(config) => Ok(Access { config, context: None }),
         Err(_not_in_a_pod) => {
@@ -63,7 +65,7 @@ pub fn read() -> Result<Kubeconfig, KubeconfigError> {
 
 /// The kubeconfig's files. Some of them may be missing.
 pub fn files() -> Vec<PathBuf> {
-    let mut files = files_in_variable();
+    let mut files = files_in_kubeconfig_variable();
     if files.is_empty()
         && let Some(home) = env::home_dir()
     {
@@ -72,7 +74,7 @@ pub fn files() -> Vec<PathBuf> {
     files
 }
 
-fn files_in_variable() -> Vec<PathBuf> {
+fn files_in_kubeconfig_variable() -> Vec<PathBuf> {
     let variable = env::var_os("KUBECONFIG").unwrap_or_default();
     let mut files: Vec<PathBuf> = env::split_paths(&variable).collect();
     files.retain(|file| !file.as_os_str().is_empty());
@@ -89,9 +91,9 @@ fn merge(files: &[PathBuf]) -> Result<Kubeconfig, KubeconfigError> {
         }
         let mut kubeconfig = Kubeconfig::read_from(file)?;
         // `kubectl config unset current-context` leaves an empty name behind, which would hide the next file's context.
-        kubeconfig
-            .current_context
-            .take_if(|context| context.is_empty());
+        if kubeconfig.current_context.as_deref() == Some("") {
+            kubeconfig.current_context = None;
+        }
         merged = merged.merge(kubeconfig)?;
     }
     Ok(merged)

@@ -1,8 +1,8 @@
-//! Logs in to each cluster once, and again only when the login expires, for example after an hour, because a login may
-//! take seconds or ask the user for a second factor.
+//! Logs in to each cluster once, and again only when that login expires. A login can take seconds, or ask the user for
+//! a second factor.
 //!
-//! On its own, kube runs a kubeconfig's credential plugin three times per client, and never again after the API server
-//! has rejected its token.
+//! This is not left to the kube crate, because it runs a kubeconfig's credential plugin three times per client, and
+//! does not run it again when the API server rejects the token.
 
 mod plugin;
 
@@ -26,9 +26,9 @@ use super::kubeconfig::{Access, find_access};
 use crate::error::Error;
 
 /// Do not log in more often than this, because the user may have to confirm each login.
-const LOG_IN_AGAIN_AFTER: Duration = Duration::from_secs(5);
+const MIN_TIME_BETWEEN_LOGINS: Duration = Duration::from_secs(5);
 /// How long requests wait for a new login.
-const RENEWED_WITHIN: Duration = Duration::from_secs(10);
+const RENEWAL_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The connections that this program has opened so far, by the context that the user chose.
 static CONNECTIONS: tokio::sync::Mutex<BTreeMap<Option<String>, Arc<Connection>>> =
@@ -49,8 +49,9 @@ pub async fn client(context: Option<&str>, namespace: Option<&str>) -> Result<Cl
             connection
         }
     };
-    let namespace = namespace.unwrap_or(&connection.access.config.default_namespace);
-    let namespace = namespace.to_owned();
+    let default_namespace = &connection.access.config.default_namespace;
+    let namespace = namespace.unwrap_or(default_namespace).to_owned();
+    // The client sends all its requests through the shared connection, which keeps the login valid.
     let service = service_fn(move |request| {
         let connection = connection.clone();
         async move { connection.send(request).await }
@@ -60,6 +61,7 @@ pub async fn client(context: Option<&str>, namespace: Option<&str>) -> Result<Cl
 
 /// A connection to an API server that logs in again when its login expires.
 struct Connection {
+    /// The API server's address and the user's credentials, as they were when the connection was opened.
     access: Access,
     login: Mutex<Login>,
     /// Locked while this program logs in again.
@@ -68,11 +70,12 @@ struct Connection {
 
 #[derive(Clone)]
 struct Login {
+    /// Sends this login's token or certificate with each request.
     client: Client,
     /// When this program logged in, or last tried to log in again.
     tried_at: Instant,
     /// When the login expires. `None` if the credential plugin does not specify it.
-    ends_at: Option<DateTime<Utc>>,
+    expires_at: Option<DateTime<Utc>>,
 }
 
 impl Connection {
@@ -82,30 +85,33 @@ impl Connection {
         Ok(Self { access, login, renewal: tokio::sync::Mutex::default() })
     }
 
+    /// Sends a request. If the API server rejects the login, renews the login and sends the request once more.
     async fn send(self: Arc<Self>, request: Request<Body>) -> kube::Result<Response<Body>> {
         let (head, body) = request.into_parts();
         let body = body.collect_bytes().await?;
-        let request = || Request::from_parts(head.clone(), Body::from(body.clone()));
+        let copy_of_request = || Request::from_parts(head.clone(), Body::from(body.clone()));
 
-        let login = self.valid_login(None).await;
-        let response = login.client.send(request()).await?;
+        let refused_login = None;
+        let login = self.valid_login(refused_login).await;
+        let response = login.client.send(copy_of_request()).await?;
         if response.status() != StatusCode::UNAUTHORIZED {
             return Ok(response);
         }
-        let new_login = self.valid_login(Some(login)).await;
-        new_login.client.send(request()).await
+        let refused_login = Some(login);
+        let new_login = self.valid_login(refused_login).await;
+        new_login.client.send(copy_of_request()).await
     }
 
-    /// Returns the login for the next request. Logs in again if it has expired.
+    /// Returns the login for the next request. Logs in again if the current one has expired or was rejected.
     ///
-    /// `refused`: the login that the API server has just rejected.
+    /// `refused`: the login that the API server has just rejected, if any.
     async fn valid_login(self: &Arc<Self>, refused: Option<Login>) -> Login {
         if self.needs_renewal(refused.as_ref()) {
-            // This task continues if the caller cancels the request, because the user may be confirming the login.
+            // Spawn a task, so that cancelling the request does not cancel a login that the user is still confirming.
             let renewal = tokio::spawn(self.clone().renew(refused));
-            // If the login takes longer, continue with the old one. The API server then rejects the request, so the
-            // caller knows that it has no news, and does not treat the runners as lost.
-            let _ = timeout(RENEWED_WITHIN, renewal).await;
+            // After the timeout, use the old login, and let the request fail. A request that hangs would be worse: with
+            // no error and no new status reports, `tminus` would take the runners for lost.
+            let _ = timeout(RENEWAL_TIMEOUT, renewal).await;
         }
         self.login().clone()
     }
@@ -127,10 +133,14 @@ impl Connection {
 
     fn needs_renewal(&self, refused: Option<&Login>) -> bool {
         let login = self.login();
-        // If the times differ, this program has logged in again since the refusal.
+        // The refusal only counts if it was for the current login. `tried_at` identifies a login, because each renewal
+        // changes it.
         let is_refused = refused.is_some_and(|refused| refused.tried_at == login.tried_at);
-        let is_over = login.ends_at.is_some_and(|ends_at| ends_at <= Utc::now());
-        (is_refused || is_over) && login.tried_at.elapsed() > LOG_IN_AGAIN_AFTER
+        let has_expired = login
+            .expires_at
+            .is_some_and(|expires_at| expires_at <= Utc::now());
+        let may_try_again = login.tried_at.elapsed() > MIN_TIME_BETWEEN_LOGINS;
+        (is_refused || has_expired) && may_try_again
     }
 
     fn login(&self) -> MutexGuard<'_, Login> {
@@ -150,8 +160,9 @@ impl Connection {
 
 /// Gets a token or a certificate, and creates a client that uses it.
 async fn log_in(mut config: Config) -> Result<Login, Error> {
+    // `take()` removes the token file and the plugin from the configuration, so that kube does not use them itself.
     let user = &mut config.auth_info;
-    let mut ends_at = None;
+    let mut expires_at = None;
     if let Some(file) = user.token_file.take() {
         let token = fs::read_to_string(&file);
         let token = token.map_err(|error| Error::Cluster(format!("{file}: {error}")))?;
@@ -162,14 +173,15 @@ async fn log_in(mut config: Config) -> Result<Login, Error> {
     {
         let credentials = plugin::run(&plugin).await?;
         user.token = credentials.token.map(Into::into);
+        // The plugin prints plain PEM, but kube expects it in Base64, as in a kubeconfig.
         if let Some(certificate) = credentials.client_certificate_data {
             user.client_certificate_data = Some(BASE64_STANDARD.encode(certificate));
         }
         if let Some(key) = credentials.client_key_data {
             user.client_key_data = Some(BASE64_STANDARD.encode(key).into());
         }
-        ends_at = credentials.expiration_timestamp;
+        expires_at = credentials.expiration_timestamp;
     }
     let client = kubernetes::client(config)?;
-    Ok(Login { client, tried_at: Instant::now(), ends_at })
+    Ok(Login { client, tried_at: Instant::now(), expires_at })
 }

@@ -1,5 +1,5 @@
-//! Chooses the proxy for the API server by kubectl's rules: the kubeconfig's proxy is always used, and the
-//! environment's unless `NO_PROXY` names the API server. Loopback addresses never use a proxy.
+//! Chooses the proxy for the API server by kubectl's rules. A proxy in the kubeconfig is always used. Otherwise, the
+//! one in `HTTPS_PROXY` or `HTTP_PROXY` is used, unless the API server is on loopback or listed in `NO_PROXY`.
 
 use std::env;
 use std::net::IpAddr;
@@ -16,8 +16,8 @@ struct Server<'a> {
     port: u16,
 }
 
-/// Sets the proxy of a configuration that comes from a kubeconfig. On its own, kube compares `NO_PROXY` with the
-/// proxy's address instead of the API server's.
+/// Sets the proxy of a configuration that comes from a kubeconfig. This overrides the kube crate's choice, because kube
+/// compares `NO_PROXY` with the proxy's address instead of the API server's.
 ///
 /// `context`: the context that `config` comes from.
 pub fn set_proxy(config: &mut Config, kubeconfig: &Kubeconfig, context: &str) -> Result<(), Error> {
@@ -27,11 +27,12 @@ pub fn set_proxy(config: &mut Config, kubeconfig: &Kubeconfig, context: &str) ->
         host: config.cluster_url.host().unwrap_or_default(),
         port: config.cluster_url.port_u16().unwrap_or(default_port),
     };
-    let variable = if is_https { "HTTPS_PROXY" } else { "HTTP_PROXY" };
-    let no_proxy = value_of("NO_PROXY").unwrap_or_default();
+    let variable_name = if is_https { "HTTPS_PROXY" } else { "HTTP_PROXY" };
+    let no_proxy = proxy_variable("NO_PROXY").unwrap_or_default();
     let mut proxy = proxy_of_kubeconfig(kubeconfig, context);
-    if proxy.is_none() && !needs_no_proxy(&server, &no_proxy) {
-        proxy = value_of(variable);
+    let is_exempt = needs_no_proxy(&server, &no_proxy);
+    if proxy.is_none() && !is_exempt {
+        proxy = proxy_variable(variable_name);
     }
     config.proxy_url = match proxy {
         None => None,
@@ -44,8 +45,8 @@ pub fn set_proxy(config: &mut Config, kubeconfig: &Kubeconfig, context: &str) ->
     Ok(())
 }
 
-/// Removes from `NO_PROXY` what kube rejects, such as the trailing comma of `localhost,`. The variable means the same
-/// as before to programs that this one starts, such as `aws`.
+/// Rewrites `NO_PROXY` in a form that kube accepts, for example without the trailing comma of `localhost,`. Its meaning
+/// stays the same, which matters because credential plugins such as `aws` inherit it.
 pub fn tidy_no_proxy() {
     for name in ["NO_PROXY", "no_proxy"] {
         let Ok(value) = env::var(name) else {
@@ -62,6 +63,7 @@ pub fn tidy_no_proxy() {
 fn without_empty_entries(no_proxy: &str) -> String {
     let mut entries: Vec<&str> = no_proxy.split(',').map(str::trim).collect();
     entries.retain(|entry| !entry.is_empty());
+    // `*` matches every host, so the other entries add nothing.
     if entries.contains(&"*") {
         "*".to_owned()
     } else {
@@ -69,8 +71,8 @@ fn without_empty_entries(no_proxy: &str) -> String {
     }
 }
 
-/// The value of a variable whose name may be in upper or lower case. `None` if it is empty.
-fn value_of(name: &str) -> Option<String> {
+/// The value of an environment variable whose name may be in upper or lower case. `None` if it is unset or empty.
+fn proxy_variable(name: &str) -> Option<String> {
     for name in [name.to_owned(), name.to_lowercase()] {
         if let Ok(value) = env::var(name)
             && !value.is_empty()
@@ -81,22 +83,24 @@ fn value_of(name: &str) -> Option<String> {
     None
 }
 
-fn proxy_of_kubeconfig(kubeconfig: &Kubeconfig, context: &str) -> Option<String> {
-    let context = kubeconfig
+/// The `proxy-url` of the cluster that a context refers to.
+fn proxy_of_kubeconfig(kubeconfig: &Kubeconfig, context_name: &str) -> Option<String> {
+    let context_entry = kubeconfig
         .contexts
         .iter()
-        .find(|named| named.name == context)?;
-    let name = &context.context.as_ref()?.cluster;
-    let cluster = kubeconfig
+        .find(|entry| entry.name == context_name)?;
+    let cluster_name = &context_entry.context.as_ref()?.cluster;
+    let cluster_entry = kubeconfig
         .clusters
         .iter()
-        .find(|named| named.name == *name)?;
-    let proxy = cluster.cluster.as_ref()?.proxy_url.clone()?;
+        .find(|entry| entry.name == *cluster_name)?;
+    let proxy = cluster_entry.cluster.as_ref()?.proxy_url.clone()?;
     if proxy.is_empty() { None } else { Some(proxy) }
 }
 
 /// Whether the API server is on loopback, or `NO_PROXY` names it.
 fn needs_no_proxy(server: &Server, no_proxy: &str) -> bool {
+    // In a URL, an IPv6 address is in brackets.
     let host = server.host.trim_matches(['[', ']']).to_lowercase();
     let address: Option<IpAddr> = host.parse().ok();
     let is_loopback = match address {
@@ -104,12 +108,14 @@ fn needs_no_proxy(server: &Server, no_proxy: &str) -> bool {
         None => host == "localhost",
     };
     let mut entries = no_proxy.split(',').map(|entry| entry.trim().to_lowercase());
-    is_loopback || entries.any(|entry| is_named(&host, address, server.port, &entry))
+    is_loopback || entries.any(|entry| matches_entry(&host, address, server.port, &entry))
 }
 
 /// Whether an entry of `NO_PROXY` matches a host: `*`, `10.0.0.0/8`, `10.1.2.3:443`, `example.com` including its
-/// subdomains, or `.example.com` for subdomains only.
-fn is_named(host: &str, address: Option<IpAddr>, port: u16, entry: &str) -> bool {
+/// subdomains, or `.example.com` and `*.example.com` for subdomains only.
+///
+/// `address`: `host` as an IP address. `None` if it is a domain name.
+fn matches_entry(host: &str, address: Option<IpAddr>, port: u16, entry: &str) -> bool {
     if entry == "*" {
         return true;
     }
@@ -123,11 +129,14 @@ fn is_named(host: &str, address: Option<IpAddr>, port: u16, entry: &str) -> bool
     if let Ok(address_of_entry) = name.parse::<IpAddr>() {
         return address == Some(address_of_entry);
     }
-    let name = name.strip_prefix('*').unwrap_or(name);
-    if let Some(domain) = name.strip_prefix('.') {
-        return !domain.is_empty() && host.ends_with(name);
+    let pattern = name.strip_prefix('*').unwrap_or(name);
+    let is_for_subdomains_only = pattern.starts_with('.');
+    let domain = pattern.strip_prefix('.').unwrap_or(pattern);
+    if domain.is_empty() {
+        return false;
     }
-    !name.is_empty() && (host == name || host.ends_with(&format!(".{name}")))
+    let is_subdomain = host.ends_with(&format!(".{domain}"));
+    is_subdomain || (host == domain && !is_for_subdomains_only)
 }
 
 /// Splits `example.com:443` or `[::1]:443`. An IPv6 address without brackets has no port.

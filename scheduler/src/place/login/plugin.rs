@@ -22,8 +22,9 @@ struct ExecCredential {
 #[serde(rename_all = "camelCase")]
 pub struct Credentials {
     pub token: Option<String>,
-    /// In PEM format, like the key.
+    /// In PEM format.
     pub client_certificate_data: Option<String>,
+    /// In PEM format.
     pub client_key_data: Option<String>,
     /// When the plugin must be run again.
     pub expiration_timestamp: Option<DateTime<Utc>>,
@@ -32,7 +33,7 @@ pub struct Credentials {
 /// Runs a credential plugin. It can ask the user for input, such as a password.
 pub async fn run(plugin: &ExecConfig) -> Result<Credentials, Error> {
     let program = plugin.command.clone().unwrap_or_default();
-    let failed = |why: String| {
+    let login_error = |why: String| {
         Error::Cluster(format!(
             "no login to the cluster: {program}, which the kubeconfig names, {why}"
         ))
@@ -40,12 +41,13 @@ pub async fn run(plugin: &ExecConfig) -> Result<Credentials, Error> {
 
     let may_ask = plugin.interactive_mode != Some(ExecInteractiveMode::Never);
     let is_interactive = may_ask && stdin().is_terminal();
-    let mut about_login = json!({"interactive": is_interactive});
+    let mut spec = json!({"interactive": is_interactive});
     if plugin.provide_cluster_info {
-        about_login["cluster"] = json!(plugin.cluster);
+        spec["cluster"] = json!(plugin.cluster);
     }
-    let input =
-        json!({"apiVersion": plugin.api_version, "kind": "ExecCredential", "spec": about_login});
+    // Kubernetes defines this object as a plugin's input, which is passed in an environment variable.
+    let exec_info =
+        json!({"apiVersion": plugin.api_version, "kind": "ExecCredential", "spec": spec});
 
     let mut command = Command::new(&program);
     command.args(plugin.args.iter().flatten());
@@ -54,7 +56,7 @@ pub async fn run(plugin: &ExecConfig) -> Result<Credentials, Error> {
             command.env(name, value);
         }
     }
-    command.env("KUBERNETES_EXEC_INFO", input.to_string());
+    command.env("KUBERNETES_EXEC_INFO", exec_info.to_string());
     command.stdin(if is_interactive { Stdio::inherit() } else { Stdio::null() });
     command.stderr(Stdio::inherit());
     command.kill_on_drop(true);
@@ -62,13 +64,13 @@ pub async fn run(plugin: &ExecConfig) -> Result<Credentials, Error> {
     let output = command.output().await.map_err(|error| {
         let hint = plugin.install_hint.as_deref().unwrap_or_default();
         let why = format!("cannot be run: {error}. {hint}");
-        failed(why.trim_end().to_owned())
+        login_error(why.trim_end().to_owned())
     })?;
     if !output.status.success() {
-        return Err(failed(format!("failed with {}", output.status)));
+        return Err(login_error(format!("failed with {}", output.status)));
     }
-    // The error does not quote the output, because it may contain a token.
+    // serde_saphyr parses YAML, which includes JSON. Its error is dropped, because it could quote a token.
     let credential: ExecCredential = serde_saphyr::from_slice(&output.stdout)
-        .map_err(|_error| failed("printed no valid ExecCredential".to_owned()))?;
+        .map_err(|_error| login_error("printed no valid ExecCredential".to_owned()))?;
     Ok(credential.status)
 }
