@@ -1,6 +1,7 @@
 //! Where a run's runners are: in the pods of a Job, or on this machine.
 //!
-//! In both places, the runners write reports about themselves, and read the notices that the scheduler publishes.
+//! In both places, the runners write status reports, and read notices: messages that `tminus` publishes for them, such
+//! as the start time or an abort. Both belong to a stage, which is a warm-up or the main test.
 
 pub mod cluster;
 pub mod flag_files;
@@ -26,19 +27,20 @@ use crate::error::Error;
 use crate::outcome::Script;
 use crate::runner::Runner;
 
-/// The result of one look at a stage.
+/// The state of a stage at one moment.
 pub struct Snapshot {
     /// Sorted by name.
     pub runners: Vec<Runner>,
     /// The notices for the stage's runners.
     pub published: Published,
-    /// Whether the reports are up to date. They are not while the API server is unreachable, but that does not mean
-    /// that the runners are lost.
+    /// Whether the status reports are up to date. False while the API server is unreachable: an old report then does
+    /// not mean that its runner is lost.
     pub is_current: bool,
-    /// Whether a queue is holding the runners back, perhaps for hours.
+    /// Whether the Job is waiting in a Kueue queue, which can take hours.
     pub is_queued: bool,
 }
 
+/// Access to a run's runners, wherever they are.
 pub trait Place {
     /// Whether all runners are on one machine. They then share its clock, and lost ones are not replaced.
     const IS_ONE_MACHINE: bool;
@@ -51,24 +53,26 @@ pub trait Place {
         Vec::new()
     }
 
-    /// Whether `local` started a single runner. It behaves as plain k6 does, and starts together with nothing else.
+    /// Whether `tminus local` started only one runner. Like plain k6, it starts as soon as it is ready, because there
+    /// are no others to wait for.
     fn has_single_runner(&self) -> bool {
         false
     }
 
-    /// Shows the rest of k6's output. Returns the logs with k6 output that the terminal has not shown, such as
-    /// `runner-2.log in results`. `None` if there are none.
+    /// Prints k6's last output after the test. If some of k6's output is only in log files, returns a text that names
+    /// them, such as `runner-2.log in results`.
     fn finish_output(&mut self) -> Option<String> {
         None
     }
 
-    /// Whether messages name the stage. `local` omits the name, because it has only one stage.
+    /// Whether the run can have several stages, so that the output has to name them. False for `tminus local`.
     fn has_stages(&self) -> bool;
 
+    /// Returns the current state of a stage.
     async fn look(&mut self, stage: &StageName) -> Result<Snapshot, Error>;
 
-    /// Reads all reports again, in case the connection that delivers new ones is dead. Not needed for reports in files,
-    /// because each look reads them.
+    /// Reads all status reports again, in case the watch that delivers new ones is dead. Not needed on one machine,
+    /// where `look` reads them from files each time.
     async fn refresh(&self) {}
 
     fn notices(&self) -> &Notices;
@@ -78,15 +82,16 @@ pub trait Place {
         false
     }
 
-    /// Publishes a notice for a stage's runners, unless there is already one of its kind. Returns all notices that the
-    /// runners then have.
+    /// Publishes a notice for a stage's runners. Notices never change: if the stage already has a start time, for
+    /// example, a second one is ignored. Returns all notices that are now in effect.
     fn publish(&self, stage: &StageName, notice: Notice) -> Publishing<Published> {
         let store = self.notices().store.clone();
         let stage = stage.clone();
         Box::pin(async move { Ok(store.publish(&stage, &notice).await?) })
     }
 
-    /// Sends the published start plan to the runners of other clusters. Fails if that takes too long.
+    /// Copies the start plan, which contains the start time, from the first Job to the load test's other Jobs. Fails if
+    /// that takes longer than `longest_wait`. By default, there are no other Jobs.
     async fn share_plan(
         &self,
         _stage: &StageName,
@@ -102,7 +107,9 @@ pub trait Place {
         Box::pin(async move { Ok(store.publish_to_run(&notice).await?) })
     }
 
-    /// Reads the return value of the script's handleSummary(), which a runner has stored in this many parts.
+    /// Reads the return value of the script's handleSummary(). It can be large, so `runner` stored it in pieces.
+    ///
+    /// `parts`: the number of pieces.
     async fn read_summary(
         &self,
         stage: &StageName,
@@ -117,8 +124,8 @@ pub trait Place {
     }
 }
 
-/// A request that begins when it is awaited. It does not borrow the place, so the runners can be checked in the
-/// meantime.
+/// A request to publish a notice. It does not borrow the [`Place`], so the caller can keep checking the runners while
+/// it waits for the request.
 pub type Publishing<T> = BoxFuture<'static, Result<T, Error>>;
 
 /// Reads a run's notices, one stage at a time.
@@ -141,7 +148,8 @@ impl Notices {
         Self { store, followed: None }
     }
 
-    /// Returns a stage's notices. The first call for a stage only starts reading them, and returns none yet.
+    /// Returns a stage's notices. The first call for a stage returns none, because it only starts reading them in the
+    /// background.
     pub fn of_stage(&mut self, stage: &StageName) -> Published {
         if let Some(followed) = &self.followed
             && followed.stage == *stage
@@ -150,12 +158,12 @@ impl Notices {
         }
         let (sender, published) = watch::channel(Published::default());
         let store = self.store.clone();
-        let name = stage.clone();
+        let followed_stage = stage.clone();
         let mut task = JoinSet::new();
         task.spawn(async move {
-            // This only returns on an error. Publishing notices then fails for the same reason, and the user sees that
-            // error.
-            let _error = store.follow(&name, &sender).await;
+            // `follow` returns only on an error. It is safe to ignore here, because publishing a notice then fails in
+            // the same way, and that error reaches the user.
+            let _error = store.follow(&followed_stage, &sender).await;
         });
         self.followed = Some(FollowedStage { stage: stage.clone(), published, _task: task });
         Published::default()

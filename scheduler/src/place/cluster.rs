@@ -1,7 +1,8 @@
-//! Runners on Kubernetes. They are a Job's pods, and each one writes its reports to a Lease.
+//! Runners on Kubernetes. They are a Job's pods. Each one writes its status reports to a Lease, and reads notices from
+//! a ConfigMap: messages from `tminus`, such as the start time or an abort.
 //!
-//! This program keeps copies of the Job, its pods and their reports. Watches keep these up to date, so a look at the
-//! runners needs no request.
+//! `tminus` keeps copies of the Job, its pods and their reports. Watches keep these up to date, so checking the runners
+//! needs no request.
 
 use std::fmt::Debug;
 use std::hash::Hash;
@@ -23,23 +24,24 @@ use tokio::time::{Instant, sleep};
 
 use super::known_pods::KnownPods;
 use super::reports::Reports;
-use super::runner_status::{self, Seen};
+use super::runner_status::{self, ClusterState};
 use super::{Notices, Place, Snapshot, job_objects, login};
 use crate::cli::{ClusterOptions, JobAddress};
 use crate::error::Error;
 use crate::machine_time::machine_now;
 use crate::runner::LOST_AFTER;
 
-/// How long to wait for a missing Job. A pipeline may create it while it starts this program.
-const CREATED_WITHIN: Duration = Duration::from_secs(30);
-const LOOK_AGAIN_AFTER: Duration = Duration::from_millis(500);
+/// How long to wait for a missing Job. A pipeline may create the Job and start `tminus` at the same time.
+const JOB_CREATION_TIMEOUT: Duration = Duration::from_secs(30);
+const JOB_POLL_INTERVAL: Duration = Duration::from_millis(500);
 
+/// One Job and its runners, with the connection to their cluster.
 pub struct Cluster {
-    /// The Job as this program found it.
+    /// The Job as it was when `tminus` connected.
     pub job: Job,
     client: Client,
     notices: Notices,
-    /// The Job of that name as it is now. Empty if it was deleted. It may also have been replaced by another one.
+    /// Contains the Job that now has the name of `job`, if there is one. It may be a new Job that replaced `job`.
     jobs: reflector::Store<Job>,
     /// The pods of the Job.
     pods: reflector::Store<Pod>,
@@ -47,22 +49,22 @@ pub struct Cluster {
     events: reflector::Store<Event>,
     reports: Reports,
     known_pods: KnownPods,
-    last_absence: LastAbsence,
+    last_outage: LastOutage,
 }
 
-/// When the watches of the Job, its pods and its events last got no answer, or a refusal, from the API server.
+/// The last time that a watch could not start, because the API server was unreachable or rejected it.
 #[derive(Clone, Default)]
-struct LastAbsence {
+struct LastOutage {
     noticed_at: Arc<Mutex<Option<Instant>>>,
 }
 
-impl LastAbsence {
+impl LastOutage {
     fn set_to_now(&self) {
         *self.lock() = Some(Instant::now());
     }
 
-    /// Whether reports may be old only because the API server could not accept newer ones. After it returns, runners
-    /// get the usual time to renew their reports.
+    /// Whether the outage may be the reason for old reports. A runner normally counts as lost if it does not report
+    /// for `LOST_AFTER`, so it gets that much time again after an outage.
     fn is_recent(&self) -> bool {
         match *self.lock() {
             Some(noticed_at) => noticed_at.elapsed() <= LOST_AFTER,
@@ -100,7 +102,7 @@ impl Cluster {
 
         let uid = uid_of(&job);
 
-        // If the user is not allowed to read pods or events, this request fails with the API server's own words. The
+        // Check that the user is allowed to read pods and events, and fail with the API server's message if not. The
         // watches below would just retry forever.
         let one_object = ListParams::default().limit(1);
         retry_unless_refused(async || {
@@ -108,26 +110,26 @@ impl Cluster {
         })
         .await?;
 
-        let last_absence = LastAbsence::default();
+        let last_outage = LastOutage::default();
         let jobs_of_name = watch_config().fields(&format!("metadata.name={}", job.name_any()));
         let pods_of_job =
             watch_config().labels(&format!("batch.kubernetes.io/controller-uid={uid}"));
         let mut cluster = Self {
             notices: Notices::new(store(&client, &job)),
-            jobs: keep_copy(jobs, jobs_of_name, &last_absence),
-            pods: keep_copy(pods, pods_of_job, &last_absence),
-            events: keep_copy(events, watch_config(), &last_absence),
+            jobs: keep_copy(jobs, jobs_of_name, &last_outage),
+            pods: keep_copy(pods, pods_of_job, &last_outage),
+            events: keep_copy(events, watch_config(), &last_outage),
             reports: Reports::watch(leases, &uid).await?,
             known_pods: KnownPods::default(),
-            last_absence,
+            last_outage,
             job,
             client,
         };
-        // Until these copies are complete, the Job would look deleted, and all runners missing. Events only provide
-        // explanations, and may come later.
-        let has_writer = "each watch writes its copy until this program ends";
-        cluster.jobs.wait_until_ready().await.expect(has_writer);
-        cluster.pods.wait_until_ready().await.expect(has_writer);
+        // Wait for the first copies of the Job and its pods, or the Job would look deleted, and all runners missing.
+        // There is no need to wait for the events, which only explain problems.
+        let cannot_fail = "each watch writes its copy until this program ends";
+        cluster.jobs.wait_until_ready().await.expect(cannot_fail);
+        cluster.pods.wait_until_ready().await.expect(cannot_fail);
         let pods = cluster.pods.state();
         cluster.known_pods = KnownPods::new(&cluster.job, &pods, &cluster.reports.all());
         Ok(cluster)
@@ -176,18 +178,20 @@ impl Place for Cluster {
         self.known_pods.update(&job, &pods);
         let is_queued = job_objects::is_suspended(&job) && job_objects::queue(&job).is_some();
         let mut reports = self.reports.all();
-        let invented = self.known_pods.take_invented(&mut reports, stage);
+        // Anyone who can write Leases can forge a report. Drop the reports that match no pod, but list their senders
+        // with the runners, so that the user sees them.
+        let unknown_senders = self.known_pods.take_invented(&mut reports, stage);
         let events = self.events.state();
-        let seen = Seen { job, pods, events, reports, now: machine_now() };
-        let mut runners = runner_status::runners(stage, &seen);
+        let state = ClusterState { job, pods, events, reports, now: machine_now() };
+        let mut runners = runner_status::runners(stage, &state);
         for runner in &mut runners {
             runner.removal_reason = self.known_pods.removal_reason(&runner.name);
         }
-        runners.extend(invented);
+        runners.extend(unknown_senders);
         Ok(Snapshot {
             runners,
             published: self.notices.of_stage(stage),
-            is_current: !self.last_absence.is_recent(),
+            is_current: !self.last_outage.is_recent(),
             is_queued,
         })
     }
@@ -206,9 +210,12 @@ impl Place for Cluster {
         if job_objects::replaces_failed_pods(&self.job) {
             return true;
         }
-        match self.pods.find(|pod| pod.name_any() == **runner) {
-            Some(pod) => job_objects::is_replaced_in_any_case(&pod),
-            // The pod may be gone with its node.
+        // A runner has the name of its pod.
+        let pod_name: &str = runner;
+        match self.pods.find(|pod| pod.name_any() == pod_name) {
+            // Even a Job that does not replace failed pods replaces evicted and deleted ones.
+            Some(pod) => job_objects::is_evicted_or_deleted(&pod),
+            // The pod has been deleted, for example together with its node.
             None => true,
         }
     }
@@ -218,7 +225,7 @@ impl Place for Cluster {
 pub async fn abort(address: &JobAddress, why: &str) -> Result<bool, Error> {
     let client = client(&address.cluster).await?;
     let job = existing_job(&client, &address.name).await?;
-    // A Job with a sidecar keeps running after the run is over.
+    // Check the notices too, because a sidecar keeps the Job running after the main test is over.
     if job_objects::is_over(&job) || notices_for_main_load(&client, &job).await?.is_over {
         return Ok(false);
     }
@@ -227,12 +234,15 @@ pub async fn abort(address: &JobAddress, why: &str) -> Result<bool, Error> {
     Ok(true)
 }
 
-/// Ends a Job whose runners will never be started, for this reason. This program may know only its name.
+/// Ends a Job whose runners will never get a start time. This needs only the Job's address, so it works even if
+/// `tminus` gave up before it had connected to the Job.
+///
+/// `why`: the reason that the runners log.
 pub async fn end_unstarted_job(address: &JobAddress, why: &str) -> Result<(), Error> {
     let client = client(&address.cluster).await?;
     let job = existing_job(&client, &address.name).await?;
     let notice = RunNotice::Abort(why.to_owned());
-    // Try both, because a pipeline may have permission for only one, and either ends the runners.
+    // Both abort the run and end the Job. Either stops the runners, and a pipeline may have permission for only one.
     let _ = store(&client, &job).publish_to_run(&notice).await;
     Ok(end_job(&client, &job).await?)
 }
@@ -241,17 +251,18 @@ pub async fn end_unstarted_job(address: &JobAddress, why: &str) -> Result<(), Er
 async fn end_job(client: &Client, job: &Job) -> kube::Result<()> {
     let jobs = Api::<Job>::default_namespaced(client.clone());
     let change =
-        Patch::Merge(json!({"spec": {"activeDeadlineSeconds": job_objects::DEADLINE_OF_END}}));
+        Patch::Merge(json!({"spec": {"activeDeadlineSeconds": job_objects::DEADLINE_TO_END_JOB}}));
     let options = PatchParams::default();
     let name = job.name_any();
     retry_while_busy(|| jobs.patch(&name, &options, &change)).await?;
     Ok(())
 }
 
-/// The notices for the main test of a Job's runners. Empty if they cannot be read, because another version may have
-/// written them.
+/// The notices for a Job's main test. Empty if they cannot be parsed, which can happen if another version of `tminus`
+/// wrote them.
 pub async fn notices_for_main_load(client: &Client, job: &Job) -> kube::Result<Published> {
     let stages = job_objects::stages(job).unwrap_or_default();
+    // The main test is the last stage. Any others are warm-ups.
     let main_stage = stages.last().cloned().unwrap_or(StageName::main());
     let store = kubernetes::Store::new(client.clone(), &uid_of(job), Some(job));
     let entries = retry_while_busy(|| store.entries()).await?;
@@ -280,10 +291,10 @@ async fn wait_for_job(client: &Client, name: &str) -> Result<Job, Error> {
         if let Some(job) = retry_while_busy(|| find_job(&jobs, name)).await? {
             return Ok(job);
         }
-        if began.elapsed() > CREATED_WITHIN {
+        if began.elapsed() > JOB_CREATION_TIMEOUT {
             return Err(missing_job_error(&jobs, name));
         }
-        sleep(LOOK_AGAIN_AFTER).await;
+        sleep(JOB_POLL_INTERVAL).await;
     }
 }
 
@@ -296,9 +307,10 @@ async fn existing_job(client: &Client, name: &str) -> Result<Job, Error> {
     }
 }
 
-/// Finds a Job by the name in its manifest, which `run` may have had to change.
-pub async fn find_job(jobs: &Api<Job>, name: &str) -> kube::Result<Option<Job>> {
-    for name in job_objects::possible_names(name) {
+/// Finds a Job by the name in its manifest. Its actual name can differ, because `tminus run` replaces dots and shortens
+/// long names.
+pub async fn find_job(jobs: &Api<Job>, name_in_manifest: &str) -> kube::Result<Option<Job>> {
+    for name in job_objects::possible_names(name_in_manifest) {
         // Skip a Job that is being deleted, because another one may be about to replace it.
         if let Some(job) = jobs.get_opt(&name).await?
             && !is_being_deleted(&job)
@@ -321,11 +333,11 @@ fn is_being_deleted(job: &Job) -> bool {
 }
 
 /// Returns a copy of all objects that match `selection`. A background watch keeps it up to date until this program
-/// ends, and records in `last_absence` when the API server is unreachable.
+/// ends, and records in `last_outage` when the API server is unreachable.
 fn keep_copy<K>(
     api: Api<K>,
     selection: watcher::Config,
-    last_absence: &LastAbsence,
+    last_outage: &LastOutage,
 ) -> reflector::Store<K>
 where
     K: Resource + Clone + Debug + DeserializeOwned + Send + Sync + 'static,
@@ -333,16 +345,16 @@ where
 {
     let (copy, writer) = reflector::store();
     let mut events = watcher(api, selection).reflect(writer).boxed();
-    let last_absence = last_absence.clone();
+    let last_outage = last_outage.clone();
     tokio::spawn(async move {
         while let Some(event) = events.next().await {
             let Err(watch_error) = event else {
                 // `reflect` has already written this event to the copy.
                 continue;
             };
-            // It is normal for a watch to end and restart, and not an error.
+            // This returns `None` if the watch was only interrupted, which is normal. kube restarts it in any case.
             if let Some(error) = pause_after_watch_error(watch_error).await {
-                last_absence.set_to_now();
+                last_outage.set_to_now();
                 warn_if_it_lasts(error);
             }
         }

@@ -1,5 +1,5 @@
-//! The files that k6's command names. Their paths in the command must change if k6 runs on another machine than the
-//! user's.
+//! Finds and changes the paths of input files in a k6 command. The paths must change if k6 does not run on the user's
+//! machine.
 
 use std::ffi::{OsStr, OsString};
 use std::path::Path;
@@ -16,6 +16,7 @@ pub fn paths_of_flags(k6: &K6Command) -> Vec<&Path> {
     let mut paths = Vec::new();
     for flag in READING_FLAGS {
         for value in k6.values(flag) {
+            // A value can contain more than a path, as in `--secret-source file=keys.txt`.
             for piece in pieces(flag, value) {
                 if let Piece::Path(path) = piece {
                     paths.push(Path::new(path));
@@ -51,9 +52,9 @@ pub fn rewrite_paths<P: Into<OsString>>(
 
 /// Replaces a flag's value.
 ///
-/// The value is at the end of a word: `--config a`, `--config=a`, `-c a`, `-qca`. Other words may end in the same way,
-/// and only `K6Command` knows which one belongs to the flag. So this tries them one by one, until the flag's value
-/// changes.
+/// The value is always at the end of a word: `--config a.json`, `--config=a.json`, `-ca.json`. But an unrelated word
+/// can end in the same text. To find the right word, this changes one candidate at a time, parses the command again,
+/// and checks whether the flag's value changed.
 fn replace_value(k6: &K6Command, flag: &str, old: &str, new: &OsStr) -> K6Command {
     for (position, word) in k6.words.iter().enumerate() {
         let Some(text) = word.to_str() else {
@@ -66,9 +67,10 @@ fn replace_value(k6: &K6Command, flag: &str, old: &str, new: &OsStr) -> K6Comman
         new_word.push(new);
         let mut words = k6.words.clone();
         words[position] = new_word;
-        let changed = read_command(words);
-        if changed.values(flag) != k6.values(flag) {
-            return changed;
+        let candidate = read_command(words);
+        let is_right_word = candidate.values(flag) != k6.values(flag);
+        if is_right_word {
+            return candidate;
         }
     }
     k6.clone()

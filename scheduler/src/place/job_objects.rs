@@ -1,6 +1,7 @@
-//! What a Job says about its runners and stages, as pure functions on the API's own objects.
+//! Pure functions that read facts about a load test from its Job and pods.
 //!
-//! The runners of a load test are the Job's pods. Each pod has one container per stage.
+//! The runners are the Job's pods. Each pod has one container per test stage, which is a warm-up or the main test. In
+//! that container, the agent (tminus-agent) starts and controls k6.
 
 mod containers;
 mod job_names;
@@ -21,7 +22,8 @@ pub use remainder::{
     remainder,
 };
 
-/// The variable that tells an agent how many runners are in the clusters before its own.
+/// The environment variable with the index of a Job's first runner. Runners are numbered across all clusters: if the
+/// first cluster has four, the second one's begin at 4.
 pub const FIRST_INDEX: &str = "TMINUS_FIRST_INDEX";
 
 /// How many pods the Job runs at the same time.
@@ -30,7 +32,7 @@ pub fn pods_at_once(job: &Job) -> usize {
         return 1;
     };
     let parallelism = spec.parallelism.unwrap_or(1);
-    // The Job creates no more pods than must complete.
+    // A Job never runs more pods than its `completions`.
     let pods = match spec.completions {
         Some(completions) => parallelism.min(completions),
         None => parallelism,
@@ -39,24 +41,26 @@ pub fn pods_at_once(job: &Job) -> usize {
     usize::try_from(pods).unwrap_or(0)
 }
 
-/// Whether the Job replaces a pod whose k6 failed. Jobs that `run` creates do not.
+/// Whether the Job replaces a pod whose k6 failed. Jobs that `tminus run` creates do not.
 pub fn replaces_failed_pods(job: &Job) -> bool {
     let Some(spec) = &job.spec else {
+        // Kubernetes retries by default.
         return true;
     };
-    let rules = spec
-        .pod_failure_policy
-        .iter()
-        .flat_map(|policy| &policy.rules);
-    let mut rules_about_exit_codes = rules.filter(|rule| rule.on_exit_codes.is_some());
-    let ignores_failures = rules_about_exit_codes.any(|rule| rule.action == "Ignore");
-    let limit = spec.backoff_limit_per_index.or(spec.backoff_limit);
-    ignores_failures || limit != Some(0)
+    if let Some(policy) = &spec.pod_failure_policy {
+        for rule in &policy.rules {
+            // `Ignore` replaces the pod without counting it towards the backoff limit.
+            if rule.on_exit_codes.is_some() && rule.action == "Ignore" {
+                return true;
+            }
+        }
+    }
+    let backoff_limit = spec.backoff_limit_per_index.or(spec.backoff_limit);
+    backoff_limit != Some(0)
 }
 
-/// Whether the Job replaces this pod even if it does not retry after k6 failed, because the pod was evicted or is being
-/// deleted.
-pub fn is_replaced_in_any_case(pod: &Pod) -> bool {
+/// Whether the pod is being evicted or deleted. The Job replaces such a pod even if it does not replace failed ones.
+pub fn is_evicted_or_deleted(pod: &Pod) -> bool {
     disruption(pod).is_some() || pod.metadata.deletion_timestamp.is_some()
 }
 
@@ -92,13 +96,13 @@ fn true_condition<'a>(job: &'a Job, types: [&str; 2]) -> Option<&'a JobCondition
         .find(|condition| condition.status == "True" && types.contains(&condition.type_.as_str()))
 }
 
-/// The deadline that this program sets to end a Job whose run is over, in seconds.
-pub const DEADLINE_OF_END: i64 = 1;
+/// `tminus` ends a Job by setting its `activeDeadlineSeconds` to this value.
+pub const DEADLINE_TO_END_JOB: i64 = 1;
 
 /// Whether the user limited how long the Job or its pods may run.
 pub fn has_deadline(job: &Job) -> bool {
-    let of_pods = pod_spec(job).and_then(|pod| pod.active_deadline_seconds);
-    deadline(job).is_some() || of_pods.is_some()
+    let pod_deadline = pod_spec(job).and_then(|pod| pod.active_deadline_seconds);
+    deadline(job).is_some() || pod_deadline.is_some()
 }
 
 /// How many seconds the Job may run. `None` if there is no limit.
@@ -108,15 +112,19 @@ fn deadline(job: &Job) -> Option<i64> {
 
 /// Whether Kubernetes ended the pods because they ran for longer than the user's `activeDeadlineSeconds`.
 pub fn is_past_deadline(job: &Job) -> bool {
-    let failure = true_condition(job, ["FailureTarget", "Failed"]);
-    let reason = failure.and_then(|failure| failure.reason.as_deref());
-    reason == Some("DeadlineExceeded") && deadline(job) != Some(DEADLINE_OF_END)
+    let reason = failure_condition(job).and_then(|failure| failure.reason.as_deref());
+    let was_ended_by_tminus = deadline(job) == Some(DEADLINE_TO_END_JOB);
+    reason == Some("DeadlineExceeded") && !was_ended_by_tminus
 }
 
-/// Why the Job does not create the missing pods. `None` if it still may.
+/// The condition that marks the Job as failed. It first gets FailureTarget, and then Failed once its pods have ended.
+fn failure_condition(job: &Job) -> Option<&JobCondition> {
+    true_condition(job, ["FailureTarget", "Failed"])
+}
+
+/// The failure that keeps the Job from creating any pods that it lacks. `None` if there is no such failure.
 pub fn failure_reason(job: &Job) -> Option<String> {
-    // A failing Job first gets the condition FailureTarget, and then Failed once its pods have ended.
-    if let Some(failure) = true_condition(job, ["FailureTarget", "Failed"]) {
+    if let Some(failure) = failure_condition(job) {
         let message = failure.message.clone();
         return Some(message.unwrap_or("the Job has failed".to_owned()));
     }
@@ -179,7 +187,7 @@ pub fn stages(job: &Job) -> Result<Vec<StageName>, Error> {
 
 /// Fails if this Job's runners cannot run one test together with those of other Jobs.
 ///
-/// `are_several_clusters`: whether the same script runs in several clusters.
+/// `are_several_clusters`: whether the load test runs in several clusters.
 pub fn check_for_several_jobs(job: &Job, are_several_clusters: bool) -> Result<(), Error> {
     for container in containers_of_job(job) {
         check(
@@ -187,14 +195,17 @@ pub fn check_for_several_jobs(job: &Job, are_several_clusters: bool) -> Result<(
             "--setup once works only with one script in one cluster, because runners cannot read the setup() data of \
             another Job: leave it out",
         )?;
-        // Otherwise, the first runner of each cluster would generate the first part of the load.
-        check(
-            !are_several_clusters
-                || !container.has_variable("TMINUS_SPLIT")
-                || container.has_variable(FIRST_INDEX),
-            "to split a load over several clusters, use this version's agent with --agent, or set TMINUS_FIRST_INDEX \
-            in each Job",
-        )?;
+        let splits_load_over_clusters =
+            are_several_clusters && container.has_variable("TMINUS_SPLIT");
+        if splits_load_over_clusters {
+            // A runner's index selects its part of the load. Without this variable, every cluster would count its
+            // runners from 0, and generate the same parts.
+            check(
+                container.has_variable(FIRST_INDEX),
+                "to split a load over several clusters, use this version's agent with --agent, or set \
+                TMINUS_FIRST_INDEX in each Job",
+            )?;
+        }
     }
     Ok(())
 }
@@ -211,7 +222,8 @@ pub fn options_to_find(job: &Job, place: &ClusterOptions) -> String {
     options
 }
 
-/// Whether this name is not allowed for a stage, because the notice of this name is for the runners of all stages.
+/// Whether a stage cannot have this name. A stage's name is the ConfigMap key of its start time, and these two keys
+/// already tell all runners to stop.
 pub fn is_reserved(stage: &str) -> bool {
     stage == "abort" || stage == "kill"
 }

@@ -1,8 +1,11 @@
-//! The Jobs of a load test, usually just one: one for each script, in each cluster. Their runners run one test together.
+//! The Jobs of a load test. There is one for each script in each cluster, so usually just one.
 //!
-//! The scheduler publishes the start time in the first Job's cluster, then copies it for the others. If the first Job
-//! already has a start time, the scheduler copies that one. This way, all runners get the same start time, even if two
-//! schedulers start the same run, or if one is killed and another takes over.
+//! `tminus` sends the runners messages called notices, separately for each test stage (a warm-up, or the main test).
+//! The most important notice is the start plan, which contains the start time.
+//!
+//! `tminus` publishes the start plan for the first Job, then copies it to the others. If the first Job already has a
+//! plan, `tminus` copies that one. This way, all runners get the same start time, even if two `tminus` processes start
+//! the same run, or if one is killed and another takes over.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::slice;
@@ -33,27 +36,31 @@ pub struct Jobs {
 pub struct Member {
     /// How the user specified the Job.
     pub address: JobAddress,
+    /// The Job itself, and the connection to its cluster.
     pub cluster: Cluster,
 }
 
 impl Jobs {
-    /// `members`: sorted by cluster name. Fails if these Jobs cannot run one test together.
+    /// Fails if these Jobs cannot run one test together.
+    ///
+    /// `members`: grouped by cluster.
     pub fn new(mut members: Vec<Member>) -> Result<Self, Error> {
         let test_name = test_name(&members);
         let scripts: BTreeSet<_> = members.iter().map(Member::script).collect();
         let has_several_scripts = scripts.len() > 1;
-        // Sort by the Jobs' UIDs, because all schedulers of a run must choose the same first Job. Cluster names may
-        // differ between their kubeconfigs, but the UIDs do not.
+        // Sort by UID, because all `tminus` processes of a run must choose the same first Job. Cluster names may differ
+        // between their kubeconfigs, but the UIDs do not.
         members.sort_by_key(|member| member.cluster.job.uid());
         for member in &members {
-            // The clusters have names if the user named several. With `--min-runners`, only one of them may be left.
+            // A cluster has a name only if the user specified several. Counting the members would not work, because
+            // with `--min-runners`, unreachable clusters can be missing from them.
             let are_several_clusters = member.cluster_name().is_some();
             if are_several_clusters || has_several_scripts {
                 // For instance, `--setup once` works only within one Job.
                 job_objects::check_for_several_jobs(&member.cluster.job, are_several_clusters)?;
             }
         }
-        // Two members with the same Job are neighbours, because the members are sorted by UID.
+        // Comparing neighbours is enough to find duplicates, because the members are sorted by UID.
         for neighbours in members.windows(2) {
             let one = &neighbours[0].cluster.job;
             let other = &neighbours[1].cluster.job;
@@ -78,35 +85,37 @@ impl Jobs {
     /// The options that `tminus` needs to find this run, each with a space before it.
     pub fn options_to_find(&self) -> String {
         let mut namespaces = BTreeSet::new();
-        let mut jobs = BTreeSet::new();
-        let mut contexts = BTreeSet::new();
+        let mut job_options = BTreeSet::new();
+        let mut context_options = BTreeSet::new();
         for Member { address, cluster } in &self.members {
-            namespaces.extend(cluster.job.namespace());
-            jobs.insert(format!(" --job {}", address.name));
+            if let Some(namespace) = cluster.job.namespace() {
+                namespaces.insert(namespace);
+            }
+            job_options.insert(format!(" --job {}", address.name));
             if let Some(context) = &address.cluster.context {
-                contexts.insert(format!(" --context {context}"));
+                context_options.insert(format!(" --context {context}"));
             }
         }
-        let jobs = String::from_iter(jobs);
-        let contexts = String::from_iter(contexts);
-        match namespaces.first() {
-            Some(namespace) if namespaces.len() == 1 => format!("{jobs} -n {namespace}{contexts}"),
-            // The Jobs are in different namespaces, which come from the contexts. `-n` would override all of them.
-            _ => jobs + &contexts,
+        let mut options = String::from_iter(job_options);
+        // If the namespaces differ, each comes from its kubeconfig context, and `-n` would override all of them.
+        if let [only_namespace] = Vec::from_iter(namespaces).as_slice() {
+            options += &format!(" -n {only_namespace}");
         }
+        options.extend(context_options);
+        options
     }
 
     pub fn members(&self) -> &[Member] {
         &self.members
     }
 
-    /// The warm-ups and the main test, which are the same in all clusters.
+    /// The warm-ups and the main test, which are the same in all Jobs.
     pub fn stages(&self) -> Result<Vec<StageName>, Error> {
         job_objects::stages(&self.members[0].cluster.job)
     }
 
     /// This runner's Job, and the name of its pod.
-    fn find(&self, runner: &RunnerName) -> (&Member, RunnerName) {
+    fn job_and_pod_of(&self, runner: &RunnerName) -> (&Member, RunnerName) {
         let position = self.member_of_runner.get(runner);
         let position = position.expect("`look` has found each runner in one of the clusters");
         let member = &self.members[*position];
@@ -115,10 +124,13 @@ impl Jobs {
     }
 }
 
-/// `Job checkout in load-test`, `Job checkout in load-test of eu, us`, or `Jobs checkout, search in load-test`
+/// The load test's display name: `Job checkout in load-test`, `Jobs checkout, search in load-test`, or with the
+/// clusters `eu` and `us`, `Job checkout in load-test of eu, us`.
 fn test_name(members: &[Member]) -> String {
-    let jobs: BTreeSet<_> = members.iter().map(Member::script).collect();
-    let jobs = Vec::from_iter(jobs);
+    // Each Job is named after its script.
+    let mut jobs = Vec::from_iter(members.iter().map(Member::script));
+    jobs.sort();
+    jobs.dedup();
     let word = if jobs.len() > 1 { "Jobs" } else { "Job" };
     let namespace = members[0].cluster.job.namespace().unwrap_or_default();
     let mut name = format!("{word} {} in {namespace}", jobs.join(", "));
@@ -136,21 +148,22 @@ impl Member {
         self.address.cluster.name.as_deref()
     }
 
-    /// The name of the Job's script, which is the Job's own.
+    /// The name of the Job's script. A script goes by the name of its Job.
     fn script(&self) -> String {
-        // `generateName` gives each run a different name, with the same prefix.
+        // With `generateName`, leave out the random suffix, so that the name is the same in each run.
         match &self.cluster.job.metadata.generate_name {
             Some(prefix) => prefix.trim_end_matches('-').to_owned(),
             None => self.cluster.job.name_any(),
         }
     }
 
-    /// Publishes a notice for the runners in this cluster. Returns all notices that they then have.
+    /// Publishes a notice for this Job's runners. Returns all notices that are now in effect for them.
     fn publish(&self, stage: &StageName, notice: Notice) -> Publishing<Published> {
         let cluster_name = self.address.cluster.name.clone();
         let cluster = cluster_name.as_deref();
+        // Two kinds of notices name runners. Convert `eu/load-0-x7k2p` to `load-0-x7k2p` in them, because a runner
+        // knows only its pod's name.
         let notice = match notice {
-            // A plan contains runners' names, such as the one that runs teardown() for all.
             Notice::Plan(plan) => Notice::Plan(with_pod_names(cluster, plan)),
             Notice::FiguresOfScript { runner, figures } => {
                 let runner = pod_name(cluster, &runner).unwrap_or(runner);
@@ -167,7 +180,7 @@ impl Member {
         })
     }
 
-    /// Copies the first cluster's plan to this cluster. Fails if its runners do not get the same start time.
+    /// Copies the first Job's start plan to this Job. Fails if its runners do not get the same start time.
     async fn copy_plan(
         &self,
         stage: &StageName,
@@ -186,7 +199,7 @@ impl Member {
                 return Err(error.in_cluster(self.cluster_name()));
             }
         };
-        // If this cluster already had a plan, it has kept that one.
+        // Publishing does not replace a plan that this Job already had.
         let start_here = published.plan.map(|plan| plan.start_at);
         if start_here != Some(plan.start_at) {
             let error = Error::Cluster("its runners already have another start time".to_owned());
@@ -196,12 +209,13 @@ impl Member {
     }
 }
 
-/// The scheduler's name for a runner. If there are several clusters, the cluster's name comes before the pod's:
-/// `eu/load-0-x7k2p`. The runner's agent only knows the pod's name.
+/// The name that `tminus` uses for a runner. If there are several clusters, the cluster's name comes before the pod's:
+/// `eu/load-0-x7k2p`. The runner itself knows only the pod's name.
 fn full_name(cluster: Option<&str>, runner: &RunnerName) -> RunnerName {
+    // A start plan can name runners in other clusters, by their full names. Pod names contain no `/`.
+    let is_full_name = runner.contains('/');
     match cluster {
-        // Pod names contain no `/`. If there is one, this is already the full name of a runner in another cluster.
-        Some(cluster) if !runner.contains('/') => RunnerName::new(format!("{cluster}/{runner}")),
+        Some(cluster) if !is_full_name => RunnerName::new(format!("{cluster}/{runner}")),
         _ => runner.clone(),
     }
 }
@@ -217,7 +231,7 @@ fn pod_name(cluster: Option<&str>, full_name: &RunnerName) -> Option<RunnerName>
     Some(RunnerName::new(pod))
 }
 
-/// Converts notices that were read in this cluster for the scheduler.
+/// Replaces pod names with full names in the notices that were read from this cluster.
 fn with_full_names(cluster: Option<&str>, mut published: Published) -> Published {
     if let Some(plan) = &mut published.plan {
         rename_runners(plan, |runner| full_name(cluster, runner));
@@ -225,13 +239,14 @@ fn with_full_names(cluster: Option<&str>, mut published: Published) -> Published
     published
 }
 
-/// Converts a plan for the agents in this cluster, which know their runners by pod name. Runners in other clusters keep
-/// their full names.
+/// Replaces the full names of this cluster's runners with their pod names. Runners in other clusters keep their full
+/// names.
 fn with_pod_names(cluster: Option<&str>, mut plan: Plan) -> Plan {
     rename_runners(&mut plan, |runner| pod_name(cluster, runner).unwrap_or(runner.clone()));
     plan
 }
 
+/// Applies `new_name` to every runner that the plan mentions.
 fn rename_runners(plan: &mut Plan, new_name: impl Fn(&RunnerName) -> RunnerName) {
     if let Some(runner) = &mut plan.runner_for_teardown {
         *runner = new_name(runner);
@@ -239,11 +254,10 @@ fn rename_runners(plan: &mut Plan, new_name: impl Fn(&RunnerName) -> RunnerName)
     if let Some(runner) = &mut plan.runner_for_summary {
         *runner = new_name(runner);
     }
-    for runner in plan
-        .wrong_clocks
-        .iter_mut()
-        .chain(&mut plan.runners_for_script_summaries)
-    {
+    for runner in &mut plan.wrong_clocks {
+        *runner = new_name(runner);
+    }
+    for runner in &mut plan.runners_for_script_summaries {
         *runner = new_name(runner);
     }
 }
@@ -260,28 +274,32 @@ impl Place for Jobs {
     }
 
     fn scripts(&self) -> Vec<Script> {
-        let mut runners_by_script: BTreeMap<String, usize> = BTreeMap::new();
-        if self.has_several_scripts {
-            for member in &self.members {
-                let runners = job_objects::pods_at_once(&member.cluster.job);
-                *runners_by_script.entry(member.script()).or_default() += runners;
-            }
+        if !self.has_several_scripts {
+            return Vec::new();
         }
-        let scripts = runners_by_script.into_iter();
-        Vec::from_iter(scripts.map(|(name, wanted)| Script { name, wanted }))
+        let mut runners_by_script: BTreeMap<String, usize> = BTreeMap::new();
+        for member in &self.members {
+            let runners = job_objects::pods_at_once(&member.cluster.job);
+            *runners_by_script.entry(member.script()).or_default() += runners;
+        }
+        let mut scripts = Vec::new();
+        for (name, runners) in runners_by_script {
+            scripts.push(Script { name, wanted: runners });
+        }
+        scripts
     }
 
     async fn look(&mut self, stage: &StageName) -> Result<Snapshot, Error> {
         let mut runners = Vec::new();
-        // The first cluster's notices apply to all, but an abort applies whichever cluster it is in.
-        let mut published = None;
+        // The first Job's notices apply to all Jobs. The exception is an abort, which counts if any Job has one.
+        let mut notices_of_first_job = None;
         let mut abort = None;
         // Whether the reports from all clusters are up to date. They are not while an API server is unreachable.
         let mut is_current = true;
         let mut is_queued = false;
         for (position, member) in self.members.iter_mut().enumerate() {
-            let looked = member.cluster.look(stage).await;
-            let snapshot = looked.map_err(|error| error.in_cluster(member.cluster_name()))?;
+            let result = member.cluster.look(stage).await;
+            let snapshot = result.map_err(|error| error.in_cluster(member.cluster_name()))?;
             for mut runner in snapshot.runners {
                 runner.name = full_name(member.cluster_name(), &runner.name);
                 runner.cluster = member.address.cluster.name.clone();
@@ -292,18 +310,19 @@ impl Place for Jobs {
             if abort.is_none() {
                 abort = snapshot.published.abort.clone();
             }
-            if published.is_none() {
-                published = Some(with_full_names(member.cluster_name(), snapshot.published));
+            if position == 0 {
+                notices_of_first_job =
+                    Some(with_full_names(member.cluster_name(), snapshot.published));
             }
             is_current &= snapshot.is_current;
             is_queued |= snapshot.is_queued;
         }
-        // The sort is stable, so the runners of each Job stay in order.
+        // Sort by cluster, then by script. The sort is stable, so the runners of each Job stay sorted by name.
         runners.sort_by(|one, other| {
             (&one.cluster, &one.script).cmp(&(&other.cluster, &other.script))
         });
 
-        let published = Published { abort, ..published.unwrap_or_default() };
+        let published = Published { abort, ..notices_of_first_job.unwrap_or_default() };
         Ok(Snapshot { runners, published, is_current, is_queued })
     }
 
@@ -314,27 +333,31 @@ impl Place for Jobs {
         }
     }
 
-    /// Never called, because `Jobs` replaces all default methods of [`Place`] that use these notices.
+    /// Required by [`Place`], but never called: only its default methods use this, and `Jobs` overrides those.
     fn notices(&self) -> &Notices {
         self.members[0].cluster.notices()
     }
 
     /// Whether Kubernetes may replace this runner's pod.
     fn may_replace(&self, runner: &RunnerName) -> bool {
-        let (member, pod) = self.find(runner);
+        let (member, pod) = self.job_and_pod_of(runner);
         member.cluster.may_replace(&pod)
     }
 
     fn publish(&self, stage: &StageName, notice: Notice) -> Publishing<Published> {
-        let members = match &notice {
-            // Only the first cluster, because another scheduler may have published a plan there, which then applies.
-            // The caller passes that plan to `share_plan`, which copies it to the other clusters.
+        let recipients = match &notice {
+            // A plan goes only to the first Job, which may already have one from another `tminus` process. The caller
+            // then uses `share_plan` to copy the plan that is in effect to the other Jobs.
             Notice::Plan(_) => &self.members[..1],
-            Notice::FiguresOfScript { runner, .. } => slice::from_ref(self.find(runner).0),
+            // These metrics are only for the one runner that calls its script's handleSummary().
+            Notice::FiguresOfScript { runner, .. } => {
+                let (member, _pod) = self.job_and_pod_of(runner);
+                slice::from_ref(member)
+            }
             _ => &self.members,
         };
         let mut publishing = Vec::new();
-        for member in members {
+        for member in recipients {
             publishing.push(member.publish(stage, notice.clone()));
         }
         Box::pin(async move {
@@ -343,11 +366,12 @@ impl Place for Jobs {
             for published in join_all(publishing).await {
                 published_in_each.push(published?);
             }
-            // The first cluster's notices apply to all.
+            // Return the first Job's notices, which apply to all Jobs.
             Ok(published_in_each.swap_remove(0))
         })
     }
 
+    /// Copies the first Job's start plan to all other Jobs.
     async fn share_plan(
         &self,
         stage: &StageName,
@@ -392,7 +416,7 @@ impl Place for Jobs {
         runner: &RunnerName,
         parts: usize,
     ) -> Result<ScriptSummary, Error> {
-        let (member, pod) = self.find(runner);
+        let (member, pod) = self.job_and_pod_of(runner);
         member.cluster.read_summary(stage, &pod, parts).await
     }
 }

@@ -1,7 +1,9 @@
 //! Remembers the Job's pods, including those that are gone by now.
 //!
-//! - Only their reports count. Runners report in Leases, and anyone who can write Leases can invent runners.
-//! - If a pod was removed during the test, the reason must be known even though the pod is gone.
+//! This has two purposes:
+//! - To detect invented status reports, which come from none of these pods. Runners write their reports to Leases, so
+//!   anyone who can write Leases can invent one.
+//! - To show why a pod was removed during the test, even after it is gone.
 
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
@@ -14,33 +16,34 @@ use protocol::{Report, RunnerName, StageName};
 use super::runner_status::removal_reason;
 use crate::runner::{Runner, Status};
 
-/// The annotation in which Kubernetes counts how many evicted pods a pod replaces, one after another.
+/// A pod annotation from Kubernetes: how many earlier pods with the same completion index failed without being counted
+/// by the Job, for example because they were evicted.
 const IGNORED_FAILURES: &str = "batch.kubernetes.io/job-index-ignored-failure-count";
 
-/// All pods that the Job has had, as far as this program knows.
+/// All pods that the Job has had, as far as `tminus` knows.
 #[derive(Debug, Default)]
 pub struct KnownPods {
-    /// For each pod: why it was removed, if it was.
+    /// Has an entry for each known pod, under its name, which is also its runner's name. The value is why the pod was
+    /// removed, or `None` if no removal was seen.
     removal_reasons: HashMap<RunnerName, Option<String>>,
 }
 
 impl KnownPods {
-    /// `pods` and `reports`: those that exist when this program starts.
+    /// `pods` and `reports`: those that exist when `tminus` starts.
     pub fn new(job: &Job, pods: &[Arc<Pod>], reports: &[Arc<Report>]) -> Self {
         let mut known = Self::default();
         known.update(job, pods);
-        // Some pods may have run their test and be gone already, for instance with their nodes. The Job shows how many.
-        // If more reports than that have no pod, some are invented, and there is no way to know which ones, so none of
-        // them counts.
-        let mut without_pod = HashSet::new();
+        let mut runners_without_pod = HashSet::new();
         for report in reports {
-            // Here, `is_invented` only means that the pod does not exist now.
-            if known.is_invented(report) {
-                without_pod.insert(report.runner.clone());
+            if known.is_test_of_unknown_pod(report) {
+                runners_without_pod.insert(report.runner.clone());
             }
         }
-        if without_pod.len() <= count_gone_pods(job, pods) {
-            for name in without_pod {
+        // These runners are real if their pods ran the test and were deleted before `tminus` started. If there are more
+        // of them than deleted pods, some are invented. There is no way to know which, so none is accepted then.
+        let can_all_be_real = runners_without_pod.len() <= count_gone_pods(job, pods);
+        if can_all_be_real {
+            for name in runners_without_pod {
                 known.removal_reasons.insert(name, None);
             }
         }
@@ -60,18 +63,23 @@ impl KnownPods {
         self.removal_reasons.get(runner).cloned().flatten()
     }
 
-    /// Whether a report claims a test that none of the Job's pods ran. A report without a test does no harm.
-    fn is_invented(&self, report: &Report) -> bool {
-        report.start.is_some() && !self.removal_reasons.contains_key(&report.runner)
+    /// Whether a report claims that its runner started the test, although no known pod has that runner's name. Reports
+    /// from before the start are not checked, because they contain no results.
+    fn is_test_of_unknown_pod(&self, report: &Report) -> bool {
+        let has_started_test = report.start.is_some();
+        let is_pod_known = self.removal_reasons.contains_key(&report.runner);
+        has_started_test && !is_pod_known
     }
 
-    /// Removes all invented reports. Returns a runner for each one of this stage, so that the user sees it.
+    /// Removes all invented reports from `reports`. For those that belong to `stage` (a warm-up, or the main test),
+    /// returns placeholder runners with the status `Unexpected`, so that the user sees them.
     pub fn take_invented(&self, reports: &mut Vec<Arc<Report>>, stage: &StageName) -> Vec<Runner> {
         let mut invented = Vec::new();
         reports.retain(|report| {
-            let is_invented = self.is_invented(report);
+            let is_invented = self.is_test_of_unknown_pod(report);
             if is_invented && report.stage == *stage {
-                invented.push(Runner::new(&report.runner, None, Status::Unexpected));
+                let no_report = None;
+                invented.push(Runner::new(&report.runner, no_report, Status::Unexpected));
             }
             !is_invented
         });
@@ -79,15 +87,17 @@ impl KnownPods {
     }
 }
 
-/// How many pods have ended and are gone, according to the Job and the other pods.
+/// How many of the Job's pods have ended and no longer exist.
+///
+/// `pods`: the pods that still exist.
 fn count_gone_pods(job: &Job, pods: &[Arc<Pod>]) -> usize {
     let Some(status) = &job.status else {
         return 0;
     };
     let mut ended = status.succeeded.unwrap_or(0) + status.failed.unwrap_or(0);
-    let mut still_there = 0;
+    let mut ended_but_present = 0;
     for pod in pods {
-        // The Job does not count evicted pods, but the pods that replace them do.
+        // The Job's status leaves out evicted pods. Their number is in an annotation of the pod that replaced them.
         if let Some(count) = pod.annotations().get(IGNORED_FAILURES) {
             ended = ended.saturating_add(count.parse().unwrap_or(0));
         }
@@ -96,12 +106,11 @@ fn count_gone_pods(job: &Job, pods: &[Arc<Pod>]) -> usize {
             .as_ref()
             .and_then(|status| status.phase.as_deref());
         if let Some("Succeeded" | "Failed") = phase {
-            still_there += 1;
+            ended_but_present += 1;
         }
     }
-    usize::try_from(ended)
-        .unwrap_or(0)
-        .saturating_sub(still_there)
+    let all_ended = usize::try_from(ended).unwrap_or(0);
+    all_ended.saturating_sub(ended_but_present)
 }
 
 #[cfg(test)]

@@ -1,5 +1,5 @@
-//! The reports that a Job's runners write to their Leases. A report is only parsed when it changes, because there may
-//! be a thousand, and each runner's last one contains everything that its k6 measured.
+//! The status reports that a Job's runners write to their Leases. A report is only parsed when it changes, because
+//! there may be a thousand runners, and each one's final report contains everything that its k6 measured.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -16,36 +16,38 @@ use protocol::{Report, RunnerName, StageName, StoreError, warn_if_it_lasts, warn
 /// How many Leases the API server sends at once. Each can be up to 256 kB.
 const PAGE_SIZE: u32 = 100;
 /// The maximum size of all reports together, in bytes. A thousand runners with the largest reports use half of it.
-const MOST_BYTES: usize = 512 << 20;
+const MEMORY_BUDGET: usize = 512 * 1024 * 1024;
 
-/// Each runner's last report for each stage.
+/// Each runner's latest report for each test stage (a warm-up, or the main test).
 struct LastReports {
     by_runner: HashMap<(StageName, RunnerName), Arc<Report>>,
-    /// How many bytes are still free.
-    room: usize,
+    /// How much of the memory budget is left.
+    free_bytes: usize,
 }
 
 impl LastReports {
     /// `most_bytes`: the maximum size of all reports together.
     fn new(most_bytes: usize) -> Self {
-        Self { by_runner: HashMap::new(), room: most_bytes }
+        Self { by_runner: HashMap::new(), free_bytes: most_bytes }
     }
 
     /// Stores a report in place of the runner's previous one. If the report is too large for the room that is left, its
     /// measurements are dropped.
     fn insert(&mut self, mut report: Report) {
         let key = (report.stage.clone(), report.runner.clone());
-        if let Some(last) = self.by_runner.remove(&key) {
-            self.room += last.memory();
+        if let Some(previous) = self.by_runner.remove(&key) {
+            self.free_bytes += previous.memory();
         }
-        if report.memory() > self.room {
+        if report.memory() > self.free_bytes {
+            // Drop the two large parts: the metrics of the last few seconds, and the final result.
             report.recent.clear();
-            if report.result.take().is_some() {
+            if report.result.is_some() {
+                report.result = None;
                 report.reason =
                     Some("the reports of all runners together are too large".to_owned());
             }
         }
-        self.room = self.room.saturating_sub(report.memory());
+        self.free_bytes = self.free_bytes.saturating_sub(report.memory());
         self.by_runner.insert(key, Arc::new(report));
     }
 }
@@ -53,16 +55,16 @@ impl LastReports {
 #[derive(Clone)]
 pub struct Reports {
     leases: Api<Lease>,
-    /// The label of all Leases with a report for this run.
+    /// The label selector for this run's Leases.
     label: String,
     last_reports: Arc<Mutex<LastReports>>,
 }
 
 impl Reports {
-    /// Reads all reports, and keeps watching them while the program runs. `run`: the Job's UID.
-    pub async fn watch(leases: Api<Lease>, run: &str) -> Result<Self, StoreError> {
-        let label = format!("{RUN_LABEL}={run}");
-        let last_reports = Arc::new(Mutex::new(LastReports::new(MOST_BYTES)));
+    /// Reads all reports, and keeps watching them while the program runs.
+    pub async fn watch(leases: Api<Lease>, job_uid: &str) -> Result<Self, StoreError> {
+        let label = format!("{RUN_LABEL}={job_uid}");
+        let last_reports = Arc::new(Mutex::new(LastReports::new(MEMORY_BUDGET)));
         let reports = Self { leases, label, last_reports };
         retry_unless_refused(async || reports.read_all().await).await?;
         tokio::spawn(reports.clone().keep_watching());
@@ -76,10 +78,11 @@ impl Reports {
             .boxed();
         while let Some(lease) = leases.next().await {
             match lease {
-                Ok(lease) => self.read(&lease),
-                Err(error) => {
-                    // It is normal for a watch to end and restart, and not an error.
-                    if let Some(error) = pause_after_watch_error(error).await {
+                Ok(lease) => self.store_report_from(&lease),
+                Err(watch_error) => {
+                    // This returns `None` if the watch was only interrupted, which is normal. kube restarts it in any
+                    // case.
+                    if let Some(error) = pause_after_watch_error(watch_error).await {
                         warn_if_it_lasts(error);
                     }
                 }
@@ -93,7 +96,7 @@ impl Reports {
         loop {
             let page = self.leases.list(&next_page).await?;
             for lease in &page.items {
-                self.read(lease);
+                self.store_report_from(lease);
             }
             match page.metadata.continue_ {
                 Some(token) if !token.is_empty() => next_page = next_page.continue_token(&token),
@@ -102,10 +105,10 @@ impl Reports {
         }
     }
 
-    fn read(&self, lease: &Lease) {
+    fn store_report_from(&self, lease: &Lease) {
         match kubernetes::report(lease) {
             Ok(Some(report)) => self.lock().insert(report),
-            // The Lease contains no report, so it may not come from an agent.
+            // The Lease has this run's label, but contains no report.
             Ok(None) => {}
             Err(error) => warn_of_runner(format!("the report of a runner: {error}")),
         }

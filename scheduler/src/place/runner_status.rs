@@ -1,7 +1,7 @@
-//! Determines each runner's status from the Job, its pods, their events and the runners' reports.
+//! Determines each runner's status from the Job, its pods, their events and the runners' status reports. A runner has
+//! a separate status in each test stage, which is a warm-up or the main test.
 //!
-//! The texts contain neither "is" nor "are", because one text may describe several runners: "3 runners: pod being
-//! deleted".
+//! The status texts must suit one runner or several, so they avoid "is" and "are": "3 runners: pod being deleted".
 
 mod container;
 mod pod_security;
@@ -21,12 +21,11 @@ use protocol::{Phase, Report, RunnerName, StageName};
 use super::job_objects::{failure_reason, is_suspended, pods_at_once, queue};
 use crate::runner::{Runner, RunnerEnd, Status, Stuck, Waiting};
 use container::container_status;
-use pod_security::with_advice;
 use refused_pod::refused_pod_status;
 pub use removal::removal_reason;
 
 /// The state of the cluster at one moment.
-pub struct Seen {
+pub struct ClusterState {
     pub job: Arc<Job>,
     pub pods: Vec<Arc<Pod>>,
     pub events: Vec<Arc<Event>>,
@@ -37,35 +36,37 @@ pub struct Seen {
 }
 
 /// All runners of a stage, sorted by name. Each pod has a separate container for the stage.
-pub fn runners(stage: &StageName, seen: &Seen) -> Vec<Runner> {
+pub fn runners(stage: &StageName, cluster: &ClusterState) -> Vec<Runner> {
     let mut reports_of_stage = HashMap::new();
-    // What each runner that is busy with another stage is doing there.
-    let mut other_stages = HashMap::new();
-    for report in &seen.reports {
+    // For runners that are still busy with another stage: a text that says what they are waiting for.
+    let mut waits_in_other_stages = HashMap::new();
+    for report in &cluster.reports {
         if report.stage == *stage {
             reports_of_stage.insert(report.runner.clone(), report.clone());
         } else if report.phase == Phase::Ready {
-            let waiting = format!("waiting for stage {} to start", report.stage);
-            other_stages.insert(report.runner.clone(), waiting);
+            let text = format!("waiting for stage {} to start", report.stage);
+            waits_in_other_stages.insert(report.runner.clone(), text);
         } else if let Phase::Armed | Phase::Running = report.phase {
-            let running = format!("waiting for stage {} to finish", report.stage);
-            other_stages.insert(report.runner.clone(), running);
+            // An armed runner has its start time, and is about to run.
+            let text = format!("waiting for stage {} to finish", report.stage);
+            waits_in_other_stages.insert(report.runner.clone(), text);
         }
     }
-    let events = Events { all: &seen.events, last_by_uid: OnceCell::new() };
+    let events = Events { all: &cluster.events, last_by_uid: OnceCell::new() };
 
     let mut runners = Vec::new();
-    for pod in &seen.pods {
+    for pod in &cluster.pods {
         let name = RunnerName::new(pod.name_any());
         let report = reports_of_stage.remove(&name);
-        let has_started_load = report.as_ref().is_some_and(|report| report.start.is_some());
+        let has_started_test = report.as_ref().is_some_and(|report| report.start.is_some());
         let is_being_deleted = pod.meta().deletion_timestamp.is_some();
         // A runner that has started its test may still finish it before its pod is gone.
-        let status = if is_being_deleted && !has_started_load {
+        let status = if is_being_deleted && !has_started_test {
             ended_without_code("pod being deleted")
         } else {
-            let status = container_status(pod, stage, seen.now);
-            with_reason_to_wait(status, pod, other_stages.remove(&name), &events)
+            let status = container_status(pod, stage, cluster.now);
+            let wait_in_other_stage = waits_in_other_stages.remove(&name);
+            with_reason_to_wait(status, pod, wait_in_other_stage, &events)
         };
         runners.push(Runner::new(&name, report, status));
     }
@@ -78,14 +79,17 @@ pub fn runners(stage: &StageName, seen: &Seen) -> Vec<Runner> {
     runners.sort_by_cached_key(|runner| (runner.name.len(), runner.name.clone()));
 
     // A pod that the Job has not created yet counts as a runner too.
-    for number in runners.len() + 1..=pods_at_once(&seen.job) {
+    let first_missing = runners.len() + 1;
+    for number in first_missing..=pods_at_once(&cluster.job) {
         let name = RunnerName::new(format!("pod {number}"));
-        runners.push(Runner::new(&name, None, missing_pod_status(&seen.job, number, &events)));
+        let status = missing_pod_status(&cluster.job, number, &events);
+        runners.push(Runner::new(&name, None, status));
     }
     runners
 }
 
 /// The status of a runner that ended without an exit code, for instance because its pod is gone or was never created.
+/// It counts as killed.
 fn ended_without_code(why: &str) -> Status {
     Status::Ended(RunnerEnd::killed(Some(why.to_owned())))
 }
@@ -94,10 +98,13 @@ fn waiting_because(why: String) -> Status {
     Status::Waiting(Waiting::Because(why))
 }
 
-/// The status of a runner that waits for this reason. If a Secret or a PersistentVolumeClaim is missing, for example,
-/// the user has to create it first. Kubernetes has no code for that, only a message.
+/// The status of a runner whose pod cannot start yet. It is stuck if the user must first create a missing object, such
+/// as a Secret or a PersistentVolumeClaim.
+///
+/// `why`: the message from Kubernetes, which has no error code for a missing object.
 fn waiting_or_stuck(why: String) -> Status {
-    if why.ends_with("not found") {
+    let is_object_missing = why.ends_with("not found");
+    if is_object_missing {
         Status::Stuck(Stuck::NeedsChange(why))
     } else {
         waiting_because(why)
@@ -115,13 +122,14 @@ fn missing_pod_status(job: &Job, number: usize, events: &Events) -> Status {
             None => "not created yet, because the Job is suspended".to_owned(),
         });
     }
+    // If the API server rejects a pod, the Job gets a warning event with the reason.
     if let Some(event) = events.last_on(job)
-        && event.type_.as_deref() == Some("Warning")
+        && is_warning(event)
         && let Some(message) = &event.message
     {
         let namespace = event.involved_object.namespace.as_deref();
-        let message = with_advice(message.clone(), namespace.unwrap_or_default());
-        return refused_pod_status(&message, number);
+        let explanation = pod_security::with_advice(message.clone(), namespace.unwrap_or_default());
+        return refused_pod_status(&explanation, number);
     }
     waiting_because("not there yet".to_owned())
 }
@@ -129,18 +137,18 @@ fn missing_pod_status(job: &Job, number: usize, events: &Events) -> Status {
 /// Adds the reason if a stage's container has not started.
 ///
 /// - `status`: the status of the container itself.
-/// - `other_stage`: what the runner is doing in another stage.
+/// - `wait_in_other_stage`: what the runner is waiting for, if it is still busy with another stage.
 fn with_reason_to_wait(
     status: Status,
     pod: &Pod,
-    other_stage: Option<String>,
+    wait_in_other_stage: Option<String>,
     events: &Events,
 ) -> Status {
     if status != Status::Waiting(Waiting::ContainerNotStarted) {
         return status;
     }
-    if let Some(other_stage) = other_stage {
-        return waiting_because(other_stage);
+    if let Some(why) = wait_in_other_stage {
+        return waiting_because(why);
     }
     if let Some(event) = events.last_on(pod)
         && let Some(status_from_event) = status_from_event(event)
@@ -153,8 +161,8 @@ fn with_reason_to_wait(
 /// The events of the namespace.
 struct Events<'a> {
     all: &'a [Arc<Event>],
-    /// The last event on each object, by UID. Names are not unique: objects of other kinds may share them, and so may
-    /// the last run's Job, whose events are kept for an hour.
+    /// The last event on each object, by the object's UID. Its name would be ambiguous: an object of another kind can
+    /// have the same name, and so can the previous run's Job, whose events are kept for an hour.
     ///
     /// Built only when an event is needed, because there may be thousands.
     last_by_uid: OnceCell<HashMap<&'a str, &'a Event>>,
@@ -164,7 +172,8 @@ impl<'a> Events<'a> {
     /// The last event on this object.
     fn last_on(&self, object: &impl ResourceExt) -> Option<&'a Event> {
         let last_by_uid = self.last_by_uid.get_or_init(|| self.find_last_by_uid());
-        last_by_uid.get(&*object.uid()?).copied()
+        let uid = object.uid()?;
+        last_by_uid.get(uid.as_str()).copied()
     }
 
     fn find_last_by_uid(&self) -> HashMap<&'a str, &'a Event> {
@@ -173,13 +182,8 @@ impl<'a> Events<'a> {
             let Some(uid) = event.involved_object.uid.as_deref() else {
                 continue;
             };
-            // Times are in whole seconds. If two events have the same time, the warning probably came second.
-            let time_and_type = |event: &Event| {
-                let is_warning = event.type_.as_deref() == Some("Warning");
-                (event.last_timestamp.clone(), is_warning)
-            };
             let has_later_event = match last_by_uid.get(uid) {
-                Some(known) => time_and_type(known) > time_and_type(event),
+                Some(last_so_far) => is_later(last_so_far, event),
                 None => false,
             };
             if !has_later_event {
@@ -190,10 +194,23 @@ impl<'a> Events<'a> {
     }
 }
 
-/// A runner's status according to an event on its pod. `None` if the event is no reason to wait.
+/// Whether `event` happened after `other`.
+fn is_later(event: &Event, other: &Event) -> bool {
+    if event.last_timestamp == other.last_timestamp {
+        // Times are in whole seconds. Within one second, a warning probably came last.
+        return is_warning(event) && !is_warning(other);
+    }
+    event.last_timestamp > other.last_timestamp
+}
+
+fn is_warning(event: &Event) -> bool {
+    event.type_.as_deref() == Some("Warning")
+}
+
+/// A runner's status according to an event on its pod. `None` if the event does not explain why the runner is waiting.
 fn status_from_event(event: &Event) -> Option<Status> {
     let message = event.message.clone()?;
-    if event.type_.as_deref() == Some("Warning") {
+    if is_warning(event) {
         return Some(waiting_or_stuck(message));
     }
     match event.reason.as_deref() {
@@ -216,7 +233,7 @@ mod tests {
         let container = json!({"name": "k6", "env": [{"name": "TMINUS_RUN", "value": "1"}]});
         let pod = json!({"metadata": {"name": "a", "uid": "1"}, "spec": {"containers": [container]}, "status": pod_status});
         let event = json!({"metadata": {}, "involvedObject": {"name": "a", "uid": "1"}, "type": "Warning", "message": event});
-        let seen = Seen {
+        let seen = ClusterState {
             job: Arc::default(),
             pods: vec![Arc::new(serde_json::from_value(pod).expect("it is a pod"))],
             events: vec![Arc::new(serde_json::from_value(event).expect("it is an event"))],
@@ -315,7 +332,7 @@ mod tests {
             parsed.push(Arc::new(serde_json::from_value(event).expect("it is an event")));
         }
         let job = json!({"metadata": {"name": "shop", "uid": "of-job"}});
-        let seen = Seen {
+        let seen = ClusterState {
             job: Arc::new(serde_json::from_value(job).expect("it is a Job")),
             pods: Vec::new(),
             events: parsed,
@@ -329,14 +346,14 @@ mod tests {
     #[test]
     fn pods_that_are_missing_are_runners_as_well() {
         let job = json!({"metadata": {"name": "load"}, "spec": {"parallelism": 2, "template": {}}});
-        let mut seen = Seen {
+        let mut seen = ClusterState {
             job: Arc::new(serde_json::from_value(job).expect("it is a Job")),
             pods: Vec::new(),
             events: Vec::new(),
             reports: vec![Arc::new(Report::new(&StageName::main(), &"load-1".into()))],
             now: DateTime::UNIX_EPOCH,
         };
-        let names = |seen: &Seen| -> Vec<String> {
+        let names = |seen: &ClusterState| -> Vec<String> {
             let runners = runners(&StageName::main(), seen);
             runners
                 .iter()

@@ -1,12 +1,13 @@
-//! The containers of a pod, and the load test's stages that they run. Each stage has its own container.
+//! The containers of a runner's pod. Each test stage (a warm-up, or the main test) has its own container, in which the
+//! agent (tminus-agent) starts and controls k6.
 
 use crate::guessed_k6::{makes_load, read_command};
 use k8s_openapi::api::batch::v1::Job;
 use k8s_openapi::api::core::v1::{Container, PodSpec};
 use protocol::{K6Command, StageName};
 
-/// Where `run` mounts tminus-agent, so that a container which starts `k6` gets the agent. This directory comes first in
-/// the PATH of k6's image, and of nearly all others.
+/// Where `tminus run` mounts the agent, so that the command `k6` starts the agent instead. This works because
+/// `/usr/local/sbin` comes first in the PATH of k6's image, and of nearly all other images.
 pub const AGENT_MOUNT: &str = "/usr/local/sbin/k6";
 
 /// A container as described in a pod's spec.
@@ -60,7 +61,8 @@ impl PodContainer<'_> {
         }
     }
 
-    /// Whether the container starts tminus-agent: it has the variable TMINUS_RUN, which only the agent reads.
+    /// Whether the container starts the agent. The sign is the environment variable TMINUS_RUN, which gives the agent
+    /// the ID of its run.
     pub fn starts_agent(&self) -> bool {
         self.has_variable("TMINUS_RUN")
     }
@@ -90,19 +92,22 @@ impl PodContainer<'_> {
         read_command(words)
     }
 
-    /// Where the manifest contains a word of [`command`](Self::command): the field, `command` or `args`, and the
-    /// position in its list. `position` can also be the end of the command.
+    /// Converts a position in [`command()`](Self::command) to a position in the manifest, so that the caller can insert
+    /// words there. Returns the field, `command` or `args`, and the index in that field's list.
+    ///
+    /// `position` can be one past the last word.
     pub fn place_of_word(&self, position: usize) -> (&'static str, usize) {
-        let in_command = self.spec.command.as_ref().map_or(0, Vec::len);
-        let in_arguments = self.spec.args.as_ref().map_or(0, Vec::len);
-        if in_command == 0 {
-            // The first word, `k6`, is not in the manifest.
+        let words_in_command = self.spec.command.as_ref().map_or(0, Vec::len);
+        let words_in_args = self.spec.args.as_ref().map_or(0, Vec::len);
+        if words_in_command == 0 {
+            // `command()` added `k6` as the first word, which is not in the manifest.
             return ("args", position - 1);
         }
-        if position < in_command || in_arguments == 0 {
+        // Without `args`, the position after the last word belongs to `command` too.
+        if position < words_in_command || words_in_args == 0 {
             ("command", position)
         } else {
-            ("args", position - in_command)
+            ("args", position - words_in_command)
         }
     }
 
@@ -127,7 +132,7 @@ impl PodContainer<'_> {
         self.runs_k6() && !names_agent && !self.has_agent_as_k6()
     }
 
-    /// Whether `run` mounted the agent in place of k6.
+    /// Whether `tminus run` mounted the agent in place of k6.
     fn has_agent_as_k6(&self) -> bool {
         let mut mounts = self.spec.volume_mounts.iter().flatten();
         mounts.any(|mount| mount.mount_path == AGENT_MOUNT)

@@ -1,23 +1,25 @@
-//! The names of Jobs, which `run` may have to change.
+//! The names of Jobs, which `tminus run` may have to change.
 //!
-//! `run` numbers a Job's pods. Kubernetes then gives each pod a host name such as `load-5`, made of the Job's name and
-//! the pod's number. A host name has no dots and at most 63 characters. The user's manifest may contain a name with
-//! dots or more characters, because that is valid for a Job whose pods are not numbered.
+//! `tminus run` creates Indexed Jobs. Kubernetes gives each of their pods a host name such as `load-5`, made of the
+//! Job's name and the pod's index. A host name has no dots and at most 63 characters. The name in the user's manifest
+//! may break these rules, because they do not apply to other Jobs.
 
 use ring::digest::{SHA256, digest};
 
 const LONGEST_HOST_NAME: usize = 63;
-/// How many characters of a name that is too long are kept. This leaves room for a hash, such as `-4f2a1c`, and for a
-/// pod's number, up to `-99999`.
+/// A name that is too long is cut to this length. This leaves room for a hash, such as `-4f2a1c`, and for a pod's
+/// index, up to `-99999`.
 const KEPT_LENGTH: usize = 50;
+/// Kubernetes limits the `parallelism` of an Indexed Job to this number.
+const MOST_RUNNERS: usize = 100_000;
 
-/// The name that `run` gives a Job.
+/// The name that `tminus run` gives a Job.
 ///
 /// `name`: the name in the manifest.
 pub fn name_of_run(name: &str, runners: usize) -> String {
     let name = name.replace('.', "-");
-    let last_number = runners.saturating_sub(1);
-    let longest_host_name = format!("{name}-{last_number}");
+    let last_index = runners.saturating_sub(1);
+    let longest_host_name = format!("{name}-{last_index}");
     if longest_host_name.len() <= LONGEST_HOST_NAME {
         name
     } else {
@@ -25,13 +27,13 @@ pub fn name_of_run(name: &str, runners: usize) -> String {
     }
 }
 
-/// All names that a Job may have in the cluster. `start` and other commands use them to find it.
+/// All names that a Job may have in the cluster. Commands such as `tminus status` use them to find it.
 ///
 /// `name`: the name in the manifest.
 pub fn possible_names(name: &str) -> Vec<String> {
     let mut names = vec![name.to_owned()];
-    // Some names are only too long if there are many runners, and this Job's number of runners is unknown here.
-    for runners in [1, 100_000] {
+    // Whether the name was shortened depends on the number of runners, which is unknown here. Try both extremes.
+    for runners in [1, MOST_RUNNERS] {
         let name_of_run = name_of_run(name, runners);
         if !names.contains(&name_of_run) {
             names.push(name_of_run);

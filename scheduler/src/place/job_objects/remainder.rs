@@ -6,18 +6,18 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use k8s_openapi::api::batch::v1::Job;
-use k8s_openapi::api::core::v1::{ContainerStatus, Pod};
+use k8s_openapi::api::core::v1::{ContainerStateTerminated, ContainerStatus, Pod};
 use protocol::{Action, exit};
 
 use super::{
-    PodContainer, containers, is_over, is_replaced_in_any_case, is_suspended, pods_at_once,
+    PodContainer, containers, is_evicted_or_deleted, is_over, is_suspended, pods_at_once,
     replaces_failed_pods,
 };
 
 /// How long the containers may take to exit on their own after the test has ended or was aborted.
 pub const CONTAINERS_END_WITHIN: Duration = Duration::from_secs(10);
-/// How long Kubernetes may take to mark a Job as finished after its last pod. A Job that is not finished by then will
-/// create more pods, the first one after 10 s.
+/// How long Kubernetes may take to mark a Job as finished after its last pod has ended. A Job that takes longer is
+/// about to create more pods.
 const JOB_ENDS_WITHIN: Duration = Duration::from_secs(3);
 
 /// The name of the init container that unpacks tminus-agent.
@@ -36,7 +36,7 @@ pub enum Remainder {
     Runs(BTreeSet<String>),
 }
 
-/// How far a pod has got, as far as its logs matter.
+/// A pod's progress, which shows whether deleting the pod would lose any logs.
 enum PodState {
     Ended,
     /// None of the user's containers has run, so there are no logs.
@@ -46,6 +46,8 @@ enum PodState {
     Runs,
 }
 
+/// Decides what to do about a Job whose run is over.
+///
 /// `waited`: how long the pods and the Job have had to end on their own.
 pub fn remainder(job: &Job, pods: &[Arc<Pod>], waited: Duration) -> Remainder {
     if is_over(job) {
@@ -72,12 +74,14 @@ pub fn remainder(job: &Job, pods: &[Arc<Pod>], waited: Duration) -> Remainder {
         return if is_time_up { Remainder::Runs(running) } else { Remainder::MayEnd };
     }
     if has_pod_between_containers && !is_time_up {
-        // The next container may start soon, and exit because the run was aborted.
+        // The pod may still end on its own: if the run was aborted, its next container exits right after it starts.
         return Remainder::MayEnd;
     }
     if has_unstarted_pod || has_pod_between_containers {
         return Remainder::Waits;
     }
+
+    // All existing pods have ended. What remains is whether the Job will create new ones.
     if have_all_succeeded(job, pods) || creates_no_more_pods(job, pods) {
         // Kubernetes will soon mark the Job as finished. Ending the Job now would mark even a successful one as failed.
         return Remainder::Nothing;
@@ -89,12 +93,13 @@ pub fn remainder(job: &Job, pods: &[Arc<Pod>], waited: Duration) -> Remainder {
     }
 }
 
-/// Whether as many pods have succeeded as the Job wants.
+/// Whether enough pods have succeeded to reach the Job's `completions`.
 fn have_all_succeeded(job: &Job, pods: &[Arc<Pod>]) -> bool {
-    let has_succeeded = |pod: &&Arc<Pod>| phase_of(pod) == Some("Succeeded");
-    let succeeded = pods.iter().filter(has_succeeded).count();
-    let wanted = job.spec.as_ref().and_then(|spec| spec.completions);
-    wanted.is_some_and(|wanted| succeeded as i32 >= wanted)
+    let Some(completions) = job.spec.as_ref().and_then(|spec| spec.completions) else {
+        return false;
+    };
+    let succeeded_pods = pods.iter().filter(|pod| phase_of(pod) == Some("Succeeded"));
+    succeeded_pods.count() as i32 >= completions
 }
 
 fn phase_of(pod: &Pod) -> Option<&str> {
@@ -104,8 +109,8 @@ fn phase_of(pod: &Pod) -> Option<&str> {
 /// Whether the Job has created a pod for each runner, and replaces none of them.
 fn creates_no_more_pods(job: &Job, pods: &[Arc<Pod>]) -> bool {
     let has_all_pods = pods.len() >= pods_at_once(job);
-    let replaces_one = pods.iter().any(|pod| is_replaced_in_any_case(pod));
-    has_all_pods && !replaces_failed_pods(job) && !replaces_one
+    let replaces_removed_pod = pods.iter().any(|pod| is_evicted_or_deleted(pod));
+    has_all_pods && !replaces_failed_pods(job) && !replaces_removed_pod
 }
 
 fn state_of(pod: &Pod) -> PodState {
@@ -116,20 +121,23 @@ fn state_of(pod: &Pod) -> PodState {
     if !running_containers(pod).is_empty() {
         return PodState::Runs;
     }
-    let mut statuses = container_statuses(pod).into_iter();
-    let has_run = statuses.any(|container| {
-        let state = container.state.as_ref();
-        let has_ended = state.is_some_and(|state| state.terminated.is_some());
-        has_ended || container.restart_count > 0
-    });
-    if has_run {
+    if container_statuses(pod).into_iter().any(has_ever_exited) {
         PodState::BetweenContainers
     } else {
         PodState::NeverStarted
     }
 }
 
-/// The statuses of the user's containers.
+fn has_ever_exited(container: &ContainerStatus) -> bool {
+    termination(container).is_some() || container.restart_count > 0
+}
+
+/// How a container exited. `None` if it is waiting or running.
+fn termination(container: &ContainerStatus) -> Option<&ContainerStateTerminated> {
+    container.state.as_ref()?.terminated.as_ref()
+}
+
+/// The statuses of the user's containers: all except the init container that `tminus run` adds.
 fn container_statuses(pod: &Pod) -> Vec<&ContainerStatus> {
     let Some(status) = &pod.status else {
         return Vec::new();
@@ -162,18 +170,21 @@ pub fn ends_with_its_load(job: &Job, pods: &[Arc<Pod>]) -> bool {
     let completions = spec
         .and_then(|spec| spec.completions)
         .unwrap_or(parallelism);
-    let specs = pods.iter().filter_map(|pod| pod.spec.as_ref());
-    completions <= parallelism && specs.flat_map(containers).all(ends_with_load)
+    let more_pods_follow = completions > parallelism;
+    let pod_specs = pods.iter().filter_map(|pod| pod.spec.as_ref());
+    let mut all_containers = pod_specs.flat_map(containers);
+    !more_pods_follow && all_containers.all(exits_by_end_of_test)
 }
 
 /// Whether a container exits before the main test, or as soon as its k6 has run the test.
-fn ends_with_load(container: PodContainer) -> bool {
+fn exits_by_end_of_test(container: PodContainer) -> bool {
+    // tminus-agent wraps k6, and exits with it. A shell around `k6 run` could go on with other work.
     let runs_only_k6 = container.starts_agent() && container.command().action == Action::Run;
     container.is_init || runs_only_k6
 }
 
-/// The containers of a pod whose shell tried to start k6 a second time. The agent refuses that, because it could not
-/// start together with the other runners.
+/// The names of a pod's containers whose shell tried to start k6 a second time. tminus-agent refuses that, because the
+/// second test could not start together with the other runners.
 pub fn containers_with_second_load(pod: &Pod) -> Vec<String> {
     let Some(spec) = &pod.spec else {
         return Vec::new();
@@ -185,23 +196,26 @@ pub fn containers_with_second_load(pod: &Pod) -> Vec<String> {
             .iter()
             .find(|status| status.name == container.spec.name);
         if let Some(status) = status
-            && let Some(state) = &status.state
-            && let Some(end) = &state.terminated
             && container.starts_agent()
+            && was_second_test_refused(status)
         {
-            // If the shell exited with another code, the agent's reason is still in the termination message.
-            let message = end.message.as_deref().unwrap_or_default();
-            let was_refused = end.exit_code == i32::from(exit::ALREADY_STARTED)
-                || message.contains(exit::DOES_NOT_REPEAT);
-            // If Kubernetes restarted the container, the agent refused to repeat the first test, not to run a second
-            // one.
-            let was_restarted = status.restart_count > 0;
-            if was_refused && !was_restarted {
-                names.push(status.name.clone());
-            }
+            names.push(status.name.clone());
         }
     }
     names
+}
+
+fn was_second_test_refused(container: &ContainerStatus) -> bool {
+    let Some(end) = termination(container) else {
+        return false;
+    };
+    // Check the termination message too, because a shell can hide tminus-agent's exit code.
+    let message = end.message.as_deref().unwrap_or_default();
+    let was_refused = end.exit_code == i32::from(exit::ALREADY_STARTED)
+        || message.contains(exit::DOES_NOT_REPEAT);
+    // tminus-agent gives the same refusal if Kubernetes restarts the container, but that is not a second test.
+    let was_restarted = container.restart_count > 0;
+    was_refused && !was_restarted
 }
 
 #[cfg(test)]

@@ -1,15 +1,17 @@
-//! What a pod says about the container that runs a stage.
+//! Derives a runner's status from its pod. Each test stage (a warm-up, or the main test) has its own container there.
 
 use chrono::{DateTime, Utc};
 use k8s_openapi::api::core::v1::{ContainerStateTerminated, ContainerStatus, Pod, PodStatus};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use protocol::StageName;
 
 use super::{ended_without_code, waiting_or_stuck};
 use crate::place::job_objects::containers;
 use crate::runner::{RunnerEnd, Status, Stuck, Waiting};
 
-/// How many seconds a container may run before its agent first reports. The agent reads the script first.
-const REPORTS_WITHIN: i64 = 20;
+/// How long a running container counts as starting. Within this time, its tminus-agent should have read the script and
+/// sent its first status report.
+const STARTUP_SECONDS: i64 = 20;
 
 /// A runner's status in a stage, according to its pod. `now`: the time on this machine's clock.
 pub fn container_status(pod: &Pod, stage: &StageName, now: DateTime<Utc>) -> Status {
@@ -23,10 +25,11 @@ pub fn container_status(pod: &Pod, stage: &StageName, now: DateTime<Utc>) -> Sta
     let mut containers: Vec<&ContainerStatus> = Vec::new();
     containers.extend(pod_status.init_container_statuses.iter().flatten());
     containers.extend(pod_status.container_statuses.iter().flatten());
-    let name = container_name(pod, stage);
+    let stage_container_name = container_name(pod, stage);
     let container_of_stage = containers
         .iter()
-        .find(|container| Some(&container.name) == name);
+        .find(|container| Some(&container.name) == stage_container_name);
+    // Check the container before the pod, because its own exit code says more than the pod's failure.
     if let Some(container) = container_of_stage
         && let Some(end) = end_of(container)
     {
@@ -46,9 +49,12 @@ pub fn container_status(pod: &Pod, stage: &StageName, now: DateTime<Utc>) -> Sta
         && let Some(state) = &container.state
         && let Some(running) = &state.running
     {
-        let started_at = running.started_at.as_ref().map(|time| time.0.as_second());
-        let has_just_started =
-            started_at.is_some_and(|started_at| now.timestamp() - started_at < REPORTS_WITHIN);
+        let has_just_started = match &running.started_at {
+            Some(started_at) => now.timestamp() - unix_seconds(started_at) < STARTUP_SECONDS,
+            None => false,
+        };
+        // The pod shows only that the container is running. If the runner has sent a status report,
+        // `Runner::update_status` replaces this status.
         return Status::Waiting(if has_just_started {
             Waiting::Starting
         } else {
@@ -102,15 +108,20 @@ fn end_of(container: &ContainerStatus) -> Option<&ContainerStateTerminated> {
     container.state.as_ref()?.terminated.as_ref()
 }
 
+/// Converts a Kubernetes timestamp to seconds since 1970, so that it can be used with chrono.
+fn unix_seconds(time: &Time) -> i64 {
+    time.0.as_second()
+}
+
 /// The end of a runner whose container has exited.
 fn runner_end(end: &ContainerStateTerminated) -> RunnerEnd {
     let mut reason = end.message.clone();
-    // After a success, Kubernetes' own reason is only `Completed`.
+    // Without a termination message, use Kubernetes' reason, such as `OOMKilled`. After a success, that would only be
+    // `Completed`, which adds nothing.
     if reason.is_none() && end.exit_code != 0 {
         reason.clone_from(&end.reason);
     }
-    // k8s-openapi's times come from another library than this program's.
-    let finished_at = end.finished_at.as_ref().map(|time| time.0.as_second());
+    let finished_at = end.finished_at.as_ref().map(unix_seconds);
     RunnerEnd {
         // On Linux, all exit codes are from 0 to 255.
         code: u8::try_from(end.exit_code).unwrap_or(u8::MAX),
@@ -130,7 +141,7 @@ fn why_not_started(container: &ContainerStatus) -> Option<Stuck> {
         let is_refused = ["not found", "denied", "unauthorized"]
             .iter()
             .any(|words| message.contains(words));
-        // With other codes, such as `InvalidImageName`, no registry was contacted.
+        // Other reasons, such as `InvalidImageName`, arise before a registry is contacted, so retrying cannot help.
         let has_asked_registry = reason == "ErrImagePull" || reason == "ImagePullBackOff";
         // If the registry did not reject the image, it may only have been unreachable.
         return Some(if has_asked_registry && !is_refused {
@@ -139,6 +150,7 @@ fn why_not_started(container: &ContainerStatus) -> Option<Stuck> {
             Stuck::NeedsChange(why)
         });
     }
+    // The pod must not run as root, but the image's user is root, or has no numeric ID.
     if message.contains("runAsNonRoot") {
         return Some(Stuck::NeedsChange(format!(
             "{message}: choose another user with --pod '{{spec: {{securityContext: {{runAsUser: 12345}}}}}}'"
@@ -146,9 +158,9 @@ fn why_not_started(container: &ContainerStatus) -> Option<Stuck> {
     }
     if reason.ends_with("Error") || reason == "CrashLoopBackOff" {
         let why = format!("{reason}: {message}");
-        // A Secret or a ConfigMap may be missing.
-        let needs_change = message.ends_with("not found");
-        return Some(if needs_change {
+        // The user has to create a missing object, such as a Secret or a ConfigMap.
+        let is_object_missing = message.ends_with("not found");
+        return Some(if is_object_missing {
             Stuck::NeedsChange(why)
         } else {
             Stuck::MayRecover(why)

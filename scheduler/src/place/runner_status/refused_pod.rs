@@ -7,8 +7,9 @@ use super::waiting_because;
 use crate::quantity::parse_quantity;
 use crate::runner::{Status, Stuck};
 
-/// An amount may exceed its limit by this share, because 3 times 0.1 is slightly more than 0.3 in floating point.
-const TOLERANCE: f64 = 1e-9;
+/// The relative rounding error allowed when comparing with a quota. Without it, three pods with 0.1 CPUs each would
+/// exceed a quota of 0.3, because of floating-point arithmetic.
+const ROUNDING_TOLERANCE: f64 = 1e-9;
 
 /// The status of a runner whose pod the API server rejected.
 ///
@@ -22,7 +23,7 @@ pub fn refused_pod_status(message: &str, number: usize) -> Status {
         ));
     }
     if why.contains("exceeded quota") {
-        if has_room_for(why, number) {
+        if is_quota_large_enough(why, number) {
             // Other Jobs' pods are using the quota now. They may end and make room.
             return waiting_because(why.to_owned());
         }
@@ -44,7 +45,9 @@ fn needs_change(why: String) -> Status {
 
 /// Whether the pod lacks requests or limits that a ResourceQuota requires, or has values that a LimitRange forbids.
 fn has_wrong_resources(message: &str) -> bool {
+    // For example, `failed quota: small: must specify limits.cpu`.
     let is_from_quota = message.contains("must specify");
+    // For example, `maximum cpu usage per Container is 1`.
     let is_from_limit_range =
         message.contains(" usage per ") || message.contains(" request ratio per ");
     is_from_quota || is_from_limit_range
@@ -61,11 +64,12 @@ fn is_refusal(message: &str) -> bool {
 fn is_temporary(why: &str) -> bool {
     // The API server has only just learned of the quota, and does not know yet how much of it is used.
     let is_quota_new = why.contains("status unknown for quota");
-    let is_webhook_away = why.contains("failed calling webhook");
-    is_quota_new || is_webhook_away
+    let is_webhook_unreachable = why.contains("failed calling webhook");
+    is_quota_new || is_webhook_unreachable
 }
 
-/// Removes the pod's name from the message, because the Job uses a new one for each attempt.
+/// Removes the start of the message, which names the pod. The Job uses a new name for each attempt, so the same problem
+/// would look like a new one each time.
 fn without_pod_name(message: &str) -> &str {
     match message.split_once(" is forbidden: ") {
         Some((_pod, why)) => why,
@@ -76,13 +80,13 @@ fn without_pod_name(message: &str) -> &str {
 /// Whether a quota would have room for `pods` pods of this Job if nothing else used the quota.
 ///
 /// `message`: `exceeded quota: small, requested: limits.cpu=2,pods=1, used: limits.cpu=2, limited: limits.cpu=3`
-fn has_room_for(message: &str, pods: usize) -> bool {
+fn is_quota_large_enough(message: &str, pods: usize) -> bool {
     let requested = amounts_after(message, "requested: ");
-    let limited = amounts_after(message, "limited: ");
+    let quota = amounts_after(message, "limited: ");
     for (resource, amount_of_one_pod) in requested {
         let amount_of_all_pods = amount_of_one_pod * pods as f64;
-        if let Some(limit) = limited.get(resource)
-            && amount_of_all_pods > limit * (1.0 + TOLERANCE)
+        if let Some(limit) = quota.get(resource)
+            && amount_of_all_pods > limit * (1.0 + ROUNDING_TOLERANCE)
         {
             return false;
         }
@@ -90,13 +94,13 @@ fn has_room_for(message: &str, pods: usize) -> bool {
     true
 }
 
-/// Parses the amounts after a title in a message: `limits.cpu=2,pods=1` after `requested: `.
-fn amounts_after<'a>(message: &'a str, title: &str) -> BTreeMap<&'a str, f64> {
+/// Parses the amounts after a label in a message, such as `limits.cpu=2,pods=1` after `requested: `.
+fn amounts_after<'a>(message: &'a str, label: &str) -> BTreeMap<&'a str, f64> {
     let mut amounts = BTreeMap::new();
-    let Some((_before, after)) = message.split_once(title) else {
+    let Some((_before, after)) = message.split_once(label) else {
         return amounts;
     };
-    // The amounts are separated by commas only. The next title comes after a comma and a space.
+    // The amounts are separated by commas only. The next label comes after a comma and a space.
     let list = after.split(", ").next().unwrap_or_default();
     for amount in list.split(',') {
         if let Some((name, quantity)) = amount.split_once('=')

@@ -1,4 +1,4 @@
-//! Explains why Kubernetes removes a pod, and what keeps pods in place.
+//! Explains why Kubernetes removes a pod, and how the user can prevent that.
 
 use k8s_openapi::api::batch::v1::Job;
 use k8s_openapi::api::core::v1::{Pod, PodCondition};
@@ -8,21 +8,32 @@ use crate::place::job_objects::{disruption, failure_reason, is_suspended};
 
 /// Why a pod is being removed. `None` if it stays.
 pub fn removal_reason(pod: &Pod, job: &Job) -> Option<String> {
+    let is_being_deleted = pod.metadata.deletion_timestamp.is_some();
+    // Check for a disruption first. It gives the more specific reason, and a disrupted pod is often being deleted too.
     let reason = if let Some(disruption) = disruption(pod) {
         reason_of_disruption(disruption)
-    } else if pod.metadata.deletion_timestamp.is_none() {
+    } else if is_being_deleted {
+        reason_of_deletion(job)
+    } else {
         return None;
-    } else if is_suspended(job) {
+    };
+    // The reason can quote a message from the cluster, which may have several lines or control characters.
+    Some(first_clean_line(&reason))
+}
+
+/// Why one of this Job's pods is being deleted.
+fn reason_of_deletion(job: &Job) -> String {
+    if is_suspended(job) {
         "pod deleted because the Job was suspended, for example by a queue for a more important one"
             .to_owned()
     } else if let Some(why) = failure_reason(job) {
         format!("pod deleted by its Job: {why}")
     } else {
         "pod deleted".to_owned()
-    };
-    Some(first_clean_line(&reason))
+    }
 }
 
+/// `disruption`: the pod's condition `DisruptionTarget`.
 fn reason_of_disruption(disruption: &PodCondition) -> String {
     let reason = match disruption.reason.as_deref() {
         Some("EvictionByEvictionAPI") => {
@@ -35,7 +46,7 @@ fn reason_of_disruption(disruption: &PodCondition) -> String {
         Some("DeletionByTaintManager" | "DeletionByPodGC") => {
             "pod deleted because its node failed or was shut down, as can happen to spot nodes"
         }
-        // The kubelet's message, such as `The node was low on resource: memory`.
+        // Otherwise, use Kubernetes' own message, such as `The node was low on resource: memory`.
         _ => disruption.message.as_deref().unwrap_or("pod disrupted"),
     };
     reason.to_owned()
