@@ -9,8 +9,10 @@ pub const THRESHOLD_VARIABLE: &str = "TMINUS_THRESHOLD";
 /// The variable with the name of the runner's script, if a load test has several.
 pub const SCRIPT_VARIABLE: &str = "TMINUS_SCRIPT";
 
+/// The names and values of the variables that pass these options to an agent.
 pub fn agent_variables(options: &StageOptions) -> Vec<(&'static str, String)> {
     let mut variables = Vec::new();
+    // Each trial of `--find-limit` generates only part of the script's load, such as `3/16`.
     if let Some(part) = options.part_of_load {
         variables.push(("TMINUS_LOAD", part.to_string()));
     }

@@ -1,4 +1,5 @@
-//! Guesses from a command how it starts k6. Only the agent, which runs where k6 does, can ask the k6 binary itself.
+//! Guesses from the words of a container's command whether and how it starts k6. tminus has to guess, because the
+//! binaries are in the container's image, where it cannot run them to find out.
 
 use std::ffi::OsString;
 use std::path::Path;
@@ -11,8 +12,8 @@ const ENDS_OF_COMMANDS: [char; 6] = [';', '|', '&', '(', ')', '`'];
 
 /// Parses a container's command.
 pub fn read_command(words: Vec<OsString>) -> K6Command {
-    match find_program_of_run(&texts(&words)) {
-        Some(program) => K6Command::with_program(words, program),
+    match find_k6_position(&texts(&words)) {
+        Some(k6_position) => K6Command::with_program(words, k6_position),
         None => K6Command::without_run(words),
     }
 }
@@ -24,42 +25,45 @@ fn texts(words: &[OsString]) -> Vec<String> {
 
 /// Whether a command is a `k6 run` that starts k6 directly, not through a program such as `npm`.
 pub fn runs_k6_itself(command: &K6Command) -> bool {
-    let program = command.words[command.program].to_string_lossy();
+    let program_position = command.program;
+    let program = command.words[program_position].to_string_lossy();
     command.action == Action::Run && is_named_like_k6(&program)
 }
 
 /// Whether a command is a shell that starts `k6 run`.
 pub fn starts_k6_in_shell(command: &K6Command) -> bool {
     if command.action == Action::Run {
+        // `run` is a word of the command itself, not part of a shell script.
         return false;
     }
-    let mut texts = texts(&command.words).into_iter();
-    texts.any(|text| !k6_in_shell(&text).is_empty())
+    // Any word may be the shell script, such as the last one in `sh -c "k6 run a.js"`.
+    let words = texts(&command.words);
+    words.iter().any(|word| !k6_in_shell(word).is_empty())
 }
 
 /// Whether a command runs a test with k6.
 pub fn makes_load(command: &K6Command) -> bool {
-    // The action alone is not enough: `npm run build` is an `Action::Run` too, because the k6 binary can have any name.
+    // Require `k6` somewhere in the command, because `read_command` classifies even `npm run build` as `Action::Run`.
     let names_k6 = texts(&command.words).iter().any(|word| word.contains("k6"));
     names_k6 && (command.action == Action::Run || starts_k6_in_shell(command))
 }
 
-/// Finds the program of a `k6 run`: the word that names k6 and has `run` as its first argument.
+/// Finds the position of the k6 binary in a `k6 run` command: the word that has `run` as its first argument.
 ///
 /// k6 may have another name, such as `my-k6`. Another program may start it, as in `nice -n 5 k6 run a.js`, and that
 /// program's flags are unknown here. So this tries each word that could name k6.
-fn find_program_of_run(words: &[String]) -> Option<usize> {
+fn find_k6_position(words: &[String]) -> Option<usize> {
     let mut exactly_k6 = Vec::new();
-    let mut similar = Vec::new();
+    let mut containing_k6 = Vec::new();
     for (position, word) in words.iter().enumerate() {
         if file_name(word) == "k6" {
             exactly_k6.push(position);
         } else if word.contains("k6") {
-            similar.push(position);
+            containing_k6.push(position);
         }
     }
     // Try exact names first: in `/home/k6/bin/uv run k6 run a.js`, the path of `uv` contains `k6` too.
-    for position in exactly_k6.iter().chain(&similar) {
+    for position in exactly_k6.iter().chain(&containing_k6) {
         match first_argument(words, *position) {
             Some("run") => return Some(*position),
             // `k6 cloud run` generates its load elsewhere.
@@ -68,37 +72,43 @@ fn find_program_of_run(words: &[String]) -> Option<usize> {
             _ => {}
         }
     }
-    // The k6 binary's name may not contain `k6`, as in `/opt/load-generator run a.js`. But if another word is exactly
-    // `k6`, the first one is another program, as in `uv run k6 version`.
+    // Assume that the first word is a renamed k6, as in `/opt/load-generator run a.js`, unless the real `k6` appears
+    // later, as in `uv run k6 version`.
     if exactly_k6.is_empty() && first_argument(words, 0) == Some("run") {
         return Some(0);
     }
     None
 }
 
-/// The program of each `k6 run` in a shell command: `/opt/k6` in `cd /test && exec /opt/k6 run main.js`.
+/// The k6 binary of each `k6 run` in a shell script: `/opt/k6` in `cd /test && exec /opt/k6 run main.js`.
 pub fn k6_in_shell(text: &str) -> Vec<String> {
     // A `\` at the end of a line continues the command on the next one.
     let text = text.replace("\\\n", " ");
     let mut programs = Vec::new();
     for line in text.lines() {
         for command in without_comment(line).split(ENDS_OF_COMMANDS) {
-            let words: Vec<String> = command.split_whitespace().map(without_quotes).collect();
-            let only_prints = words
-                .first()
-                .is_some_and(|word| word == "echo" || word == "printf");
-            if only_prints {
-                continue;
-            }
-            for (position, word) in words.iter().enumerate() {
-                if is_named_like_k6(word) && first_argument(&words, position) == Some("run") {
-                    programs.push(word.clone());
-                    break;
-                }
+            if let Some(program) = k6_in_single_command(command) {
+                programs.push(program);
             }
         }
     }
     programs
+}
+
+/// The k6 binary in one command of a shell script. `None` if the command is not a `k6 run`.
+fn k6_in_single_command(command: &str) -> Option<String> {
+    let words: Vec<String> = command.split_whitespace().map(without_quotes).collect();
+    let first_word = words.first()?;
+    let only_prints = first_word == "echo" || first_word == "printf";
+    if only_prints {
+        return None;
+    }
+    for (position, word) in words.iter().enumerate() {
+        if is_named_like_k6(word) && first_argument(&words, position) == Some("run") {
+            return Some(word.clone());
+        }
+    }
+    None
 }
 
 /// Removes a shell comment, which begins with a `#` at the start of a word outside quotes.

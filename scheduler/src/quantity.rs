@@ -22,22 +22,23 @@ const FACTORS: [(&str, f64); 16] = [
 
 /// Parses `500m` as 0.5. `None` if Kubernetes would reject the text.
 pub fn parse_quantity(text: &str) -> Option<f64> {
-    let (number, suffix) = split(text);
+    let (number, suffix) = split_off_suffix(text);
     for (known_suffix, factor) in FACTORS {
         if suffix == known_suffix {
             let number: f64 = number.parse().ok()?;
             return Some(number * factor);
         }
     }
-    // In a number such as `1e3` or `1E3`, `split` has mistaken `e3` for the suffix.
-    if suffix.starts_with(['e', 'E']) { text.parse().ok() } else { None }
+    // In `1e3` or `1E3`, what looks like a suffix is part of the number.
+    let is_exponent = suffix.starts_with(['e', 'E']);
+    if is_exponent { text.parse().ok() } else { None }
 }
 
 /// Multiplies a quantity: 200 times `2Gi` is `400Gi`. `None` if Kubernetes would reject the text.
 pub fn multiply(text: &str, times: u64) -> Option<String> {
     // This rejects a wrong suffix, as in `2GB`.
     parse_quantity(text)?;
-    let (number, suffix) = split(text);
+    let (number, suffix) = split_off_suffix(text);
     let number: f64 = number.parse().ok()?;
     // Round to thousandths, because 200 times 1.1 is 220.00000000000003 in floating point.
     let thousandths = (number * times as f64 * 1000.0).round();
@@ -46,7 +47,7 @@ pub fn multiply(text: &str, times: u64) -> Option<String> {
 }
 
 /// Splits `500m` into `500` and `m`.
-fn split(text: &str) -> (&str, &str) {
+fn split_off_suffix(text: &str) -> (&str, &str) {
     let suffix_start = text.find(|character| !is_part_of_number(character));
     text.split_at(suffix_start.unwrap_or(text.len()))
 }

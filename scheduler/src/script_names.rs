@@ -4,26 +4,20 @@ use std::path::Path;
 
 use crate::error::{Error, check};
 
-/// Names can have 63 characters, and the names of a Job's pods are longer than its own.
+/// Kubernetes allows 63 characters. This leaves room for the suffixes that it adds to a Job's name to name the pods.
 const LONGEST_NAME: usize = 40;
 
-/// The name of each script. Two scripts with the same file name also get the names of their directories: `pay-index` for
-/// `pay/index.js`.
+/// The name of each script. If two would be the same, all names include the directory: `pay-index` for `pay/index.js`.
 pub fn script_names(scripts: &[&Path]) -> Result<Vec<String>, Error> {
     let mut names: Vec<String> = scripts
         .iter()
         .map(|script| name_of_script(script))
         .collect();
     if has_duplicates(&names) {
-        names.clear();
-        for script in scripts {
-            let directory = script
-                .parent()
-                .and_then(Path::file_name)
-                .unwrap_or_default();
-            let stem = script.file_stem().unwrap_or_default();
-            names.push(valid_name(&Path::new(directory).join(stem).to_string_lossy()));
-        }
+        names = scripts
+            .iter()
+            .map(|script| name_with_directory(script))
+            .collect();
     }
     check(
         !has_duplicates(&names),
@@ -37,7 +31,18 @@ pub fn name_of_script(script: &Path) -> String {
     valid_name(&script.file_stem().unwrap_or_default().to_string_lossy())
 }
 
-/// Changes a text into a name that Kubernetes accepts.
+/// `pay-index` for `load/pay/index.js`.
+fn name_with_directory(script: &Path) -> String {
+    let directory = script
+        .parent()
+        .and_then(Path::file_name)
+        .unwrap_or_default();
+    let stem = script.file_stem().unwrap_or_default();
+    let short_path = Path::new(directory).join(stem);
+    valid_name(&short_path.to_string_lossy())
+}
+
+/// Changes a text into a name that Kubernetes accepts. Falls back to `k6` if there are no letters or digits to keep.
 fn valid_name(text: &str) -> String {
     let mut name = String::new();
     for char in text.to_lowercase().chars().take(LONGEST_NAME) {

@@ -21,44 +21,44 @@ pub struct ClustersOptions {
 #[derive(Debug, Clone, Default)]
 pub struct ClusterOptions {
     pub namespace: Option<String>,
-    /// The context of the kubeconfig. None stands for its current one.
+    /// The kubeconfig context. `None` means the current one.
     pub context: Option<String>,
-    /// The name of the cluster in messages, which is that of its context. None if the user has named only one cluster.
+    /// What messages call the cluster: the context's name. `None` if there is only one cluster.
     pub name: Option<String>,
 }
 
 impl ClustersOptions {
-    /// The clusters, in the order of their names. Fails if the user has named a cluster twice.
+    /// The options of each cluster, sorted by context. Fails if the user named a context twice.
     pub fn each(&self) -> Result<Vec<ClusterOptions>, Error> {
+        if self.contexts.is_empty() {
+            let namespace = self.namespace.clone();
+            let current_cluster = ClusterOptions { namespace, context: None, name: None };
+            return Ok(vec![current_cluster]);
+        }
         let mut contexts = self.contexts.clone();
         contexts.sort();
-        // As the names are sorted, two that are the same are neighbours.
+        // After sorting, duplicates are next to each other.
         for neighbours in contexts.windows(2) {
             let is_different = neighbours[0] != neighbours[1];
             check(is_different, format!("--context names {} twice", neighbours[0]))?;
         }
-        let are_several = contexts.len() > 1;
+        let has_several_clusters = contexts.len() > 1;
         let mut clusters = Vec::new();
         for context in contexts {
             clusters.push(ClusterOptions {
                 namespace: self.namespace.clone(),
-                name: if are_several { Some(context.clone()) } else { None },
+                name: if has_several_clusters { Some(context.clone()) } else { None },
                 context: Some(context),
             });
-        }
-        if clusters.is_empty() {
-            // The cluster of the kubeconfig's current context.
-            let namespace = self.namespace.clone();
-            clusters.push(ClusterOptions { namespace, ..ClusterOptions::default() });
         }
         Ok(clusters)
     }
 }
 
-/// One of the Jobs of a load test.
+/// Where to find one of the Jobs of a load test.
 #[derive(Debug, Clone)]
 pub struct JobAddress {
-    /// The name in its manifest.
+    /// The Job's name.
     pub name: String,
     pub cluster: ClusterOptions,
 }
@@ -68,61 +68,65 @@ pub struct JobAddress {
 pub enum RunnerCounts {
     /// The same number for each script in each cluster.
     Same(usize),
-    /// A number for each script, as in `search=2,checkout=6`, or for the cluster of each context, as in `eu=6,us=2`.
+    /// A number for each script, as in `search=2,checkout=6`, or for each context, as in `eu=6,us=2`.
     ByName(Vec<(String, usize)>),
 }
 
 impl RunnerCounts {
-    /// For each script, how many runners it has in each of these clusters. Fails if a number is missing, or if there is
-    /// one for another name.
+    /// The numbers of runners as a table, with a row for each script and a column for each cluster. Fails if the names
+    /// in `--runners` match neither the scripts nor the contexts.
     pub fn by_script(
         &self,
         scripts: &[&str],
         clusters: &[ClusterOptions],
     ) -> Result<Vec<Vec<usize>>, Error> {
         let counts = match self {
-            Self::Same(runners) => return Ok(vec![vec![*runners; clusters.len()]; scripts.len()]),
+            Self::Same(runners) => {
+                let row = vec![*runners; clusters.len()];
+                return Ok(vec![row; scripts.len()]);
+            }
             Self::ByName(counts) => counts,
         };
-        if let Some(by_script) = in_order(counts, scripts) {
-            return Ok(Vec::from_iter(
-                by_script
-                    .into_iter()
-                    .map(|count| vec![count; clusters.len()]),
-            ));
+        if let Some(by_script) = look_up_counts(counts, scripts) {
+            let mut rows = Vec::new();
+            for count in by_script {
+                rows.push(vec![count; clusters.len()]);
+            }
+            return Ok(rows);
         }
         let mut contexts = Vec::new();
         for cluster in clusters {
             contexts.push(cluster.context.as_deref().unwrap_or_default());
         }
-        if let Some(by_cluster) = in_order(counts, &contexts) {
+        if let Some(by_cluster) = look_up_counts(counts, &contexts) {
             return Ok(vec![by_cluster; scripts.len()]);
         }
-        Err(Error::Usage(if scripts.len() > 1 {
+        let mistake = if scripts.len() > 1 {
             format!(
                 "--runners must have one number, or one for each script: {}",
                 scripts.join(", ")
             )
         } else {
             "--runners and --context must name the same clusters, each once".to_owned()
-        }))
+        };
+        Err(Error::Usage(mistake))
     }
 }
 
-/// The number for each name, in the order of these names. None if the names differ.
-fn in_order(counts: &[(String, usize)], names: &[&str]) -> Option<Vec<usize>> {
+/// Looks up the count for each of `names`. `None` unless `counts` contains exactly these names.
+fn look_up_counts(counts: &[(String, usize)], names: &[&str]) -> Option<Vec<usize>> {
     if counts.len() != names.len() {
         return None;
     }
-    let mut in_order = Vec::new();
-    for name in names {
-        let (_name, count) = counts.iter().find(|(counted, _)| counted == name)?;
-        in_order.push(*count);
+    let mut found = Vec::new();
+    for wanted_name in names {
+        let (_name, count) = counts.iter().find(|(name, _count)| name == wanted_name)?;
+        found.push(*count);
     }
-    Some(in_order)
+    Some(found)
 }
 
-/// What the user is told if the value of `--runners` cannot be read.
+/// The error message if the value of `--runners` cannot be parsed.
 const WRONG_COUNTS: &str =
     "write a number from 1, or one for each script or --context, as in search=2,checkout=6";
 
@@ -135,7 +139,7 @@ impl FromStr for RunnerCounts {
         }
         let mut counts = Vec::new();
         for part in text.split(',') {
-            // The name of a context may contain a `=` as well.
+            // Split at the last `=`, because a context's name may contain one too.
             let (name, count) = part.rsplit_once('=').ok_or(WRONG_COUNTS)?;
             counts.push((name.to_owned(), read_count(count)?));
         }
@@ -144,7 +148,7 @@ impl FromStr for RunnerCounts {
 }
 
 fn read_count(text: &str) -> Result<usize, &'static str> {
-    // The numbers of all clusters are added up. With at most 32 bits each, their sum always fits.
+    // Parse as `u32`, so that the sum of all counts cannot overflow a `usize`.
     match text.parse::<u32>() {
         Ok(count) if count > 0 => Ok(count as usize),
         _ => Err(WRONG_COUNTS),

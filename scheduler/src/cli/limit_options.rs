@@ -1,4 +1,6 @@
-//! The options by which `run` and `local` search for the highest load that holds.
+//! `--find-limit` and its related options, for `tminus run` and `tminus local`.
+//!
+//! The search for the maximum load repeats the test with different loads. Each repetition is a *trial*.
 
 use std::time::Duration;
 

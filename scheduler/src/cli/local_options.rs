@@ -1,4 +1,4 @@
-//! The options of the command `local`.
+//! The options of `tminus local`.
 
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
@@ -11,7 +11,8 @@ use crate::error::{Error, check};
 use crate::script_names::script_names;
 
 #[derive(Debug, Clone, Args)]
-// Here --lead is shorter than elsewhere, as runners on one machine learn of the start time within a tenth of a second.
+// `--lead` (in `StageOptions`) is how far ahead the start time is set. It gets a shorter default than in a cluster,
+// because runners on one machine receive the start time within a tenth of a second.
 #[command(mut_arg("lead", |lead| lead.default_value("1s")))]
 pub struct LocalOptions {
     /// The k6 script to run, or several that run at the same time
@@ -59,25 +60,38 @@ impl LocalOptions {
     /// What to run, and with how many runners. Fails if the command line is wrong.
     pub fn scripts(&self) -> Result<Vec<LocalScript>, Error> {
         if self.scripts.len() < 2 {
-            let runners = self.count_runners(&[""])?[0];
-            return Ok(vec![LocalScript { name: None, command: self.k6_command()?, runners }]);
+            return Ok(vec![self.single_script()?]);
         }
         if !self.scripts.iter().all(is_script) {
-            return Err(self.wrong_words());
+            return Err(self.misplaced_words_error());
         }
         check(self.setup != "once", "--setup once works only with one script: leave it out")?;
         let paths: Vec<&Path> = self.scripts.iter().map(Path::new).collect();
         let names = script_names(&paths)?;
-        let counts = self.count_runners(&Vec::from_iter(names.iter().map(String::as_str)))?;
+        let names: Vec<&str> = names.iter().map(String::as_str).collect();
+        let counts = self.count_runners(&names)?;
+        let k6_flags = &self.command;
         let mut scripts = Vec::new();
-        for ((script, name), runners) in self.scripts.iter().zip(names).zip(counts) {
-            let command = k6_run(&self.command, script);
-            scripts.push(LocalScript { name: Some(name), command, runners });
+        for (index, script) in self.scripts.iter().enumerate() {
+            scripts.push(LocalScript {
+                name: Some(names[index].to_owned()),
+                command: k6_run(k6_flags, script),
+                runners: counts[index],
+            });
         }
         Ok(scripts)
     }
 
+    /// What to run if the user gave one script, or a command instead.
+    fn single_script(&self) -> Result<LocalScript, Error> {
+        let unnamed_script = "";
+        let counts = self.count_runners(&[unnamed_script])?;
+        Ok(LocalScript { name: None, command: self.k6_command()?, runners: counts[0] })
+    }
+
+    /// The number of runners for each of the scripts with these names.
     fn count_runners(&self, scripts: &[&str]) -> Result<Vec<usize>, Error> {
+        // `by_script` returns a number for each script in each cluster. This machine counts as the only cluster.
         let this_machine = [ClusterOptions::default()];
         let counts = self.runners.by_script(scripts, &this_machine)?;
         Ok(counts.into_iter().flatten().collect())
@@ -85,22 +99,29 @@ impl LocalOptions {
 
     /// The command that starts k6, if there is at most one script.
     fn k6_command(&self) -> Result<Vec<OsString>, Error> {
-        match (&self.scripts[..], &self.command[..]) {
-            ([], []) => Err(Error::Usage(
+        if let Some(script) = self.scripts.first() {
+            // `tminus local script.js -- --vus 2`
+            let k6_flags = &self.command;
+            return Ok(k6_run(k6_flags, script));
+        }
+        match self.command.as_slice() {
+            [] => Err(Error::Usage(
                 "name a script, or the command that starts k6: tminus local script.js, or tminus local -- npm run load"
                     .to_owned(),
             )),
             // `tminus local -- script.js --vus 2`
-            ([], [script, flags @ ..]) if is_script(script) => Ok(k6_run(flags, script)),
-            ([], command) => Ok(command.to_vec()),
-            ([script, ..], flags) => Ok(k6_run(flags, script)),
+            [script, flags @ ..] if is_script(script) => Ok(k6_run(flags, script)),
+            // `tminus local -- npm run load`
+            other_command => Ok(other_command.to_vec()),
         }
     }
 
     /// The error if not all words before `--` are scripts.
-    fn wrong_words(&self) -> Error {
+    fn misplaced_words_error(&self) -> Error {
         let first = &self.scripts[0];
-        if first == "run" || is_script(first) {
+        // As in `tminus local run script.js`, or `tminus local script.js 10s`.
+        let looks_like_k6_arguments = first == "run" || is_script(first);
+        if looks_like_k6_arguments {
             return Error::Usage(
                 "write k6's flags after `--`: tminus local script.js -- --vus 2".to_owned(),
             );

@@ -1,10 +1,10 @@
-//! Finds the script of `run` among the files of `--baseline`.
+//! Helps with misplaced arguments: a script after `--baseline`, or k6's flags before `--`.
 
 use std::ffi::OsString;
 use std::path::Path;
 
-/// Moves the scripts that follow the files of `--baseline` in front of that option, because clap would treat them as more
-/// of these files.
+/// Moves scripts from after `--baseline` to before it. That option takes any number of files, so clap would treat the
+/// scripts as baseline files too.
 ///
 /// `run --baseline a.json b.json load.js` becomes `run load.js --baseline a.json b.json`.
 pub fn with_script_before_baseline(arguments: impl Iterator<Item = OsString>) -> Vec<OsString> {
@@ -16,12 +16,14 @@ pub fn with_script_before_baseline(arguments: impl Iterator<Item = OsString>) ->
     arguments
 }
 
-/// A hint about an option that tminus does not know: with these commands, it is usually one of k6's.
+/// The hint to show if a subcommand gets an unknown option. For `local` and `run`, that is usually a k6 flag.
 pub fn hint_for_flags_of_k6(command: &OsString) -> Option<&'static str> {
-    let takes_flags = command == "local" || command == "run";
-    takes_flags.then_some("Write k6's flags after `--`, as in: script.js -- --vus 2 --duration 10s")
+    let takes_k6_flags = command == "local" || command == "run";
+    takes_k6_flags
+        .then_some("Write k6's flags after `--`, as in: script.js -- --vus 2 --duration 10s")
 }
 
+/// The indexes of `--baseline` and of a script in the arguments.
 struct Positions {
     baseline: usize,
     script: usize,

@@ -1,4 +1,6 @@
-//! The options that `start`, `run` and `local` have in common.
+//! The options that `tminus start`, `tminus run` and `tminus local` have in common.
+//!
+//! They apply to each test *stage*: a warm-up or the main test, not an entry of k6's `options.stages`.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -11,7 +13,7 @@ use protocol::{AddedThreshold, LatePolicy, LoadPart, Output};
 use crate::output_folder::OutputFolder;
 use crate::result::{Baseline, parse_threshold};
 
-/// The options that name earlier runs.
+/// The ID of the clap group with `--baseline` and `--history`. `--baseline-fail` requires one of them.
 const EARLIER_RUNS: &str = "earlier runs";
 
 /// How a stage is started and followed, and what becomes of its result.
@@ -74,13 +76,14 @@ pub struct StageOptions {
     /// Exit with 99 if all runners together complete less than this share of the planned iterations
     #[arg(long, value_name = "PERCENT", value_parser = parse_share)]
     pub min_load: Option<f64>,
-    /// Which part of the script's load the runners make together. None for all of it.
+    /// The fraction of the script's load to generate, set by `--find-limit` for each trial. `None` for the full load.
     #[arg(skip)]
     pub part_of_load: Option<LoadPart>,
 }
 
 impl StageOptions {
-    /// Another folder that the user has named for files of this run.
+    /// Wraps the path of another output directory, such as `--history`. If it is inside `--results`, no symlink between
+    /// the two is followed.
     pub fn output_folder(&self, path: PathBuf) -> OutputFolder {
         match &self.results {
             Some(results) => results.other_folder(path),
@@ -89,7 +92,7 @@ impl StageOptions {
     }
 }
 
-/// What becomes of the other runners when one is lost or fails.
+/// What the other runners do when one is lost or fails.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum Others {
     Continue,
@@ -104,10 +107,10 @@ pub(super) fn parse_percent(text: &str) -> Result<f64, &'static str> {
     }
 }
 
-/// Reads a percentage that cannot be larger than 100 %.
+/// Reads a percentage of at most 100%.
 fn parse_share(text: &str) -> Result<f64, &'static str> {
     let share = parse_percent(text)?;
-    // In the thresholds of k6, `0.95` is 95 %. Here, it would be 0.95 %, which nobody means.
+    // Reject `0.95`: the user probably means 95%, as in k6's thresholds, but it would be read as 0.95%.
     let may_be_fraction = 0.0 < share && share < 0.01 && !text.contains('%');
     if share > 1.0 || may_be_fraction {
         return Err("write it like 95%, up to 100%");
