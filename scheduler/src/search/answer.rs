@@ -1,4 +1,7 @@
-//! The answer of a search: which load the target sustains, and which one is too much.
+//! The answer of `--find-limit`: which load the target sustains, and which one is too much.
+//!
+//! The search runs *trials*, each with a part of the script's load. A load *holds* if the target sustains it, and the
+//! *limit* is the highest such load.
 
 use super::bounds::Bounds;
 use super::{Search, Trial, Verdict, Weakness};
@@ -7,9 +10,9 @@ use crate::result::ExitReason;
 /// Why a search ended.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Ending {
-    /// `next.rs` has nothing left to try.
+    /// There is no load left that is worth trying.
     Complete,
-    /// All `--trials` are used up.
+    /// The search ran this many trials, which is all that `--trials` allows.
     NoTrialsLeft(u32),
     /// The next trial would exceed the time limit of `--for`.
     NoTimeLeft,
@@ -30,7 +33,7 @@ pub struct Answer {
     pub fails: Option<Bound>,
     /// A load that held at first, but no longer does.
     pub held_before: Option<Bound>,
-    /// The script's full load.
+    /// The script's full load, extrapolated from `holds`. `None` if no load holds.
     pub whole_load: Option<f64>,
     /// How many runners could generate the full load. `None` unless the runners of this search were too weak for it.
     pub runners_needed: Option<u64>,
@@ -39,7 +42,7 @@ pub struct Answer {
 /// One end of the range that contains the limit.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Bound {
-    /// In the unit of the search.
+    /// In requests/s, iterations/s or VUs, depending on the script.
     pub load: f64,
     pub verdict: Verdict,
 }
@@ -47,9 +50,9 @@ pub struct Bound {
 impl Search {
     /// The trial with the highest load that holds.
     pub fn best_trial(&self) -> Option<&Trial> {
-        // `low` may also be a load that was too small to show anything.
-        let low = Bounds::of(&self.trials).low;
-        low.filter(|low| low.verdict == Verdict::Holds)
+        let lower_bound = Bounds::of(&self.trials).low;
+        // The lower bound may also be a trial that was too small to generate any load, which does not count.
+        lower_bound.filter(|trial| trial.verdict == Verdict::Holds)
     }
 
     /// The trial with the lowest load that does not hold.
@@ -59,31 +62,30 @@ impl Search {
 
     pub fn answer(&self) -> Answer {
         let bounds = Bounds::of(&self.trials);
-        let bound =
-            |trial: &Trial| Bound { load: self.load(trial), verdict: trial.verdict.clone() };
-        let holds = self.best_trial();
-        let would_more_runners_help = match bounds.high.map(|high| &high.verdict) {
-            Some(Verdict::RunnersTooWeak(Weakness::Shortage(_) | Weakness::Loss(_))) => true,
-            // The script has too few VUs, or the target is too slow.
-            _ => false,
-        };
+        let best_trial = self.best_trial();
+        let failed_trial = bounds.high;
         let mut whole_load = None;
         let mut runners_needed = None;
-        if let Some(low) = holds {
-            whole_load = Some(self.load(low) / low.part.share());
-            if would_more_runners_help {
-                // Each runner can generate as much load as in this trial.
-                let needed = (self.runners as f64 / low.part.share()).ceil();
+        if let Some(best) = best_trial {
+            let share_of_whole_load = best.part.share();
+            whole_load = Some(self.load(best) / share_of_whole_load);
+            if failed_trial.is_some_and(would_more_runners_help) {
+                // Assume that each runner can generate as much load as it did in the best trial.
+                let needed = (self.runners as f64 / share_of_whole_load).ceil();
                 runners_needed = Some(needed as u64);
             }
         }
         Answer {
-            holds: holds.map(bound),
-            fails: bounds.high.map(bound),
-            held_before: bounds.held_before.map(bound),
+            holds: best_trial.map(|trial| self.to_bound(trial)),
+            fails: failed_trial.map(|trial| self.to_bound(trial)),
+            held_before: bounds.held_before.map(|trial| self.to_bound(trial)),
             whole_load,
             runners_needed,
         }
+    }
+
+    fn to_bound(&self, trial: &Trial) -> Bound {
+        Bound { load: self.load(trial), verdict: trial.verdict.clone() }
     }
 
     /// The highest load that holds, if a higher one was too much for the target. `None` if unknown, for example if even
@@ -91,9 +93,13 @@ impl Search {
     pub fn limit(&self) -> Option<f64> {
         let answer = self.answer();
         let is_complete = self.ending == Some(Ending::Complete);
-        match answer.fails?.verdict {
-            Verdict::Fails(_) if is_complete => Some(answer.holds?.load),
-            _ => None,
+        let lower_bound = answer.holds?;
+        let upper_bound = answer.fails?;
+        let was_too_much_for_target = matches!(upper_bound.verdict, Verdict::Fails(_));
+        if is_complete && was_too_much_for_target {
+            Some(lower_bound.load)
+        } else {
+            None
         }
     }
 
@@ -113,11 +119,12 @@ impl Search {
     fn reason_of_complete_search(&self) -> ExitReason {
         let answer = self.answer();
         if let Some(Bound { verdict: Verdict::RunnersTooWeak(_), .. }) = answer.fails {
+            // The runners reached their limit before the target did.
             return ExitReason::Incomplete;
         }
         // With `--baseline-fail`, the limit must not be much lower than in earlier searches.
         let is_too_low = match &self.difference {
-            Some(difference) => difference.fails,
+            Some(difference_from_baseline) => difference_from_baseline.fails,
             None => false,
         };
         if answer.holds.is_none() || is_too_low {
@@ -126,4 +133,13 @@ impl Search {
             ExitReason::Passed
         }
     }
+}
+
+/// More runners help if a runner lacked resources or went missing, but not if the script has too few VUs or the target
+/// is too slow.
+fn would_more_runners_help(failed_trial: &Trial) -> bool {
+    matches!(
+        failed_trial.verdict,
+        Verdict::RunnersTooWeak(Weakness::Shortage(_) | Weakness::Loss(_))
+    )
 }

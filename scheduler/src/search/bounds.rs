@@ -1,9 +1,10 @@
-//! The range that contains the limit, according to the trials.
+//! The range that contains the *limit*: the highest load that the target sustains, which `--find-limit` searches for.
 //!
-//! Each trial generates part of the script's load. Its *share* is this part as a number, such as 0.25.
+//! Each *trial* runs the test with part of the script's load. Its *share* is this part as a number, such as 0.25. A
+//! load *holds* if the target sustains it.
 //!
-//! A load counts as too much only if it failed twice, or if the target answered far too few requests, because a single
-//! hiccup must not decide.
+//! A single failure may be a hiccup. So a load counts as too much only if it failed twice, or if the target answered
+//! far too few requests.
 
 use std::cmp::Ordering;
 
@@ -18,7 +19,7 @@ pub struct Bounds<'a> {
     pub low: Option<&'a Trial>,
     /// The smallest load above it that failed, or for which the runners were too weak.
     pub high: Option<&'a Trial>,
-    /// The largest load that once held, if it is above `low`, which means that it has failed since.
+    /// The largest load that held at first, but was ruled out by a later failure. It is always above `low`.
     pub held_before: Option<&'a Trial>,
 }
 
@@ -28,11 +29,12 @@ impl<'a> Bounds<'a> {
         let mut high_trials: Vec<&Trial> = Vec::new();
         for (index, trial) in trials.iter().enumerate() {
             let share = trial.part.share();
+            let trials_until_this_one = &trials[..=index];
             if is_within_limit(trial) {
                 // Forget earlier failures of this load or a smaller one, because the target is better now.
                 high_trials.retain(|high| high.part.share() > share);
                 low_trials.push(trial);
-            } else if is_last_above_limit(&trials[..=index]) {
+            } else if is_last_above_limit(trials_until_this_one) {
                 // Forget that this load or a larger one held before, because the target is worse now.
                 low_trials.retain(|low| low.part.share() < share);
                 high_trials.push(trial);
@@ -55,8 +57,7 @@ pub fn is_within_limit(trial: &Trial) -> bool {
     matches!(trial.verdict, Verdict::Holds | Verdict::NoLoad)
 }
 
-/// Whether the limit is certainly below the load of the last trial, which did not hold. The earlier trials help to
-/// decide.
+/// Whether the last of these trials certainly had too much load. Call this only if that trial did not hold.
 pub fn is_last_above_limit(trials: &[Trial]) -> bool {
     has_failed_twice(trials) || was_far_too_much(trials)
 }
@@ -66,22 +67,26 @@ fn was_far_too_much(trials: &[Trial]) -> bool {
     let (Some(last), Some(held)) = (trials.last(), largest_that_holds(trials)) else {
         return false;
     };
-    // k6 counts only answered requests, so calculate from a load that holds how many it sent per second.
-    let sent = held.measured.good_rate() * last.part.share() / held.part.share();
-    is_due_to_target(last) && last.measured.good_rate() < FAR_TOO_FEW * sent
+    // `good_rate()` is the number of successful requests per second. k6 counts only requests that were answered, so
+    // estimate how many it sent by scaling up the rate of a load that holds.
+    let sent_rate = held.measured.good_rate() * last.part.share() / held.part.share();
+    let answered_rate = last.measured.good_rate();
+    is_due_to_target(last) && answered_rate < FAR_TOO_FEW * sent_rate
 }
 
-/// Whether the last of these trials did not hold, and neither did an earlier one with the same load, both because of
-/// the target or both because of the runners. Only consecutive trials count, because the target may change over time.
+/// Whether the last trial repeats an earlier failure of the same load, with the same cause: the target or the runners.
+/// Only consecutive trials count, because the target may change over time.
 fn has_failed_twice(trials: &[Trial]) -> bool {
     let Some((last, earlier)) = trials.split_last() else {
         return false;
     };
     for trial in earlier.iter().rev() {
-        if trial.part != last.part || is_within_limit(trial) {
+        let failed_with_same_load = trial.part == last.part && !is_within_limit(trial);
+        if !failed_with_same_load {
             return false;
         }
-        if is_due_to_target(trial) == is_due_to_target(last) {
+        let has_same_cause = is_due_to_target(trial) == is_due_to_target(last);
+        if has_same_cause {
             return true;
         }
     }
@@ -93,8 +98,8 @@ fn is_due_to_target(trial: &Trial) -> bool {
     matches!(trial.verdict, Verdict::Fails(_))
 }
 
-/// The trial with the largest load that holds. Its rate is used to calculate the loads of other trials. Smaller loads
-/// are less exact, because k6 rounds a low rate up.
+/// The trial with the largest load that holds. It is the best basis for estimating the rates of other trials, because
+/// k6 rounds low rates up.
 pub fn largest_that_holds(trials: &[Trial]) -> Option<&Trial> {
     trials.iter().filter(holds).max_by(compare_loads)
 }

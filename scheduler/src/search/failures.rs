@@ -1,10 +1,13 @@
 //! Determines whether requests, checks and iterations fail because of the load. The latency does not show that, because
 //! a target that rejects requests does so quickly.
+//!
+//! `--find-limit` runs *trials* of the test with different loads. The *usual* failures are those that occur under any
+//! load, for example because the script requests a page that does not exist.
 
 use super::Trial;
 
-/// Failures up to this share never count as a sign of too much load. If 10% fail under a light load, a heavier one is
-/// too much only if more than 15% fail.
+/// How far the share of failures can rise above the usual one before the load counts as too much. If 10% fail under a
+/// light load, a heavier one is too much only if more than 15% fail.
 pub const SMALL_SHARE: f64 = 0.05;
 /// A load is clearly larger than another if its rate is more than this many times higher.
 const CLEARLY_LARGER: f64 = 1.5;
@@ -18,9 +21,8 @@ const NEARLY_NOTHING: f64 = 0.005;
 pub enum Failure {
     /// These thresholds failed, such as `http_req_duration p(95)<500`.
     Thresholds(Vec<String>),
-    /// Some runners failed, although the thresholds pass for all runners together: a threshold with abortOnFail stopped
-    /// the runner, or its script marked the test as failed. This line describes the first one, and those that ended in
-    /// the same way.
+    /// The thresholds pass overall, but a runner failed on its own: a threshold with abortOnFail stopped it, or its
+    /// script marked the test as failed. The text names the runner and the reason.
     Runners(String),
     /// This share of the requests, checks or iterations failed.
     Share {
@@ -55,9 +57,7 @@ pub struct FailedShares {
 }
 
 impl FailedShares {
-    /// The first kind of failure that is caused by the load. `None` if there is none.
-    ///
-    /// `usual`: what fails under any load.
+    /// Finds a share that is too high compared with the `usual` one. `None` if there is none.
     pub fn failure_due_to_load(&self, usual: &Self) -> Option<Failure> {
         failure_of_kind(Failing::Requests, self.requests, usual.requests)
             .or(failure_of_kind(Failing::Checks, self.checks, usual.checks))
@@ -65,25 +65,21 @@ impl FailedShares {
     }
 }
 
-/// The failure if the load caused it, or if nearly everything fails, whatever the cause.
+/// Returns a failure if clearly more fails than usual, or if nearly everything fails.
 ///
 /// - `share`: what failed under this load.
 /// - `usual_share`: what fails under any load.
-fn failure_of_kind(of: Failing, share: f64, usual_share: f64) -> Option<Failure> {
+fn failure_of_kind(kind: Failing, share: f64, usual_share: f64) -> Option<Failure> {
     let has_risen = share > usual_share + SMALL_SHARE;
     if !has_risen && share <= NEARLY_ALL {
         return None;
     }
-    // Show the usual share only for comparison with a higher one.
-    let usual = if has_risen && usual_share >= NEARLY_NOTHING {
-        Some(usual_share)
-    } else {
-        None
-    };
-    Some(Failure::Share { of, share, usual })
+    let is_usual_share_worth_showing = has_risen && usual_share >= NEARLY_NOTHING;
+    let usual = is_usual_share_worth_showing.then_some(usual_share);
+    Some(Failure::Share { of: kind, share, usual })
 }
 
-/// What fails under any load. For instance, a script may request pages that do not exist.
+/// What fails under any load.
 pub fn usual_failures(trials: &[Trial]) -> FailedShares {
     FailedShares {
         requests: usual_share(trials, |failed| failed.requests),
@@ -98,25 +94,27 @@ pub fn nothing_works(trials: &[Trial]) -> bool {
     usual.requests > NEARLY_ALL || usual.checks > NEARLY_ALL || usual.iterations > NEARLY_ALL
 }
 
-/// The share that fails under any load: what failed in the trial with the lightest load. This is 0 if even that load
-/// may have been too much, because all failures may then be caused by the load.
+/// The share that fails under any load, taken from the trial with the lightest load. Returns 0 if even that load may
+/// have caused its failures.
+///
+/// `share_of`: selects the share of requests, checks or iterations.
 fn usual_share(trials: &[Trial], share_of: fn(&FailedShares) -> f64) -> f64 {
     let Some(lightest) = lightest_trial(trials, share_of) else {
         return 0.0;
     };
-    let share = share_of(&lightest.measured.failed);
-    // This few failures never count against a load, whatever their cause.
-    if share <= SMALL_SHARE {
-        return share;
+    let light_share = share_of(&lightest.measured.failed);
+    if light_share <= SMALL_SHARE {
+        // These are too few failures to suggest an overload.
+        return light_share;
     }
     for trial in trials {
-        // Compare the measured rates, not the parts: for very small parts of the script's load, such as 1/256 and
-        // 1/128, k6 generates the same load, because it has at least one VU.
+        // Compare the measured request rates, not the planned loads. k6 always runs at least one VU, so 1/256 and 1/128
+        // of the script's load may turn out the same.
         let has_larger_load = trial.measured.rate > CLEARLY_LARGER * lightest.measured.rate;
-        let fails_as_little = share_of(&trial.measured.failed) <= share + SMALL_SHARE;
-        if has_larger_load && fails_as_little {
+        let has_no_more_failures = share_of(&trial.measured.failed) <= light_share + SMALL_SHARE;
+        if has_larger_load && has_no_more_failures {
             // A higher load did not cause more failures, so they have another cause.
-            return share;
+            return light_share;
         }
     }
     0.0
@@ -127,7 +125,7 @@ fn usual_share(trials: &[Trial], share_of: fn(&FailedShares) -> f64) -> f64 {
 fn lightest_trial(trials: &[Trial], share_of: fn(&FailedShares) -> f64) -> Option<&Trial> {
     let with_load = trials.iter().filter(|trial| trial.measured.rate > 0.0);
     with_load.min_by(|a, b| {
-        // Each trial generates part of the script's load.
+        // `part` is the fraction of the script's load that a trial generates.
         let by_load = a.part.share().total_cmp(&b.part.share());
         let by_failures = share_of(&a.measured.failed).total_cmp(&share_of(&b.measured.failed));
         by_load.then(by_failures)

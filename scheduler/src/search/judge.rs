@@ -1,4 +1,5 @@
-//! Decides what a trial shows about the target.
+//! Decides what a trial shows about the target. A *trial* is one of the tests that `--find-limit` runs, each with part
+//! of the script's load.
 
 use protocol::Shortage;
 
@@ -7,13 +8,14 @@ use super::failures::usual_failures;
 use super::{FailedShares, Failure, Measurements, MissingRunner, Trial};
 
 /// A load counts as generated if k6 dropped at most this share of its iterations.
-const MOST_DROPPED: f64 = 0.001;
+const MAX_DROPPED_SHARE: f64 = 0.001;
 /// Responses count as slow if they take this many times longer than under a light load.
-const SLOW: f64 = 1.5;
+const SLOW_FACTOR: f64 = 1.5;
 
 /// What a trial shows about its load.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Verdict {
+    /// The target sustains the load.
     Holds,
     /// The target was too slow, or responded with errors.
     Fails(Failure),
@@ -26,25 +28,27 @@ pub enum Verdict {
 /// What the runners lacked.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Weakness {
-    /// CPU time or memory.
+    /// A runner was short of a resource, such as CPU time or memory.
     Shortage(Shortage),
-    /// A whole runner.
+    /// A runner was lost, or never started.
     Loss(MissingRunner),
-    /// VUs: all of them were active, although the target was fast.
+    /// The script has too few VUs: all of them were active, although the target was fast.
     Vus,
 }
 
-/// Evaluates all trials again after each new one, because it may reveal more about earlier ones: how fast the target
+/// Sets the verdicts of all trials. A new trial can change earlier verdicts, because it may reveal how fast the target
 /// can be, and what fails under any load.
 pub fn judge_all(trials: &mut [Trial]) {
     let usual_failures = usual_failures(trials);
-    // The first round finds the lightest load that holds. The second one compares all others with it.
+    // First judge each trial without a light load to compare with, to find the lightest load that holds.
     for trial in &mut *trials {
         trial.verdict = judge(&trial.measured, None, &usual_failures);
     }
-    let Some(light) = lightest_that_holds(trials).map(|trial| trial.measured.clone()) else {
+    let Some(lightest_trial) = lightest_that_holds(trials) else {
         return;
     };
+    // Then judge each trial again, compared with that load.
+    let light = lightest_trial.measured.clone();
     for trial in trials {
         trial.verdict = judge(&trial.measured, Some(&light), &usual_failures);
     }
@@ -60,31 +64,33 @@ fn judge(
     if let Some(missing_runner) = &measured.missing_runner {
         return Verdict::RunnersTooWeak(Weakness::Loss(missing_runner.clone()));
     }
-    let has_dropped_iterations = measured.left_out_share > MOST_DROPPED;
-    if measured.iterations == 0.0 && !has_dropped_iterations {
-        // k6 counts only complete iterations. If a lighter load had some, all VUs are now waiting for a response.
+    let has_dropped_iterations = measured.left_out_share > MAX_DROPPED_SHARE;
+    let has_finished_no_iteration = measured.iterations == 0.0;
+    if has_finished_no_iteration && !has_dropped_iterations {
         let light_load_had_iterations = light.is_some_and(|light| light.iterations > 0.0);
-        if light_load_had_iterations && measured.users > 0.0 {
+        let has_vus = measured.users > 0.0;
+        if light_load_had_iterations && has_vus {
+            // Iterations finished under a light load, so the VUs must now be waiting for responses.
             return Verdict::Fails(Failure::Hangs);
         }
-        // A script that ends the test in its first iteration generated load too.
-        let has_generated_load =
-            measured.has_requests || matches!(measured.failed_test, Some(Failure::Runners(_)));
+        // A script that fails the test in its first iteration, as with `exec.test.abort()`, did run.
+        let has_runner_failed_test = matches!(measured.failed_test, Some(Failure::Runners(_)));
+        let has_generated_load = measured.has_requests || has_runner_failed_test;
         if !has_generated_load {
             return Verdict::NoLoad;
         }
         // The iterations are longer than the trial, so evaluate it by its requests.
     }
-    // If a threshold failed, do not report failed requests as well, because they may be the cause.
+    // A failed threshold takes precedence over the share of failed requests, which may be the same problem.
     let failure = match &measured.failed_test {
         Some(failure) => Some(failure.clone()),
         None => measured.failed.failure_due_to_load(usual_failures),
     };
     if failure.is_none() && !has_dropped_iterations {
-        // Weak runners do not matter here, because they only make the target look worse than it is.
+        // This is true even if the runners were short of resources, which only makes the target look worse than it is.
         return Verdict::Holds;
     }
-    // Check for weak runners first, because they may be the cause of any failure.
+    // Check for a shortage before blaming the target, because it may be the cause of any failure.
     if let Some(shortage) = measured.shortage {
         return Verdict::RunnersTooWeak(Weakness::Shortage(shortage));
     }
@@ -103,14 +109,18 @@ fn judge(
 
 /// Whether responses took clearly longer than under a light load.
 fn is_slower(measured: &Measurements, light: &Measurements) -> bool {
-    let is_slow = |now: Option<f64>, before: Option<f64>| match (now, before) {
-        (Some(now), Some(before)) => now > SLOW * before,
+    has_latency_risen(measured.median, light.median) || has_latency_risen(measured.p95, light.p95)
+}
+
+/// Compares two latencies. Each is `None` if there were no responses.
+fn has_latency_risen(now: Option<f64>, before: Option<f64>) -> bool {
+    match (now, before) {
+        (Some(now), Some(before)) => now > SLOW_FACTOR * before,
         // All VUs are still waiting for their first response.
         (None, _) => true,
         // The light load had no responses to compare with.
         (Some(_), None) => false,
-    };
-    is_slow(measured.median, light.median) || is_slow(measured.p95, light.p95)
+    }
 }
 
 #[cfg(test)]

@@ -1,7 +1,10 @@
-//! Decides what follows the trials so far: another load, the same one again, or the end of the search.
+//! Decides what `--find-limit` does next: try another load, try the same one again, or stop.
 //!
-//! The load doubles until it is too much. Then the search narrows the gap between the largest load that holds and the
-//! smallest one that fails.
+//! Each *trial* runs the test with a *part* of the script's load, such as 3/16. Its *share* is the same as a decimal
+//! number. A load *holds* if the target sustains it, and the *limit* is the highest such load.
+//!
+//! The load doubles until it is too much. Then the search narrows the gap between two *bounds*: `low`, the trial with
+//! the largest load that holds, and `high`, the trial with the smallest load that fails.
 
 use protocol::LoadPart;
 
@@ -38,9 +41,8 @@ pub fn next_step(search: &Search, precision: f64) -> Step {
     if fails_with_fewest_users(search, last) {
         return Step::Stop;
     }
-    let is_result_sure = is_within_limit(last) || is_last_above_limit(trials);
-    if !is_result_sure {
-        // The load may have failed by chance.
+    let may_have_failed_by_chance = !is_within_limit(last) && !is_last_above_limit(trials);
+    if may_have_failed_by_chance {
         return Step::TryAgain(last.part);
     }
 
@@ -49,13 +51,10 @@ pub fn next_step(search: &Search, precision: f64) -> Step {
         return step_down(last, precision);
     };
     let Some(high) = high else {
-        if low.part == LoadPart::WHOLE {
-            return Step::Stop;
-        }
-        let share = f64::min(2.0 * low.part.share(), 1.0);
-        return Step::Try(part_near(share, precision));
+        return step_up(low, precision);
     };
-    let between = part_near(share_between(search.unit, low, high, precision), precision);
+    let next_share = share_between(search.unit, low, high, precision);
+    let between = part_near(next_share, precision);
     // The bounds may be so close that there is no simple fraction between them.
     let is_new = between != low.part && between != high.part;
     if is_new && !is_close(search, low, high, precision) {
@@ -78,47 +77,63 @@ fn step_down(last: &Trial, precision: f64) -> Step {
     }
 }
 
-/// Whether no load has held, and none can be smaller than the last one. Each runner has at least one user per scenario,
-/// so the smallest parts of the script's load all have the same number of users.
+/// The next step if no load has failed yet: doubles the load, up to the script's full load.
+fn step_up(low: &Trial, precision: f64) -> Step {
+    if low.part == LoadPart::WHOLE {
+        return Step::Stop;
+    }
+    let share = f64::min(2.0 * low.part.share(), 1.0);
+    Step::Try(part_near(share, precision))
+}
+
+/// Whether no load has held, and the number of VUs cannot be reduced any further. Each runner has at least one VU per
+/// scenario, so that minimum is reached when a smaller part of the load has as many VUs as a larger one.
 fn fails_with_fewest_users(search: &Search, last: &Trial) -> bool {
-    if search.unit != LoadUnit::Users || search.trials.iter().any(is_within_limit) {
+    let is_measured_in_users = search.unit == LoadUnit::Users;
+    let has_any_load_held = search.trials.iter().any(is_within_limit);
+    if !is_measured_in_users || has_any_load_held {
         return false;
     }
     search.trials.iter().any(|trial| {
         let is_larger_part = trial.part.share() > last.part.share();
-        // Lost runners reported no users.
-        let has_all_users = trial.measured.missing_runner.is_none();
-        is_larger_part && has_all_users && trial.measured.users == last.measured.users
+        is_larger_part
+            && has_counted_all_users(trial)
+            && trial.measured.users == last.measured.users
     })
 }
 
-/// A fraction near a share, such as 3/16. It differs from the share by at most a tenth of the precision. An exact one
-/// may have a large denominator, which costs k6 much time and memory.
+/// Whether a trial's number of VUs is complete. It is too low if a runner was missing.
+fn has_counted_all_users(trial: &Trial) -> bool {
+    trial.measured.missing_runner.is_none()
+}
+
+/// Rounds a share to a simple fraction, such as 3/16, changing it by at most a tenth of the precision. k6 gets the
+/// fraction as an execution segment, where a large denominator costs much time and memory.
 fn part_near(share: f64, precision: f64) -> LoadPart {
     LoadPart::near(share, precision / 10.0)
 }
 
 /// Whether the bounds are close enough to be the answer.
 fn is_close(search: &Search, low: &Trial, high: &Trial, precision: f64) -> bool {
-    let is_precise = high.part.share() - low.part.share() <= precision * high.part.share();
+    let gap = high.part.share() - low.part.share();
+    let is_precise = gap <= precision * high.part.share();
     if search.unit != LoadUnit::Users {
         return is_precise;
     }
-    // The numbers are 0 if no runner reported its users.
+    // VUs come in whole numbers, so there may be no possible load between the bounds.
     let low_users = search.load(low);
     let high_users = search.load(high);
-    let is_next_user =
-        high_users > 0.0 && high_users - low_users <= step_of_users(&search.trials) as f64;
-    is_precise || is_next_user
+    let were_users_reported = high_users > 0.0;
+    let is_one_step_apart = high_users - low_users <= step_of_users(&search.trials) as f64;
+    is_precise || (were_users_reported && is_one_step_apart)
 }
 
-/// The smallest step of the number of users, according to the trials. Users are whole, and all runners generate the
-/// same part of the load: with two runners and two scenarios of four users each, all numbers are multiples of 4.
+/// The smallest step by which the number of VUs can change, judging by the trials so far. For example, two runners with
+/// two equal scenarios always have a multiple of 4 VUs.
 fn step_of_users(trials: &[Trial]) -> u64 {
     let mut step = 0;
     for trial in trials {
-        // Lost runners reported no users.
-        if trial.measured.missing_runner.is_none() {
+        if has_counted_all_users(trial) {
             step = greatest_common_divisor(step, trial.measured.users as u64);
         }
     }
@@ -135,7 +150,7 @@ fn confirm(trials: &[Trial], low: &Trial, high: &Trial) -> Step {
     let is_failure = |trial: &&Trial| trial.part == high.part && !is_within_limit(trial);
     let has_failed_twice = trials.iter().filter(is_failure).count() >= 2;
     if !has_failed_twice {
-        // After a load that held, the target does not need to recover.
+        // `TryAgain` first waits for the target to recover, which is only needed right after a failure.
         let has_just_failed = trials.last().is_some_and(|last| !is_within_limit(last));
         return if has_just_failed {
             Step::TryAgain(high.part)
@@ -143,10 +158,10 @@ fn confirm(trials: &[Trial], low: &Trial, high: &Trial) -> Step {
             Step::Try(high.part)
         };
     }
-    let is_last = trials.last().is_some_and(|last| last.part == low.part);
+    let was_low_tried_last = trials.last().is_some_and(|last| last.part == low.part);
     // If the load was too small to show anything, there is nothing to confirm.
     let was_too_small = low.verdict == Verdict::NoLoad;
-    if is_last || was_too_small {
+    if was_low_tried_last || was_too_small {
         Step::Stop
     } else {
         Step::Try(low.part)
@@ -155,8 +170,8 @@ fn confirm(trials: &[Trial], low: &Trial, high: &Trial) -> Step {
 
 /// The next load between both bounds.
 fn share_between(unit: LoadUnit, low: &Trial, high: &Trial, precision: f64) -> f64 {
-    // The number of responses does not show how many users are too many, because users wait for each response, and send
-    // fewer requests if the target is slow.
+    // Estimating the limit from the response rate works only for arrival rates. A fixed number of VUs just sends fewer
+    // requests when the target is slow.
     if unit != LoadUnit::Users
         && let Some(share) = share_near_limit(low, high, precision)
     {
@@ -171,23 +186,27 @@ fn share_between(unit: LoadUnit, low: &Trial, high: &Trial, precision: f64) -> f
 fn share_near_limit(low: &Trial, high: &Trial, precision: f64) -> Option<f64> {
     let low_share = low.part.share();
     let high_share = high.part.share();
+    // Successful requests per second.
     let low_rate = low.measured.good_rate();
+    let high_rate = high.measured.good_rate();
     if low_rate == 0.0 {
         // The load was too small to show anything.
         return None;
     }
     // If the smaller load got 100 responses a second, and the larger one 150, the limit is 1.5 times the smaller.
-    let limit = low_share * (high.measured.good_rate() / low_rate);
-    if low_share > limit * (1.0 + precision) {
+    let limit = low_share * (high_rate / low_rate);
+    let is_low_above_limit = low_share > limit * (1.0 + precision);
+    if is_low_above_limit {
         // The estimate is wrong, because a load above it holds. Something other than the load delayed the responses.
         return None;
     }
-    let share = if low_share < limit * (1.0 - precision) {
-        // Just below the limit, the load should hold.
+    let is_low_far_below_limit = low_share < limit * (1.0 - precision);
+    let share = if is_low_far_below_limit {
+        // Aim just below the limit, where the load should still hold.
         limit * (1.0 - precision / 2.0)
     } else {
-        // `low` is at the limit, so slightly more should fail, and the search is then precise enough. The factor is
-        // 0.9, because `part_near` may add a tenth of the precision.
+        // `low` is at the limit, so aim just above it, where the load should fail. Add only 0.9 of the precision, so
+        // that the bounds are still close enough if `part_near` rounds up by the other tenth.
         low_share * (1.0 + 0.9 * precision)
     };
     // A load this close to one that fails would show little.

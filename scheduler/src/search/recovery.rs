@@ -1,5 +1,6 @@
 //! Determines whether the target has recovered from a load that was too much for it. Some of that load may still be in
-//! its queues, or the target may reject all requests for a while. Both would make the next trial fail.
+//! its queues, or the target may reject all requests for a while. Both would make the next trial of `--find-limit`
+//! fail.
 
 use protocol::{Interval, Phase};
 
@@ -8,32 +9,35 @@ use super::failures::SMALL_SHARE;
 use crate::runner::Runner;
 
 /// The target has recovered if its median latency under a light load is at most this many times what it was before.
-const SLOWER: f64 = 1.5;
-/// This many ms are added to the goal, because very short latencies vary by more than the factor `SLOWER`.
-const USUAL_NOISE: f64 = 5.0;
-/// How many of the last seconds are evaluated, all together.
-const SECONDS: usize = 2;
+const MAX_SLOWDOWN: f64 = 1.5;
+/// This many ms are added to the goal, because very short latencies vary by more than the factor `MAX_SLOWDOWN`.
+const NOISE_MS: f64 = 5.0;
+/// `is_reached_now` evaluates the requests of this many seconds.
+const RECENT_SECONDS: usize = 2;
 
 /// How a recovered target responds to a light load.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub struct RecoveryGoal {
     /// The highest median latency in ms.
-    median: f64,
-    /// The highest share of failed requests.
-    failed: f64,
+    max_median: f64,
+    max_failed_share: f64,
 }
 
 impl RecoveryGoal {
-    /// `light`: the earlier measurements under the light load. Returns `None` if there is nothing to compare with.
+    /// `light`: what was measured under a light load before the overload. Returns `None` if that includes no latency.
     pub fn from_light_load(light: &Measurements) -> Option<Self> {
-        let median = SLOWER * light.median? + USUAL_NOISE;
-        Some(Self { median, failed: light.failed.requests + SMALL_SHARE })
+        let median_before = light.median?;
+        let failed_share_before = light.failed.requests;
+        Some(Self {
+            max_median: MAX_SLOWDOWN * median_before + NOISE_MS,
+            max_failed_share: failed_share_before + SMALL_SHARE,
+        })
     }
 
     /// `median`: the median latency in ms. `None` if the target answered nothing.
     pub fn is_reached(&self, median: Option<f64>, failed_share: f64) -> bool {
-        let is_quick = median.is_some_and(|median| median <= self.median);
-        is_quick && failed_share <= self.failed
+        let is_quick = median.is_some_and(|median| median <= self.max_median);
+        is_quick && failed_share <= self.max_failed_share
     }
 
     /// Whether the target responded well in the last seconds that all runners have reported.
@@ -43,10 +47,12 @@ impl RecoveryGoal {
             let Some(report) = &runner.report else {
                 return false;
             };
-            if report.phase != Phase::Running || report.recent.len() < SECONDS {
+            if report.phase != Phase::Running || report.recent.len() < RECENT_SECONDS {
                 return false;
             }
-            for interval in report.recent.values().rev().take(SECONDS) {
+            // `recent` contains one `Interval` of metrics for each of the last few seconds.
+            let newest_first = report.recent.values().rev();
+            for interval in newest_first.take(RECENT_SECONDS) {
                 sum.add_other_runner(interval);
             }
         }
