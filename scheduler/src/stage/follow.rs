@@ -1,4 +1,7 @@
-//! Follows a stage's runners from the publication of the start plan until they end.
+//! Follows the runners of a test *stage* (a warm-up or the main test) until they end.
+//!
+//! This program, the *scheduler*, talks to the runners by publishing *notices*, and they answer with status *reports*.
+//! It has just published the *plan*, the notice with the start time, unless the run was aborted before that.
 
 use std::time::Duration;
 
@@ -13,17 +16,19 @@ use crate::place::Place;
 use crate::runner::{Runner, Status};
 use crate::terminal;
 
+/// How often a log gets a new progress line.
 const LOG_EVERY: Duration = Duration::from_secs(30);
-/// A runner that does not know the start time this long after it will never learn it. Its pod may have no permission to
-/// read the ConfigMap with the plan.
-const LEARNS_WITHIN: TimeDelta = TimeDelta::seconds(15);
+/// Stop waiting for a runner that still has not received the plan this long after the start time. Its pod may have no
+/// permission to read the ConfigMap with the plan.
+const PLAN_ARRIVES_WITHIN: TimeDelta = TimeDelta::seconds(15);
 /// If no runner has reported anything for this long, the state of the run is unknown.
-const SILENT_FOR: Duration = Duration::from_secs(15 * 60);
+const MAX_SILENCE: Duration = Duration::from_secs(15 * 60);
 /// A runner's last report may come this long after Kubernetes reports that its container has ended.
 pub(super) const LAST_REPORT_WITHIN: Duration = Duration::from_secs(2);
 
 impl<P: Place> Run<P> {
-    /// Follows the runners. A stage without a plan was aborted, and its runners are followed while they stop.
+    /// Shows the runners' progress until all have started or ended, as `wait_for` specifies. If there is no plan, the
+    /// run was aborted before its start, and this waits for the runners to stop.
     pub(super) async fn follow(&mut self, wait_for: WaitFor) -> Result<(), Error> {
         self.say_start_time();
         let runners_at_start = self.runners_at_start();
@@ -50,35 +55,31 @@ impl<P: Place> Run<P> {
                     break;
                 }
                 if over_for > LAST_REPORT_WITHIN {
-                    // Read the reports over a new connection, because the one that delivers them may be dead.
+                    // A last report is overdue. Try once more over a new connection, in case the current one is dead.
                     self.place.refresh().await;
                     self.update_runners_and_notices().await?;
                     break;
                 }
             }
 
-            // Compare the times of all reports, not just the newest: a runner whose clock is ahead may have written
-            // that one long ago.
+            // Give up if no runner writes a new report. Compare all timestamps, because the highest one may come from a
+            // clock that is ahead, and then stays the same while other runners report.
             let report_times = Vec::from_iter(runners.iter().filter_map(report_time));
             let is_silent = report_times == report_times_before;
             report_times_before = report_times;
             let silent_for = silence_timer.update(is_silent);
-            if silent_for > SILENT_FOR {
-                return Err(Error::Silent(SILENT_FOR));
+            if silent_for > MAX_SILENCE {
+                return Err(Error::Silent(MAX_SILENCE));
             }
 
-            // With `--setup once`, one runner waits for all others to end, and then runs teardown().
+            // With `--setup once`, one runner waits for a notice that all others have ended, then runs teardown().
             let only_teardown_is_left = setup_turns::only_teardown_is_left(&awaited);
 
             // Show 0 s until the time since the start is known.
             let shown_time = since_start.unwrap_or(TimeDelta::zero());
             let line = progress::line_after_plan(runners, shown_time, &self.outcome.reported);
             self.show_progress(&line, LOG_EVERY);
-            if let Some(supervisor) = &self.supervisor
-                && let Some(reason) = supervisor.reason_to_stop(&self.outcome.runners)
-            {
-                self.notify_in_background(RunNotice::Abort(reason));
-            }
+            self.abort_if_search_has_seen_enough();
             if only_teardown_is_left {
                 let is_published = self.published.tear_down;
                 if !is_published {
@@ -90,15 +91,26 @@ impl<P: Place> Run<P> {
             self.wait_for_next_look().await?;
         }
         if wait_for == WaitFor::AllEnded && self.outcome.plan.is_some() {
-            // Runners that come later must not start. If this notice does not reach them, the result is still right.
+            // Tell runners that come later not to start. Ignore an error, because it does not affect the result.
             let _ = self.publish(Notice::Over).await;
         }
         self.check_for_abort()
     }
 
+    /// `--find-limit` starts many runs as their `supervisor`, and can end each of them early.
+    fn abort_if_search_has_seen_enough(&self) {
+        if let Some(supervisor) = &self.supervisor
+            && let Some(reason) = supervisor.reason_to_stop(&self.outcome.runners)
+        {
+            self.notify_in_background(RunNotice::Abort(reason));
+        }
+    }
+
+    /// Prints the start time, except with `--find-limit`, which would repeat the line for each of its runs.
     fn say_start_time(&mut self) {
+        let is_part_of_search = self.supervisor.is_some();
         if let Some(plan) = &self.outcome.plan
-            && self.supervisor.is_none()
+            && !is_part_of_search
         {
             let start_at = plan.start_at.to_rfc3339_opts(SecondsFormat::Millis, true);
             let ready = plan.runners;
@@ -109,22 +121,22 @@ impl<P: Place> Run<P> {
 
     /// How long ago the start time was, by the runners' clocks. Negative before the start.
     ///
-    /// `None` without a plan, and until a runner has written a report that shows its time.
+    /// `None` if there is no plan, or if no report has shown the time on the runners' clocks yet.
     fn since_start(&self) -> Option<TimeDelta> {
         let plan = self.outcome.plan.as_ref()?;
         let now = self.time.runners_now(machine_now())?;
         Some(now - plan.start_at)
     }
 
-    /// The runners that take part from the start. Only these can abort the others by failing, not runners that failed
-    /// before the start or come later.
+    /// The runners that take part from the start. Only their failures can abort the others.
     fn runners_at_start(&self) -> Vec<RunnerName> {
         let mut runners_at_start = Vec::new();
         for runner in &self.outcome.runners {
-            let is_there = matches!(runner.status, Status::Ready | Status::Armed | Status::Running);
+            let is_active =
+                matches!(runner.status, Status::Ready | Status::Armed | Status::Running);
             // If this scheduler continues a run that an earlier one started, a runner may have ended since its start.
-            let was_there = runner.reported_start().is_some();
-            if is_there || was_there {
+            let has_started = runner.reported_start().is_some();
+            if is_active || has_started {
                 runners_at_start.push(runner.name.clone());
             }
         }
@@ -139,18 +151,20 @@ impl<P: Place> Run<P> {
         wait_for: WaitFor,
     ) -> bool {
         match runner.status {
+            // The runner has not received the plan yet.
             Status::Ready => match since_start {
-                Some(since_start) => since_start < LEARNS_WITHIN,
+                Some(since_start) => since_start < PLAN_ARRIVES_WITHIN,
                 // Either the run was aborted and the runner is stopping, or the runners' time is not known yet.
                 None => true,
             },
+            // The runner has the plan, and is waiting for the start time.
             Status::Armed => true,
             Status::Running => wait_for == WaitFor::AllEnded,
             Status::Waiting(_) => {
-                // After an abort, a runner that was getting ready is stopping. One without a report has no agent yet,
-                // and nothing to stop. Without an abort, the runner has missed the start time.
-                let was_aborted = self.outcome.plan.is_none();
-                was_aborted && runner.report.is_some()
+                // This runner is still not ready, so the test goes ahead without it. But after an abort, wait for it to
+                // stop, if it got far enough to report.
+                let was_aborted_before_start = self.outcome.plan.is_none();
+                was_aborted_before_start && runner.report.is_some()
             }
             Status::Stuck(_) | Status::Ended(_) | Status::Lost(_) | Status::Unexpected => false,
         }
@@ -158,7 +172,8 @@ impl<P: Place> Run<P> {
 
     /// Aborts the run if a runner failed or is lost, and the user wants the others to stop in that case.
     fn abort_others_if_one_failed(&mut self, runners_at_start: &[RunnerName]) {
-        if self.outcome.aborted_for.is_some() {
+        let has_already_aborted = self.outcome.aborted_for.is_some();
+        if has_already_aborted {
             return;
         }
         let mut reason = None;
@@ -180,7 +195,7 @@ impl<P: Place> Run<P> {
         if runner.status.is_lost() {
             return self.options.on_lost == Others::Abort;
         }
-        // This is also true for a runner that has not ended yet because it has to run teardown() for all.
+        // A threshold with abortOnFail stopped k6. The runner itself may still be alive, waiting to run teardown().
         if runner.ended_by_threshold() {
             return self.threshold_ends_the_test();
         }
@@ -200,7 +215,8 @@ impl<P: Place> Run<P> {
         let Some(reason) = self.published.abort.clone() else {
             return Ok(());
         };
-        if self.outcome.aborted_for.is_some() {
+        let was_caused_by_runner = self.outcome.aborted_for.is_some();
+        if was_caused_by_runner {
             return Ok(());
         }
         let runners = &self.outcome.runners;
@@ -221,7 +237,7 @@ impl<P: Place> Run<P> {
 fn has_sent_last_report(runner: &Runner) -> bool {
     match &runner.report {
         Some(report) => report.phase == Phase::Finished,
-        // This runner never reported, so it has no agent that would report its end.
+        // This runner never reported at all, so no last report is expected either.
         None => true,
     }
 }
@@ -239,12 +255,13 @@ fn report_time(runner: &Runner) -> Option<DateTime<Utc>> {
 
 /// One line about why a runner ended: in its own words, unless it was lost and could not report its end.
 fn why_it_ended(runner: &Runner) -> String {
-    let mut reason = runner.status.to_string();
-    if !runner.status.is_lost()
+    let reason = if !runner.status.is_lost()
         && let Some(report) = &runner.report
-        && let Some(reported) = &report.reason
+        && let Some(reported_reason) = &report.reason
     {
-        reason.clone_from(reported);
-    }
+        reported_reason.clone()
+    } else {
+        runner.status.to_string()
+    };
     reason.lines().next().unwrap_or_default().to_owned()
 }

@@ -1,9 +1,13 @@
-//! Waits until enough of a stage's runners are ready, and publishes the start plan.
+//! Waits until enough runners are ready for a test *stage* (a warm-up or the main test), and publishes the start time.
+//!
+//! This program, the *scheduler*, talks to the runners by publishing *notices*. The notice with the start time is the
+//! *plan*. The runners answer with status *reports*, and each poll of these is a *look*. A run can have more than one
+//! scheduler, for example if a pipeline is restarted. The first plan that is published then applies.
 
 use std::collections::HashSet;
 use std::time::Duration;
 
-use chrono::SubsecRound;
+use chrono::{DateTime, SubsecRound, Utc};
 use protocol::{LatePolicy, Notice, Plan, Published, RENEW_EVERY, VERSION, warn_once};
 use tokio::time::{sleep, timeout};
 use tracing::info;
@@ -16,10 +20,11 @@ use crate::machine_time::machine_now;
 use crate::place::{Place, Publishing};
 use crate::runner::{Runner, Status, Stuck};
 
-/// Progress is shown only after this time, because there is none if all runners are ready from the beginning.
+/// The progress line appears only after this time, because it is not needed if all runners are ready at once.
 const SHOW_AFTER: Duration = Duration::from_secs(1);
 /// After this time, the progress line also shows how much longer the wait can take.
-const SHOW_LIMIT_AFTER: Duration = Duration::from_secs(10);
+const SHOW_TIME_LEFT_AFTER: Duration = Duration::from_secs(10);
+/// How often a log gets a new progress line.
 const LOG_EVERY: Duration = Duration::from_secs(10);
 /// The start time is at least this far ahead. Runners receive it within milliseconds, and then measure their clocks
 /// again.
@@ -29,49 +34,51 @@ const SHARED_WITHIN: Duration = Duration::from_secs(30);
 
 // If too few runners can become ready, the scheduler gives up after one of these times.
 
-/// Too many runners have ended, and nothing replaces them. If they have reports, an earlier scheduler may have started
-/// them, and its plan has yet to be read.
+/// Too many runners have ended, and nothing replaces them. They may have finished a test that an earlier scheduler
+/// started, so this leaves time to read its plan.
 const GIVE_UP_ENDED_AFTER: Duration = Duration::from_secs(2);
-/// Too many runners have ended, but the Job may replace their pods. An evicted pod has 30 s to end, and after a second
-/// one the Job waits 20 s.
+/// Too many runners have ended, but the Job may replace their pods. This covers the 30 s that an evicted pod has to
+/// end, plus the Job's back-off of 20 s after a second failure.
 const GIVE_UP_REPLACEABLE_AFTER: Duration = Duration::from_secs(55);
 /// Too many runners are stuck, but Kubernetes retries. In this time, it tries three times to pull an image.
 const GIVE_UP_STUCK_AFTER: Duration = Duration::from_secs(45);
 /// A runner is stuck because something is missing, such as a ConfigMap that is created right after the Job.
 const GIVE_UP_MISSING_AFTER: Duration = Duration::from_secs(10);
 
-/// State that is kept between looks at the runners.
+/// State that is kept between looks at the runners. Each timer measures how long a condition has been true without
+/// interruption.
 struct Gathering {
-    /// Measures how long the runners have had to become ready, without the time that a queue held them back.
+    /// How long the runners have had to become ready. Time in a Kueue queue does not count.
     waiting_timer: ConditionTimer,
     /// The time measured by `waiting_timer` so far.
     waited: Duration,
-    /// Measures how long a queue has held the runners back.
+    /// How long Kueue has kept the Job suspended in its queue.
     queue_timer: ConditionTimer,
-    /// Measures how long enough runners have been ready.
+    /// How long the minimum number of runners (`--min-runners`) has been ready.
     enough_timer: ConditionTimer,
-    /// Measures how long it has looked as if there will never be enough.
+    /// How long it has looked as if there will never be enough runners.
     hopeless_timer: ConditionTimer,
-    /// The verdict at the last look. It is logged only when it changes.
+    /// The last decision on whether to start, wait or give up. It is kept so that only changes are logged.
     last_verdict: Verdict,
     /// The reasons already shown to the user why runners cannot become ready.
-    told_obstacles: HashSet<String>,
+    shown_obstacles: HashSet<String>,
 }
 
 impl<P: Place> Run<P> {
     /// Waits until enough runners are ready, and publishes the plan. Returns the plan that applies, which may be
     /// another scheduler's.
     ///
-    /// `scheduler_judges_thresholds`: passed on to the runners in the plan.
+    /// `scheduler_judges_thresholds`: whether this scheduler will wait for the results and evaluate the thresholds over
+    /// all runners.
     pub(super) async fn gather_runners(
         &mut self,
         scheduler_judges_thresholds: bool,
     ) -> Result<Plan, Error> {
-        // A new report shows what time it is on the runner's clock. This first look finds the reports that already exist,
-        // which are of unknown age and show nothing.
+        // The start time depends on the runners' clocks, and only a fresh report shows what time it is there. Look once
+        // now, so that later looks can tell fresh reports from old ones.
         self.update_runners_and_notices().await?;
-        // Each runner answers the notice `MaxWait` with a new report. The notice is sent repeatedly, because the
-        // ConfigMap that contains it may be deleted.
+        // Each runner answers the notice `MaxWait` with a fresh report. The loop keeps resending the notice, in case
+        // the ConfigMap that contains it is deleted.
         let mut sending_max_wait = self.send_max_wait_after(Duration::ZERO);
         let mut gathering = Gathering {
             waiting_timer: ConditionTimer::default(),
@@ -80,7 +87,7 @@ impl<P: Place> Run<P> {
             enough_timer: ConditionTimer::default(),
             hopeless_timer: ConditionTimer::default(),
             last_verdict: Verdict::Wait,
-            told_obstacles: HashSet::new(),
+            shown_obstacles: HashSet::new(),
         };
         loop {
             self.update_runners_and_notices().await?;
@@ -90,48 +97,26 @@ impl<P: Place> Run<P> {
             if let Some(reason) = self.published.abort.clone() {
                 return Err(Error::Aborted(reason));
             }
-            let waited = gathering.waiting_timer.update(!self.is_queued);
-            gathering.waited = waited;
-            let queued = gathering.queue_timer.update(self.is_queued);
-            if waited > SHOW_AFTER || self.is_queued {
-                let mut line =
-                    progress::line_before_plan(&self.outcome.runners, self.quorum.wanted);
-                // Whether the runners can still become ready does not depend on how long the others are waited for.
-                let enough_for = Duration::ZERO;
-                let verdict = self.quorum.verdict(&self.outcome.runners, enough_for);
-                let may_become_ready = verdict == Verdict::Wait;
-                if waited > SHOW_LIMIT_AFTER && may_become_ready {
-                    // This changes every minute, so that a log gets a new line then.
-                    let left = self.options.max_wait.saturating_sub(waited);
-                    line += &format!("; waiting {}", progress::time_left(left));
-                }
-                if self.is_queued {
-                    // So does this, because some build servers end a job that prints nothing for ten minutes.
-                    line += &format!("; {} min so far", queued.as_secs() / 60);
-                }
-                // Show at once what the user has to change.
-                let has_news = gathering.note_obstacles(&self.outcome.runners);
-                let log_every = if has_news { Duration::ZERO } else { LOG_EVERY };
-                self.show_progress(&line, log_every);
+            gathering.waited = gathering.waiting_timer.update(!self.is_queued);
+            let queued_for = gathering.queue_timer.update(self.is_queued);
+            if gathering.waited > SHOW_AFTER || self.is_queued {
+                self.show_waiting_progress(&mut gathering, queued_for);
             }
-            let are_enough = self.decide_on_start(&mut gathering)?;
-            let mut plan = None;
-            if are_enough && self.have_run_setup(&gathering) {
+            let has_enough_runners = self.decide_on_start(&mut gathering)?;
+            if has_enough_runners && self.have_run_setup(&gathering) {
+                // `--find-limit` supervises the runs that it starts, and rejects runners that would generate another
+                // load than it asked for.
                 if let Some(supervisor) = &self.supervisor {
                     supervisor.check_runners(&self.outcome)?;
                 }
-                plan = self.publish_plan(scheduler_judges_thresholds).await?;
-            } else if are_enough {
+                if let Some(plan) = self.publish_plan(scheduler_judges_thresholds).await? {
+                    self.warn_of_agents_that_cannot_share_setup();
+                    return Ok(plan);
+                }
+            } else if has_enough_runners {
                 self.start_setup().await?;
             }
-            if let Some(plan) = plan {
-                for note in setup_turns::notes_on_old_agents(&self.outcome.runners, &self.published)
-                {
-                    self.say(&note);
-                }
-                return Ok(plan);
-            }
-            // If the time is up but the minimum of runners is ready, the stage has already started above.
+            // Check this last, so that the stage still starts if the minimum of runners is ready when the time is up.
             if gathering.waited > self.options.max_wait {
                 return Err(Error::TimedOut(self.options.max_wait));
             }
@@ -140,8 +125,36 @@ impl<P: Place> Run<P> {
                     sent?;
                     sending_max_wait = self.send_max_wait_after(RENEW_EVERY);
                 }
-                waited = self.wait_for_next_look() => waited?,
+                result = self.wait_for_next_look() => result?,
             }
+        }
+    }
+
+    /// Shows how many runners are ready, and what the others are waiting for.
+    fn show_waiting_progress(&mut self, gathering: &mut Gathering, queued_for: Duration) {
+        let runners = &self.outcome.runners;
+        let mut line = progress::line_before_plan(runners, self.quorum.wanted);
+        // Ask as if the wait for the last runners had just begun, so that `Wait` means that more may become ready.
+        let minimum_ready_for = Duration::ZERO;
+        let may_become_ready = self.quorum.verdict(runners, minimum_ready_for) == Verdict::Wait;
+        // The next two additions change every minute, which gives a log a new line. Some build servers end a job that
+        // prints nothing for ten minutes.
+        if gathering.waited > SHOW_TIME_LEFT_AFTER && may_become_ready {
+            let left = self.options.max_wait.saturating_sub(gathering.waited);
+            line += &format!("; waiting {}", progress::time_left(left));
+        }
+        if self.is_queued {
+            line += &format!("; {} min so far", queued_for.as_secs() / 60);
+        }
+        // Log a new obstacle at once, because the user may have to fix it.
+        let has_new_obstacle = gathering.note_obstacles(runners);
+        let log_every = if has_new_obstacle { Duration::ZERO } else { LOG_EVERY };
+        self.show_progress(&line, log_every);
+    }
+
+    fn warn_of_agents_that_cannot_share_setup(&mut self) {
+        for note in setup_turns::notes_on_old_agents(&self.outcome.runners, &self.published) {
+            self.say(&note);
         }
     }
 
@@ -149,30 +162,31 @@ impl<P: Place> Run<P> {
     /// and that it will announce when to run setup().
     fn send_max_wait_after(&self, delay: Duration) -> Publishing<Published> {
         let stage = &self.outcome.stage;
-        // Publish this one first: a runner with only `MaxWait` assumes that setup() will not be announced.
-        let first = self.place.publish(stage, Notice::SetupFollows);
-        let second = self
+        let send_setup_follows = self.place.publish(stage, Notice::SetupFollows);
+        let send_max_wait = self
             .place
             .publish(stage, Notice::MaxWait(self.options.max_wait));
         Box::pin(async move {
             sleep(delay).await;
-            first.await?;
-            second.await
+            // The order matters: a runner that sees only `MaxWait` assumes that setup() will not be announced.
+            send_setup_follows.await?;
+            send_max_wait.await
         })
     }
 
-    /// Whether no runner still has to run setup(). Once the time is up, those that are ready do not wait for others.
+    /// Whether the runners have finished setup(). Once `--max-wait` is over, it is enough that the minimum has.
     fn have_run_setup(&self, gathering: &Gathering) -> bool {
         let runners = &self.outcome.runners;
         let is_time_up = gathering.waited > self.options.max_wait;
-        let are_enough_without_others = count_ready(runners) >= self.quorum.minimum;
-        count_awaiting_setup(runners) == 0 || (is_time_up && are_enough_without_others)
+        let is_minimum_ready = count_ready(runners) >= self.quorum.minimum;
+        count_awaiting_setup(runners) == 0 || (is_time_up && is_minimum_ready)
     }
 
     /// Makes the runners run setup(), now that enough of them are ready. It does not run earlier because its data, such
     /// as a token, may soon expire.
     async fn start_setup(&mut self) -> Result<(), Error> {
-        if !self.published.set_up_now {
+        let is_announced = self.published.set_up_now;
+        if !is_announced {
             self.publish(Notice::SetUpNow).await?;
         }
         let runners = &self.outcome.runners;
@@ -199,7 +213,7 @@ impl<P: Place> Run<P> {
             gathering.last_verdict = verdict;
         }
 
-        // A queue may take the runners back, and start others later.
+        // There is still hope while the Job is queued: Kueue may remove its pods, and admit it again later.
         let is_hopeless =
             matches!(verdict, Verdict::Impossible | Verdict::Stuck) && !self.is_queued;
         let hopeless_for = gathering.hopeless_timer.update(is_hopeless);
@@ -212,7 +226,7 @@ impl<P: Place> Run<P> {
         if hopeless_for <= gives_up_after {
             return Ok(false);
         }
-        // If a cluster's clock is wrong, its runners seem to be stuck or lost.
+        // The real cause may be a cluster with a wrong clock, which makes its runners seem stuck or lost.
         match self.time.contradiction_of_clusters(runners, machine_now()) {
             Some(times) => Err(Error::DifferentClocks(times)),
             None => Err(error),
@@ -233,8 +247,8 @@ impl<P: Place> Run<P> {
             }
         }
         let mut runners = self.outcome.runners.iter();
-        if runners.all(has_ended_before_k6) {
-            // Without any report, no earlier scheduler can have started them.
+        if runners.all(has_ended_without_report) {
+            // No earlier scheduler can have started these runners, so there is no plan to wait for.
             Duration::ZERO
         } else {
             GIVE_UP_ENDED_AFTER
@@ -244,54 +258,12 @@ impl<P: Place> Run<P> {
     /// Publishes the plan. Returns the plan that applies, which may be another scheduler's. `None` if the caller must
     /// try again, because the runners' time is not known yet or the API server does not answer in time.
     async fn publish_plan(&self, scheduler_judges_thresholds: bool) -> Result<Option<Plan>, Error> {
-        // It shares this program's clock.
-        let is_alone = self.place.has_single_runner();
-        let runners_now = self.time.runners_now(machine_now());
-        let Some(now) = runners_now.or(is_alone.then(machine_now)) else {
+        let Some(now) = self.now_for_runners() else {
             return Ok(None);
         };
         let lead = self.options.lead.max(LEAST_LEAD);
-        let start_at = match self.options.at {
-            None if is_alone => now,
-            Some(at) if at < now + LEAST_LEAD => return Err(Error::TooSoon(at, LEAST_LEAD)),
-            Some(at) => at,
-            // In whole milliseconds, as displayed.
-            None => (now + lead).trunc_subsecs(3),
-        };
-        let runners = &self.outcome.runners;
-        let mut wrong_clocks = Vec::new();
-        for runner in runners {
-            if self.time.contradiction(&runner.name).is_some() {
-                wrong_clocks.push(runner.name.clone());
-            }
-        }
-        // The scheduler evaluates thresholds if it waits for the results, because only then it has the figures of all
-        // runners. And a supervisor does not show the custom summary.
-        let has_results = scheduler_judges_thresholds;
-        let mut runner_for_summary = None;
-        let mut runners_for_script_summaries = Vec::new();
-        let has_single_runner = P::IS_ONE_MACHINE && runners.len() == 1;
-        if has_results && self.supervisor.is_none() && !has_single_runner {
-            runner_for_summary = choose_runner_for_summary(runners, None);
-            for script in &self.outcome.scripts {
-                let chosen = choose_runner_for_summary(runners, Some(&script.name));
-                runners_for_script_summaries.extend(chosen);
-            }
-        }
-        let plan = Plan {
-            version: VERSION.to_owned(),
-            start_at,
-            runners: count_ready(runners),
-            late: self.late_policy(),
-            late_tolerance: self.options.late_tolerance,
-            // If so, no runner fails because of its own samples.
-            scheduler_judges_thresholds,
-            wrong_clocks,
-            runner_for_teardown: setup_turns::choose_runner_for_teardown(runners, &self.published),
-            runner_for_summary,
-            runners_for_script_summaries,
-            reads_packed_figures: true,
-        };
+        let start_at = self.choose_start_time(now, lead)?;
+        let plan = self.make_plan(start_at, scheduler_judges_thresholds);
         let stage = &self.outcome.stage;
         info!(%stage, start_at = %plan.start_at, runners = plan.runners, "plan");
 
@@ -305,11 +277,87 @@ impl<P: Place> Run<P> {
         }
     }
 
+    /// The current time on the runners' clocks. `None` if it is not known yet.
+    fn now_for_runners(&self) -> Option<DateTime<Utc>> {
+        let by_reports = self.time.runners_now(machine_now());
+        if by_reports.is_none() && self.place.has_single_runner() {
+            // The single runner of `tminus local` shares this program's clock.
+            return Some(machine_now());
+        }
+        by_reports
+    }
+
+    /// The time from `--at`, or else `lead` after `now`. Fails if it is too late for `--at`.
+    fn choose_start_time(
+        &self,
+        now: DateTime<Utc>,
+        lead: Duration,
+    ) -> Result<DateTime<Utc>, Error> {
+        if let Some(at) = self.options.at {
+            if at < now + LEAST_LEAD {
+                return Err(Error::TooSoon(at, LEAST_LEAD));
+            }
+            return Ok(at);
+        }
+        if self.place.has_single_runner() {
+            // There are no other runners to start together with.
+            return Ok(now);
+        }
+        // Use whole milliseconds, so that the time is exactly what the user is shown.
+        Ok((now + lead).trunc_subsecs(3))
+    }
+
+    fn make_plan(&self, start_at: DateTime<Utc>, scheduler_judges_thresholds: bool) -> Plan {
+        let runners = &self.outcome.runners;
+        // These runners must not start, because their clocks disagree with the others.
+        let mut wrong_clocks = Vec::new();
+        for runner in runners {
+            if self.time.contradiction(&runner.name).is_some() {
+                wrong_clocks.push(runner.name.clone());
+            }
+        }
+        let mut runner_for_summary = None;
+        let mut runners_for_script_summaries = Vec::new();
+        if self.wants_merged_summary(scheduler_judges_thresholds) {
+            // If all runners have the same script, it has no name, and `outcome.scripts` is empty.
+            let unnamed_script = None;
+            runner_for_summary = choose_runner_for_summary(runners, unnamed_script);
+            for script in &self.outcome.scripts {
+                let chosen = choose_runner_for_summary(runners, Some(&script.name));
+                runners_for_script_summaries.extend(chosen);
+            }
+        }
+        Plan {
+            version: VERSION.to_owned(),
+            start_at,
+            runners: count_ready(runners),
+            late: self.late_policy(),
+            late_tolerance: self.options.late_tolerance,
+            scheduler_judges_thresholds,
+            wrong_clocks,
+            runner_for_teardown: setup_turns::choose_runner_for_teardown(runners, &self.published),
+            runner_for_summary,
+            runners_for_script_summaries,
+            // Runners can compress the metrics in their reports. Schedulers before 0.5 could not read that.
+            reads_packed_figures: true,
+        }
+    }
+
+    /// Whether a runner should call the script's handleSummary() after the test, with the metrics of all runners.
+    fn wants_merged_summary(&self, waits_for_results: bool) -> bool {
+        // `--find-limit` does not show custom summaries.
+        let is_part_of_search = self.supervisor.is_some();
+        // A single runner's own summary already covers the whole test.
+        let is_single_local_runner = P::IS_ONE_MACHINE && self.outcome.runners.len() == 1;
+        waits_for_results && !is_part_of_search && !is_single_local_runner
+    }
+
     /// Sends the plan to the runners of all clusters, and returns it. If some of them cannot be reached, it fails early
     /// enough for the caller to abort the others before their start.
     pub(super) async fn share_plan(&self, plan: Plan) -> Result<Plan, Error> {
         let now = machine_now();
         let runners_now = self.time.runners_now(now).unwrap_or(now);
+        // This is zero if the start time has passed.
         let until_start = (plan.start_at - runners_now).to_std().unwrap_or_default();
         let has_started = until_start.is_zero();
         let longest_wait = if has_started {
@@ -323,7 +371,7 @@ impl<P: Place> Run<P> {
             .await;
         match shared {
             Ok(()) => Ok(plan),
-            // An earlier scheduler started the test, which continues.
+            // Only warn, because an earlier scheduler started the test, and it is already running.
             Err(error) if has_started => {
                 warn_once(error);
                 Ok(plan)
@@ -343,8 +391,8 @@ impl<P: Place> Run<P> {
     }
 }
 
-/// Whether a runner ended before it started k6, for example because of an error in the script.
-fn has_ended_before_k6(runner: &Runner) -> bool {
+/// Whether a runner ended before its first report, for example because of an error in the script.
+fn has_ended_without_report(runner: &Runner) -> bool {
     matches!(runner.status, Status::Ended(_)) && runner.report.is_none()
 }
 
@@ -354,7 +402,8 @@ impl Gathering {
         let mut has_news = false;
         for runner in runners {
             if let Status::Ended(_) | Status::Stuck(_) = runner.status {
-                has_news |= self.told_obstacles.insert(runner.status.to_string());
+                let is_new = self.shown_obstacles.insert(runner.status.to_string());
+                has_news |= is_new;
             }
         }
         has_news

@@ -1,5 +1,7 @@
-//! Makes one runner call the script's handleSummary() with the figures of all runners, once all have ended. The runner
-//! is chosen before the test.
+//! Makes one runner call the script's handleSummary() with the metrics (*figures*) of all runners, once all have ended.
+//!
+//! The runner is chosen before the test, and named in the start plan. After the test, it waits for a message (`Notice`)
+//! with the figures, calls the function, and stores the return value for tminus to read.
 
 use std::fmt::Display;
 use std::time::Duration;
@@ -15,40 +17,45 @@ use crate::error::Error;
 use crate::place::Place;
 use crate::runner::{Runner, Status};
 
-/// How long handleSummary() may take, including the time until the runner has received the figures. The agent itself
-/// allows 60 s.
+/// How long to wait for the runner's answer. The runner gives handleSummary() 60 s, and the rest is for the messages.
 const SUMMARIZED_WITHIN: Duration = Duration::from_secs(75);
-/// The maximum length of the text with the figures of all runners. There may be one for a warm-up as well as for the
-/// main test, and they share a ConfigMap of at most 1 MiB with all other notices.
-const LONGEST_FIGURES: usize = 400_000;
+/// The maximum size of the compressed figures. All notices share a ConfigMap of at most 1 MiB, which may have to hold
+/// the figures of both a warm-up and the main test.
+const MAX_FIGURES_BYTES: usize = 400_000;
 
 /// Chooses the runner that will call handleSummary() for the whole test, from those that are ready for the start.
 ///
 /// `script`: the runner's script. `None` if all runners have the same one.
 pub fn choose_runner_for_summary(runners: &[Runner], script: Option<&str>) -> Option<RunnerName> {
-    let mut runners = runners.iter();
-    let is_chosen =
-        |runner: &&Runner| runner.status == Status::Ready && runner.script.as_deref() == script;
-    Some(runners.find(is_chosen)?.name.clone())
+    for runner in runners {
+        if runner.status == Status::Ready && runner.script.as_deref() == script {
+            return Some(runner.name.clone());
+        }
+    }
+    None
 }
 
 impl<P: Place> Run<P> {
     /// Makes a runner call handleSummary(), and returns the result. `None` if no runner is waiting for that, for
-    /// example if the script has no such function. A failure is no error, because only the custom summary is lost.
+    /// example if the script has no such function. A failure is returned as `ScriptSummary::Failed`, not as an error,
+    /// because only the custom summary is lost.
     ///
     /// - `script`: the script's name. `None` if all runners have the same one.
-    /// - `figures`: called only if a runner needs the metrics of all runners with this script.
+    /// - `merge_figures`: returns the metrics of all runners with this script. It is called only if they are needed.
     pub async fn call_handle_summary(
         &mut self,
         script: Option<&str>,
-        figures: impl FnOnce() -> Value,
+        merge_figures: impl FnOnce() -> Value,
     ) -> Option<ScriptSummary> {
         let runner = self.runner_that_awaits_figures(script)?;
-        let figures = match deflate(figures().to_string().as_bytes()) {
-            Ok(packed) if packed.len() <= LONGEST_FIGURES => packed,
-            Ok(packed) => return failed(format!("the figures have {} bytes", packed.len())),
+        let json = merge_figures().to_string();
+        let figures = match deflate(json.as_bytes()) {
+            Ok(packed) => packed,
             Err(error) => return failed(error),
         };
+        if figures.len() > MAX_FIGURES_BYTES {
+            return failed(format!("the figures have {} bytes", figures.len()));
+        }
         let notice = match script {
             Some(_) => Notice::FiguresOfScript { runner: runner.clone(), figures },
             None => Notice::FiguresOfAll(figures),
@@ -56,7 +63,7 @@ impl<P: Place> Run<P> {
         let stage = self.outcome.stage.clone();
         let answer = tokio::select! {
             answer = ask_runner(&mut self.place, &stage, &runner, notice) => answer,
-            // While the API server is unreachable, there would never be an answer.
+            // Without a timeout, this would wait for as long as the API server is unreachable.
             () = sleep(SUMMARIZED_WITHIN) => return failed(format!("{runner} has not answered")),
             _signal = self.signals.next() => return failed("tminus was stopped"),
         };
@@ -87,7 +94,8 @@ impl<P: Place> Run<P> {
 
 /// Makes a runner call handleSummary(), and returns the result. `None` if the runner is gone.
 ///
-/// `figures`: the notice with the metrics for it.
+/// - `place`: where the runners are, in a cluster or on this machine.
+/// - `figures`: the notice with the metrics for the runner.
 async fn ask_runner<P: Place>(
     place: &mut P,
     stage: &StageName,
@@ -102,27 +110,27 @@ async fn ask_runner<P: Place>(
     Ok(Some(summary))
 }
 
-/// Waits until a runner has stored handleSummary()'s return value, and returns the number of parts. `None` if the
-/// runner is gone.
+/// Waits until a runner has stored handleSummary()'s return value. A large value is split into parts, and this returns
+/// their number. `None` if the runner is gone.
 async fn wait_for_summary<P: Place>(
     place: &mut P,
     stage: &StageName,
     name: &RunnerName,
 ) -> Option<usize> {
-    let mut gone_timer = ConditionTimer::default();
+    let mut ended_timer = ConditionTimer::default();
     loop {
-        // While the API server is unreachable, this fails, but the next look may succeed.
+        // Ignore errors, because the API server may be reachable again at the next attempt.
         if let Ok(snapshot) = place.look(stage).await {
             let mut runners = snapshot.runners.iter();
             let runner = runners.find(|runner| runner.name == *name)?;
-            // The runner reported that it is waiting for the figures. If its report is gone, so is its run.
-            let number_of_parts = runner.report.as_ref()?.summary_parts;
-            if number_of_parts.is_some() {
-                return number_of_parts;
+            // The runner had a report before. If that is gone, the whole run was deleted.
+            let report = runner.report.as_ref()?;
+            if let Some(number_of_parts) = report.summary_parts {
+                return Some(number_of_parts);
             }
-            // This is the status of the pod or process, which keeps running while its agent waits.
+            // Give up shortly after the runner's pod or process ends, because its last report may still be on its way.
             let has_ended = matches!(runner.status, Status::Ended(_));
-            let ended_for = gone_timer.update(has_ended);
+            let ended_for = ended_timer.update(has_ended);
             if ended_for > LAST_REPORT_WITHIN {
                 return None;
             }

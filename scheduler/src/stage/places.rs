@@ -1,18 +1,18 @@
-//! Limits the runners that share a directory with this program to the number that the user wants. Only their reports
-//! identify them, and a file with a report is easy to forge.
+//! Accepts no more runners than the user asked for when the test runs on one machine. There, runners report by writing
+//! files to a shared directory, and a forged file could pose as an extra runner.
 
 use protocol::RunnerName;
 
 use crate::runner::{Runner, Status};
 
-/// The runners that have a place: each takes one when it starts its test, and frees it if it is lost.
+/// There is one place for each wanted runner. A runner takes one when it starts its test, and frees it if it is lost.
 #[derive(Debug, Default)]
 pub struct Places {
     taken_by: Vec<RunnerName>,
 }
 
 impl Places {
-    /// Gives places to runners that have started, and rejects the others.
+    /// Gives places to runners that have started, and rejects those for which no place is left.
     pub fn assign(&mut self, runners: &mut [Runner], wanted: usize) {
         for runner in runners {
             if runner.status.is_lost() {
@@ -21,9 +21,13 @@ impl Places {
             }
             let has_place = self.taken_by.contains(&runner.name);
             let needs_place = runner.reported_start().is_some() && !has_place;
-            if needs_place && self.taken_by.len() < wanted {
+            if !needs_place {
+                continue;
+            }
+            if self.taken_by.len() < wanted {
                 self.taken_by.push(runner.name.clone());
-            } else if needs_place {
+            } else {
+                // Discard the runner's report, so that its metrics do not count.
                 *runner = Runner::new(&runner.name, None, Status::Unexpected);
             }
         }

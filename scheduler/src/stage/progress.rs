@@ -1,29 +1,29 @@
-//! Summarizes the state of a stage's runners in one line.
+//! Summarizes the state of all runners in one line.
 
 use std::time::Duration;
 
 use chrono::TimeDelta;
 use protocol::{LatencyHistogram, Phase, Report};
 
-use super::quorum::count_awaiting_setup;
 use crate::grouped_runners::GroupedRunners;
 use crate::reported_figures::ReportedFigures;
 use crate::runner::{Runner, Status, Waiting};
 use crate::terminal;
 use crate::units::duration_text;
 
-/// Progress until there is a start plan:
+/// Progress until tminus publishes the plan with the start time:
 ///
 /// `5 of 6 runners ready; load-test-3: image k6:typo cannot be pulled`
 pub fn line_before_plan(runners: &[Runner], wanted: usize) -> String {
-    // Once enough of them are ready, all run setup() together.
-    let mut ready = count_awaiting_setup(runners);
+    let mut ready = 0;
     let mut others = GroupedRunners::default();
     for runner in runners {
-        if matches!(runner.status, Status::Ready | Status::Armed) {
-            ready += 1;
-        } else if runner.status != Status::Waiting(Waiting::Setup) {
-            others.add(&runner.name, runner.status.to_string());
+        match runner.status {
+            // An `Armed` runner is ready, and already knows the start time.
+            Status::Ready | Status::Armed => ready += 1,
+            // This counts as ready too, because setup() only runs once enough runners have come this far.
+            Status::Waiting(Waiting::Setup) => ready += 1,
+            _ => others.add(&runner.name, runner.status.to_string()),
         }
     }
     let mut parts = vec![format!("{ready} of {} ready", terminal::runners(wanted))];
@@ -60,7 +60,7 @@ pub fn line_after_plan(
     reported: &ReportedFigures,
 ) -> String {
     if since_start < TimeDelta::zero() {
-        // 2.5 s before the start, 2 whole seconds are left, but 3 s are shown.
+        // Round up, so that 2.5 s before the start this shows 3 s.
         let whole_seconds_left = -since_start.num_seconds();
         return format!("starts in {} s", whole_seconds_left + 1);
     }
@@ -71,19 +71,22 @@ pub fn line_after_plan(
     let mut reports: Vec<&Report> = Vec::new();
     let mut reports_of_running: Vec<&Report> = Vec::new();
     for runner in runners {
-        reports.extend(runner.report.as_deref());
-        // A killed runner's last report still contains the requests of its last seconds.
+        let Some(report) = &runner.report else {
+            continue;
+        };
+        reports.push(report);
+        // Only these count for the current rate, because a killed runner's report still shows its last requests.
         if runner.status == Status::Running {
-            reports_of_running.extend(runner.report.as_deref());
+            reports_of_running.push(report);
         }
     }
 
     let mut line = format!("{} s", since_start.num_seconds());
-    // All runners run the same script, so use the duration from the first one that reports it.
-    let mut durations = reports
+    // Use the duration from the first runner that reports one.
+    let max_duration = reports
         .iter()
-        .filter_map(|report| report.max_duration.as_ref());
-    if let Some(max_duration) = durations.next() {
+        .find_map(|report| report.max_duration.as_ref());
+    if let Some(max_duration) = max_duration {
         line += &format!(" of at most {max_duration}");
     }
     line += &format!(", {running} running");
@@ -107,17 +110,16 @@ fn requests_so_far(reported: &ReportedFigures) -> String {
     format!(", {all} requests, {share:.1} % failed")
 }
 
-/// `, now 243/s with p95 118.2ms`. Empty without recent requests, or if a runner has not reported any figures yet.
+/// `, now 243/s with p95 118.2ms`. Empty without recent requests, or if a runner has not reported any metrics yet.
 fn requests_now(reports: &[&Report]) -> String {
     let mut rate = 0.0;
     let mut latency = LatencyHistogram::default();
     for report in reports {
-        // An agent of 0.2 never reports them.
-        let reports_seconds = !report.version.starts_with("0.2.");
-        if report.recent.is_empty() && report.phase == Phase::Running && reports_seconds {
+        if is_waiting_for_first_metrics(report) {
+            // Without this runner, the rate would be too low.
             return String::new();
         }
-        // Each report contains the figures of the last few seconds, one interval per second.
+        // `recent` contains the metrics of the last few seconds, one interval per second.
         let mut requests: u64 = 0;
         for interval in report.recent.values() {
             requests = requests.saturating_add(interval.requests);
@@ -130,6 +132,13 @@ fn requests_now(reports: &[&Report]) -> String {
         Some(p95) => format!(", now {rate:.0}/s with p95 {}", duration_text(p95)),
         None => String::new(),
     }
+}
+
+/// Whether a runner has started the test, and its first per-second metrics are still to come.
+fn is_waiting_for_first_metrics(report: &Report) -> bool {
+    // tminus-agent 0.2 never reports such metrics.
+    let can_report_metrics = !report.version.starts_with("0.2.");
+    can_report_metrics && report.phase == Phase::Running && report.recent.is_empty()
 }
 
 #[cfg(test)]

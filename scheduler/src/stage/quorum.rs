@@ -1,4 +1,4 @@
-//! The quorum: how many runners must be ready before a stage starts.
+//! The quorum: how many runners must be ready before a test stage (a warm-up or the main test) starts.
 
 use std::time::Duration;
 
@@ -42,14 +42,15 @@ impl Quorum {
         })
     }
 
-    /// Whether the stage may start with these runners once they have run setup(). `enough_for`: how long the minimum
-    /// has been ready except for setup().
-    pub fn verdict(&self, runners: &[Runner], enough_for: Duration) -> Verdict {
+    /// Decides whether the stage can start with these runners. Those that only have setup() left to run count as ready.
+    ///
+    /// `minimum_ready_for`: how long at least `minimum` runners have been ready.
+    pub fn verdict(&self, runners: &[Runner], minimum_ready_for: Duration) -> Verdict {
         let ready = count_ready(runners) + count_awaiting_setup(runners);
         if ready >= self.wanted {
             return Verdict::Start;
         }
-        if ready >= self.minimum && enough_for >= self.wait_for_others {
+        if ready >= self.minimum && minimum_ready_for >= self.wait_for_others {
             return Verdict::Start;
         }
 
@@ -64,8 +65,8 @@ impl Quorum {
         }
         // Some pods may not exist yet. And there may be more runners than wanted, because a pod that the Job has
         // replaced remains next to the new one.
-        let all = self.wanted.max(runners.len());
-        let not_ended = all - ended;
+        let total = self.wanted.max(runners.len());
+        let not_ended = total - ended;
         if not_ended < self.minimum {
             Verdict::Impossible
         } else if not_ended - stuck < self.minimum {
@@ -77,15 +78,15 @@ impl Quorum {
 }
 
 pub fn count_ready(runners: &[Runner]) -> usize {
-    count_with(&Status::Ready, runners)
+    count_with_status(&Status::Ready, runners)
 }
 
 /// How many runners are ready except for setup().
 pub fn count_awaiting_setup(runners: &[Runner]) -> usize {
-    count_with(&Status::Waiting(Waiting::Setup), runners)
+    count_with_status(&Status::Waiting(Waiting::Setup), runners)
 }
 
-fn count_with(status: &Status, runners: &[Runner]) -> usize {
+fn count_with_status(status: &Status, runners: &[Runner]) -> usize {
     runners
         .iter()
         .filter(|runner| runner.status == *status)

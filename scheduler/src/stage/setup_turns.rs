@@ -1,5 +1,5 @@
-//! `--setup once`: one runner runs setup() for all, and one runs teardown(). The scheduler chooses these runners, and
-//! informs them by notices.
+//! `--setup once`: one runner runs setup() for all, and one runs teardown(). tminus chooses these runners, and
+//! announces its choice in messages to all runners, called *notices*. `Published` contains the notices sent so far.
 
 use protocol::{Notice, Published, RunnerName, SharedSetup};
 
@@ -9,16 +9,17 @@ use crate::runner::{Runner, Status};
 /// Returns the next notice that the runners need to share one setup(): first which runner should run it, then where the
 /// others find its data. `None` if there is no new notice, or no runner has `--setup once`.
 pub fn next_notice_for_setup_once(runners: &[Runner], published: &Published) -> Option<Notice> {
-    if published.setup_data.is_some() {
+    let is_already_shared = published.setup_data.is_some();
+    if is_already_shared {
         return None;
     }
 
     let mut candidates = Vec::new();
     for runner in runners {
-        let is_getting_ready = matches!(runner.status, Status::Waiting(_) | Status::Ready);
-        // `setup_parts`: the number of parts in which the runner stored the data of setup(). 0 if it has not run
+        let is_ready_or_getting_ready = matches!(runner.status, Status::Waiting(_) | Status::Ready);
+        // A runner stores what setup() returned in one or more parts. `setup_parts` is their number: 0 until it has run
         // setup(), and `None` without `--setup once`.
-        if is_getting_ready
+        if is_ready_or_getting_ready
             && let Some(report) = &runner.report
             && let Some(parts) = report.setup_parts
         {
@@ -31,7 +32,7 @@ pub fn next_notice_for_setup_once(runners: &[Runner], published: &Published) -> 
         }
     }
 
-    // Runners that were already chosen to run setup(). All but the last one are lost.
+    // A new runner is chosen only if the previous one was lost, so only the last choice matters.
     let chosen_before = &published.chosen_for_setup;
     if let Some(last_chosen) = chosen_before.last()
         && candidates.contains(&last_chosen)
@@ -46,7 +47,7 @@ pub fn next_notice_for_setup_once(runners: &[Runner], published: &Published) -> 
 /// Returns lines for the user about the runners that run setup() themselves despite `--setup once`, because their agent
 /// is too old to share it.
 pub fn notes_on_old_agents(runners: &[Runner], published: &Published) -> Vec<String> {
-    let mut unable = GroupedRunners::default();
+    let mut old_agents = GroupedRunners::default();
     let is_shared = published.setup_data.is_some();
     for runner in runners {
         if is_shared
@@ -54,34 +55,34 @@ pub fn notes_on_old_agents(runners: &[Runner], published: &Published) -> Vec<Str
             && report.version.starts_with("0.2.")
         {
             let version = &report.version;
-            unable.add(
+            old_agents.add(
                 &runner.name,
                 format!("has tminus-agent {version}, which cannot share setup()"),
             );
         }
     }
-    unable.lines()
+    old_agents.lines()
 }
 
-/// Chooses the runner that runs teardown() for all: the one that ran setup() if it is ready, or else the first one that
-/// is. `None` without `--setup once`.
+/// Chooses the runner that runs teardown() for all. Prefers the one that ran setup(), and falls back to the first ready
+/// runner. `None` without `--setup once`.
 pub fn choose_runner_for_teardown(runners: &[Runner], published: &Published) -> Option<RunnerName> {
     let shared_setup = published.setup_data.as_ref()?;
-    let mut first_ready = None;
+    let mut ready = Vec::new();
     for runner in runners {
         if runner.status == Status::Ready {
-            if runner.name == shared_setup.runner {
-                return Some(runner.name.clone());
-            }
-            first_ready.get_or_insert(&runner.name);
+            ready.push(runner.name.clone());
         }
     }
-    first_ready.cloned()
+    if ready.contains(&shared_setup.runner) {
+        return Some(shared_setup.runner.clone());
+    }
+    ready.first().cloned()
 }
 
 /// Whether all runners have ended except one, which is waiting to run teardown() for all.
 ///
-/// `awaited`: the runners that the scheduler is still waiting for.
+/// `awaited`: the runners that tminus is still waiting for.
 pub fn only_teardown_is_left(awaited: &[&Runner]) -> bool {
     if let [last_runner] = awaited
         && let Some(report) = &last_runner.report

@@ -1,9 +1,9 @@
-//! The time on the runners' clocks. The start time must be ahead of these clocks, and this machine's own clock may
-//! differ, for example if it is a laptop.
+//! Estimates the time on the runners' clocks. The start time must be in the future by these clocks, and this machine's
+//! own clock may differ from them, for example if it is a laptop.
 //!
-//! Each report contains the time on the runner's clock when it was written. A report that is new since the last look at
-//! the runners was written between that look and this one. This shows how far the runner's clock is ahead of this
-//! machine's:
+//! tminus polls the runners' status reports, and each poll is called a *look*. A report contains the time on the
+//! runner's clock when it was written. If a report is new, it was written between the last look and this one, which
+//! shows how far the runner's clock is ahead of this machine's:
 //!
 //! | | |
 //! |---|---|
@@ -22,12 +22,12 @@ use protocol::RunnerName;
 use crate::runner::Runner;
 
 /// A runner does not start if its clock differs from the others by more than this.
-const TOLERANCE: TimeDelta = TimeDelta::seconds(1);
-/// How long a busy API server takes to write a report: it writes at least a hundred per second.
+const BASE_TOLERANCE: TimeDelta = TimeDelta::seconds(1);
+/// The longest time that the API server needs per report. Even a busy one stores a hundred per second.
 pub const LONGEST_WRITE: TimeDelta = TimeDelta::milliseconds(10);
 /// If two looks are further apart than this, this process was suspended. Normally they are a fifth of a second apart,
 /// or a few seconds if the API server is slow.
-const LONGEST_BREAK: TimeDelta = TimeDelta::seconds(5);
+const SUSPENDED_AFTER: TimeDelta = TimeDelta::seconds(5);
 
 /// What is known about the runners' clocks.
 #[derive(Debug, Default)]
@@ -35,8 +35,8 @@ pub struct RunnersTime {
     last_look_at: Option<DateTime<Utc>>,
     last_reports: HashMap<RunnerName, LastReport>,
     clocks: HashMap<RunnerName, RunnerClock>,
-    /// How far the median of the runners' clocks is ahead.
-    median: Option<Ahead>,
+    /// The offset of the median clock. `None` until a runner has written a new report.
+    median: Option<ClockOffset>,
     /// How much a clock may differ from the median.
     tolerance: TimeDelta,
 }
@@ -51,7 +51,7 @@ struct LastReport {
 
 /// How far a runner's clock is ahead of this machine's. Negative if it is behind.
 #[derive(Debug, Clone, Copy)]
-struct Ahead {
+struct ClockOffset {
     at_least: TimeDelta,
     at_most: TimeDelta,
 }
@@ -59,17 +59,17 @@ struct Ahead {
 /// What a runner's last two reports show about its clock.
 #[derive(Debug, Clone, Copy)]
 struct RunnerClock {
-    by_last_report: Ahead,
-    by_report_before: Ahead,
+    by_last_report: ClockOffset,
+    by_report_before: ClockOffset,
 }
 
 impl RunnerClock {
-    /// Use the larger numbers of the two reports. If a report is delayed, the clock seems to be behind, and both
-    /// numbers are too small, but nothing makes them too large.
-    fn ahead(&self) -> Ahead {
+    /// The best estimate of the offset. It takes the larger values of the two reports, because a delayed report makes
+    /// the offset look too small, while nothing makes it look too large.
+    fn offset(&self) -> ClockOffset {
         let last = self.by_last_report;
         let before = self.by_report_before;
-        Ahead {
+        ClockOffset {
             at_least: last.at_least.max(before.at_least),
             at_most: last.at_most.max(before.at_most),
         }
@@ -79,46 +79,48 @@ impl RunnerClock {
 impl RunnersTime {
     /// Learns from reports that are new since the last look. `now`: the time of this look, by this machine's clock.
     pub fn observe(&mut self, runners: &[Runner], now: DateTime<Utc>) {
-        let last_look_at = self.last_look_at.replace(now);
+        let last_look_at = self.last_look_at;
+        self.last_look_at = Some(now);
         for runner in runners {
             let Some(report) = &runner.report else {
                 continue;
             };
-            // An agent that has not measured its clock yet writes no time.
+            // A runner's reports contain no time until it has checked its clock.
             let Some(written_at) = report.written_at else {
                 continue;
             };
             let last_report = self.last_reports.get(&runner.name);
-            if last_report.is_some_and(|last| last.written_at == written_at) {
+            let is_already_known = last_report.is_some_and(|last| last.written_at == written_at);
+            if is_already_known {
                 continue;
             }
             let new_report = LastReport { written_at, found_at: now };
             self.last_reports.insert(runner.name.clone(), new_report);
-            // At the first look, and at the first one after a suspension, the age of the reports is unknown.
+            // Skip the very first look, and the first one after a suspension, because the report may be of any age.
             if let Some(last_look_at) = last_look_at
-                && now - last_look_at < LONGEST_BREAK
+                && now - last_look_at < SUSPENDED_AFTER
             {
-                let ahead =
-                    Ahead { at_least: written_at - now, at_most: written_at - last_look_at };
-                self.add_reading(&runner.name, ahead);
+                let offset =
+                    ClockOffset { at_least: written_at - now, at_most: written_at - last_look_at };
+                self.add_offset(&runner.name, offset);
             }
         }
         self.compare_clocks();
     }
 
-    fn add_reading(&mut self, runner: &RunnerName, ahead: Ahead) {
+    fn add_offset(&mut self, runner: &RunnerName, offset: ClockOffset) {
         let by_report_before = match self.clocks.get(runner) {
             Some(clock) => clock.by_last_report,
             // This is the first report. It counts twice until there is another one.
-            None => ahead,
+            None => offset,
         };
-        let clock = RunnerClock { by_last_report: ahead, by_report_before };
+        let clock = RunnerClock { by_last_report: offset, by_report_before };
         self.clocks.insert(runner.clone(), clock);
     }
 
     /// Finds the median clock, and how much the others may differ from it.
     fn compare_clocks(&mut self) {
-        let mut clocks: Vec<Ahead> = self.clocks.values().map(RunnerClock::ahead).collect();
+        let mut clocks: Vec<ClockOffset> = self.clocks.values().map(RunnerClock::offset).collect();
         if clocks.is_empty() {
             return;
         }
@@ -132,19 +134,20 @@ impl RunnersTime {
             differences.push((clock.at_most - median.at_most).abs());
         }
         differences.sort();
-        // If there are two differences in the middle, this is the smaller one. With two clocks, it is 0, the median's
-        // difference from itself, so a wrong clock cannot raise its own tolerance.
+        // If there are two differences in the middle, take the smaller one. Otherwise, with only two runners, the
+        // tolerance would grow with the error of the wrong clock.
         let median_difference = differences[(differences.len() - 1) / 2];
 
-        // Tolerate more if a busy API server delays the reports of hundreds of runners, so that right clocks seem to
-        // differ: four times the median difference, but no more than such a server can cause.
+        // A busy API server delays the reports of hundreds of runners, which makes correct clocks seem to differ. So
+        // also tolerate four times the typical difference, up to the longest delay that the server can cause.
         let longest_delay = LONGEST_WRITE * clocks.len() as i32;
-        self.tolerance = TOLERANCE + longest_delay.min(median_difference * 4);
+        let extra_tolerance = (median_difference * 4).min(longest_delay);
+        self.tolerance = BASE_TOLERANCE + extra_tolerance;
         self.median = Some(median);
     }
 
-    /// The time by the median of the runners' clocks, rather too late than too early. `None` until a runner has written
-    /// a new report.
+    /// The latest time that the median of the runners' clocks can show now. `None` until a runner has written a new
+    /// report.
     ///
     /// `now`: the time on this machine's clock.
     pub fn runners_now(&self, now: DateTime<Utc>) -> Option<DateTime<Utc>> {
@@ -158,20 +161,21 @@ impl RunnersTime {
         runner: &RunnerName,
         now: DateTime<Utc>,
     ) -> Option<DateTime<Utc>> {
-        // If the runner wrote no new report, its clock is unknown. Use the others for the age of its report.
+        // If the runner has not reported since the first look, assume that its clock agrees with the others.
         let is_clock_known = self.clocks.contains_key(runner);
         if !is_clock_known && let Some(runners_now) = self.runners_now(now) {
             return Some(runners_now);
         }
-        // A wrong clock still runs at the right speed, so add the time since this program found the report.
+        // Count on from the time in its last report. Even a wrong clock runs at the right speed.
         let last_report = self.last_reports.get(runner)?;
-        Some(last_report.written_at + (now - last_report.found_at))
+        let since_found = now - last_report.found_at;
+        Some(last_report.written_at + since_found)
     }
 
     /// Describes how wrong a runner's clock is. `None` if it agrees with the others, or nothing is known about it.
     pub fn contradiction(&self, runner: &RunnerName) -> Option<String> {
         let median = self.median?;
-        let clock = self.clocks.get(runner)?.ahead();
+        let clock = self.clocks.get(runner)?.offset();
         if clock.at_least > median.at_most + self.tolerance {
             let difference = in_whole_seconds(clock.at_least - median.at_most);
             Some(format!("its clock is {difference} ahead of the others"))
@@ -183,7 +187,7 @@ impl RunnersTime {
         }
     }
 
-    /// Lists the time in each cluster if their clocks contradict each other. `None` if all runners are in one.
+    /// Lists the time in each cluster if their clocks disagree. `None` if they agree, or if there is only one cluster.
     ///
     /// `now`: the time on this machine's clock.
     pub fn contradiction_of_clusters(
@@ -196,14 +200,15 @@ impl RunnersTime {
             if let Some(cluster) = &runner.cluster
                 && let Some(clock) = self.clocks.get(&runner.name)
             {
-                // The clock that is further ahead is right, because delayed reports make a clock seem to be behind.
-                let time = now + clock.ahead().at_most;
+                // Keep the latest time in each cluster, because delayed reports make a clock seem to be behind.
+                let time = now + clock.offset().at_most;
                 let latest = times.entry(cluster).or_insert(time);
                 *latest = time.max(*latest);
             }
         }
-        let difference = *times.values().max()? - *times.values().min()?;
-        if difference <= self.tolerance {
+        let earliest = *times.values().min()?;
+        let latest = *times.values().max()?;
+        if latest - earliest <= self.tolerance {
             return None;
         }
         let mut texts = Vec::new();
