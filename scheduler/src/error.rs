@@ -23,13 +23,13 @@ pub enum Error {
         first"
     )]
     UnknownKind { kind: String, name: String, api: String },
-    /// Reports or notices could not be read or written.
+    /// The messages to or from the runners could not be read or written.
     #[error("{0}")]
     Store(#[from] StoreError),
     /// An error in one of several clusters.
     #[error("{cluster}: {error}")]
     InCluster { cluster: String, error: Box<Error> },
-    /// The API server rejected a request, for a reason in its own words.
+    /// The API server rejected a request with 403 Forbidden and this message.
     #[error("{0}")]
     Refused(String),
     #[error(
@@ -38,7 +38,9 @@ pub enum Error {
     )]
     NoRights { namespace: String, account: String, why: String },
 
-    // Why a stage did not start, or was not followed to its end.
+    // The remaining errors say why a test stage (a warm-up or the main test) did not start, or why tminus stopped
+    // waiting for its end.
+    /// This stage failed, so the stages after it never started.
     #[error("stage {0} failed")]
     EarlierStage(StageName),
     #[error("not enough runners were ready within {0:?} (--max-wait)")]
@@ -49,7 +51,7 @@ pub enum Error {
     /// Too many runners will not become ready unless something is changed.
     #[error("not enough runners can become ready")]
     Stuck,
-    /// The time in each cluster.
+    /// The text lists the current time in each cluster.
     #[error(
         "the clusters' clocks disagree ({0}): set the same NTP servers for all of them with --ntp"
     )]
@@ -71,7 +73,7 @@ pub enum Error {
 }
 
 impl Error {
-    /// Adds the name of the cluster where the error occurred. `None` if there is only one.
+    /// Adds the name of the cluster where the error occurred. `name` is `None` if the test uses only one cluster.
     #[must_use]
     pub fn in_cluster(self, name: Option<&str>) -> Self {
         match name {

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use protocol::RunnerName;
 
 /// A line shows the number of runners instead of their names if a group is larger than this.
-const MOST_NAMES: usize = 2;
+const MAX_LISTED_NAMES: usize = 2;
 
 #[derive(Debug, Default)]
 pub struct GroupedRunners {
@@ -15,9 +15,9 @@ pub struct GroupedRunners {
 
 impl GroupedRunners {
     /// Adds a runner to the group with this status text.
-    pub fn add(&mut self, runner: &RunnerName, statement: impl Into<String>) {
+    pub fn add(&mut self, runner: &RunnerName, status_text: impl Into<String>) {
         self.groups
-            .entry(statement.into())
+            .entry(status_text.into())
             .or_default()
             .push(runner.clone());
     }
@@ -25,12 +25,12 @@ impl GroupedRunners {
     /// One line per group: `load-test-3: image k6:typo cannot be pulled`, `12 runners: k6 builds its VUs`
     pub fn lines(self) -> Vec<String> {
         let mut lines = Vec::new();
-        for (statement, names) in self.groups {
-            if names.len() > MOST_NAMES {
-                lines.push(format!("{} runners: {statement}", names.len()));
+        for (status_text, names) in self.groups {
+            if names.len() > MAX_LISTED_NAMES {
+                lines.push(format!("{} runners: {status_text}", names.len()));
             } else {
                 let names: Vec<String> = names.iter().map(RunnerName::to_string).collect();
-                lines.push(format!("{}: {statement}", names.join(", ")));
+                lines.push(format!("{}: {status_text}", names.join(", ")));
             }
         }
         lines

@@ -5,10 +5,11 @@ use std::time::Instant;
 
 use chrono::{DateTime, Utc};
 
-/// Does not jump if the clock is set while this program runs, because all runners would then look silent.
+/// The current time. Unlike `Utc::now()`, it does not jump if the system clock is set while this program runs. After a
+/// jump forward, the runners' last reports would look so old that all runners would count as lost.
 pub fn machine_now() -> DateTime<Utc> {
     static FIRST_CALL: LazyLock<(DateTime<Utc>, Instant)> =
         LazyLock::new(|| (Utc::now(), Instant::now()));
-    let (time_of_first_call, first_call) = *FIRST_CALL;
-    time_of_first_call + first_call.elapsed()
+    let (time_of_first_call, instant_of_first_call) = *FIRST_CALL;
+    time_of_first_call + instant_of_first_call.elapsed()
 }

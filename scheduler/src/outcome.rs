@@ -1,4 +1,4 @@
-//! How a stage went, or how it is going. `stage/` collects this, and `result/` evaluates it.
+//! How a test stage (a warm-up or the main test) went, or is going. `stage/` collects this, and `result/` evaluates it.
 
 use protocol::{Plan, StageName};
 
@@ -12,25 +12,25 @@ pub struct Outcome {
     pub stage: StageName,
     /// Whether the main test is still to come.
     pub is_warm_up: bool,
-    /// Whether messages name the stage. `local` omits the name, because it has only one stage.
+    /// Whether messages name the stage. `tminus local` omits the name, because it has only one stage.
     pub shows_stage: bool,
-    /// The number of runners wanted.
+    /// How many runners the user asked for.
     pub wanted: usize,
     /// The scripts of the load test. Empty if all runners have the same one.
     pub scripts: Vec<Script>,
-    /// None until the start time is published.
+    /// The start plan, which tells the runners when to start. `None` until tminus has published it.
     pub plan: Option<Plan>,
-    /// Why the stage did not start, or was not followed to its end.
+    /// Why the stage did not start, or why tminus stopped waiting for its end.
     pub error: Option<Error>,
-    /// What happened to the runner that caused the others to be aborted.
+    /// If one runner's failure aborted the others: its name, and what happened to it.
     pub aborted_for: Option<String>,
-    /// The runners at the last look.
+    /// The runners, each with its latest known status.
     pub runners: Vec<Runner>,
     /// What the runners reported while they ran.
     pub reported: ReportedFigures,
     /// Whether all runners are on one machine.
     pub share_a_clock: bool,
-    /// Whether the terminal shows all of k6's output.
+    /// Whether the terminal shows all of k6's output, as it does for `tminus local` with a single runner.
     pub shows_k6: bool,
 }
 
@@ -38,7 +38,7 @@ pub struct Outcome {
 #[derive(Debug, Clone)]
 pub struct Script {
     pub name: String,
-    /// The number of runners wanted for this script.
+    /// How many runners should run this script.
     pub wanted: usize,
 }
 
@@ -53,11 +53,14 @@ impl Outcome {
         started.count()
     }
 
-    /// The number of runners wanted for this script, or for the whole test if it has only one.
-    pub fn wanted_for(&self, script: Option<&str>) -> usize {
-        let mut scripts = self.scripts.iter();
-        let found = scripts.find(|candidate| Some(candidate.name.as_str()) == script);
-        found.map_or(self.wanted, |script| script.wanted)
+    /// How many runners should run this script. `script_name` is `None` if all runners have the same one.
+    pub fn wanted_for(&self, script_name: Option<&str>) -> usize {
+        for script in &self.scripts {
+            if script_name == Some(script.name.as_str()) {
+                return script.wanted;
+            }
+        }
+        self.wanted
     }
 
     /// `main: starts in 3 s`, or just `starts in 3 s` if messages do not name the stage.

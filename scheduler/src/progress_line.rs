@@ -6,7 +6,7 @@ use std::pin::pin;
 use std::time::Duration;
 
 use protocol::clean::without_commands;
-use protocol::terminal_text::obeys_commands;
+use protocol::terminal_text::obeys_commands as supports_escape_codes;
 use tokio::time::{Instant, sleep};
 
 use crate::terminal::{harmless, print_error_line};
@@ -24,15 +24,17 @@ const SIGN_OF_LIFE_EVERY: Duration = Duration::from_secs(60);
 pub fn write_error_text(text: &[u8]) {
     if !text.is_empty() {
         remove_line();
-        // If this fails, the text is still in the runner's log.
         let text = String::from_utf8_lossy(text);
-        let _ = stderr().write_all(without_commands(&text).as_bytes());
+        // A build server would execute commands in the output, such as `::error::` on GitHub.
+        let safe_text = without_commands(&text);
+        // If this fails, the text is still in the runner's log.
+        let _ = stderr().write_all(safe_text.as_bytes());
     }
 }
 
 /// Removes the progress line if standard error is a terminal, where it is the last line.
 pub fn remove_line() {
-    if obeys_commands(&stderr()) {
+    if supports_escape_codes(&stderr()) {
         let _ = write!(stderr(), "{REMOVE_LINE}");
     }
 }
@@ -44,17 +46,17 @@ pub async fn with_signs_of_life<T>(
     line: impl Fn() -> String,
 ) -> T {
     let mut waiting = pin!(waiting);
-    let mut next_after = FIRST_SIGN_OF_LIFE_AFTER;
+    let mut delay = FIRST_SIGN_OF_LIFE_AFTER;
     loop {
         tokio::select! {
-            ended = &mut waiting => return ended,
-            () = sleep(next_after) => print_error_line(line()),
+            output = &mut waiting => return output,
+            () = sleep(delay) => print_error_line(line()),
         }
-        next_after = SIGN_OF_LIFE_EVERY;
+        delay = SIGN_OF_LIFE_EVERY;
     }
 }
 
-/// What was last shown.
+/// Shows the progress, and remembers the last line that it wrote.
 #[derive(Debug, Default)]
 pub struct ProgressLine {
     last: Option<LastLine>,
@@ -72,11 +74,8 @@ impl ProgressLine {
     /// Shows a line that the next one replaces. In a log, where lines stay, it is skipped if it repeats the last one or
     /// comes within `log_every` of it.
     pub fn show(&mut self, line: &str, log_every: Duration) {
-        let mut line = harmless(line);
-        if let Some((end, _char)) = line.char_indices().nth(LONGEST_LINE) {
-            line.replace_range(end.., "…");
-        }
-        let is_terminal = obeys_commands(&stderr());
+        let line = shortened(harmless(line));
+        let is_terminal = supports_escape_codes(&stderr());
         if let Some(last) = &self.last {
             let is_too_soon = !is_terminal && last.written_at.elapsed() < log_every;
             if last.text == line || is_too_soon {
@@ -111,4 +110,12 @@ impl ProgressLine {
             self.is_replaceable = false;
         }
     }
+}
+
+/// Cuts a line off after `LONGEST_LINE` characters.
+fn shortened(mut line: String) -> String {
+    if let Some((byte_offset, _char)) = line.char_indices().nth(LONGEST_LINE) {
+        line.replace_range(byte_offset.., "…");
+    }
+    line
 }

@@ -1,5 +1,7 @@
-//! The figures that runners report: some every few seconds, and a complete result with the last report. For a killed
-//! runner, which has no result, these figures are all that is known.
+//! Collects the metrics (*figures*) that runners report.
+//!
+//! Each runner sends a status report every few seconds, with a few key metrics. Its last report contains its complete
+//! *result*. A runner that is killed sends no result, so only the metrics of its earlier reports are known.
 
 use std::collections::{BTreeMap, HashSet};
 
@@ -9,11 +11,11 @@ use crate::runner::Runner;
 
 /// The maximum memory for the results of all runners, in bytes: 1 MB each for a thousand runners.
 const MEMORY_FOR_RESULTS: usize = 1 << 30;
-/// The maximum number of metrics, and of thresholds, in all runners together. Runners of the same script share theirs.
-/// If some runners invented thousands more, the result would be unreadable and take minutes to calculate.
+/// The maximum number of distinct metrics, and of distinct thresholds, in the results of all runners. With thousands
+/// more, the merged result would be unreadable and take minutes to calculate.
 const MOST_NAMES: usize = 2000;
 
-/// What a stage's runners have reported so far.
+/// What the runners of a warm-up or of the main test have reported so far.
 #[derive(Debug, Default)]
 pub struct ReportedFigures {
     by_runner: BTreeMap<RunnerName, FiguresOfRunner>,
@@ -21,7 +23,7 @@ pub struct ReportedFigures {
     names: Names,
 }
 
-/// The names of all metrics and thresholds in the results.
+/// The names of all metrics and thresholds in the results, kept to enforce `MOST_NAMES`.
 #[derive(Debug, Default)]
 struct Names {
     metrics: HashSet<String>,
@@ -34,15 +36,15 @@ pub type Results = BTreeMap<RunnerName, Result<RunnerResult, String>>;
 
 #[derive(Debug, Default)]
 pub struct FiguresOfRunner {
-    /// What the runner measured in each second since the start time, collected here because each report covers only the
-    /// last few seconds. The very last seconds are only in its result.
+    /// What the runner measured in each second since the start time, pieced together from its reports. The seconds just
+    /// before its end are missing, because only its result contains them.
     pub timeline: Timeline,
     /// How many seconds have been reported so far. This is also the index of the next second, because the first is 0.
     pub seconds: u32,
     /// How many requests the runner made.
     pub requests: u64,
     pub failed_requests: u64,
-    /// `None` for an agent of 0.3, which does not count them.
+    /// `None` if the runner uses tminus-agent 0.3, which does not count iterations.
     pub iterations: Option<u64>,
     /// How long the runner had been running at its last report, in seconds.
     pub load_seconds: f64,
@@ -65,8 +67,8 @@ impl ReportedFigures {
                 // The result is large, and was already read.
                 continue;
             }
-            let most_memory = MEMORY_FOR_RESULTS / runners.len();
-            let result = read_result(&runner.name, packed_result, most_memory, &mut self.names);
+            let memory_limit = MEMORY_FOR_RESULTS / runners.len();
+            let result = read_result(&runner.name, packed_result, memory_limit, &mut self.names);
             if let Ok(result) = &result {
                 figures.add_result(result);
             }
@@ -86,23 +88,25 @@ impl ReportedFigures {
 
 impl FiguresOfRunner {
     fn add_report(&mut self, report: &Report) {
+        // `recent` maps each of the last few seconds to its metrics. Skip the seconds that earlier reports covered.
         let new_seconds = report.recent.range(self.seconds..);
-        for (second, interval) in new_seconds {
-            self.timeline.add(*second as usize, interval);
+        for (second, metrics) in new_seconds {
+            self.timeline.add(*second as usize, metrics);
             self.seconds = second.saturating_add(1);
         }
         if report.phase != Phase::Running {
-            // Only a running runner's reports contain the numbers below.
+            // Reports contain the numbers below only while the test runs.
             return;
         }
         self.raise_requests_to(report.requests, report.failed_requests);
         self.iterations = report.iterations;
         if let (Some(written_at), Some(start)) = (report.written_at, report.start) {
-            self.load_seconds = (written_at - start.at).as_seconds_f64().max(0.0);
+            let running_for = written_at - start.at;
+            self.load_seconds = running_for.as_seconds_f64().max(0.0);
         }
     }
 
-    /// Adds what the runner measured after its last report during the test.
+    /// Updates the request counts from the runner's result, which also covers the last seconds of the test.
     fn add_result(&mut self, result: &RunnerResult) {
         let requests = count(result, "http_reqs", "count");
         // A `http_req_failed` sample is true if the request failed, and k6 counts the true samples as `passes`.
@@ -110,8 +114,8 @@ impl FiguresOfRunner {
         self.raise_requests_to(requests, failed_requests);
     }
 
-    /// Updates the numbers of requests since the start, but never lowers them. For instance, a result counts only HTTP
-    /// requests, while the reports before it include gRPC.
+    /// Updates the request counts, but never lowers them. The result can have lower counts than the reports before it,
+    /// because it counts only HTTP requests, while they include gRPC.
     fn raise_requests_to(&mut self, requests: u64, failed_requests: u64) {
         self.requests = self.requests.max(requests);
         self.failed_requests = self.failed_requests.max(failed_requests);
@@ -141,21 +145,21 @@ impl Names {
 
 /// Reads a runner's result, or returns why it cannot be used.
 ///
-/// - `most_memory`: how many bytes the result may need.
-/// - `names`: the names in other runners' results. Those in this result are added.
+/// - `packed`: the compressed result from the runner's last report.
+/// - `memory_limit`: how many bytes the unpacked result is allowed to take up.
+/// - `names`: the metric and threshold names seen so far. This function adds the result's names.
 fn read_result(
     runner: &RunnerName,
     packed: &str,
-    most_memory: usize,
+    memory_limit: usize,
     names: &mut Names,
 ) -> Result<RunnerResult, String> {
-    let mut result = match RunnerResult::unpack_within(packed, most_memory) {
+    let mut result = match RunnerResult::unpack_within(packed, memory_limit) {
         Ok(result) => result,
         Err(error) => return Err(format!("{error:#}")),
     };
     names.add_names_of(&result)?;
-    // With several clusters, a runner's name begins with its cluster, as in `eu/load-0-x7k2p`. Its agent does not know
-    // that, and reports `load-0-x7k2p`.
+    // Replace the reported name, which is only the pod's. With several clusters, the full name is `eu/load-0-x7k2p`.
     result.runner = runner.clone();
     Ok(result)
 }

@@ -1,5 +1,7 @@
-//! The status of a runner. It comes from the reports of the runner's agent, and from its pod or process if there is no
-//! report yet or the agent was killed.
+//! The status of a runner.
+//!
+//! In each runner, an *agent* (tminus-agent) controls k6 and writes status reports. The status comes from the last
+//! report, or from the pod or process if there is no report yet or the agent was killed.
 
 use std::fmt;
 use std::sync::Arc;
@@ -9,20 +11,20 @@ use chrono::{DateTime, Utc};
 use protocol::clean::{clean_text, first_clean_line};
 use protocol::{ExitMeaning, Phase, Plan, RENEW_EVERY, Report, RunnerName, Start, exit};
 
-/// A runner is lost if it misses this many renewals. An agent renews its report every few seconds, even if nothing
-/// changed.
+/// An agent renews its report every few seconds, even if nothing changed. A runner that misses this many renewals is
+/// lost.
 pub const RENEWALS_UNTIL_LOST: u32 = 3;
 /// A runner is lost when its last report is this old.
 pub const LOST_AFTER: Duration = RENEW_EVERY.saturating_mul(RENEWALS_UNTIL_LOST);
 
-/// The problem with a container that exited successfully without ever reporting.
+/// The status text for a container that exited successfully without ever reporting.
 const WITHOUT_AGENT: &str = "ran without tminus-agent, and started its test at once: create the Job \
     with `tminus run -f`, and start k6 by its plain name, `command: [k6]`";
 
 #[derive(Debug, Clone, PartialEq)]
 pub struct Runner {
     pub name: RunnerName,
-    /// The context of the runner's cluster. `None` if all runners are in one.
+    /// The kubeconfig context of the runner's cluster. `None` if all runners are in the same cluster.
     pub cluster: Option<String>,
     /// The name of the runner's script. `None` if all runners have the same one.
     pub script: Option<String>,
@@ -68,18 +70,18 @@ pub enum Status {
     Ended(RunnerEnd),
     /// The runner stopped renewing its report. It wrote the last one at this time.
     Lost(DateTime<Utc>),
-    /// It reported results, but is not one of the runners. Its report may be forged, so it is ignored.
+    /// A report has this name, but the test has no such runner. The report may be forged, so it is ignored.
     Unexpected,
 }
 
 /// Why a runner is not ready yet.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Waiting {
-    /// The pod has not reached this stage's container yet.
+    /// The container that runs k6 has not started yet.
     ContainerNotStarted,
-    /// This stage's container is running, but its agent has not reported yet.
+    /// That container has been running for a while, and its agent should have reported by now.
     RunningWithoutReport,
-    /// Kubernetes is pulling an image or starting a container for the pod, so the pod is not stuck.
+    /// Kubernetes is pulling an image or starting a container for the pod.
     Starting,
     /// The agent's process is running, but no report says yet what the runner is waiting for.
     NoReport,
@@ -92,7 +94,7 @@ pub enum Waiting {
 /// Why a runner will not become ready.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Stuck {
-    /// The runner may still become ready if Kubernetes retries, for example if a registry does not respond.
+    /// The problem may pass when Kubernetes retries, for example a registry that does not respond.
     MayRecover(String),
     /// Something that the pod needs is missing or forbidden, and has to be changed first.
     NeedsChange(String),
@@ -117,7 +119,7 @@ impl Runner {
 
     /// Whether the runner started the test.
     ///
-    /// `plan`: the start plan. `None` if `tminus` has not published one.
+    /// `plan`: contains the start time. `None` if `tminus` has not published one.
     pub fn has_started(&self, plan: Option<&Plan>) -> bool {
         if self.reported_start().is_some() {
             return true;
@@ -142,7 +144,7 @@ impl Runner {
             return false;
         };
         let was_waiting = report.phase == Phase::Armed;
-        // Some exit codes mean that there was no load.
+        // Some exit codes rule out that the test began, such as the one for a runner that came too late.
         let may_have_made_load = end.meaning().can_follow_a_load();
         was_waiting && may_have_made_load && ended_at > plan.start_at
     }
@@ -165,25 +167,25 @@ impl Runner {
 
     /// Adds the report's information to the status, which so far only reflects the pod or process.
     ///
-    /// `earliest_renewal`: the runner is lost if its last report is older than this. `None` to skip this check.
-    pub fn update_status(&mut self, earliest_renewal: Option<DateTime<Utc>>) {
-        self.add_report(earliest_renewal);
+    /// `report_cutoff`: the runner is lost if it wrote its last report before this time. `None` to skip this check.
+    pub fn update_status(&mut self, report_cutoff: Option<DateTime<Utc>>) {
+        self.add_report(report_cutoff);
         if let Status::Ended(end) = &mut self.status
             && end.meaning().was_stopped()
             && self.removal_reason.is_some()
         {
-            // The agent only knows that it received a signal.
+            // Prefer Kubernetes' reason, such as an eviction, because the agent only knows that it received a signal.
             end.reason.clone_from(&self.removal_reason);
         }
     }
 
-    fn add_report(&mut self, earliest_renewal: Option<DateTime<Utc>>) {
+    fn add_report(&mut self, report_cutoff: Option<DateTime<Utc>>) {
         let Some(report) = &self.report else {
             if let Status::Ended(end) = &self.status
                 && end.meaning() == ExitMeaning::Passed
             {
-                // The container exited successfully without a report. Either a shell hides that k6 failed, as in
-                // `k6 run a.js; echo done`, and the agent left the reason; or there is no agent.
+                // The container exited with 0 but never reported. If its termination log contains a reason, the agent
+                // failed and a shell hid that, as in `k6 run a.js; echo done`. Otherwise there was no agent.
                 let why = end.reason.as_deref().unwrap_or(WITHOUT_AGENT);
                 self.status = Status::Stuck(Stuck::NeedsChange(why.to_owned()));
             }
@@ -197,9 +199,9 @@ impl Runner {
             // The runner was killed before it could report its end. Keep the status from its pod or process.
             return;
         }
-        if let Some(earliest_renewal) = earliest_renewal
+        if let Some(report_cutoff) = report_cutoff
             && let Some(written_at) = report.written_at
-            && written_at < earliest_renewal
+            && written_at < report_cutoff
         {
             self.status = Status::Lost(written_at);
             return;
@@ -210,15 +212,7 @@ impl Runner {
 
 fn reported_status(report: &Report) -> Status {
     match report.phase {
-        // With `--setup once`, agents before 0.6 report `setup_parts` instead of `awaits_setup`.
-        Phase::Starting if report.awaits_setup || report.setup_parts.is_some() => {
-            Status::Waiting(Waiting::Setup)
-        }
-        Phase::Starting => Status::Waiting(match &report.reason {
-            Some(reason) => Waiting::Because(reason.clone()),
-            // The agent has only just started.
-            None => Waiting::NoReport,
-        }),
+        Phase::Starting => Status::Waiting(why_not_ready(report)),
         Phase::Ready => Status::Ready,
         Phase::Armed => Status::Armed,
         Phase::Running => Status::Running,
@@ -228,6 +222,20 @@ fn reported_status(report: &Report) -> Status {
             reason: report.reason.clone(),
             at: report.written_at,
         }),
+    }
+}
+
+/// What a runner that is still starting is waiting for.
+fn why_not_ready(report: &Report) -> Waiting {
+    // Agents before 0.6 never set `awaits_setup`. With `--setup once`, they show the same by setting `setup_parts`.
+    let awaits_setup = report.awaits_setup || report.setup_parts.is_some();
+    if awaits_setup {
+        return Waiting::Setup;
+    }
+    match &report.reason {
+        Some(reason) => Waiting::Because(reason.clone()),
+        // The agent has only just started, and its first report gives no reason yet.
+        None => Waiting::NoReport,
     }
 }
 
@@ -249,7 +257,8 @@ impl Status {
 
     /// The status text of a runner that has not started its test.
     pub fn text_if_not_started(&self) -> String {
-        // With `--late skip`, a runner that is too late exits with 0, and `finished` would hide that it ran no test.
+        // With `--late skip`, a runner that is too late exits with 0. Show its reason, because the normal text for that
+        // exit code, `finished`, would hide that it ran no test.
         if let Self::Ended(end) = self
             && end.meaning() == ExitMeaning::Passed
             && let Some(reason) = &end.reason
@@ -330,9 +339,9 @@ mod tests {
         report.phase = phase;
         report.written_at = Some(DateTime::UNIX_EPOCH);
         let mut runner = Runner::new(&"a".into(), Some(Arc::new(report)), container);
-        let earliest_renewal =
+        let report_cutoff =
             age.map(|age| DateTime::UNIX_EPOCH + Duration::from_secs(age) - LOST_AFTER);
-        runner.update_status(earliest_renewal);
+        runner.update_status(report_cutoff);
         runner.status
     }
 

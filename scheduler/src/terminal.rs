@@ -3,8 +3,8 @@
 //! Unlike `print!` and `eprintln!`, these functions do not panic if the output is closed, as after `| head`. This
 //! program must then keep running, because the runners still need it.
 //!
-//! Text for people may contain names and reasons from runners. These must neither control the terminal nor give
-//! commands to a build server.
+//! The text may quote runners, which are not trusted. It must not contain escape codes for the terminal, or commands
+//! that a build server would execute, such as `::error::` on GitHub or `##teamcity[…]`.
 
 use std::fmt::Display;
 use std::io::{self, Write};
@@ -22,20 +22,20 @@ pub fn print(text: &str) {
     }
 }
 
-/// Writes text for people to standard output.
+/// Writes a text to standard output, without escape codes or build server commands.
 pub fn print_text(text: &str) {
     print(&harmless(text));
 }
 
 /// Writes a line of JSON to standard output.
 pub fn print_json(value: &Value) {
-    // Escape `##`, because a build server may execute what follows it. Only strings contain it, where JSON allows the
-    // escape.
+    // Escape `##`, because a build server may execute what follows it. The JSON stays valid, because `#` can only
+    // appear inside a string.
     let json = value.to_string().replace("##", "\\u0023\\u0023");
     print(&format!("{json}\n"));
 }
 
-/// Writes a line for people to standard error.
+/// Writes a line to standard error, without escape codes or build server commands.
 pub fn print_error_line(line: impl Display) {
     // If this fails, there is nowhere left to report it.
     let _ = writeln!(io::stderr(), "{}", harmless(&line.to_string()));

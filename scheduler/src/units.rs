@@ -39,8 +39,7 @@ pub fn bytes_text(value: f64) -> String {
     format!("{} {unit}", number_text(amount))
 }
 
-/// `0.1234`, `8.41`, `114.5` or `1235`: at most four digits, because more are not worth reading. Whole numbers keep all
-/// their digits.
+/// `0.1234`, `8.41`, `114.5` or `1235`: the larger the number, the fewer decimals. Trailing zeros are left out.
 pub fn number_text(value: f64) -> String {
     if value.fract() == 0.0 {
         return format!("{value:.0}");
