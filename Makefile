@@ -9,7 +9,7 @@ BUILD_STATIC := RUSTFLAGS='-C target-feature=+crt-static' cargo build $(LOCKED) 
 	--package tminus-agent --package tminus-scheduler
 
 TEST_IN_CLUSTER := cargo test $(LOCKED) --package tminus-tests \
-	--test kubernetes --test kubernetes_away --test kubernetes_events --test jobs --test recipes --test limit_in_cluster \
+	--test kubernetes --test kubernetes_away --test kubernetes_events --test jobs --test recipes --test targets_in_cluster \
 	--test hostile_in_cluster
 TEST_IN_CLUSTERS := cargo test $(LOCKED) --package tminus-tests --test clusters
 TEST_FAULTS := cargo test $(LOCKED) --package tminus-tests --test faults
@@ -53,6 +53,7 @@ test: ## Runs the tests on this machine, with the real k6 and chronyd; with anot
 
 .PHONY: test-cluster
 test-cluster: ## Runs the tests on a real Kubernetes, as root; building it takes some ten minutes, once
+	@tools/get.sh metrics-server prometheus >/dev/null
 	$(BUILD_STATIC)
 	$(TEST_IN_CLUSTER) --no-run
 	$(IN_CLUSTER) $(TEST_IN_CLUSTER) --offline -- --test-threads 3

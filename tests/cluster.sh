@@ -189,10 +189,12 @@ DOCKERFILE
         "docker.io/grafana/k6@$(sed -n 's/^ARG K6_IMAGE=.*@//p' "$root/docker/agent.Dockerfile")"
 }
 
-# The API server is at its service's address itself, so nothing has to forward to it. The kubelet wants a default route.
+# The API server is at its service's address itself, so nothing has to forward to it. So is metrics-server, at 10.96.0.50,
+# if a test starts it (tests/src/monitoring.rs). The kubelet wants a default route.
 ip -batch - <<COMMANDS
 link set lo up
 address add 10.96.0.1/32 dev lo
+address add 10.96.0.50/32 dev lo
 link add node type bridge
 address add 10.89.0.1/24 dev node
 link set node up
@@ -236,10 +238,16 @@ CONFIG
 # The API server makes the certificate and its key, which signs the tokens of service accounts as well.
 ln -s /run/kubernetes/apiserver.crt "$TMINUS_CLUSTER/certificate"
 key=/run/kubernetes/apiserver.key
+# With this certificate, the API server passes requests on to extensions such as metrics-server. It is its own CA.
+openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=front-proxy -addext extendedKeyUsage=clientAuth \
+    -keyout /run/front-proxy.key -out /run/front-proxy.crt 2>/dev/null
 start kube-apiserver --etcd-servers http://127.0.0.1:2379 --secure-port 443 --cert-dir /run/kubernetes \
     --advertise-address 10.89.0.1 --service-cluster-ip-range 10.96.0.0/24 --kubelet-preferred-address-types InternalIP \
     --authorization-mode RBAC --token-auth-file /run/tokens.csv --service-account-key-file $key \
-    --service-account-signing-key-file $key --service-account-issuer https://kubernetes.default.svc
+    --service-account-signing-key-file $key --service-account-issuer https://kubernetes.default.svc \
+    --proxy-client-cert-file /run/front-proxy.crt --proxy-client-key-file /run/front-proxy.key \
+    --requestheader-client-ca-file /run/front-proxy.crt \
+    --requestheader-username-headers X-Remote-User --requestheader-group-headers X-Remote-Group
 await kube-apiserver kubectl get --raw /readyz
 start kube-controller-manager --kubeconfig "$KUBECONFIG" --leader-elect=false --secure-port 0 \
     --service-account-private-key-file $key --root-ca-file "$TMINUS_CLUSTER/certificate"

@@ -2,7 +2,7 @@
 # Puts the programs that the demo, the tests and the checks need below .tools/, and prints their paths.
 # It gets each program once: what is already there stays as it is.
 #
-# usage: tools/get.sh k6|released|chronyd|faketime|kubernetes|etcd|containerd|node|arm64|cargo-deny|cargo-bolero
+# usage: tools/get.sh k6|released|chronyd|faketime|kubernetes|metrics-server|prometheus|etcd|containerd|node|arm64|cargo-deny|cargo-bolero
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
@@ -74,9 +74,12 @@ kubernetes() {
     echo 'tools: building Kubernetes takes some ten minutes, once' >&2
     # The programs of Kubernetes work together only if each of them knows its version.
     build kubernetes "$1/" -ldflags "-s -w -X $version.gitVersion=v$KUBERNETES \
-        -X $version.gitMajor=${KUBERNETES%%.*} -X $version.gitMinor=${minor%%.*}" tool
+        -X $version.gitMajor=${KUBERNETES%%.*} -X $version.gitMinor=${minor%%.*}" \
+        k8s.io/kubernetes/cmd/{kube-apiserver,kube-controller-manager,kube-scheduler,kubectl,kubelet}
     expect "Kubernetes v$KUBERNETES" "$1/kube-apiserver" --version
 }
+
+metrics_server() { build kubernetes "$1/" -ldflags '-s -w' sigs.k8s.io/metrics-server/cmd/metrics-server; }
 
 containerd() {
     build containerd "$1/" -tags 'no_btrfs no_devmapper no_zfs' \
@@ -86,6 +89,7 @@ containerd() {
 
 chronyd() { unpack "$1" chrony; }
 faketime() { unpack "$1" libfaketime; }
+prometheus() { unpack "$1" prometheus; }
 etcd() { unpack "$1" etcd-server; }
 node() { unpack "$1" runc containernetworking-plugins buildah busybox-static iproute2; }
 cargo_bolero() { cargo install --quiet --locked --root "$1" --version "$CARGO_BOLERO" cargo-bolero; }
@@ -189,6 +193,8 @@ for tool in "$@"; do
         chronyd) get chrony chronyd && echo .tools/chrony/usr/sbin/chronyd ;;
         faketime) get faketime faketime && echo .tools/faketime ;;
         kubernetes) get "kubernetes-$KUBERNETES" kubernetes && echo ".tools/kubernetes-$KUBERNETES" ;;
+        metrics-server) get metrics-server metrics_server && echo .tools/metrics-server/metrics-server ;;
+        prometheus) get prometheus prometheus && echo .tools/prometheus/usr/bin/prometheus ;;
         etcd) get etcd etcd && echo .tools/etcd ;;
         containerd) get "containerd-$CONTAINERD" containerd && echo ".tools/containerd-$CONTAINERD" ;;
         node) get node node && echo .tools/node ;;

@@ -179,7 +179,7 @@ pub fn try_kubectl(arguments: &[&str]) -> Result<String, String> {
 }
 
 #[track_caller]
-fn apply(yaml: &str) {
+pub fn apply(yaml: &str) {
     kubectl(&["apply", "-f", &file(yaml).path().to_string_lossy()]);
 }
 

@@ -6,6 +6,7 @@ pub mod forgetful;
 pub mod job;
 pub mod limited;
 pub mod logins;
+pub mod monitoring;
 pub mod ntp;
 pub mod process;
 pub mod random;

@@ -1,0 +1,21 @@
+// For tests/jobs/overloaded-shop.yaml: a light load, too much from 0:15 to 1:00, and a memory leak at 1:02.
+import http from 'k6/http';
+import { sleep } from 'k6';
+
+export const options = {
+  scenarios: {
+    light: { executor: 'constant-arrival-rate', rate: 1, duration: '70s', preAllocatedVUs: 5 },
+    heavy: { executor: 'constant-vus', vus: 12, startTime: '15s', duration: '45s' },
+    leak: { executor: 'per-vu-iterations', exec: 'leak', startTime: '62s' },
+  },
+  thresholds: { http_req_duration: ['p(95)<200'] },
+};
+
+export default function () {
+  http.get(`${__ENV.TARGET}/cgi-bin/work`, { timeout: '5s' });
+  sleep(0.05);
+}
+
+export function leak() {
+  http.get(`${__ENV.TARGET}/cgi-bin/leak`, { timeout: '5s' });
+}
