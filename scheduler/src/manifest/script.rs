@@ -29,7 +29,7 @@ use crate::script_names::script_names;
 use needed_files::find_files;
 use paths_in_code::{absolute_without_dots, folder_of};
 
-/// The image for a script or a TestRun that names none, as in `docker/agent.Dockerfile`. The digest pins it.
+/// The default image for a script or a TestRun. Keep it the same as in `docker/agent.Dockerfile`.
 pub const K6_IMAGE: &str =
     "grafana/k6:2.2.0@sha256:9bd01d6941fca969cb61bb57d2da5ee9b385fe2aa8881df3798c196564d6ace6";
 
@@ -44,15 +44,21 @@ pub async fn make_manifests(options: &RunOptions) -> Result<Vec<Manifest>, Error
     let paths = Vec::from_iter(options.scripts.iter().map(PathBuf::as_path));
     let names = script_names(&paths)?;
     // Without `--runners`, each script has one runner in each cluster.
-    let counts = options.count_runners(&Vec::from_iter(names.iter().map(|name| (&**name, 1))))?;
+    let mut default_counts = Vec::new();
+    for name in &names {
+        default_counts.push((name.as_str(), 1));
+    }
+    let runners_by_script_and_cluster = options.count_runners(&default_counts)?;
     let mut manifests = Vec::new();
-    for ((script, name), counts) in paths.iter().zip(&names).zip(counts) {
-        let runners = counts.iter().sum();
-        manifests.push(make_manifest(script, name, runners, options).await?);
+    for (position, script) in paths.iter().enumerate() {
+        let runners = runners_by_script_and_cluster[position].iter().sum();
+        manifests.push(make_manifest(script, &names[position], runners, options).await?);
     }
     Ok(manifests)
 }
 
+/// Creates the Job for one script, and finds the files to send with it.
+///
 /// - `name`: the name for the script's Job.
 /// - `runners`: how many runners the script has in all clusters together.
 async fn make_manifest(
@@ -62,7 +68,7 @@ async fn make_manifest(
     options: &RunOptions,
 ) -> Result<Manifest, Error> {
     refuse_manifest(script)?;
-    // This command would run the script on this machine.
+    // Build k6's command with this machine's paths first. They are replaced with the pod's paths below.
     let mut words: Vec<OsString> = vec!["k6".into(), "run".into(), script.into()];
     for variable in &options.env {
         words.push(format!("--env={variable}").into());
@@ -72,6 +78,7 @@ async fn make_manifest(
 
     let files = find_files(script, &k6, runners, options).await?;
     let script_files = place_in_one_folder(&absolute_without_dots(script)?, files);
+    // `--dry-run` prints a manifest with the files in a ConfigMap. A real run unpacks them together with the agent.
     let folder_in_pod = if options.dry_run { FOLDER_OF_CONFIG_MAP } else { FILES_FOLDER };
     let k6_in_pod = rewrite_paths(&k6, |path| path_in_pod(path, &script_files, folder_in_pod));
     let mut arguments = Vec::new();
@@ -108,12 +115,12 @@ fn make_job(name: &str, arguments: &[String], options: &RunOptions) -> Value {
         "volumeMounts": [{"name": "tmp", "mountPath": WRITABLE_FOLDER}],
     });
     let pod = json!({
-        // Otherwise, Kubernetes sets several variables for each port of each Service. If there are hundreds, no program
-        // can start.
+        // Otherwise, Kubernetes sets several environment variables for each port of each Service. With hundreds of
+        // Services, the environment gets too large for any program to start.
         "enableServiceLinks": false,
         "nodeSelector": {"kubernetes.io/os": "linux"},
         "restartPolicy": "Never",
-        // PodSecurity requires this too. The user comes from the image, because OpenShift rejects pods that name one.
+        // The level `restricted` requires these too. There is no `runAsUser`, because OpenShift rejects a fixed user.
         "securityContext": {"runAsNonRoot": true, "seccompProfile": {"type": "RuntimeDefault"}},
         "volumes": [{"name": "tmp", "emptyDir": {}}],
         "containers": [container],
@@ -139,6 +146,7 @@ fn make_job(name: &str, arguments: &[String], options: &RunOptions) -> Value {
 /// The files keep their relative positions, so that the script finds them by relative paths. If it is
 /// `/home/me/load/main.js`, and reads `/home/me/users.csv`, they become `load/main.js` and `users.csv`.
 fn place_in_one_folder(script: &Path, mut files: BTreeSet<PathBuf>) -> Vec<ScriptFile> {
+    // Take the script out of the set, so that it can be put first below.
     files.remove(script);
     // The nearest directory that contains all files. The last one to try is `/`.
     let has_all_files = |folder: &&Path| files.iter().all(|file| file.starts_with(folder));
@@ -147,8 +155,9 @@ fn place_in_one_folder(script: &Path, mut files: BTreeSet<PathBuf>) -> Vec<Scrip
 
     let mut script_files = Vec::new();
     for path in [script.to_owned()].into_iter().chain(files) {
-        let path_below = path.strip_prefix(common_folder);
-        let path_below = path_below.expect("this folder has all files");
+        let path_below = path
+            .strip_prefix(common_folder)
+            .expect("this folder has all files");
         let relative_path = path_below.display().to_string();
         script_files.push(ScriptFile { path, relative_path });
     }

@@ -1,7 +1,7 @@
 //! Finds the files that a script imports and opens, by reading its code. The code does not run.
 //!
-//! If there is a k6 on this machine, `packed_by_k6.rs` finds the files that the first runner opens, and this module
-//! only those that other runners may open. Otherwise, this module finds all files.
+//! If k6 is installed on this machine, `k6 archive` lists the files that the first runner opens. This module then only
+//! adds those that other runners may open instead, such as `users-1.csv`. Without k6, this module finds all files.
 
 use std::collections::{BTreeSet, HashMap};
 use std::fs;
@@ -122,8 +122,8 @@ impl<'a> ScriptCode<'a> {
         for module in modules {
             for value in &module.proto_folders {
                 for path in finder.paths(value, &module.folder) {
-                    // For `protos/${version}`, this is `protos/`, because the rest is unknown.
-                    folders.insert(folder_of(self.script).join(path.start()));
+                    // Use only the known start of the path: `protos/` for `protos/${version}`.
+                    folders.insert(folder_of(self.script).join(path.known_start()));
                 }
             }
         }
@@ -135,7 +135,8 @@ impl<'a> ScriptCode<'a> {
         // k6 resolves an `import` path from the module's directory, and an `open()` path from there or from the
         // script's directory.
         let mut folders = vec![path.module_folder, folder_of(self.script)];
-        if path.start().ends_with(".proto") {
+        let is_proto_file = path.known_start().ends_with(".proto");
+        if is_proto_file {
             for folder in proto_folders {
                 folders.push(folder);
             }

@@ -1,5 +1,5 @@
 //! Finds the paths that a script's code opens, because these files have to be sent to the pods. For `open(file)`, this
-//! looks for all texts that the variable `file` can contain.
+//! looks for all strings that the variable `file` can contain. Each of them counts as a possible path.
 //!
 //! Fields with the same name count as the same field, such as `a.path` and `b.path`. So this finds some paths that the
 //! script never opens. Most of them do no harm, because no such file exists.
@@ -11,8 +11,8 @@ use super::module::Module;
 use super::paths_in_code::CodePath;
 use super::value::Value;
 
-/// A name with more possible paths than this counts as unknown. In minified code, a name such as `e` stands for
-/// thousands of texts, which reveal nothing about the files that the script opens.
+/// A variable or field with more possible values than this counts as unknown. In minified code, a name such as `e` can
+/// have thousands of values, which reveal nothing about the files that the script opens.
 const MOST_PATHS: usize = 1000;
 
 /// Finds the possible paths of a value in the script's code.
@@ -65,6 +65,7 @@ impl<'a> PathFinder<'a> {
         parts: &'a [Value],
         module_folder: &'a Path,
     ) -> BTreeSet<CodePath<'a>> {
+        // Start with an empty path, and append one part at a time.
         let mut joined_paths = BTreeSet::from([CodePath::known("", module_folder)]);
         for part in parts {
             let mut paths_of_part = self.paths(part, module_folder);
@@ -77,13 +78,13 @@ impl<'a> PathFinder<'a> {
         joined_paths
     }
 
-    /// All possible paths of a name in any of the modules. Empty if they are unknown.
+    /// All possible paths of a variable, field or function with this name, in any module. Empty if they are unknown.
     fn paths_of_name(&mut self, name: &'a str) -> BTreeSet<CodePath<'a>> {
         if let Some(paths) = self.paths_of_names.get(name) {
             return paths.clone();
         }
-        // In `path = path + '.csv'`, the value of `path` contains `path` itself, so the search would never end. With
-        // this entry, the inner `path` counts as unknown.
+        // Mark the name as unknown while it is being looked up. Otherwise, `path = path + '.csv'` would make this
+        // function recurse forever.
         self.paths_of_names.insert(name, BTreeSet::new());
 
         let mut paths = BTreeSet::new();
@@ -94,12 +95,12 @@ impl<'a> PathFinder<'a> {
             for value in values {
                 paths.extend(self.paths(value, &module.folder));
                 if paths.len() > MOST_PATHS {
-                    // The entry above stays, so the name counts as unknown from now on.
+                    // The name stays marked as unknown.
                     return BTreeSet::new();
                 }
             }
         }
-        // For `__ENV.USERS` in the code, the name is `USERS`.
+        // The name may be a field of `__ENV` that the user sets, such as `USERS` with `-e USERS=users.csv`.
         if let Some(value) = self.variables.get(name) {
             paths.insert(CodePath::known(value, self.script_folder));
         }

@@ -1,5 +1,8 @@
-//! Reads a script's module, in JavaScript or TypeScript: which files its code opens, and what the names in the code
-//! stand for. The code does not run.
+//! Parses one JavaScript or TypeScript module of a script, without running it. Records which paths the code opens, and
+//! which values its variables, fields and functions can have, so that `open(path)` can later be traced to file names.
+//!
+//! The result is a generous guess: a value too many does little harm, but a missing one means a missing file in the
+//! pods.
 
 use std::collections::HashMap;
 use std::path::{Path, PathBuf};
@@ -17,6 +20,7 @@ use super::value::{Names, Value};
 /// A file with code, and what the code shows about the files that it opens.
 #[derive(Default)]
 pub struct Module {
+    /// The directory that contains the module's file.
     pub folder: PathBuf,
     /// The paths of the files that the code imports or opens.
     pub used_paths: Vec<Value>,
@@ -24,8 +28,8 @@ pub struct Module {
     pub proto_folders: Vec<Value>,
     /// What each name in the code can stand for: the values that a variable or field gets, or what a function returns.
     ///
-    /// There are also names such as `read()`, for the arguments of all calls of the function `read`. These are the
-    /// values of its parameters.
+    /// The arguments of all calls of a function `read` are collected under the made-up name `read()`. Each parameter of
+    /// `read` can have any of these values, whatever its position.
     pub values: HashMap<String, Vec<Value>>,
 }
 
@@ -74,6 +78,7 @@ pub fn is_proto(file: &Path) -> bool {
 
 /// Walks through a module's code, and fills in `module`.
 struct ModuleReader<'n> {
+    /// Gives local variables unique names, and finds the possible values of expressions.
     names: Names<'n>,
     module: Module,
 }
@@ -116,6 +121,7 @@ impl ModuleReader<'_> {
     /// `pattern`: the left side, such as `path`, `[users, orders]` or `{ users, orders }`.
     fn add_variables(&mut self, pattern: &BindingPattern, expression: &Expression) {
         if let BindingPattern::ObjectPattern(object) = pattern {
+            // The right side does not matter, because fields are looked up by name alone, whatever their object.
             self.add_variables_of_fields(object);
             return;
         }
@@ -186,7 +192,7 @@ impl ModuleReader<'_> {
     }
 }
 
-/// Each function reads one kind of code, and then has `walk::…` visit the code inside it.
+/// Each method handles the syntax shown in its comment. It then calls `walk::…` to visit any code nested inside.
 impl<'a> Visit<'a> for ModuleReader<'_> {
     /// `import { read } from './read.js'`
     fn visit_import_declaration(&mut self, import: &ImportDeclaration<'a>) {
@@ -198,16 +204,17 @@ impl<'a> Visit<'a> for ModuleReader<'_> {
         for specifier in specifiers {
             let exported_name = match specifier {
                 ImportDeclarationSpecifier::ImportSpecifier(import) => import.imported.name(),
-                // `import read from './read.js'` imports what `export default` exports there. For `import * as files`,
-                // this does no harm, because the fields of `files` are found by their own names.
+                // `import read from './read.js'` imports the default export. `import * as files` gets here too, which
+                // is harmless: `files.read` is looked up by the name `read` alone.
                 _ => "default".into(),
             };
-            let name = specifier.name();
-            // After `import { read as readFile }`, `readFile` is the same as `read`, and the arguments of
-            // `readFile(path)` here are passed to `read` there.
-            if name != exported_name {
-                self.add_value(&name, Value::Named(exported_name.to_string()));
-                self.add_value(&arguments_of(&exported_name), Value::Named(arguments_of(&name)));
+            let local_name = specifier.name();
+            if local_name != exported_name {
+                // After `import { read as readFile }`, `readFile` has the values of `read`.
+                self.add_value(&local_name, Value::Named(exported_name.to_string()));
+                // And `read` receives the arguments of all calls of `readFile`.
+                let local_arguments = Value::Named(arguments_of(&local_name));
+                self.add_value(&arguments_of(&exported_name), local_arguments);
             }
         }
     }
@@ -238,7 +245,7 @@ impl<'a> Visit<'a> for ModuleReader<'_> {
         self.module.used_paths.push(path);
     }
 
-    /// `new Users('users.csv')`. The name of the called function is `constructor` for all classes.
+    /// `new Users('users.csv')`. This counts as a call of every method named `constructor`, whatever its class.
     fn visit_new_expression(&mut self, call: &NewExpression<'a>) {
         let arguments = self.values_of(&call.arguments);
         self.add_value(&arguments_of("constructor"), Value::OneOf(arguments));
@@ -250,6 +257,7 @@ impl<'a> Visit<'a> for ModuleReader<'_> {
         let arguments = self.values_of(&call.arguments);
         if let Some(name_in_code) = call.callee_name() {
             self.add_used_paths(name_in_code, &arguments);
+            // Record the arguments as possible values of the called function's parameters.
             let function = self.names.of_called(call, name_in_code);
             self.add_value(&arguments_of(&function), Value::OneOf(arguments.clone()));
         }

@@ -15,14 +15,14 @@ use crate::cli::RunOptions;
 use crate::error::{Error, check};
 use crate::place::flag_files::paths_of_flags;
 
-/// The size of the search's stack in bytes. The kernel provides only as much of this memory as is used.
-const STACK_SIZE: usize = 512 << 20;
+/// The stack size of the thread that searches the script's code. Only the part that is used takes up memory.
+const STACK_SIZE: usize = 512 * 1024 * 1024;
 
 /// Returns the absolute paths of the script, of all files that it needs, and of those in k6 flags such as `--config`.
 /// Fails if one of them must not be copied to the cluster.
 ///
-/// - `k6`: the command that runs the script in a pod.
-/// - `runners`: the script can read how many there are, and may open other files if the number is different.
+/// - `k6`: the command that runs the script.
+/// - `runners`: the number of runners. The script can read it, and may choose its files by it.
 pub async fn find_files(
     script: &Path,
     k6: &K6Command,
@@ -46,19 +46,20 @@ pub async fn find_files(
 
     let code = ScriptCode::new(&script, &project, k6);
     let mut files = match packed_by_k6::read_files(k6, &script, runners).await {
-        Ok(read) => {
-            // These files are not sent, but the script has just read them on this machine. Check them anyway: the
-            // script could reveal their content by its choice of the files that are sent.
-            for file in &read.absolute {
+        Ok(read_by_k6) => {
+            for file in &read_by_k6.absolute {
+                // This file is not sent, but check it anyway. A malicious script could read a secret from it, and leak
+                // the secret through its choice of which other files to open.
                 check_file(file, &project)?;
                 warn_once(format!(
                     "the script opens {} by an absolute path, so it was not sent: use a relative path, unless the \
                      image contains this file",
                     file.display()
                 ));
+                // Even with `--allow-file`, sending it is useless, because it would get another path in the pods.
                 files_named_by_user.remove(file);
             }
-            let mut files = read.relative;
+            let mut files = read_by_k6.relative;
             // k6 ran the script as the first runner does. In the other runners, the script may open other files.
             files.extend(with_large_stack(|| code.files_of_other_runners(&files))?);
             files
@@ -71,7 +72,8 @@ pub async fn find_files(
         }
     };
     if !options.no_extensions {
-        name_extensions(&with_large_stack(|| code.extensions(&files))?);
+        let extensions = with_large_stack(|| code.extensions(&files))?;
+        warn_of_extensions(&extensions);
     }
     files.extend(files_named_by_user);
 
@@ -92,8 +94,8 @@ pub async fn find_files(
     Ok(files)
 }
 
-/// Names the extensions that k6 downloads from the internet in each pod, because they are third-party code.
-fn name_extensions(extensions: &BTreeSet<String>) {
+/// Warns of the extensions that k6 downloads from the internet in each pod, because they are third-party code.
+fn warn_of_extensions(extensions: &BTreeSet<String>) {
     if !extensions.is_empty() {
         let names: Vec<&str> = extensions.iter().map(String::as_str).collect();
         warn_once(format!(
@@ -118,6 +120,7 @@ fn check_file(file: &Path, project: &Project) -> Result<(), Error> {
     let Some(why) = project.refusal(file) else {
         return Ok(());
     };
+    // Suggest the path without links, because `--allow-file` does not cover a link's target.
     let real_file = real_path(file);
     let working_folder = env::current_dir().unwrap_or_default();
     let short_path = real_file.strip_prefix(working_folder);

@@ -1,8 +1,8 @@
 //! Finds the files that a script reads, with the k6 on this machine. `k6 archive` runs the script's init code, and
 //! packs all files that this code imports and opens.
 //!
-//! The script may come from a stranger, for example in a pull request. So this k6 gets only two of the environment
-//! variables, and no network: a script could read a local file, and send it away in a module's address.
+//! The script may come from a stranger, for example in a pull request. So k6 inherits only `PATH` and `HOME`, and gets
+//! no network: otherwise a script could read a local file, and leak its content in the URL of an import.
 
 use std::collections::BTreeSet;
 use std::fs::File;
@@ -19,11 +19,10 @@ use tokio::time::timeout;
 
 /// How long `k6 archive` may take. Nearly all scripts finish much earlier.
 const ARCHIVED_WITHIN: Duration = Duration::from_secs(30);
-/// Another name for `/`. It comes before the script's path, as in `/proc/self/root/home/me/main.js`, for two reasons:
+/// A link to `/`. k6 gets the script's path with this prefix, as in `/proc/self/root/home/me/main.js`, for two reasons:
 ///
-/// - In the archive, only files that the script reads by relative paths are below this directory. Those with absolute
-///   paths must not be sent, because k6 looks for them in the pod's file system.
-/// - `k6 archive` replaces the user's name in paths that start with `/home`.
+/// - It shows how the script opened each file in the archive: relative paths inherit the prefix, absolute ones do not.
+/// - It keeps the paths intact, because `k6 archive` anonymizes the user's name in those that start with `/home`.
 const ROOT: &str = "/proc/self/root";
 /// A proxy that does not exist, so that k6 cannot download modules. Nothing can listen on port 0.
 const DEAD_PROXY: &str = "http://127.0.0.1:0";
@@ -39,15 +38,15 @@ pub struct ReadFiles {
 
 /// Runs the init code of the script, and returns the files that it reads.
 ///
-/// `k6`: the command that runs the script in a pod. `runners`: the number of runners, which the script can read.
+/// `k6`: the command that runs the script. `runners`: the number of runners, which the script can read.
 pub async fn read_files(k6: &K6Command, script: &Path, runners: usize) -> io::Result<ReadFiles> {
     let folder = tempfile::tempdir()?;
     let archive = folder.path().join("archive.tar");
     let mut command = archive_command(k6, script, runners, &archive);
-    let Ok(ended) = timeout(ARCHIVED_WITHIN, command.status()).await else {
+    let Ok(exit_result) = timeout(ARCHIVED_WITHIN, command.status()).await else {
         return Err(io::ErrorKind::TimedOut.into());
     };
-    let status = ended?;
+    let status = exit_result?;
     if !status.success() {
         return Err(io::Error::other(format!("k6 archive: {status}")));
     }
@@ -64,10 +63,12 @@ pub async fn read_files(k6: &K6Command, script: &Path, runners: usize) -> io::Re
         if let Ok(path) = path.strip_prefix(&root_in_archive) {
             files.relative.insert(Path::new("/").join(path));
         } else if let Ok(path) = path.strip_prefix("file") {
-            files.absolute.insert(with_user(&Path::new("/").join(path)));
+            // The path lacks the prefix `ROOT`, so the script opened it by an absolute path.
+            let anonymized_path = Path::new("/").join(path);
+            files.absolute.insert(restore_user_name(&anonymized_path));
         }
     }
-    // If the user's script is itself an archive, its files have paths from the machine where it was created.
+    // The script is missing if it is itself an archive: its files then keep the paths of the machine that created it.
     if !files.relative.contains(script) {
         return Err(io::Error::other("k6 archive does not name the script"));
     }
@@ -75,7 +76,7 @@ pub async fn read_files(k6: &K6Command, script: &Path, runners: usize) -> io::Re
 }
 
 /// Restores the user's name in a path from the archive, where `/home/me/users.csv` is `/home/nobody/users.csv`.
-fn with_user(path: &Path) -> PathBuf {
+fn restore_user_name(path: &Path) -> PathBuf {
     match (path.strip_prefix("/home/nobody"), env::home_dir()) {
         (Ok(path_at_home), Some(home)) => home.join(path_at_home),
         _ => path.to_owned(),
@@ -85,26 +86,28 @@ fn with_user(path: &Path) -> PathBuf {
 /// The command that writes all files of the script into an archive.
 fn archive_command(k6: &K6Command, script: &Path, runners: usize, archive: &Path) -> Command {
     let archive = archive.to_string_lossy();
-    let runners = format!("--env=TMINUS_RUNNERS={runners}");
+    let runners_flag = format!("--env=TMINUS_RUNNERS={runners}");
     // The script gets the variables that it will have in the first runner.
     let added_words = [
         "--env=TMINUS_INDEX=0",
         "--env=TMINUS_STAGE=main",
-        &runners,
+        &runners_flag,
         "--exclude-env-vars",
         "--archive-out",
         &archive,
     ];
-    let new_path = format!("{ROOT}{}", script.display());
-    // `with_action` asks for the script's new path with an empty flag. All flags keep their values.
-    let new_value = |flag: &str, _old_value: &str| match flag {
-        "" => Some(new_path.clone()),
-        _ => None,
+    let prefixed_script = format!("{ROOT}{}", script.display());
+    // This is called for the value of each flag, and for the script's path, which has no flag name. `None` keeps the
+    // old value.
+    let replace_script = |flag_name: &str, _old_value: &str| {
+        let is_script = flag_name.is_empty();
+        if is_script { Some(prefixed_script.clone()) } else { None }
     };
-    // The first of these two flags would show this machine's environment variables to the script, and the other writes
-    // a file.
+    // Besides the flags that only `k6 run` knows, leave out `--include-system-env-vars`, which would show this
+    // machine's environment to the script, and `--summary-export`, which writes a file.
     let left_out_flags = format!("{FLAGS_NOT_FOR_ARCHIVE} include-system-env-vars summary-export");
-    let words = k6.with_action("archive", &added_words, &left_out_flags, new_value);
+    // Turn `k6 run …` into `k6 archive …`.
+    let words = k6.with_action("archive", &added_words, &left_out_flags, replace_script);
 
     let mut command = Command::new(&words[0]);
     command

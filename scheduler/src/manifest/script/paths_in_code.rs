@@ -22,6 +22,7 @@ impl<'a> CodePath<'a> {
         Self { texts: vec![path.to_owned()], module_folder }
     }
 
+    /// A completely unknown path: one unknown part between two empty texts.
     pub fn unknown(module_folder: &'a Path) -> Self {
         Self { texts: vec![String::new(), String::new()], module_folder }
     }
@@ -31,15 +32,16 @@ impl<'a> CodePath<'a> {
     }
 
     /// The text before the first unknown part. The whole path if it is fully known.
-    pub fn start(&self) -> &str {
+    pub fn known_start(&self) -> &str {
         &self.texts[0]
     }
 
     /// This path joined with `next`, as in `folder + '/users.csv'`.
     pub fn followed_by(&self, next: &Self) -> Self {
         let mut joined = self.clone();
+        // This path's last text and the first text of `next` become one, because no unknown part lies between them.
         let last_text = joined.texts.last_mut().expect("there is one");
-        last_text.push_str(next.start());
+        last_text.push_str(next.known_start());
         joined.texts.extend_from_slice(&next.texts[1..]);
         joined
     }
@@ -50,7 +52,7 @@ impl<'a> CodePath<'a> {
 ///
 /// `folder`: the directory from which k6 resolves the path.
 pub fn matching_files(folder: &Path, path: &CodePath) -> Vec<PathBuf> {
-    let start = path.start();
+    let start = path.known_start();
     // In a pod, an absolute path refers to one of the pod's own files, not to one that is sent with the script.
     if start.starts_with('/') || start.starts_with("file://") {
         return Vec::new();
@@ -75,14 +77,15 @@ pub fn matching_files(folder: &Path, path: &CodePath) -> Vec<PathBuf> {
 fn paths_that_fit(folder: &Path, path: &CodePath) -> Vec<PathBuf> {
     let mut pattern = Pattern::escape(&folder.to_string_lossy()) + "/";
     for (position, text) in path.texts.iter().enumerate() {
-        // Two unknown parts next to each other are one `*`, because `**` would match all subdirectories.
+        // Put a `*` for the unknown part before each text except the first. Never put two in a row, because `**` would
+        // match all subdirectories.
         if position > 0 && !pattern.ends_with('*') {
             pattern.push('*');
         }
         pattern.push_str(&Pattern::escape(text));
     }
     if pattern.ends_with("/*") {
-        // Nothing is known about the file's name, so all files in the directory would match.
+        // Nothing is known about the file's name. Send no file rather than the whole directory.
         return Vec::new();
     }
     let options = MatchOptions { require_literal_leading_dot: true, ..MatchOptions::new() };
@@ -94,7 +97,7 @@ fn paths_that_fit(folder: &Path, path: &CodePath) -> Vec<PathBuf> {
 
 /// The directory that contains a file.
 pub fn folder_of(file: &Path) -> &Path {
-    // Only `/` has no parent, and is no file.
+    // The fallback is only for `/`, which has no parent.
     file.parent().unwrap_or(file)
 }
 

@@ -1,8 +1,8 @@
 //! Decides which files `run` may copy from this machine to the cluster, where all runners can read them.
 //!
 //! A script may come from a stranger, for example in a pull request, and could name any file on this machine. Files in
-//! its own repository may be copied. Only those that are hidden or end in `.env` are searched for secrets. Files from
-//! elsewhere are checked more strictly.
+//! the script's own repository are mostly trusted: only those that are hidden or end in `.env` are searched for
+//! secrets. Files from elsewhere are checked more strictly.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -76,8 +76,8 @@ impl Project {
     /// Why a file must not be copied to the cluster. `None` if it is allowed.
     pub fn refusal(&self, file: &Path) -> Option<Refusal> {
         let real_file = real_path(file);
-        // `named_by_user` contains the paths as the user wrote them, for example in `--allow-file`. If one is a link,
-        // its target is still not allowed, because a stranger could have made it lead to a secret.
+        // The user can allow any file, for example with `--allow-file`, but only by its real path. Naming a link is not
+        // enough, because a stranger could have pointed it at a secret.
         if self.named_by_user.contains(&real_file) {
             return None;
         }
@@ -103,8 +103,8 @@ impl Project {
             }
         }
         // Pipelines write secrets into files such as `build.env`.
-        let has_variables = real_file.extension().unwrap_or_default() == "env";
-        if has_variables || self.is_hidden(real_file) {
+        let is_env_file = real_file.extension().unwrap_or_default() == "env";
+        if is_env_file || self.is_hidden(real_file) {
             return secret_in_file(real_file).map(Refusal::HasSecret);
         }
         // All other files are test data. Any passwords in them belong to virtual users.
@@ -121,7 +121,8 @@ impl Project {
         }
         let project = self.folder.clone();
         if file.starts_with(&project) {
-            // This is a link in the project. Anyone who can change the repository could link to any local file.
+            // The path is inside the project, but the file is not, so this is a link. Anyone who can change the
+            // repository could link to any local file.
             return Some(Refusal::LinkToOutside { target: real_file.to_owned(), project });
         }
         for folder in SECRET_FOLDERS {
@@ -135,7 +136,7 @@ impl Project {
         secret_in_file(real_file).map(Refusal::HasSecret)
     }
 
-    /// Whether a file is hidden, or in a hidden directory such as `.ssh`.
+    /// Whether a file is hidden, or in a hidden directory such as `.ssh`. Files of a mounted Secret count too.
     ///
     /// A hidden directory does not count if it contains the script too: for a script in `/home/me/.work/load`, the file
     /// `/home/me/.work/users.csv` is not hidden.
@@ -150,17 +151,17 @@ impl Project {
                 return true;
             }
         }
-        is_of_secret(real_file)
+        is_in_mounted_secret(real_file)
     }
 }
 
-/// Whether a file in this pod comes from a Secret. Unlike ConfigMaps, Secrets are mounted as volumes in memory.
-fn is_of_secret(file: &Path) -> bool {
+/// Whether a file comes from a Kubernetes Secret. This matters if `tminus` itself runs in a pod, as in many pipelines.
+fn is_in_mounted_secret(file: &Path) -> bool {
     // Each line starts with the device, the directory and the type, such as `tmpfs /etc/keys tmpfs`.
     let mounts = fs::read_to_string("/proc/self/mounts").unwrap_or_default();
     file.ancestors().any(|folder| {
         let is_in_memory = mounts.contains(&format!(" {} tmpfs ", folder.display()));
-        // Kubernetes creates this link in each volume with a ConfigMap or a Secret.
+        // The volumes of both ConfigMaps and Secrets contain the link `..data`, but only Secrets are kept in memory.
         is_in_memory && folder.join("..data").exists()
     })
 }
@@ -185,13 +186,13 @@ fn sounds_secret(variable: &str) -> bool {
 
 /// The absolute path without links. If the file does not exist, the path as it is.
 ///
-/// In a pod, a ConfigMap's file `users.csv` is a link to a file such as `..2026_01_31_12_00_00.123/users.csv`. This
-/// directory is hidden, and Kubernetes renames it whenever the ConfigMap changes. So the link's own path counts as the
-/// real path.
+/// The links in a mounted ConfigMap are kept. There, `users.csv` is a link to `..2026_01_31_12_00_00.123/users.csv`, a
+/// path that looks hidden, and that changes whenever the ConfigMap does.
 pub fn real_path(path: &Path) -> PathBuf {
     let Ok(real_path) = path.canonicalize() else {
         return path.to_owned();
     };
+    // Drop the directory `..2026_…` from the path, to get back to the link in the ConfigMap.
     let mut path_of_link = PathBuf::new();
     for name in &real_path {
         let is_folder_of_config_map = name.as_encoded_bytes().starts_with(b"..");
@@ -199,6 +200,7 @@ pub fn real_path(path: &Path) -> PathBuf {
             path_of_link.push(name);
         }
     }
+    // Use the shorter path only if it really leads to the same file.
     match path_of_link.canonicalize() {
         Ok(target) if target == real_path => path_of_link,
         _ => real_path,
@@ -229,7 +231,8 @@ fn variables_that_name(real_file: &Path) -> Vec<String> {
     for (name, value) in env::vars_os() {
         let path = PathBuf::from(value);
         let variable = name.to_string_lossy().into_owned();
-        // A variable with a relative path often names test data, such as `USERS=../users.csv`.
+        // A relative path counts only if the variable's name sounds secret, because it is usually test data, such as
+        // `USERS=../users.csv`.
         let may_be_secret = path.is_absolute() || sounds_secret(&variable);
         if may_be_secret && real_path(&path) == real_file {
             variables.push(variable);

@@ -8,7 +8,7 @@ use serde_json::Value;
 
 use super::module::has_code;
 
-/// A file that contains one of these texts gives access to something.
+/// A file that contains one of these texts holds credentials.
 const SIGNS_OF_ACCESS: [&str; 5] = [
     "PRIVATE KEY-----",
     // In a kubeconfig
@@ -34,8 +34,8 @@ const SECRET_NAME_ENDINGS: [&str; 10] = [
 /// A file that contains only one word counts as a token if the word is at least this long.
 const SHORTEST_TOKEN: usize = 20;
 
-/// Returns the sign of a secret in a file: the name of a password, such as `DB_PASSWORD`, or a text that gives access,
-/// such as `PRIVATE KEY-----`. `None` if the file contains no secret.
+/// Searches a file for a secret. Returns what gave it away, such as `DB_PASSWORD` or `PRIVATE KEY-----`.
+/// `None` if the file contains no secret.
 pub fn secret_in_file(file: &Path) -> Option<String> {
     // Code is not searched, because `password = input.value` would look like a password.
     if has_code(file) {
@@ -88,7 +88,7 @@ fn secret_in_json(json: &Value) -> Option<String> {
     None
 }
 
-/// The name of a secret to which a line gives a value, as in `export DB_PASSWORD=…` and `password: …`.
+/// The name of the secret that a line sets, as in `export DB_PASSWORD=…` and `password: …`.
 fn secret_in_line(line: &str) -> Option<String> {
     for separator in ['=', ':'] {
         let Some((before, value)) = line.split_once(separator) else {
@@ -97,9 +97,9 @@ fn secret_in_line(line: &str) -> Option<String> {
         // In `export DB_PASSWORD=…`, the name is the last word before the `=`.
         let name = before.split_whitespace().last().unwrap_or_default();
         let is_set = value.contains(char::is_alphanumeric);
-        // `/cart?token=…` is an address that the test requests.
-        let is_address = name.contains('?');
-        if is_set && !is_address && is_name_of_secret(name) {
+        // A line such as `/cart?token=…` is test data: a URL that the test requests.
+        let is_url = name.contains('?');
+        if is_set && !is_url && is_name_of_secret(name) {
             return Some(without_quotes(name).to_owned());
         }
     }

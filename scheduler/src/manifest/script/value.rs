@@ -4,6 +4,7 @@ use oxc_ast::ast::*;
 use oxc_ast_visit::{Visit, walk};
 use oxc_semantic::{Scoping, SymbolId};
 
+/// What the code shows about a value without being run.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Value {
     Text(String),
@@ -35,11 +36,12 @@ impl Names<'_> {
 
     /// The name of a variable, from a place in the code that uses it.
     pub fn of_reference(&self, reference: &IdentifierReference) -> String {
-        let mut variable = None;
-        if let Some(id) = reference.reference_id.get() {
-            variable = self.scoping.get_reference(id).symbol_id();
+        // In oxc, a symbol is a declared variable, and a reference is one use of it.
+        let mut symbol = None;
+        if let Some(reference_id) = reference.reference_id.get() {
+            symbol = self.scoping.get_reference(reference_id).symbol_id();
         }
-        self.name_of_variable(&reference.name, variable)
+        self.name_of_variable(&reference.name, symbol)
     }
 
     /// The name of the function or method in a call.
@@ -55,9 +57,9 @@ impl Names<'_> {
 
     /// The name of a variable, which is unique unless the variable is at the top level.
     ///
-    /// `variable`: `None` if the module does not declare the variable, such as `__ENV`.
-    fn name_of_variable(&self, name_in_code: &str, variable: Option<SymbolId>) -> String {
-        let Some(id) = variable else {
+    /// `symbol`: the variable's declaration. `None` if the module does not declare it, as with `__ENV`.
+    fn name_of_variable(&self, name_in_code: &str, symbol: Option<SymbolId>) -> String {
+        let Some(id) = symbol else {
             return name_in_code.to_owned();
         };
         let is_top_level = self.scoping.symbol_scope_id(id) == self.scoping.root_scope_id();
@@ -105,7 +107,8 @@ impl<'a> Visit<'a> for ValueCollector<'_> {
 
     fn visit_template_literal(&mut self, template: &TemplateLiteral<'a>) {
         let mut parts = Vec::new();
-        // `data/${country}.json` contains the texts `data/` and `.json`, and the expression `country` between them.
+        // In `data/${country}.json`, the `quasis` are the texts `data/` and `.json`. An expression follows each text
+        // except the last.
         for (position, text) in template.quasis.iter().enumerate() {
             // In `cooked`, escapes such as `\n` are replaced by their characters.
             let text = text.value.cooked.unwrap_or(text.value.raw);
@@ -117,7 +120,7 @@ impl<'a> Visit<'a> for ValueCollector<'_> {
         self.values.push(Value::Joined(parts));
     }
 
-    // This is not called for `||`, where the default collects the values of both sides.
+    // `a || b` is a logical expression, not a binary one. oxc's default visitor collects both of its sides.
     fn visit_binary_expression(&mut self, expression: &BinaryExpression<'a>) {
         // Operators other than `+` produce numbers and booleans, which are not paths.
         if expression.operator == BinaryOperator::Addition {
@@ -149,7 +152,8 @@ impl<'a> Visit<'a> for ValueCollector<'_> {
     }
 
     fn visit_call_expression(&mut self, call: &CallExpression<'a>) {
-        // `path.trim()` can have the value of `path`. The walk below adds only the name `trim`.
+        // `path.trim()` can have the value of `path`. Visit `path` here, because the walk below would treat `path.trim`
+        // as a field, and collect only the name `trim`.
         if let Some(method) = call.callee.as_member_expression() {
             self.visit_expression(method.object());
         }
