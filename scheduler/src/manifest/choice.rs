@@ -1,5 +1,5 @@
-//! Chooses the load tests among the objects of a manifest. If there is none, the error lists what was found and says what
-//! to do.
+//! Chooses the load tests among the objects of a manifest. If there is none, the error lists what was found and says
+//! what to do.
 
 use k8s_openapi::api::batch::v1::Job;
 use serde_json::Value;
@@ -7,7 +7,7 @@ use serde_json::Value;
 use crate::error::Error;
 use crate::place::job_objects::{containers, pod_spec};
 
-/// The objects that can describe a load test. `TestRun` belongs to k6-operator, which first called it `K6`.
+/// The objects that can describe a load test. `K6` is the old name of k6-operator's `TestRun`.
 const KINDS_OF_TESTS: [&str; 4] = ["Job", "CronJob", "TestRun", "K6"];
 /// Other objects that have pods, but not for a load test.
 const OTHER_KINDS_WITH_PODS: [&str; 6] = [
@@ -28,25 +28,25 @@ pub fn take_tests(
     names: &[String],
     files: &str,
 ) -> Result<Vec<Value>, Error> {
-    let mut tests: Vec<Value> = objects.extract_if(.., |object| is_test(object)).collect();
+    let mut candidates: Vec<Value> = objects.extract_if(.., |object| is_test(object)).collect();
     let mut chosen = Vec::new();
     for name in names {
-        let Some(position) = tests.iter().position(|test| name_of(test) == name) else {
+        let Some(position) = candidates.iter().position(|test| name_of(test) == name) else {
             return Err(Error::Usage(format!(
                 "{files} has no load test {name}: {}",
-                found(&tests)
+                describe_found(&candidates)
             )));
         };
-        chosen.push(tests.remove(position));
+        chosen.push(candidates.remove(position));
     }
-    if tests.len() == 1 && chosen.is_empty() {
-        // It is the load test, even if its command does not show that it runs k6.
-        return Ok(tests);
+    if names.is_empty() && candidates.len() == 1 {
+        // The only candidate is the load test, even if its command does not show that it runs k6.
+        return Ok(candidates);
     }
-    // Objects that do not run k6 may prepare something for the load tests, such as a Job that fills a database.
-    objects.extend(tests.extract_if(.., |test| !may_run_k6(test)));
-    if chosen.is_empty() {
-        chosen = tests;
+    // Put back the Jobs that do not run k6. They may prepare something for the load tests, such as filling a database.
+    objects.extend(candidates.extract_if(.., |candidate| !may_run_k6(candidate)));
+    if names.is_empty() {
+        chosen = candidates;
     }
     if chosen.is_empty() {
         return Err(no_test_error(objects, files));
@@ -61,8 +61,8 @@ fn is_test(object: &Value) -> bool {
 
 /// Whether an object may be a load test. False for a Job without a container that runs k6.
 fn may_run_k6(test: &Value) -> bool {
-    // A CronJob or a TestRun cannot be read as a Job.
     let Ok(job) = serde_json::from_value::<Job>(test.clone()) else {
+        // A CronJob or a TestRun always counts as a load test. So does an invalid Job, whose error is reported later.
         return true;
     };
     let Some(pod) = pod_spec(&job) else {
@@ -72,8 +72,8 @@ fn may_run_k6(test: &Value) -> bool {
     containers(pod).iter().any(|container| container.runs_k6())
 }
 
-/// `found 2: load, warmup`
-fn found(tests: &[Value]) -> String {
+/// Lists the load tests for an error message: `found 2: load, warmup`.
+fn describe_found(tests: &[Value]) -> String {
     let names: Vec<&str> = tests.iter().map(name_of).collect();
     format!("found {}: {}", names.len(), names.join(", "))
 }
@@ -99,13 +99,15 @@ fn no_test_error(objects: &[Value], files: &str) -> Error {
             ));
         }
     }
-    let mut others = Vec::new();
+    let mut kinds_and_names = Vec::new();
     for object in objects {
-        others.push(format!("{} {}", object["kind"].as_str().unwrap_or("?"), name_of(object)));
+        let kind = object["kind"].as_str().unwrap_or("?");
+        kinds_and_names.push(format!("{kind} {}", name_of(object)));
     }
-    let others = match others.len() {
-        0 => "it has no objects".to_owned(),
-        _ => format!("only {}", others.join(", ")),
+    let others = if kinds_and_names.is_empty() {
+        "it has no objects".to_owned()
+    } else {
+        format!("only {}", kinds_and_names.join(", "))
     };
     Error::Usage(format!(
         "{expected}, {others}: add the file that contains the Job with another -f"

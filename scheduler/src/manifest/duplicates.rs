@@ -6,10 +6,11 @@ use serde_json::Value;
 
 use super::lists::{insert, items};
 
-/// A list whose items are identified by a key: the values of these fields.
+/// A list in which no two items may have the same key.
 struct KeyedList {
     /// The field that contains the list.
     field: &'static str,
+    /// The fields of an item that identify it. The first one is required.
     key: &'static [&'static str],
 }
 
@@ -46,7 +47,7 @@ pub fn remove_duplicates(object: &mut Value) {
     }
 }
 
-/// Gives the last item of each IP address the host names of the earlier ones too, because Kubernetes uses all of them.
+/// Copies all host names of an IP address into its last item, so that none is lost when the earlier items are removed.
 fn join_host_names(host_aliases: &mut [Value]) {
     for position in 1..host_aliases.len() {
         let (earlier_items, later_items) = host_aliases.split_at_mut(position);
@@ -80,7 +81,8 @@ fn keep_last_of_each_key(items: &mut Vec<Value>, key: &[&str]) {
 
 /// An item's key. `None` if the item lacks it: a Service's port has no `containerPort`, for example.
 fn key_of(item: &Value, key: &[&str]) -> Option<Vec<Value>> {
-    if item[key[0]].is_null() {
+    let required_field = key[0];
+    if item[required_field].is_null() {
         return None;
     }
     let mut values = Vec::new();

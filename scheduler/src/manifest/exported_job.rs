@@ -1,5 +1,5 @@
-//! Undoes the changes that an earlier `run` made to a Job, because the user's manifest may come from `kubectl get -o
-//! yaml`.
+//! Undoes the changes that an earlier `tminus run` made to a Job. The user may have exported that Job with
+//! `kubectl get -o yaml`, and this run would then make the same changes a second time.
 
 use serde_json::Value;
 
@@ -11,20 +11,22 @@ use crate::place::job_objects::{AGENT_MOUNT, UNPACKING};
 
 /// The volumes that `run` adds if it ships the agent.
 const AGENT_VOLUMES: [&str; 2] = ["tminus", "tminus-parts"];
-/// `TMINUS_RUN` marks a container that starts an agent. `TMINUS_LOAD` makes a `--find-limit` trial generate only part
-/// of the load.
-const VARIABLES: [&str; 2] = ["TMINUS_RUN", "TMINUS_LOAD"];
+/// Environment variables that must not carry over to the next run. With `TMINUS_RUN`, the image would seem to contain
+/// the agent. With `TMINUS_LOAD`, from a `--find-limit` trial, the runners would generate only part of the load.
+const STALE_VARIABLES: [&str; 2] = ["TMINUS_RUN", "TMINUS_LOAD"];
 
-/// Fails if the Job runs a script from its user's machine, because the manifest does not contain the script.
+/// Removes the agent and the token volume that `run` added.
+///
+/// Fails if the Job came from `tminus run SCRIPT`, because the exported Job does not contain the script.
 pub fn undo_changes_of_run(job: &mut Value) -> Result<(), Error> {
     let Some(pod) = job.pointer_mut("/spec/template/spec") else {
         // The code that reads the Job next reports what is wrong with it.
         return Ok(());
     };
-    // `run` added this init container only if it shipped the agent. Otherwise, the agent is part of the image, and
-    // stays.
-    let shipped_agent = remove_items(pod, "initContainers", |init| init["name"] == UNPACKING) > 0;
-    // The mounts of a volume have the volume's name.
+    let removed_count = remove_items(pod, "initContainers", |init| init["name"] == UNPACKING);
+    // If no init container unpacked the agent, it is part of the image, and stays.
+    let shipped_agent = removed_count > 0;
+    // This works for both volumes and mounts, because a mount has its volume's name.
     let is_added = |volume_or_mount: &Value| {
         let name = &volume_or_mount["name"];
         let is_for_agent = AGENT_VOLUMES.iter().any(|volume| name == volume);
@@ -45,17 +47,17 @@ pub fn undo_changes_of_run(job: &mut Value) -> Result<(), Error> {
 /// Makes a container start k6 itself again.
 fn remove_agent(container: &mut Value) -> Result<(), Error> {
     for word in items(&container["args"]) {
-        let is_of_script = word.as_str().unwrap_or_default().contains(FILES_FOLDER);
+        let names_shipped_file = word.as_str().unwrap_or_default().contains(FILES_FOLDER);
         check(
-            !is_of_script,
+            !names_shipped_file,
             "this Job was created for a script whose files are not in the manifest: run the script again, or write a \
              manifest that contains them with `tminus run SCRIPT --dry-run`",
         )?;
     }
     remove_items(container, "env", |variable| {
-        VARIABLES.iter().any(|name| variable["name"] == *name)
+        STALE_VARIABLES.iter().any(|name| variable["name"] == *name)
     });
-    // `run` changed `/opt/k6 run` to `AGENT -- /opt/k6 run`.
+    // `run` changed `/opt/k6 run` to `AGENT -- /opt/k6 run`. Remove these two words: the agent's path and `--`.
     for field in ["command", "args"] {
         if let Some(words) = container.get_mut(field).and_then(Value::as_array_mut)
             && let Some(position) = words.iter().position(|word| word == AGENT_MOUNT)

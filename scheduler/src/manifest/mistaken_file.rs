@@ -36,7 +36,7 @@ fn is_manifest(file: &Path) -> bool {
         return true;
     }
     if has_extension(file, &EXTENSIONS_OF_SCRIPTS) {
-        // Do not search a script for `apiVersion`, because it may send a manifest to a cluster.
+        // Skip the search below: a script that tests Kubernetes itself may contain a manifest in a string.
         return false;
     }
     // If the file cannot be read, the code that reads the script reports why.

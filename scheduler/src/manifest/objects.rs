@@ -25,18 +25,17 @@ pub fn read_objects(path: &Path) -> Result<Vec<Value>, Error> {
         }
         return Ok(objects);
     }
-    let content = if path == Path::new("-") {
+    let read_result = if path == Path::new("-") {
         io::read_to_string(io::stdin()).map(String::into_bytes)
     } else {
         fs::read(path)
     };
-    let content = content.map_err(on_file(path))?;
+    let content = read_result.map_err(on_file(path))?;
     let Some(text) = decode(content) else {
         return Err(Error::Usage(format!("{}: save it as UTF-8", path.display())));
     };
 
-    let documents = parse_yaml(&text);
-    let documents = documents.map_err(|error| syntax_error(path, &text, &error))?;
+    let documents = parse_yaml(&text).map_err(|error| syntax_error(path, &text, &error))?;
     let mut objects = Vec::new();
     for document in documents {
         if document["kind"] == "List" {
@@ -73,6 +72,7 @@ fn refuse_kustomization(path: &Path) -> Result<(), Error> {
         return Ok(());
     }
     let mut folder = if path.is_dir() { path } else { path.parent().unwrap_or(path) };
+    // The parent of a bare file name is the empty path.
     if folder == Path::new("") {
         folder = Path::new(".");
     }
@@ -97,7 +97,7 @@ fn find_manifests(folder: &Path) -> Result<Vec<PathBuf>, Error> {
     Ok(files)
 }
 
-/// `text`: the content of the file.
+/// The error for invalid YAML, with a hint if the line contains a placeholder. `text`: the content of the file.
 fn syntax_error(path: &Path, text: &str, error: &serde_saphyr::Error) -> Error {
     let mut message = format!("{}: {error}", path.display());
     let line_number = error.location().map_or(1, |location| location.line());
@@ -111,17 +111,17 @@ fn syntax_error(path: &Path, text: &str, error: &serde_saphyr::Error) -> Error {
 
 /// The text of a file in UTF-8 or UTF-16. `None` if it is neither.
 fn decode(content: Vec<u8>) -> Option<String> {
-    // PowerShell writes UTF-16: numbers of two bytes each. The file's first two bytes show the byte order.
-    let number_from_bytes = match content[..] {
+    // PowerShell writes UTF-16, which starts with a byte order mark.
+    let code_unit_from_bytes = match content[..] {
         [0xff, 0xfe, ..] => u16::from_le_bytes,
         [0xfe, 0xff, ..] => u16::from_be_bytes,
         _ => return String::from_utf8(content).ok(),
     };
-    let mut numbers = Vec::new();
+    let mut code_units = Vec::new();
     for bytes in content[2..].chunks_exact(2) {
-        numbers.push(number_from_bytes([bytes[0], bytes[1]]));
+        code_units.push(code_unit_from_bytes([bytes[0], bytes[1]]));
     }
-    String::from_utf16(&numbers).ok()
+    String::from_utf16(&code_units).ok()
 }
 
 #[cfg(test)]

@@ -18,7 +18,7 @@ pub struct Placeholder<'a> {
 
 /// Finds the first placeholder in a text.
 pub fn find_in_text(text: &str) -> Option<&str> {
-    let mut first_start = text.len();
+    let mut earliest_start = text.len();
     let mut placeholder = None;
     for (opening, closing) in FORMS {
         let Some(start) = text.find(opening) else {
@@ -27,9 +27,9 @@ pub fn find_in_text(text: &str) -> Option<&str> {
         let Some(length) = text[start..].find(closing) else {
             continue;
         };
-        if start < first_start {
+        if start < earliest_start {
             let end = start + length + closing.len();
-            first_start = start;
+            earliest_start = start;
             placeholder = Some(&text[start..end]);
         }
     }
@@ -43,6 +43,7 @@ pub fn find_in_json(json: &Value) -> Option<Placeholder<'_>> {
     find_in_field("", json)
 }
 
+/// Searches a field's value, including all lists and objects inside it.
 fn find_in_field<'a>(field: &'a str, value: &'a Value) -> Option<Placeholder<'a>> {
     if field == "annotations" {
         // Annotations may contain the templates of other programs.
@@ -61,7 +62,8 @@ fn find_in_field<'a>(field: &'a str, value: &'a Value) -> Option<Placeholder<'a>
             return Some(placeholder);
         }
     }
-    for (inner_field, inner_value) in value.as_object().into_iter().flatten() {
+    let inner_fields = value.as_object()?;
+    for (inner_field, inner_value) in inner_fields {
         if let Some(placeholder) = find_in_field(inner_field, inner_value) {
             return Some(placeholder);
         }

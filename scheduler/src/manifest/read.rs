@@ -35,17 +35,7 @@ pub fn read_manifests(options: &RunOptions) -> Result<Vec<Manifest>, Error> {
     }
     let files = names_of_files.join(", ");
     let tests = take_tests(&mut objects, &options.jobs, &files)?;
-    let names_of_others = objects.iter().map(|object| &object["metadata"]["name"]);
-    let names_of_others = json!({"name": Vec::from_iter(names_of_others)});
-    let all_tests = json!(tests);
-    let placeholder = placeholder::find_in_json(&all_tests)
-        .or_else(|| placeholder::find_in_json(&names_of_others));
-    if let Some(placeholder) = placeholder {
-        return Err(Error::Usage(format!(
-            "{files} still contains the placeholder {} in {}: fill in the template first",
-            placeholder.text, placeholder.field
-        )));
-    }
+    refuse_placeholders(&tests, &objects, &files)?;
     for object in &mut objects {
         remove_fields_of_api_server(object);
         remove_duplicates(object);
@@ -59,6 +49,7 @@ pub fn read_manifests(options: &RunOptions) -> Result<Vec<Manifest>, Error> {
         undo_changes_of_run(&mut job)?;
         manifests.push(Manifest {
             job,
+            // The first manifest takes all of them, so that they are created only once.
             other_objects: mem::take(&mut objects),
             runners_in_clusters: Vec::new(),
             script_files: Vec::new(),
@@ -67,6 +58,27 @@ pub fn read_manifests(options: &RunOptions) -> Result<Vec<Manifest>, Error> {
     Ok(manifests)
 }
 
+/// Fails if the user forgot to fill in a placeholder of a template, such as `${TAG}`.
+///
+/// `files`: the names of the files, for the message.
+fn refuse_placeholders(tests: &[Value], other_objects: &[Value], files: &str) -> Result<(), Error> {
+    let mut parts_to_search = tests.to_vec();
+    for object in other_objects {
+        // Search only the name, because an object such as a ConfigMap may contain templates on purpose.
+        parts_to_search.push(json!({"name": object["metadata"]["name"]}));
+    }
+    for part in &parts_to_search {
+        if let Some(placeholder) = placeholder::find_in_json(part) {
+            return Err(Error::Usage(format!(
+                "{files} still contains the placeholder {} in {}: fill in the template first",
+                placeholder.text, placeholder.field
+            )));
+        }
+    }
+    Ok(())
+}
+
+/// Whether this is k6-operator's `TestRun`, whose old name is `K6`.
 fn is_test_run(test: &Value) -> bool {
     test["kind"] == "TestRun" || test["kind"] == "K6"
 }
@@ -80,14 +92,13 @@ fn make_job(test: &Value, options: &RunOptions) -> Result<Value, Error> {
         job_spec_from_test_run(test, name_of_test, options.runners.is_some())?
     } else if test["kind"] == "CronJob" {
         let template = &test["spec"]["jobTemplate"];
-        // Queues such as Kueue find the CronJob's Jobs by these labels and annotations.
+        // Copy the template's labels and annotations to the Job, because queues such as Kueue rely on them.
         for field in ["labels", "annotations"] {
-            for (name, value) in template["metadata"][field]
-                .as_object()
-                .into_iter()
-                .flatten()
-            {
-                metadata[field][name] = value.clone();
+            let Some(entries) = template["metadata"][field].as_object() else {
+                continue;
+            };
+            for (key, value) in entries {
+                metadata[field][key] = value.clone();
             }
         }
         template["spec"].clone()
@@ -98,7 +109,8 @@ fn make_job(test: &Value, options: &RunOptions) -> Result<Value, Error> {
     Ok(json!({"apiVersion": "batch/v1", "kind": "Job", "metadata": metadata, "spec": spec}))
 }
 
-/// Helm charts write `serviceAccountName: ""` if no account is set. Kubernetes treats that as none.
+/// Removes `serviceAccountName: ""`, which Helm charts write if no account is set. Like Kubernetes, this program should
+/// treat it as no account.
 fn remove_empty_accounts(job: &mut Value) {
     let Some(pod) = job
         .pointer_mut("/spec/template/spec")
@@ -143,7 +155,7 @@ fn remove_fields_of_api_server(object: &mut Value) {
             }
         }
     }
-    // A Job's selector contains the old Job's UID.
+    // An exported Job's selector contains its old UID. Kubernetes generates a new selector if there is none.
     if object["kind"] == "Job"
         && let Some(spec) = object["spec"].as_object_mut()
     {

@@ -16,15 +16,15 @@ use script_of_test_run::TestRunScript;
 /// know.
 ///
 /// - `name`: the TestRun's name.
-/// - `names_runners`: whether the user specified the number of runners with `--runners`.
+/// - `has_runners_option`: whether the user specified the number of runners with `--runners`.
 pub fn job_spec_from_test_run(
     test_run: &Value,
     name: &str,
-    names_runners: bool,
+    has_runners_option: bool,
 ) -> Result<Value, Error> {
     let spec = read_test_run(test_run)?.spec;
     check(
-        spec.parallelism.is_some() || names_runners,
+        spec.parallelism.is_some() || has_runners_option,
         "the TestRun lacks the field `spec.parallelism`, the number of runners",
     )?;
     check(
@@ -33,12 +33,14 @@ pub fn job_spec_from_test_run(
     )?;
     let script = TestRunScript::new(&spec.script)?;
 
+    // The container starts out with only `command` and `args`.
     let mut container = script.command(&spec);
     container["name"] = json!("k6");
     container["image"] = json!(K6_IMAGE);
     container["ports"] = json!(spec.ports);
     let mut pod = json!({"restartPolicy": "Never"});
     let mut pod_metadata = json!({});
+    // A TestRun's `runner` mixes fields of the container and of the pod. Move each to its place.
     for (field, value) in spec.runner {
         match field.as_str() {
             "env" | "envFrom" | "image" | "imagePullPolicy" | "resources" | "volumeMounts" => {
@@ -61,8 +63,8 @@ pub fn job_spec_from_test_run(
             | "tolerations"
             | "topologySpreadConstraints"
             | "volumes" => pod[field] = value,
-            // Not needed: `prepare.rs` mounts the service account's token where the agent needs it, and removes all
-            // probes.
+            // These are accepted but ignored. `run` later mounts the service account's token where the agent needs it,
+            // and removes all probes from the k6 container.
             "automountServiceAccountToken" | "disabled" | "livenessProbe" | "readinessProbe" => {}
             _ => {
                 return Err(Error::Usage(format!(
@@ -73,7 +75,7 @@ pub fn job_spec_from_test_run(
         }
     }
     check_types(&pod_metadata, &pod, &container)?;
-    // With k6-operator, each runner generates its share of the load.
+    // k6-operator divides the load among the runners, so do the same, as with `--split`.
     append(&mut container["env"], json!({"name": "TMINUS_SPLIT", "value": "true"}));
 
     complete_init_containers(&mut pod, &container);
@@ -86,17 +88,18 @@ pub fn job_spec_from_test_run(
     }
     append(&mut pod["containers"], container);
 
-    // Rules and queries find k6-operator's runners by these labels.
+    // k6-operator gives its runners these labels, and the user's network policies or dashboards may rely on them.
     for (label, value) in [("app", "k6"), ("k6_cr", name), ("runner", "true")] {
         pod_metadata["labels"][label] = json!(value);
     }
     if spec.separate {
+        // Put each runner on a node of its own.
         let runners = json!({"matchLabels": {"app": "k6", "runner": "true"}});
         let rule = json!([{"labelSelector": runners, "topologyKey": "kubernetes.io/hostname"}]);
         pod["affinity"]["podAntiAffinity"]["requiredDuringSchedulingIgnoredDuringExecution"] = rule;
     }
 
-    // `prepare.rs` sets `completions`, as for any Job.
+    // `run` sets `completions` later, as it does for every Job.
     let mut job_spec = json!({
         "parallelism": spec.parallelism,
         "template": {"metadata": pod_metadata, "spec": pod},
@@ -119,7 +122,7 @@ fn read_test_run(test_run: &Value) -> Result<TestRun, Error> {
     })
 }
 
-/// Fails if a field of the runners has a different type in Kubernetes.
+/// Fails if a value from the TestRun's `runner` has the wrong type for its field in a pod.
 fn check_types(metadata: &Value, pod: &Value, container: &Value) -> Result<(), Error> {
     let mut pod = pod.clone();
     pod["containers"] = json!([container]);
@@ -146,7 +149,8 @@ fn remove_nulls(value: &mut Value) {
 
 /// Adds fields that a TestRun's init containers can omit, but a Job's cannot.
 ///
-/// `k6`: the container that runs k6. PodSecurity requires its security context in each container.
+/// `k6`: the container that runs k6. Init containers inherit its pull policy and its security context, because
+/// PodSecurity checks every container of a pod.
 fn complete_init_containers(pod: &mut Value, k6: &Value) {
     for (number, init_container) in items_mut(pod, "initContainers").iter_mut().enumerate() {
         if init_container["name"].is_null() {

@@ -1,4 +1,4 @@
-//! The fields of a TestRun, as k6-operator defines them. Any other field is rejected by name.
+//! The fields of a TestRun, as k6-operator defines them. Any other field causes an error that names it.
 //!
 //! Fields with the type [`IgnoredAny`] are accepted, and change nothing here.
 
@@ -21,14 +21,15 @@ pub struct TestRun {
 pub struct Spec {
     pub script: Script,
     pub parallelism: Option<i32>,
-    /// k6's arguments as exact words. An empty list counts as none.
+    /// k6's arguments, one per item.
     pub args: Vec<String>,
-    /// k6's arguments as one text, which only counts without `args`.
+    /// k6's arguments in a single string. Ignored unless `args` is empty.
     pub arguments: String,
     pub ports: Vec<Value>,
     /// Whether each runner gets a node of its own.
     pub separate: bool,
     pub cleanup: Cleanup,
+    /// Settings for the runners' pods and their k6 container, such as `image` and `nodeSelector`.
     pub runner: Map<String, Value>,
     /// Grafana Cloud sets these two for tests that it starts.
     pub test_run_id: Option<Value>,
@@ -36,7 +37,7 @@ pub struct Spec {
     // For the pods that check the script and start the runners. tminus needs no such pods.
     initializer: IgnoredAny,
     starter: IgnoredAny,
-    // tminus-agent controls these itself.
+    // k6's flags `--paused` and `--quiet`. They do not apply here, because tminus-agent controls how k6 is started.
     paused: IgnoredAny,
     quiet: IgnoredAny,
     // For Istio's sidecar, which would keep the pods running. tminus does not wait for sidecars.

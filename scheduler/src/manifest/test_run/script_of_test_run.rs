@@ -27,7 +27,7 @@ impl TestRunScript {
         let Script { volume_claim: claim, config_map, local_file } = script;
         if !claim.name.is_empty() {
             let file = non_empty(&claim.file).unwrap_or(DEFAULT_FILE);
-            // An absolute path also specifies where to mount the volume.
+            // As in k6-operator, `/data/load.js` mounts the volume at `/data`. A relative path uses the default.
             let (folder, file) = match file.rsplit_once('/') {
                 Some((folder, name)) if folder.starts_with('/') => (folder, name),
                 _ => (DEFAULT_FOLDER, file),
@@ -38,7 +38,8 @@ impl TestRunScript {
         if !config_map.name.is_empty() {
             let file = non_empty(&config_map.file).unwrap_or(DEFAULT_FILE);
             let source = json!({"configMap": {"name": config_map.name}});
-            return Ok(Self::in_volume(&source, DEFAULT_FOLDER, file, true));
+            let is_read_only = true;
+            return Ok(Self::in_volume(&source, DEFAULT_FOLDER, file, is_read_only));
         }
         let mistake = "the TestRun lacks its script: set `spec.script.configMap.name`, `spec.script.volumeClaim.name` or \
                        `spec.script.localFile`";
@@ -61,10 +62,11 @@ impl TestRunScript {
     /// `spec`: the TestRun's spec.
     pub fn command(&self, spec: &Spec) -> Value {
         let text = &spec.arguments;
+        let is_script_in_image = self.volume_and_mount.is_none();
         let mut arguments = vec!["run"];
         if !spec.args.is_empty() {
             arguments.extend(spec.args.iter().map(String::as_str));
-        } else if self.volume_and_mount.is_none() && text.contains(is_special_in_shell) {
+        } else if is_script_in_image && text.contains(is_special_in_shell) {
             // If the script is in the image, k6-operator passes the text to a shell, so that quotes and `$NAME` work.
             let command = format!("exec k6 run {text} {}", self.path);
             return json!({"command": ["sh", "-c", command]});
