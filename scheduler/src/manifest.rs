@@ -55,7 +55,7 @@ pub struct Manifest {
     job: Value,
     /// The other objects in the user's files, such as a ConfigMap with the script.
     other_objects: Vec<Value>,
-    /// The number of runners in each cluster, in the order of the clusters.
+    /// The number of runners in each cluster, in the order of the clusters' names. `set_runners` fills it in.
     runners_in_clusters: Vec<usize>,
     /// The files that the pods get from this machine: the user's script, then the files that it needs. Empty if the
     /// user provides a manifest.
@@ -89,17 +89,24 @@ impl Manifest {
         }
         set_runners(&mut manifests, options)?;
         for manifest in &mut manifests {
-            if let Some(name) = &options.name
-                && let Some(metadata) = manifest.job["metadata"].as_object_mut()
-            {
-                metadata.insert("name".to_owned(), json!(name));
-                // Otherwise, `--history` would identify the test by `generateName`.
-                metadata.remove("generateName");
+            if let Some(name) = &options.name {
+                manifest.rename(name);
             }
-            let name = job_objects::name_of_run(manifest.name(), manifest.runners()?);
-            manifest.job["metadata"]["name"] = json!(name);
+            // Each pod's host name is the Job's name plus the pod's index. So the name loses its dots, and is shortened
+            // if the host name of the last runner would be too long.
+            let valid_name = job_objects::name_of_run(manifest.name(), manifest.runners()?);
+            manifest.job["metadata"]["name"] = json!(valid_name);
         }
         Ok(manifests)
+    }
+
+    /// Gives the Job the name from `--name`.
+    fn rename(&mut self, name: &str) {
+        if let Some(metadata) = self.job["metadata"].as_object_mut() {
+            metadata.insert("name".to_owned(), json!(name));
+            // `--history` finds a test's earlier runs by `generateName` if there is one, and would ignore the new name.
+            metadata.remove("generateName");
+        }
     }
 
     /// The files that are sent with the script.
@@ -110,12 +117,14 @@ impl Manifest {
         }
     }
 
-    /// The limits of each pod that runs a script, such as `cpu=2,memory=2Gi`.
+    /// The resource limits in a Job that was created for a script, such as `cpu=2,memory=2Gi`. Its first container runs
+    /// k6.
     pub fn limits_of_script(&self) -> String {
         resources::limits_text(&self.job["spec"]["template"]["spec"]["containers"][0])
     }
 
-    /// Whether tminus-agent is in the Job's images, according to the manifest.
+    /// Whether the Job's images seem to contain tminus-agent: a container sets the agent's variable `TMINUS_RUN`, or an
+    /// image is named like `tminus-k6`.
     pub fn has_agent(&self) -> Result<bool, Error> {
         let job = self.typed_job()?;
         for container in job_objects::containers_of_job(&job) {
@@ -132,9 +141,9 @@ impl Manifest {
         Ok(job_objects::pods_at_once(&self.typed_job()?))
     }
 
-    /// The stages of the load test, in the order in which a pod runs them.
+    /// The test stages: any warm-ups, then the main test.
     ///
-    /// Fails if the Job's pods are not runners yet, or if their containers cannot take part in a load test.
+    /// Call `turn_pods_into_runners` first. Fails if the Job's containers cannot take part in a load test.
     pub fn stages(&self) -> Result<Vec<StageName>, Error> {
         job_objects::stages(&self.typed_job()?)
     }
@@ -148,7 +157,7 @@ impl Manifest {
 
     /// Fails if the Job's runners cannot run one test together with those of another script.
     pub fn check_beside_others(&self) -> Result<(), Error> {
-        // `for_clusters` checks what several clusters need.
+        // This check is only about several scripts. `for_clusters` repeats it if there are several clusters.
         let are_several_clusters = false;
         job_objects::check_for_several_jobs(&self.typed_job()?, are_several_clusters)
     }
@@ -170,19 +179,22 @@ impl Manifest {
 
 /// Sets how many runners each load test has in each cluster.
 fn set_runners(manifests: &mut [Manifest], options: &RunOptions) -> Result<(), Error> {
-    let mut by_manifest = Vec::new();
+    // Each Job's own number of runners applies unless the user specifies `--runners`.
+    let mut default_counts = Vec::new();
     for manifest in manifests.iter() {
-        by_manifest.push((manifest.name(), manifest.runners()?));
+        default_counts.push((manifest.name(), manifest.runners()?));
     }
-    let counts = options.count_runners(&by_manifest)?;
-    for (manifest, counts) in manifests.iter_mut().zip(counts) {
-        if options.runners.is_some() || counts.len() > 1 {
-            let runners: usize = counts.iter().sum();
-            // Set both, because the number of pods that run at once is the lower one.
+    let counts_of_all_jobs = options.count_runners(&default_counts)?;
+    for (manifest, runners_in_clusters) in manifests.iter_mut().zip(counts_of_all_jobs) {
+        let are_several_clusters = runners_in_clusters.len() > 1;
+        if options.runners.is_some() || are_several_clusters {
+            // The Job gets the total for now. `for_clusters` later divides it into one Job per cluster.
+            let runners: usize = runners_in_clusters.iter().sum();
+            // Set both fields, because the lower one decides how many pods run at once.
             manifest.job["spec"]["parallelism"] = json!(runners);
             manifest.job["spec"]["completions"] = json!(runners);
         }
-        manifest.runners_in_clusters = counts;
+        manifest.runners_in_clusters = runners_in_clusters;
     }
     Ok(())
 }

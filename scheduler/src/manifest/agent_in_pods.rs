@@ -1,7 +1,10 @@
 //! Puts tminus-agent into the pods of a Job whose images do not contain it.
 //!
-//! An init container unpacks the agent. In each container that runs k6, the agent is named `k6` and is in the first
-//! directory of the PATH. So the command `k6` starts the agent, which then starts the real k6.
+//! The agent and the script's files arrive as a compressed archive, the [`Package`], which is split into parts that
+//! fit into ConfigMaps. An init container joins and unpacks them.
+//!
+//! Each container that runs k6 mounts the agent as `/usr/local/sbin/k6` ([`AGENT_MOUNT`]), which comes first on the
+//! PATH. So the command `k6` starts the agent, which then starts the real k6.
 
 use serde_json::{Value, json};
 use tracing::warn;
@@ -18,12 +21,15 @@ const POD_FOLDER: &str = "/tminus";
 pub const FILES_FOLDER: &str = "/tminus/files";
 /// The init container's directory for the parts of the packed archive.
 const PARTS_FOLDER: &str = "/tminus-parts";
-/// The init container's script. It joins and unpacks the parts, and checks that the agent runs on this node: as a test,
-/// the agent starts `true` instead of k6.
+/// The init container's shell script:
 ///
-/// The script waits up to two minutes for the parts, because a busy cluster may deliver them late. While there are
-/// none, `$1` is the text `/tminus-parts/*`, which is not a file. The agent `any` is for all nodes, because its
-/// architecture is unknown.
+/// 1. It waits up to two minutes for all `$PARTS` parts, because a busy cluster may deliver them late. `set --` makes
+///    the files its arguments, so `$#` is their number. `-e "$1"` is false if the `*` matches no file yet.
+/// 2. It joins the parts, verifies the checksum, and unpacks the archive.
+/// 3. It picks the agent for this node's architecture, or else `any`, an agent whose architecture is unknown.
+/// 4. It checks that this agent works on the node, by having it start `true` instead of k6.
+///
+/// It exits with 126 if a step fails, as a shell does for a command that it cannot execute.
 const UNPACK: &str = r#"
 tries=0
 until set -- /tminus-parts/*; { [ -e "$1" ] && [ $# = "$PARTS" ]; } || [ $tries = 40 ]; do
@@ -64,7 +70,9 @@ pub fn replace_k6_by_agent(container: &PodContainer, json: &mut Value) -> Result
     // The agent cannot take k6's place if k6 is started by a path or another name. So `nice /opt/my-k6 run` becomes
     // `nice AGENT -- /opt/my-k6 run`.
     let command = container.command();
-    if runs_k6_itself(&command) && command.words[command.program] != "k6" {
+    let program = &command.words[command.program];
+    if runs_k6_itself(&command) && program != "k6" {
+        // The field is `command` or `args`, whichever contains the program.
         let (field, position) = container.place_of_word(command.program);
         insert(&mut json[field], position, [json!(AGENT_MOUNT), json!("--")]);
     }
@@ -80,6 +88,7 @@ fn check_shell(container: &PodContainer) -> Result<(), Error> {
         programs.extend(k6_in_shell(&word.to_string_lossy()));
     }
     for program in &programs {
+        // The shell does not look up a path on the PATH, so it would bypass the agent.
         if program.contains('/') {
             return Err(Error::Usage(format!(
                 "the shell of the container {name} runs {program}: write `k6`, so that tminus-agent can start it"
@@ -108,7 +117,8 @@ pub fn add_unpacking(pod: &mut Value, first_container: &PodContainer, package: &
         "terminationMessagePolicy": "FallbackToLogsOnError",
         "volumeMounts": [{"name": "tminus-parts", "mountPath": PARTS_FOLDER}, {"name": "tminus", "mountPath": POD_FOLDER}],
     });
-    // The node needs this container's image anyway, and the cluster allows its limits and its security context.
+    // Copy the k6 container's settings: the node pulls that image anyway, and if the cluster's policies accept these
+    // settings in one container, they accept them in this one too.
     let container = pod
         .pointer(&first_container.json_pointer())
         .expect("the container was found in this pod");

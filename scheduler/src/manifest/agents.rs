@@ -17,7 +17,7 @@ use crate::place::cluster;
 use crate::place::machine::agent_program;
 
 /// How long to wait for the API server to list the nodes.
-const NODES_WITHIN: Duration = Duration::from_secs(5);
+const LIST_NODES_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// A node architecture for which tminus-agent is released.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -75,25 +75,27 @@ impl Manifest {
             return Ok(vec![agent_of_this_machine?]);
         }
         let mut agents = Vec::new();
-        let mut mistake = None;
+        let mut error_of_this_machine = None;
         match agent_of_this_machine {
             Ok(agent) => agents.push(agent),
-            Err(error) => mistake = Some(error),
+            Err(error) => error_of_this_machine = Some(error),
         }
         for architecture in Architecture::ALL {
-            let is_known = |agent: &Agent| agent.architecture == Some(architecture);
-            if !agents.iter().any(is_known)
-                && let Ok(agent) = read_agent(path_beside_this_program(architecture))
-            {
+            let is_covered = agents
+                .iter()
+                .any(|agent| agent.architecture == Some(architecture));
+            // The agents for other architectures are optional, so a missing file is not an error.
+            if !is_covered && let Ok(agent) = read_agent(path_beside_this_program(architecture)) {
                 agents.push(agent);
             }
         }
-        // A release for macOS contains agents for the nodes, but none for this machine.
+        // Fail only if there is no agent at all. A release for macOS has agents for the nodes, but none for macOS.
         if agents.is_empty()
-            && let Some(mistake) = mistake
+            && let Some(error) = error_of_this_machine
         {
-            return Err(mistake);
+            return Err(error);
         }
+        // Each agent adds megabytes to the upload, so leave out those that no node needs.
         if agents.len() > 1 {
             let needed = self.architectures_of_nodes(options).await;
             agents.retain(|agent| match agent.architecture {
@@ -108,16 +110,19 @@ impl Manifest {
     /// later. All architectures if none can be determined.
     async fn architectures_of_nodes(&self, options: &RunOptions) -> Vec<Architecture> {
         let mut clients = Vec::new();
+        // Errors are ignored here, because `run` reports a wrong `--context` or kubeconfig before it creates the Job.
         for cluster in options.clusters.each().unwrap_or_default() {
             match cluster::client(&cluster).await {
                 Ok(client) => clients.push(client),
                 Err(_) => return Architecture::ALL.to_vec(),
             }
         }
-        let pod = self.job["spec"]["template"]["spec"].to_string();
+        // Search the whole pod as text, because a node selector, an affinity or a toleration can name an architecture.
+        let pod_as_text = self.job["spec"]["template"]["spec"].to_string();
         let mut architectures = Vec::new();
         for architecture in Architecture::ALL {
-            let mut is_needed = pod.contains(&format!("\"{}\"", architecture.name()));
+            let quoted_name = format!("\"{}\"", architecture.name());
+            let mut is_needed = pod_as_text.contains(&quoted_name);
             for client in &clients {
                 is_needed = is_needed || may_have_nodes(client, architecture).await;
             }
@@ -133,21 +138,21 @@ impl Manifest {
     }
 }
 
-/// Whether a cluster has nodes with this architecture. Also true if the user is not allowed to list its nodes.
+/// Whether a cluster has nodes with this architecture. Also true if its nodes cannot be listed.
 async fn may_have_nodes(client: &Client, architecture: Architecture) -> bool {
     let nodes = Api::<Node>::all(client.clone());
     let label = format!("kubernetes.io/arch={}", architecture.name());
     let first_node = ListParams::default().labels(&label).limit(1);
-    match timeout(NODES_WITHIN, nodes.list_metadata(&first_node)).await {
+    match timeout(LIST_NODES_TIMEOUT, nodes.list_metadata(&first_node)).await {
         Ok(Ok(list)) => !list.items.is_empty(),
         Ok(Err(_refused)) => true,
         Err(_too_late) => true,
     }
 }
 
-/// `tminus-agent-arm64`, for instance.
+/// Where a release keeps the agent for an architecture: next to `tminus`, with a name such as `tminus-agent-arm64`.
 fn path_beside_this_program(architecture: Architecture) -> PathBuf {
-    // If this program is a kubectl plugin, kubectl starts it through a link.
+    // Resolve links, because kubectl starts this program through one if it is installed as a plugin.
     let this_program = env::current_exe()
         .and_then(fs::canonicalize)
         .unwrap_or_default();

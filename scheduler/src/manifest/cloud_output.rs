@@ -27,6 +27,7 @@ fn sends_to_cloud(container: &PodContainer) -> bool {
     if !starts_k6_in_shell(&command) {
         return command.values("out").into_iter().any(is_cloud);
     }
+    // The shell's whole script is one word of the command, so search its text for the flag.
     let spellings = ["--out cloud", "--out=cloud", "-o cloud", "-o=cloud", "-ocloud"];
     command.words.iter().any(|word| {
         let text = word.to_string_lossy();

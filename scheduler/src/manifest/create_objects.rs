@@ -1,4 +1,5 @@
-//! Creates the objects of a load test in a cluster.
+//! Creates the objects of a load test in a cluster: the Job, the user's other objects, and the [`Package`], a set of
+//! ConfigMaps that brings tminus-agent and the script's files into the pods.
 
 use std::time::Duration;
 
@@ -29,8 +30,10 @@ use crate::place::job_objects;
 pub(super) const DELETED_WITHIN: Duration = Duration::from_secs(10);
 
 impl Manifest {
-    /// Fails if an object names a different namespace than `-n`, like `kubectl apply`. This needs the API server,
-    /// because only it knows which objects belong to no namespace, whatever they name.
+    /// Fails if an object names a different namespace than `-n`, like `kubectl apply`. Cluster-scoped objects are
+    /// exempt, and only the API server knows which kinds those are.
+    ///
+    /// `by_user`: the namespace from `-n`.
     pub async fn check_namespaces(&self, client: &Client, by_user: &str) -> Result<(), Error> {
         for object in &self.other_objects {
             let Err(mistake) = check_namespace(object, by_user) else {
@@ -39,7 +42,7 @@ impl Manifest {
             match find_resource(client, &read_object(object)?).await {
                 Ok((_resource, Scope::Namespaced)) => return Err(mistake),
                 Ok((_resource, Scope::Cluster)) => {}
-                // `create` skips this object.
+                // The cluster does not know this kind, so the object will not be created anyway.
                 Err(Error::UnknownKind { .. }) => {}
                 Err(error) => return Err(error),
             }
@@ -64,7 +67,8 @@ impl Manifest {
                 Err(error @ Error::UnknownKind { .. }) => {
                     warn_once(format!("{error}. The test runs without this object"));
                 }
-                applied => applied?,
+                Err(error) => return Err(error),
+                Ok(()) => {}
             }
         }
         self.grant_rights(client).await?;
@@ -84,8 +88,8 @@ impl Manifest {
             return created;
         }
 
-        // Create the Job before the package, because the Job owns it. Suspend the Job until the package is stored, so
-        // that it creates no pods before.
+        // Create the Job first, because the package's ConfigMaps need its UID to name it as their owner. Keep it
+        // suspended until they exist, so that no pod starts without them.
         job["spec"]["suspend"] = json!(true);
         self.create_job(client, place, &job).await?;
         if let Err(error) = self.resume_with_package(client, package).await {
@@ -105,9 +109,11 @@ impl Manifest {
         let Err(error) = apply(client, job).await else {
             return Ok(());
         };
-        // The old Job was deleted. If one exists again, another `run` was faster, and its Job cannot be changed.
+        // `run` has already deleted any old Job with this name. If there is one now, a concurrent `run` created it, and
+        // the API server rejected this Job as an invalid change to that one.
         let jobs = Api::<Job>::default_namespaced(client.clone());
-        if let Error::Usage(_) = error
+        let is_rejected_as_invalid = matches!(error, Error::Usage(_));
+        if is_rejected_as_invalid
             && let Ok(Some(job_of_other_run)) = retry_while_busy(|| jobs.get_opt(self.name())).await
         {
             return Err(still_runs(&job_of_other_run, place));
@@ -127,17 +133,17 @@ impl Manifest {
         package.store(client, &self.typed_job()?).await?;
         self.create_job(client, place, job).await?;
 
-        // The package is deleted at the end of the run, or with the Job if this program is killed first.
+        // Make the Job the owner of the package, so that Kubernetes cleans up if this program is killed. Errors are
+        // ignored, because this program normally deletes the package itself at the end of the run.
         let jobs = Api::<Job>::default_namespaced(client.clone());
         let Ok(created_job) = retry_while_busy(|| jobs.get(self.name())).await else {
             return Ok(());
         };
-        let change = json!({"metadata": {"ownerReferences": [created_job.owner_ref(&())]}});
-        let change = Patch::Merge(change);
+        let owner = created_job.owner_ref(&());
+        let change = Patch::Merge(json!({"metadata": {"ownerReferences": [owner]}}));
         let maps = Api::<ConfigMap>::default_namespaced(client.clone());
         let options = PatchParams::default();
         for (name, _content) in package.parts() {
-            // A cluster may forbid that.
             let _ = retry_while_busy(|| maps.patch(&name, &options, &change)).await;
         }
         Ok(())
@@ -149,7 +155,7 @@ impl Manifest {
         let job = retry_while_busy(|| jobs.get(self.name())).await?;
         package.store(client, &job).await?;
         if job_objects::queue(&job).is_some() {
-            // The cluster put the Job into its default queue, which resumes it.
+            // The manifest named no queue, but Kueue put the Job into a default one. Only Kueue may resume it now.
             return Ok(());
         }
         let change = Patch::Merge(json!({"spec": {"suspend": false}}));
@@ -168,7 +174,7 @@ impl Manifest {
     }
 }
 
-/// Whether something other than this program lets the Job create its pods.
+/// Whether a queue or the user decides when the Job starts, so that this program must not resume it.
 fn is_started_by_others(job: &Job) -> bool {
     job_objects::is_suspended(job) || job_objects::queue(job).is_some()
 }
@@ -177,15 +183,18 @@ fn is_started_by_others(job: &Job) -> bool {
 pub(super) async fn apply(client: &Client, object: &Value) -> Result<(), Error> {
     let mut object = read_object(object)?;
     let (resource, scope) = find_resource(client, &object).await?;
-    let namespace = object.namespace().filter(|name| !name.is_empty());
-    let namespace = namespace.as_deref().unwrap_or(client.default_namespace());
+    let own_namespace = object.namespace().filter(|name| !name.is_empty());
+    let namespace = own_namespace
+        .as_deref()
+        .unwrap_or(client.default_namespace());
     let objects: Api<DynamicObject> = match scope {
         Scope::Cluster => Api::all_with(client.clone(), &resource),
         Scope::Namespaced => Api::namespaced_with(client.clone(), namespace, &resource),
     };
+    // Without this step, fields from an earlier `kubectl apply` would stay even if the manifest no longer has them.
     take_over_fields(&objects, &mut object).await?;
 
-    // With `force`, the API server also changes fields that another program set.
+    // `OWNER` is the field manager's name. With `force`, the API server also changes fields that another manager set.
     let mut options = PatchParams::apply(OWNER).force();
     // With `Strict`, it rejects unknown fields.
     options.field_validation = Some(ValidationDirective::Strict);

@@ -1,8 +1,8 @@
 //! Prepares an object in the cluster so that an apply removes fields that are no longer in the manifest.
 //!
-//! The API server records an owner for each field: the program that set it. An apply removes only its own owner's
-//! fields. If the user applied the manifest before with `kubectl` or an older version of this program, the fields have
-//! other owners. So before an apply, all fields from earlier applies get the same owner.
+//! In `managedFields`, the API server records the owner of each field: the field manager that set it. A server-side
+//! apply removes only fields that its own manager owns. Fields from a client-side `kubectl apply`, or from an older
+//! version of this program, have other owners. So this module first transfers them to [`OWNER`].
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{FieldsV1, ManagedFieldsEntry};
 use kube::api::{DynamicObject, Patch, PatchParams};
@@ -35,15 +35,14 @@ pub async fn take_over_fields(
             Err(kube::Error::Api(status)) if status.is_forbidden() => return Ok(()),
             Err(error) => return Err(error),
         };
-        // An object has this annotation only if the user runs `kubectl apply` without `--server-side`, which needs a
-        // current one.
+        // This annotation shows that the user also runs a client-side `kubectl apply`, which needs it to be up to date.
         if existing.annotations().contains_key(LAST_APPLIED) {
             add_last_applied(new_object);
         }
         let Some(owners) = with_common_owner(existing.managed_fields()) else {
             return Ok(());
         };
-        // If someone has changed the object since, the API server reports a conflict because of this version.
+        // With the version in the patch, the API server reports a conflict if the object changed after it was read.
         let version = existing.resource_version();
         let change = json!({"metadata": {"managedFields": owners, "resourceVersion": version}});
         let patch = Patch::Merge(change);
@@ -104,12 +103,12 @@ fn is_of_earlier_apply(entry: &ManagedFieldsEntry) -> bool {
     if entry.operation.as_deref() == Some("Apply") {
         return entry.manager.as_deref() == Some(OWNER_UNTIL_0_4);
     }
-    // For the API server, `kubectl apply` without `--server-side` is an update, not an apply. The annotation
-    // `LAST_APPLIED` identifies it, because other updates do not set it. In the list of owners, field names start with
-    // `f:`.
+    // The API server records a client-side `kubectl apply` as an ordinary update. It is the only update that sets the
+    // annotation `LAST_APPLIED`.
     let Some(FieldsV1(fields)) = &entry.fields_v1 else {
         return false;
     };
+    // In `managedFields`, each field name has the prefix `f:`.
     let annotation = &fields["f:metadata"]["f:annotations"][format!("f:{LAST_APPLIED}")];
     !annotation.is_null()
 }
@@ -124,11 +123,11 @@ fn add_fields(owner: &mut ManagedFieldsEntry, new_fields: Option<FieldsV1>) {
     }
 }
 
-/// Adds a tree of fields, such as `{"f:data": {"f:URL": {}}}`, to another tree.
+/// Adds a tree of fields, such as `{"f:data": {"f:URL": {}}}`, to another tree. The leaves are always `{}`.
 fn merge(fields: &mut Value, new_fields: Value) {
     if let Value::Object(new_fields) = new_fields {
         for (name, inner_fields) in new_fields {
-            // `&mut fields[name]` creates a missing field as null, which means `{}` to the API server.
+            // Indexing inserts a missing field as null. A new leaf stays null, which the API server treats like `{}`.
             merge(&mut fields[name], inner_fields);
         }
     }

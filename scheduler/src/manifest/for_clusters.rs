@@ -10,8 +10,8 @@ use crate::place::job_objects::{self, FIRST_INDEX};
 impl Manifest {
     /// Returns a manifest for each cluster, in the order of the clusters' names. Call `turn_pods_into_runners` first.
     ///
-    /// `brings_agent`: whether `run` ships the agent. An agent in the user's images may be older, and not know the
-    /// variable `TMINUS_FIRST_INDEX`.
+    /// `brings_agent`: whether `run` ships the agent. Only then are the runners numbered across all clusters, because
+    /// an agent in the user's images may be too old for that.
     pub fn for_clusters(&self, brings_agent: bool) -> Result<Vec<Self>, Error> {
         if self.is_for_one_cluster() {
             return Ok(vec![self.clone()]);
@@ -25,9 +25,9 @@ impl Manifest {
             if brings_agent {
                 manifest.number_runners_from(first_index)?;
             }
-            // This fails if each runner should generate part of the load (`--split`), but the agents in the user's
-            // images do not get the variable `TMINUS_FIRST_INDEX`.
-            job_objects::check_for_several_jobs(&manifest.typed_job()?, true)?;
+            // Reject what cannot work across clusters, such as `--split` if each cluster numbers its runners from 0.
+            let are_several_clusters = true;
+            job_objects::check_for_several_jobs(&manifest.typed_job()?, are_several_clusters)?;
             first_index += number_of_runners;
             manifests.push(manifest);
         }

@@ -52,15 +52,16 @@ impl Manifest {
         for mut object in rights(namespace, account) {
             let name = object["metadata"]["name"].as_str().unwrap_or_default();
             let kind_and_name = format!("{} {name}", object["kind"].as_str().unwrap_or_default());
-            // The objects with other names are for pipelines. An administrator creates them with `tminus setup`.
+            // The runners' objects are all named `tminus-agent…`. The others are for pipelines, and an administrator
+            // creates them with `tminus setup`.
             let is_for_runners = name.starts_with(AGENT_ACCOUNT);
-            let may_be_missing = if object["kind"] == "Role" {
-                !has_role
+            let exists = if object["kind"] == "Role" {
+                has_role
             } else {
-                // The binding and the service account are created together.
-                !has_binding
+                // If the binding exists, so does the service account, because they are created together.
+                has_binding
             };
-            if !is_for_runners || !may_be_missing {
+            if !is_for_runners || exists {
                 continue;
             }
             if object["kind"] == "ServiceAccount" {
@@ -73,7 +74,8 @@ impl Manifest {
             }
             match apply(client, &object).await {
                 Ok(()) => applied.push(kind_and_name),
-                // The user is not allowed to change the Role, which is probably up to date.
+                // If the binding exists, only the Role is applied. The user may not change it, so assume that the
+                // administrator who created the binding keeps the Role up to date.
                 Err(Error::Refused(_)) if has_binding => {}
                 Err(Error::Refused(why)) => return Err(no_rights(why)),
                 Err(error) => return Err(error),
@@ -89,8 +91,8 @@ impl Manifest {
     }
 }
 
-/// Whether the runners' Role exists, and does not come from an older version. It then stays as it is, because an
-/// administrator may have tightened it.
+/// Whether the runners' Role exists, and does not come from an older version of tminus. Such a Role must not be
+/// overwritten, because an administrator may have tightened it.
 async fn has_current_role(client: &Client) -> bool {
     let roles = Api::<Role>::default_namespaced(client.clone());
     match retry_while_busy(|| roles.get_opt(AGENT_ACCOUNT)).await {

@@ -15,7 +15,7 @@ use crate::place::cluster::notices_for_main_load;
 use crate::place::job_objects;
 use crate::progress_line::with_signs_of_life;
 
-const LOOK_AGAIN_AFTER: Duration = Duration::from_millis(500);
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// How long Kubernetes may take to mark a Job as complete after its last pod finished.
 const COMPLETE_WITHIN: Duration = Duration::from_secs(5);
 /// How long a deleted Job may take to disappear. It stays until its pods have stopped.
@@ -33,8 +33,11 @@ impl Manifest {
         replace: bool,
     ) -> Result<(), Error> {
         let name = self.name();
-        let waiting = || format!("still waiting for the pods of the old Job {name} to finish");
-        with_signs_of_life(self.try_to_delete_old_job(client, place, replace), waiting).await
+        let deletion = self.try_to_delete_old_job(client, place, replace);
+        // This line is printed now and then if the deletion takes long.
+        let progress_line =
+            || format!("still waiting for the pods of the old Job {name} to finish");
+        with_signs_of_life(deletion, progress_line).await
     }
 
     async fn try_to_delete_old_job(
@@ -61,10 +64,11 @@ impl Manifest {
                 if may_be_deleted {
                     delete(&job, &jobs).await?;
                 } else if found_at.elapsed() > COMPLETE_WITHIN {
+                    // If the Job had only just finished, Kubernetes would have marked it as complete by now.
                     return Err(still_runs(&job, place));
                 }
             }
-            sleep(LOOK_AGAIN_AFTER).await;
+            sleep(POLL_INTERVAL).await;
             old_job = retry_while_busy(|| jobs.get_opt(name)).await?;
         }
         Ok(())
@@ -74,6 +78,7 @@ impl Manifest {
 /// The error if a Job with the same name is still running. `place`: the options that select its cluster.
 pub fn still_runs(job: &Job, place: &ClusterOptions) -> Error {
     let name = job.name_any();
+    // Such as ` -n load-test --context eu`, with a leading space.
     let options = job_objects::options_to_find(job, place);
     Error::Usage(format!(
         "the Job {name} is still running: follow it with `tminus start --job {name}{options} --wait`, stop it with \
@@ -83,13 +88,15 @@ pub fn still_runs(job: &Job, place: &ClusterOptions) -> Error {
 
 /// Whether a Job's run finished or was aborted. Its pods may still exist, for example if a sidecar never exits.
 async fn is_run_over(job: &Job, client: &Client) -> kube::Result<bool> {
-    let published = notices_for_main_load(client, job).await?;
-    Ok(published.is_over || published.abort.is_some())
+    // `tminus` announces the end of a run, or its abort, in messages to the runners, which stay in the cluster.
+    let messages = notices_for_main_load(client, job).await?;
+    Ok(messages.is_over || messages.abort.is_some())
 }
 
 /// Deletes a Job with its pods.
 async fn delete(job: &Job, jobs: &Api<Job>) -> kube::Result<()> {
-    // If another pipeline has replaced the Job by now, the API server answers with a conflict.
+    // Another pipeline may have replaced the Job by now. The UID protects the new one: the API server then answers with
+    // a conflict, which means that the old Job is gone.
     let only_this_job = Preconditions { uid: job.uid(), resource_version: None };
     let options = DeleteParams::foreground().preconditions(only_this_job);
     let name = job.name_any();

@@ -14,7 +14,7 @@ use crate::guessed_k6::runs_k6_itself;
 use crate::place::job_objects::{self, PodContainer};
 
 impl Manifest {
-    /// Changes the containers that run k6.
+    /// Applies options such as `--image`, `-e` and k6's flags to each test stage: the warm-ups and the main test.
     pub(super) fn add_user_options(&mut self, options: &RunOptions) -> Result<(), Error> {
         let variables = variables_from_options(options);
         let job = self.typed_job()?;
@@ -27,8 +27,9 @@ impl Manifest {
             for variable in &variables {
                 override_variable(container, variable);
             }
-            if !options.scripts.is_empty() {
-                // `make_manifest` has already applied the other options to the Job that it created for the script.
+            let is_job_for_script = !options.scripts.is_empty();
+            if is_job_for_script {
+                // This program created the Job, and has already built the options below into it.
                 continue;
             }
             if let Some(image) = &options.image {
@@ -70,7 +71,7 @@ fn variables_from_options(options: &RunOptions) -> Vec<Value> {
     variables
 }
 
-/// `json`: the same container in the manifest.
+/// Passes more flags to a container's k6. `json`: the same container in the manifest, which is changed.
 fn add_flags_for_k6(container: &PodContainer, json: &mut Value, flags: Vec<String>) {
     if flags.is_empty() {
         return;
@@ -78,11 +79,12 @@ fn add_flags_for_k6(container: &PodContainer, json: &mut Value, flags: Vec<Strin
     let command = container.command();
     if !runs_k6_itself(&command) {
         // A shell, the image or a program such as `npm` starts k6, so k6's arguments are unknown here. The agent, which
-        // is started in place of k6, adds the flags.
-        let flags = json!(flags).to_string();
-        append(&mut json["env"], json!({"name": ADDED_FLAGS, "value": escape(&flags)}));
+        // is started in place of k6, reads the flags from an environment variable and adds them.
+        let flags_as_json = json!(flags).to_string();
+        append(&mut json["env"], json!({"name": ADDED_FLAGS, "value": escape(&flags_as_json)}));
         return;
     }
+    // The field is `command` or `args`, whichever contains k6's last flag.
     let (field, position) = container.place_of_word(command.position_for_flags());
     insert(&mut json[field], position, flags.iter().map(|flag| json!(escape(flag))));
 }

@@ -11,11 +11,11 @@ use super::agents::{Agent, Architecture};
 use super::{Manifest, random_suffix};
 use crate::error::{Error, on_file};
 
-/// The size of a part in bytes. A ConfigMap can hold 1 MiB, but this program considers a connection dead after 12 s
-/// without an answer. With an uplink of 700 kbit/s, a part of this size takes 7 s.
+/// How many bytes of the archive go into one ConfigMap. It could hold 1 MiB, but each upload must finish before this
+/// program's 12 s timeout. On a slow uplink of 700 kbit/s, a part of this size takes 7 s.
 const PART_SIZE: usize = 450_000;
 /// The maximum number of parts. Kubernetes stores them in etcd, which is small.
-const MOST_PARTS: usize = 40;
+const MAX_PARTS: usize = 40;
 
 /// A release's agent is much smaller than this. A larger one is a debug build.
 const LARGEST_AGENT: usize = 20_000_000;
@@ -31,8 +31,8 @@ pub struct Package {
     /// The prefix of the ConfigMaps' names.
     name: String,
     archive: Vec<u8>,
-    /// The archive's checksum, as `sha256sum` prints it. It is in the Job, so that nothing else can get into the pods
-    /// through a ConfigMap.
+    /// The archive's checksum, as `sha256sum` prints it. The pods verify it, so that someone who can change ConfigMaps
+    /// cannot swap the archive for their own.
     pub sha256: String,
 }
 
@@ -50,38 +50,18 @@ impl Package {
         }
         for file in &manifest.script_files {
             let content = fs::read(&file.path).map_err(on_file(&file.path))?;
-            // In a pod, this directory is `FILES_FOLDER`.
+            // A pod unpacks the archive into `/tminus`, so these files end up in `/tminus/files`.
             let name = format!("files/{}", file.relative_path);
             append_file(&mut archive, &name, &content).map_err(on_file(&file.path))?;
         }
-        // Writing to memory does not fail.
-        let archive = archive.into_inner().and_then(GzEncoder::finish);
-        let archive = archive.map_err(on_file("the package"))?;
+        // Finish the tar stream, and then the gzip stream around it.
+        let compressed = archive.into_inner().and_then(GzEncoder::finish);
+        let archive = compressed.map_err(on_file("the package"))?;
 
-        if archive.len() > MOST_PARTS * PART_SIZE {
-            for agent in agents {
-                if agent.content.len() > LARGEST_AGENT {
-                    return Err(Error::Usage(format!(
-                        "{} is too large to send ({} MB), as debug builds are: build it with `make build`, and set \
-                         its path with --agent",
-                        agent.path.display(),
-                        agent.content.len() / 1_000_000
-                    )));
-                }
-            }
-            return Err(Error::Usage(format!(
-                "the script's files take up {} MB when compressed, but only {} MB are allowed: put large ones into \
-                an image (--image) or a volume",
-                archive.len() / 1_000_000,
-                MOST_PARTS * PART_SIZE / 1_000_000
-            )));
+        if archive.len() > MAX_PARTS * PART_SIZE {
+            return Err(too_large_error(agents, archive.len()));
         }
-        let sha256 = digest(&SHA256, &archive);
-        let sha256 = sha256
-            .as_ref()
-            .iter()
-            .map(|byte| format!("{byte:02x}"))
-            .collect();
+        let sha256 = sha256_in_hex(&archive);
         Ok(Self { name: new_name(manifest.name()), archive, sha256 })
     }
 
@@ -99,6 +79,35 @@ impl Package {
         }
         parts
     }
+}
+
+/// The error for an archive that is too large. It blames an agent if one is a debug build, and otherwise the script.
+fn too_large_error(agents: &[Agent], archive_size: usize) -> Error {
+    for agent in agents {
+        if agent.content.len() > LARGEST_AGENT {
+            return Error::Usage(format!(
+                "{} is too large to send ({} MB), as debug builds are: build it with `make build`, and set \
+                 its path with --agent",
+                agent.path.display(),
+                agent.content.len() / 1_000_000
+            ));
+        }
+    }
+    Error::Usage(format!(
+        "the script's files take up {} MB when compressed, but only {} MB are allowed: put large ones into \
+        an image (--image) or a volume",
+        archive_size / 1_000_000,
+        MAX_PARTS * PART_SIZE / 1_000_000
+    ))
+}
+
+fn sha256_in_hex(content: &[u8]) -> String {
+    let checksum = digest(&SHA256, content);
+    checksum
+        .as_ref()
+        .iter()
+        .map(|byte| format!("{byte:02x}"))
+        .collect()
 }
 
 /// A name that no other package has. `job`: the name of the Job.

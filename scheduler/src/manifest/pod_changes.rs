@@ -82,10 +82,9 @@ fn merge(value: &mut Value, changes: &Value) {
         *value = json!({});
     }
     for (name, change) in changed_fields {
-        let list_of_named_items = LISTS_OF_NAMED_ITEMS.iter().find(|(list, _)| list == name);
         if change.is_null() {
             value.as_object_mut().expect("it is an object").remove(name);
-        } else if let Some((_, key)) = list_of_named_items
+        } else if let Some(key) = key_of_items(name)
             && let Some(items) = value[name].as_array_mut()
             && let Some(changed_items) = change.as_array()
         {
@@ -96,7 +95,15 @@ fn merge(value: &mut Value, changes: &Value) {
     }
 }
 
-/// `key`: the field that contains an item's name.
+/// The field that identifies the items of a list, such as `mountPath` for `volumeMounts`. `None` if there is none.
+fn key_of_items(list_name: &str) -> Option<&'static str> {
+    let (_list, key) = LISTS_OF_NAMED_ITEMS
+        .iter()
+        .find(|(list, _key)| *list == list_name)?;
+    Some(key)
+}
+
+/// Changes the items that exist, and appends the others. `key`: the field that identifies an item.
 fn merge_items(items: &mut Vec<Value>, changed_items: &[Value], key: &str) {
     for changed_item in changed_items {
         let same_item = items.iter_mut().find(|item| item[key] == changed_item[key]);

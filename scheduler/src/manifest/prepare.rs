@@ -31,6 +31,7 @@ impl Manifest {
         is_one_of_several: bool,
     ) -> Result<(), Error> {
         let runners = self.runners()?;
+        // The manifest can override the default variables, but not the fixed ones.
         let mut default_variables = default_variables();
         let mut fixed_variables =
             vec![json!({"name": "TMINUS_RUNNERS", "value": runners.to_string()})];
@@ -45,11 +46,12 @@ impl Manifest {
 
         // Find the containers that run k6 in a typed copy of the Job, and change them in the Job's JSON.
         let job = self.typed_job()?;
+        // Each of these containers is a test stage: a warm-up in an init container, or the main test, which comes last.
         let stages = find_stages(job_objects::containers_of_job(&job), &options.stages)?;
         warn_of_other_tests(&job, &stages);
         let longest_wait = longest_wait(&options.stage, stages.len());
-        // Extend the Job's deadline by the time that the runners wait for their start. The agent stops a test that
-        // takes longer than the original deadline.
+        // Waiting for the start must not count towards the Job's deadline, so extend it. The agent enforces the
+        // original deadline instead, on the test alone (`TMINUS_MAX_RUN`).
         let old_deadline = prolong_deadlines(&mut self.job["spec"], longest_wait);
         if let Some(seconds) = old_deadline {
             default_variables
@@ -77,8 +79,8 @@ impl Manifest {
             if package.is_some() {
                 replace_k6_by_agent(&stage.container, container)?;
             } else if stage.container.has_variable(ADDED_FLAGS) {
-                // This variable passes the user's flags to the agent. Here, the agent is part of the image, and may be
-                // too old to know the variable.
+                // The user's flags for k6 were put into this variable, for the agent to add them. But this agent comes
+                // from the image, and may be so old that it would silently ignore them.
                 return Err(Error::Usage(format!(
                     "the image or the shell of the container {} starts k6, so -e and flags for k6 cannot be added: \
                     set them in the manifest",
@@ -86,12 +88,14 @@ impl Manifest {
                 )));
             }
         }
-        let mut containers = Vec::new();
+        let mut container_pointers = Vec::new();
         for stage in &stages {
-            containers.push(stage.container.json_pointer());
+            container_pointers.push(stage.container.json_pointer());
         }
-        mount_token(pod, &containers);
+        // Do this before the service account is set below, because it checks whether the manifest names one.
+        mount_token(pod, &container_pointers);
         if let Some(package) = package {
+            // Add this init container last, because it shifts the positions that the JSON pointers refer to.
             add_unpacking(pod, &stages[0].container, package);
         }
 
@@ -107,7 +111,7 @@ impl Manifest {
 
 /// The environment variables that each container with k6 gets, unless the manifest sets them.
 fn default_variables() -> Vec<Value> {
-    // A run is named after its Job's UID, which Kubernetes writes into this label of each pod.
+    // `TMINUS_RUN` identifies the run by its Job's UID, which Kubernetes writes into this label of each pod.
     let uid_of_job = "metadata.labels['batch.kubernetes.io/controller-uid']";
     vec![
         json!({"name": "TMINUS_RUN", "valueFrom": {"fieldRef": {"fieldPath": uid_of_job}}}),
@@ -134,17 +138,19 @@ fn run_each_pod_once(job_spec: &mut Value, runners: usize) {
     // Each pod has an index. If a pod fails, the Job creates no second one for its index.
     job_spec["completionMode"] = json!("Indexed");
     job_spec["backoffLimitPerIndex"] = json!(0);
-    // This limit counts the failures of all pods together. If it were 0, the first pod that fails would end the others.
+    // Remove the limit on the failures of all pods together. Manifests often set it to 0, and then the first pod that
+    // fails would end the others.
     job_spec["backoffLimit"] = json!(null);
 
-    // With the action `Ignore`, a failed pod is replaced again and again, even after the run is over.
+    // A user's rule that ignores exit codes would replace a pod each time k6 fails, even after the run is over.
+    // `FailIndex` gives up on that pod instead.
     for rule in items_mut(&mut job_spec["podFailurePolicy"], "rules") {
-        let is_about_k6 = !rule["onExitCodes"].is_null();
-        if is_about_k6 && rule["action"] == "Ignore" {
+        let is_about_exit_codes = !rule["onExitCodes"].is_null();
+        if is_about_exit_codes && rule["action"] == "Ignore" {
             rule["action"] = json!("FailIndex");
         }
     }
-    // Add a rule that makes the Job replace an evicted pod. If the user's rules include evictions, they win.
+    // Make the Job replace an evicted pod. This rule comes last, so that the user's own rules for evictions win.
     let eviction = json!([{"type": "DisruptionTarget"}]);
     let rule = json!({"action": "Ignore", "onPodConditions": eviction});
     append(&mut job_spec["podFailurePolicy"]["rules"], rule);
@@ -156,9 +162,9 @@ fn run_each_pod_once(job_spec: &mut Value, runners: usize) {
 /// Makes Kubernetes keep a finished Job until this program has read the results. Otherwise, Kubernetes may delete them
 /// with the Job at once.
 fn keep_job_for_results(job_spec: &mut Value) {
-    const SECONDS: u64 = 60;
+    const MIN_SECONDS: u64 = 60;
     if let Some(seconds) = job_spec["ttlSecondsAfterFinished"].as_u64() {
-        job_spec["ttlSecondsAfterFinished"] = json!(seconds.max(SECONDS));
+        job_spec["ttlSecondsAfterFinished"] = json!(seconds.max(MIN_SECONDS));
     }
 }
 
@@ -191,11 +197,12 @@ fn prolong_deadlines(job_spec: &mut Value, longest_wait: Duration) -> Option<u64
 fn longest_wait(options: &StageOptions, stages: usize) -> Duration {
     // `--lead` is the time between the decision to start and the start.
     let before_each_stage = options.max_wait + options.lead;
-    let until_named_time = match options.at {
+    // `--at` sets a fixed start time. If that time has passed, `to_std` fails, and there is nothing to wait for.
+    let until_fixed_start = match options.at {
         Some(at) => (at - Utc::now()).to_std().unwrap_or_default(),
         None => Duration::ZERO,
     };
-    before_each_stage * stages as u32 + until_named_time
+    before_each_stage * stages as u32 + until_fixed_start
 }
 
 /// Adds a variable to a container, unless the manifest sets it.

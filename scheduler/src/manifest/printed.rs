@@ -35,15 +35,16 @@ impl Manifest {
             map["metadata"]["labels"] = labels.clone();
         }
         let mut size = 0;
-        let mut paths = Vec::new();
+        let mut volume_items: Vec<Value> = Vec::new();
         for file in &self.script_files {
             let content = fs::read(&file.path).map_err(on_file(&file.path))?;
             size += content.len();
             let mut key = key_for(&file.relative_path);
-            while paths.iter().any(|path: &Value| path["key"] == key) {
+            // Different paths can give the same key, such as `a/b.js` and `a-b.js`. Add dashes until it is unique.
+            while volume_items.iter().any(|item| item["key"] == key) {
                 key.push('-');
             }
-            paths.push(json!({"key": key, "path": file.relative_path}));
+            volume_items.push(json!({"key": key, "path": file.relative_path}));
             match String::from_utf8(content) {
                 Ok(text) => map["data"][key] = json!(text),
                 Err(error) => map["binaryData"][key] = json!(ByteString(error.into_bytes())),
@@ -57,9 +58,10 @@ impl Manifest {
         check(size <= LARGEST_CONFIG_MAP, mistake)?;
 
         let pod = &mut job["spec"]["template"]["spec"];
-        let volume = json!({"name": "scripts", "configMap": {"name": name, "items": paths}});
+        let volume = json!({"name": "scripts", "configMap": {"name": name, "items": volume_items}});
         append(&mut pod["volumes"], volume);
         let mount = json!({"name": "scripts", "mountPath": FOLDER_OF_CONFIG_MAP});
+        // In a Job that was created for a script, the first container runs k6.
         append(&mut pod["containers"][0]["volumeMounts"], mount);
         Ok(map)
     }

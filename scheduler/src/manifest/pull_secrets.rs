@@ -15,8 +15,10 @@ use super::rights::AGENT_ACCOUNT;
 /// Gives a Job's pods the secrets of the account `default`, unless the manifest names an account or secrets.
 pub async fn add_pull_secrets(client: &Client, job: &mut Value) {
     let pod = &mut job["spec"]["template"]["spec"];
-    let has_account_of_runners = pod["serviceAccountName"] == AGENT_ACCOUNT;
-    if !has_account_of_runners || !items(&pod["imagePullSecrets"]).is_empty() {
+    // If the manifest named no account, `run` has set `tminus-agent` by now.
+    let has_own_account = pod["serviceAccountName"] != AGENT_ACCOUNT;
+    let has_own_secrets = !items(&pod["imagePullSecrets"]).is_empty();
+    if has_own_account || has_own_secrets {
         return;
     }
     let accounts = Api::<ServiceAccount>::default_namespaced(client.clone());
@@ -25,7 +27,7 @@ pub async fn add_pull_secrets(client: &Client, job: &mut Value) {
         // Kubernetes will give the pods their own account's secrets.
         return;
     }
-    // Kubernetes does not add the account's secrets to a pod that names some, so name them here too.
+    // Add the secrets of `tminus-agent` too, because Kubernetes no longer does that once a pod lists any secrets.
     for secret in pull_secrets_of(&accounts, AGENT_ACCOUNT).await {
         if !secrets.contains(&secret) {
             secrets.push(secret);

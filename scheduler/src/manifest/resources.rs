@@ -38,15 +38,15 @@ pub fn change_resources(resources: &mut Value, options: &RunOptions) {
     }
 }
 
-/// `field`: `requests` or `limits`.
+/// Sets or removes the amounts that the user specified. `field`: `requests` or `limits`.
 fn set_amounts(resources: &mut Value, field: &str, changes: &[Resource]) {
     for change in changes {
         let amounts = &mut resources[field];
         if let Some(amount) = &change.amount {
             amounts[&change.name] = json!(amount);
-        } else if let Some(amounts) = amounts.as_object_mut() {
-            // The user wrote `cpu=none`.
-            amounts.remove(&change.name);
+        } else if let Some(existing_amounts) = amounts.as_object_mut() {
+            // A change has no amount if the user wrote `none`, as in `cpu=none`.
+            existing_amounts.remove(&change.name);
         }
     }
 }

@@ -11,7 +11,7 @@ const NAMESPACE: &str = "load-test";
 
 /// Everything that a namespace with load tests needs: all objects in `setup.yaml`.
 ///
-/// `account`: the runners' service account. If it is not [`AGENT_ACCOUNT`], it has to exist.
+/// `account`: the runners' service account. Only [`AGENT_ACCOUNT`] is among the objects, so any other must exist.
 pub fn namespace_with_rights(namespace: &str, account: &str) -> Vec<Value> {
     let setup: Vec<Value> = serde_saphyr::from_multiple(SETUP).expect("it is valid YAML");
     let mut objects = Vec::new();
@@ -23,7 +23,7 @@ pub fn namespace_with_rights(namespace: &str, account: &str) -> Vec<Value> {
             continue;
         }
         set_namespace(&mut object, namespace);
-        // Only a RoleBinding has subjects: the account that it gives a role to.
+        // Point the runners' RoleBinding to their account. Each binding in `setup.yaml` has exactly one subject.
         if let Some(subject) = object.pointer_mut("/subjects/0")
             && subject["name"] == AGENT_ACCOUNT
         {
@@ -39,8 +39,8 @@ pub fn namespace_with_rights(namespace: &str, account: &str) -> Vec<Value> {
 fn set_namespace(value: &mut Value, namespace: &str) {
     match value {
         Value::String(text) => {
-            if let Some(end) = text.strip_prefix(NAMESPACE) {
-                *text = format!("{namespace}{end}");
+            if let Some(suffix) = text.strip_prefix(NAMESPACE) {
+                *text = format!("{namespace}{suffix}");
             }
         }
         Value::Array(items) => {
@@ -80,8 +80,8 @@ pub fn binding_name(account: &str) -> String {
     }
 }
 
-/// Whether the runners' Role has the rules of an older version, which are not enough today. Any other difference was
-/// made on purpose.
+/// Whether the runners' Role has exactly the rules that tminus 0.1 or 0.2 created, which are no longer enough. If the
+/// rules differ from today's in any other way, an administrator changed them on purpose.
 pub fn is_role_of_older_version(rules: &Value) -> bool {
     let mut rules = rules.clone();
     let rules_of_0_2 = json!([
@@ -91,7 +91,7 @@ pub fn is_role_of_older_version(rules: &Value) -> bool {
     if rules == rules_of_0_2 {
         return true;
     }
-    // The Role of 0.1 lists the names of ConfigMaps that today's version does not use.
+    // Version 0.1 also limited the first rule to certain ConfigMaps. Ignore their names in the comparison.
     if let Some(rule) = rules.pointer_mut("/0").and_then(Value::as_object_mut) {
         rule.remove("resourceNames");
     }

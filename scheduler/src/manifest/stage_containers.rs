@@ -1,4 +1,5 @@
-//! Finds the stages of a load test in a Job: the containers that run k6.
+//! Finds the stages of a load test in a Job: the containers that run k6. An init container runs a warm-up, and a
+//! regular container runs the main test.
 
 use k8s_openapi::api::batch::v1::Job;
 use protocol::{StageName, warn_once};
@@ -51,7 +52,7 @@ pub fn warn_of_other_tests(job: &Job, stages: &[Stage]) {
         let is_stage = stages
             .iter()
             .any(|stage| stage.container.spec.name == *name);
-        if !is_stage && names_k6(&container) {
+        if !is_stage && definitely_runs_k6(&container) {
             warn_once(format!(
                 "the container {name} also runs k6: it starts as soon as its pod does, and the result does not \
                  include it. To run both tests together, make them scenarios of one script"
@@ -60,8 +61,9 @@ pub fn warn_of_other_tests(job: &Job, stages: &[Stage]) {
     }
 }
 
-/// Whether a container definitely runs k6. The arguments `run FILE` alone may belong to another program.
-fn names_k6(container: &PodContainer) -> bool {
+/// Stricter than `runs_k6`, which accepts the bare arguments `run FILE`, although they may be for another program. The
+/// container's command or its image has to name k6 too.
+fn definitely_runs_k6(container: &PodContainer) -> bool {
     let names_program = container.spec.command.is_some();
     let image = container.spec.image.as_deref().unwrap_or_default();
     container.runs_k6() && (names_program || image.contains("k6"))
@@ -80,8 +82,10 @@ fn stage_of(container: &PodContainer, named_by_user: &[(StageName, String)]) -> 
     } else {
         StageName::main()
     };
-    let is_of_other_container = named_by_user.iter().any(|(named, _)| *named == stage);
-    if is_of_other_container {
+    let is_stage_taken = named_by_user
+        .iter()
+        .any(|(named_stage, _container)| *named_stage == stage);
+    if is_stage_taken {
         // The user named another container for this stage. This one may run a program whose command looks like k6's,
         // such as `collector run`.
         return None;
@@ -90,7 +94,7 @@ fn stage_of(container: &PodContainer, named_by_user: &[(StageName, String)]) -> 
     if seems_to_run_k6 { Some(stage) } else { None }
 }
 
-/// A warm-up's name: its init container's name, unless that has another meaning.
+/// A warm-up is named after its init container. The reserved names `main`, `abort` and `kill` get the prefix `init-`.
 fn warm_up_name(container: &PodContainer) -> StageName {
     let name = &container.spec.name;
     if name == protocol::MAIN || job_objects::is_reserved(name) {

@@ -13,9 +13,9 @@ pub const TOKEN_VOLUME: &str = "tminus-token";
 /// - `pod`: the pod's spec, with the service account that the manifest names, if any.
 /// - `containers`: JSON pointers to the containers in `pod`.
 pub fn mount_token(pod: &mut Value, containers: &[String]) {
-    for container in containers {
+    for pointer in containers {
         let container = pod
-            .pointer_mut(container)
+            .pointer_mut(pointer)
             .expect("the pointer leads to a container");
         let mut mounts = items(&container["volumeMounts"]).iter();
         let has_token = mounts.any(|mount| mount["mountPath"] == TOKEN_FOLDER);
@@ -24,7 +24,7 @@ pub fn mount_token(pod: &mut Value, containers: &[String]) {
             append(&mut container["volumeMounts"], mount);
         }
     }
-    // The volume contains the same files as the one that Kubernetes mounts by itself.
+    // This is a copy of the volume that Kubernetes mounts by default, including its odd lifetime of 3607 seconds.
     let token = json!({"serviceAccountToken": {"path": "token", "expirationSeconds": 3607}});
     let certificate = json!({"key": "ca.crt", "path": "ca.crt"});
     let namespace = json!({"path": "namespace", "fieldRef": {"apiVersion": "v1", "fieldPath": "metadata.namespace"}});
@@ -38,8 +38,8 @@ pub fn mount_token(pod: &mut Value, containers: &[String]) {
         json!({"name": TOKEN_VOLUME, "projected": {"sources": sources}}),
     );
 
-    // Otherwise, Kubernetes mounts the runners' token into all containers. If the manifest names a service account, its
-    // containers may rely on that.
+    // Stop Kubernetes from mounting the token into all other containers too. But keep that default if the manifest
+    // names its own service account, because those containers may need its token.
     let names_account = !pod["serviceAccountName"].is_null() || !pod["serviceAccount"].is_null();
     if !names_account && pod["automountServiceAccountToken"].is_null() {
         pod["automountServiceAccountToken"] = json!(false);

@@ -1,4 +1,5 @@
-//! Stores a package in ConfigMaps, one per part, and deletes them at the end of the run.
+//! Uploads the [`Package`], the archive with tminus-agent and the script's files, as one ConfigMap per part. Deletes
+//! these ConfigMaps at the end of the run.
 
 use std::collections::BTreeMap;
 
@@ -17,21 +18,23 @@ use super::create_objects::DELETED_WITHIN;
 impl Package {
     /// Creates the ConfigMaps.
     ///
-    /// `job`: the Job that needs them. If it exists already, it owns them: Kubernetes deletes them with the Job if this
-    /// program does not.
+    /// `job`: the Job that needs them. If it already exists in the cluster, it becomes their owner, so that Kubernetes
+    /// deletes them with the Job at the latest.
     pub(super) async fn store(&self, client: &Client, job: &Job) -> kube::Result<()> {
         let maps = Api::<ConfigMap>::default_namespaced(client.clone());
         let options = PostParams::default();
         for (name, content) in self.parts() {
+            // The key becomes a file name in the pod. It must be unique, because all parts share one directory.
+            let data = BTreeMap::from([(name.clone(), ByteString(content.to_owned()))]);
             let map = ConfigMap {
-                metadata: ObjectMeta { name: Some(name.clone()), ..metadata_from_job(job) },
-                binary_data: Some(BTreeMap::from([(name, ByteString(content.to_owned()))])),
+                metadata: ObjectMeta { name: Some(name), ..metadata_from_job(job) },
+                binary_data: Some(data),
                 immutable: Some(true),
                 ..ConfigMap::default()
             };
             match retry_while_busy(|| maps.create(&options, &map)).await {
                 Ok(_) => {}
-                // Part of the name is random, so an earlier attempt created this ConfigMap, and its answer was lost.
+                // An earlier attempt succeeded, but its response was lost. No one else uses this partly random name.
                 Err(kube::Error::Api(status)) if status.is_already_exists() => {}
                 Err(error) => return Err(error),
             }
