@@ -16,7 +16,7 @@ use crate::cli::StageOptions;
 use crate::output_folder::OutputFolder;
 use crate::result::Baseline;
 
-/// The baseline is this many of the last good runs, unless the user names the runs.
+/// How many earlier runs a new run is compared with, unless the user chooses them with `--baseline`.
 const RUNS_IN_BASELINE: usize = 10;
 
 /// The results of earlier runs. Empty without `--history`, and then no result is saved.
@@ -44,9 +44,10 @@ impl History {
         }
     }
 
-    /// The runs to compare with: those from `--baseline`, or else the last good runs of this test.
+    /// The runs to compare a new run with: those from `--baseline`, or else the latest runs of the same test that
+    /// passed with a similar load.
     ///
-    /// `load`: the load of this run.
+    /// `load`: the load of the new run.
     pub fn baselines(
         &self,
         options: &StageOptions,
@@ -59,8 +60,9 @@ impl History {
         }
         let mut baselines = Vec::new();
         for run in self.runs.iter().rev() {
+            let is_same_test = run.is_of(test_name, stage);
             let is_good = run.fate() == Fate::Passed && run.is_comparable(load);
-            if run.is_of(test_name, stage) && is_good && baselines.len() < RUNS_IN_BASELINE {
+            if is_same_test && is_good && baselines.len() < RUNS_IN_BASELINE {
                 baselines.push(Baseline::from_history(run.summary.clone()));
             }
         }
@@ -71,6 +73,7 @@ impl History {
     pub fn add(&mut self, summary: Value, folder: &OutputFolder) -> io::Result<()> {
         let json = serde_json::to_vec_pretty(&summary)?;
         let Some(run) = PastRun::read(summary) else {
+            // The test never started.
             return Ok(());
         };
         // The file name, such as `2026-12-21T06-53-27.189Z-4f2a-main.json`, contains a random number, because tests
@@ -84,7 +87,8 @@ impl History {
     }
 }
 
-/// Reads all results in a directory, whatever their names, and ignores other files.
+/// Reads all results in a directory, whatever their names, and ignores other files. Creates the directory if it is
+/// missing, as it is before the first run.
 fn read_runs(folder: &OutputFolder) -> io::Result<Vec<PastRun>> {
     folder.create()?;
     let mut runs = Vec::new();

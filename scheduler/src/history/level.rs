@@ -1,26 +1,28 @@
-//! Distinguishes a lasting change of a figure from a single unusual run.
+//! Distinguishes a lasting change in a metric, such as the median latency, from a single unusual run.
 //!
-//! Between two changes, a figure stays at its *level*: the median of these runs, which a few unusual ones do not move.
+//! The runs of a test are divided into *levels*: consecutive runs in which the metric has about the same value. Each
+//! step from one level to the next is a lasting change.
 
 use std::ops::Range;
 
 use crate::result::median;
 
-/// A change lasts for at least this many runs. One bad night is not a change.
-const LEAST_RUNS: usize = 3;
-/// Changes smaller than this share are not worth reporting.
-const LEAST_CHANGE: f64 = 0.05;
-/// The price of a level, as a multiple of the usual difference between two consecutive runs. See [`levels`].
+/// A level needs at least this many runs, so that one bad run does not count as a change.
+const MIN_RUNS_PER_LEVEL: usize = 3;
+/// A change is only worth reporting if it is at least this share of the metric's value.
+const MIN_CHANGE: f64 = 0.05;
+/// The penalty for each level (see [`levels`]) is this many times the noise, which is the typical difference between
+/// two consecutive runs.
 ///
-/// With 8, random values of 30 runs show a change in 1 of 100 cases, and a change by 15% is found in 96 of 100 if runs
-/// differ by 4%.
-const PRICE_IN_DIFFERENCES: f64 = 8.0;
-/// A run is unusual if it is this many times further from its level than usual.
-const UNUSUAL_IN_DISTANCES: f64 = 6.0;
-/// A run is only unusual if it differs from its level by at least this share.
-const LEAST_UNUSUAL: f64 = 0.2;
+/// With 8, a series of 30 random values shows a false change in 1% of all cases. A real change of 15% is found in 96%
+/// of all cases, if the runs vary by 4%.
+const PENALTY_FACTOR: f64 = 8.0;
+/// An unusual run is more than this many times as far from its level's median as a typical run is.
+const UNUSUAL_DISTANCE_FACTOR: f64 = 6.0;
+/// An unusual run must also differ from its level's median by more than this share of the median.
+const MIN_UNUSUAL_SHARE: f64 = 0.2;
 
-/// Consecutive runs between which a figure did not change.
+/// Consecutive runs in which a metric has about the same value.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Level {
     /// The indexes of these runs.
@@ -28,17 +30,18 @@ pub struct Level {
     pub median: f64,
     /// The lowest and the highest value, excluding unusual runs.
     pub usual: Range<f64>,
-    /// How far a run usually is from the median.
-    distance: f64,
+    /// How far a typical run is from the median.
+    typical_distance: f64,
 }
 
 impl Level {
-    fn of(values: &[f64], runs: Range<usize>) -> Self {
-        let values = &values[runs.clone()];
+    fn of(values_of_all_runs: &[f64], runs: Range<usize>) -> Self {
+        let values = &values_of_all_runs[runs.clone()];
         let middle = median(values);
         let distances: Vec<f64> = values.iter().map(|value| (value - middle).abs()).collect();
-        let distance = median(&distances);
-        let mut level = Self { runs, median: middle, usual: middle..middle, distance };
+        let typical_distance = median(&distances);
+        // The range `usual` starts at the median, and grows to include each value that is not unusual.
+        let mut level = Self { runs, median: middle, usual: middle..middle, typical_distance };
         for value in values {
             if !level.is_unusual(*value) {
                 level.usual.start = level.usual.start.min(*value);
@@ -51,28 +54,29 @@ impl Level {
     /// Whether a value of this level is far from the others.
     pub fn is_unusual(&self, value: f64) -> bool {
         let distance = (value - self.median).abs();
-        distance > UNUSUAL_IN_DISTANCES * self.distance
-            && distance > LEAST_UNUSUAL * self.median.abs()
+        distance > UNUSUAL_DISTANCE_FACTOR * self.typical_distance
+            && distance > MIN_UNUSUAL_SHARE * self.median.abs()
     }
 }
 
-/// Finds the levels of a figure. `values`: one per run, oldest first.
+/// Divides the runs into levels. `values`: the metric's value in each run, oldest first.
 ///
-/// The runs are divided so that the sum of their distances from their levels is as small as possible. Each level adds a
-/// price to this sum, because otherwise each run would get its own level.
+/// The division with the lowest cost wins. Its cost is the sum of each run's distance from its level's median, plus a
+/// penalty for each level. Without the penalty, more levels would always be cheaper.
 pub fn levels(values: &[f64]) -> Vec<Level> {
-    let price_of_level = price_of_level(values);
-    // `best[n]` is the best way to divide the first `n` runs.
-    let mut best = vec![Division { price: 0.0, last_level: 0..0 }];
+    let penalty = penalty_per_level(values);
+    // `best[n]` is the cheapest way to divide the first `n` runs.
+    let mut best = vec![Division { cost: 0.0, last_level: 0..0 }];
     for end in 1..=values.len() {
-        let mut best_until_end = Division { price: f64::INFINITY, last_level: 0..end };
+        let mut best_until_end = Division { cost: f64::INFINITY, last_level: 0..end };
+        // Try each start for the last level. The best division of the runs before that start is already known.
         for start in 0..end {
-            // A level must be long enough not to be chance, unless there are no other runs.
+            // If there are very few runs, they form a single level, even though it is too short.
             let has_all_runs = start == 0 && end == values.len();
-            let is_long_enough = end - start >= LEAST_RUNS || has_all_runs;
-            let price = best[start].price + price_of_level + sum_of_distances(&values[start..end]);
-            if is_long_enough && price < best_until_end.price {
-                best_until_end = Division { price, last_level: start..end };
+            let is_long_enough = end - start >= MIN_RUNS_PER_LEVEL || has_all_runs;
+            let cost = best[start].cost + penalty + sum_of_distances(&values[start..end]);
+            if is_long_enough && cost < best_until_end.cost {
+                best_until_end = Division { cost, last_level: start..end };
             }
         }
         best.push(best_until_end);
@@ -92,19 +96,21 @@ pub fn levels(values: &[f64]) -> Vec<Level> {
 
 /// A way to divide some runs into levels.
 struct Division {
-    /// The sum of the runs' distances from their levels, and of the levels' prices.
-    price: f64,
+    /// The sum of each run's distance from its level's median, plus the penalty for each level.
+    cost: f64,
     last_level: Range<usize>,
 }
 
-fn price_of_level(values: &[f64]) -> f64 {
+fn penalty_per_level(values: &[f64]) -> f64 {
     let mut differences = Vec::new();
     for pair in values.windows(2) {
         differences.push((pair[1] - pair[0]).abs());
     }
-    // Without this minimum, even a tiny change would be worth a level if the runs hardly differ.
-    let least_price = LEAST_RUNS as f64 * LEAST_CHANGE * median(values).abs();
-    f64::max(PRICE_IN_DIFFERENCES * median(&differences), least_price)
+    let noise = median(&differences);
+    // With hardly any noise, even a tiny change would get its own level. So the penalty is at least the cost that the
+    // shortest level saves if its runs differ from the others by `MIN_CHANGE`.
+    let smallest_penalty = MIN_RUNS_PER_LEVEL as f64 * MIN_CHANGE * median(values).abs();
+    f64::max(PENALTY_FACTOR * noise, smallest_penalty)
 }
 
 fn sum_of_distances(values: &[f64]) -> f64 {

@@ -5,16 +5,17 @@ use serde_json::Value;
 
 use crate::result::COMPLETE_SHARE;
 
-/// Fields under `tminus` that take up most of the memory. They are not compared with other runs.
+/// The largest fields in the object `tminus` of a `summary.json`. No comparison needs them.
 const LARGE_FIELDS: [&str; 3] = ["overTime", "requests", "runners"];
 
-/// The figures of two runs are comparable if their loads differ by at most this share.
-const MOST_DIFFERENT_LOAD: f64 = 0.05;
+/// Two runs are comparable if their loads differ by at most this share.
+const MAX_LOAD_DIFFERENCE: f64 = 0.05;
 
-/// If the share of failed requests was higher than now by more than this, a run's other figures are not comparable.
-const MANY_FAILED: f64 = 0.05;
+/// An earlier run is not comparable if its share of failed requests exceeds the new run's by more than this, because
+/// failed requests distort the other metrics.
+const MAX_EXTRA_FAILED_SHARE: f64 = 0.05;
 
-/// A run's load, to find earlier runs with comparable figures.
+/// The load of a new run. It determines which earlier runs are comparable.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct LoadToCompare {
     /// `None` if the script does not plan a number of iterations.
@@ -31,7 +32,7 @@ pub struct PastRun {
     pub test_name: String,
     pub stage: String,
     pub exit_code: u64,
-    /// The `summary.json` without its large fields that are not compared, because there may be thousands of runs.
+    /// The `summary.json`. Its largest fields are removed to save memory, because there may be thousands of runs.
     pub summary: Value,
 }
 
@@ -39,7 +40,7 @@ pub struct PastRun {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Fate {
     Passed,
-    /// A threshold failed, or another condition of the user.
+    /// A threshold failed, or the run missed `--min-load` or `--baseline-fail`.
     ThresholdFailed,
     /// Load or runners were missing, or the run ended with an error.
     Incomplete,
@@ -48,16 +49,17 @@ pub enum Fate {
 impl PastRun {
     /// `None` if this is not the `summary.json` of a test that started.
     pub fn read(mut summary: Value) -> Option<Self> {
-        let ours = &summary["tminus"];
-        let start_at = ours["startAt"].as_str()?;
+        let tminus_fields = &summary["tminus"];
+        let start_at = tminus_fields["startAt"].as_str()?;
         let start_at = DateTime::parse_from_rfc3339(start_at).ok()?.to_utc();
-        let test_name = ours["subject"].as_str()?.to_owned();
-        let stage = ours["stage"].as_str()?.to_owned();
-        let exit_code = ours["exitCode"].as_u64()?;
+        let test_name = tminus_fields["subject"].as_str()?.to_owned();
+        let stage = tminus_fields["stage"].as_str()?.to_owned();
+        let exit_code = tminus_fields["exitCode"].as_u64()?;
         for field in LARGE_FIELDS {
-            summary["tminus"][field].take();
+            summary["tminus"][field] = Value::Null;
         }
-        summary["root_group"].take();
+        // k6's tree of groups and checks can be large, too.
+        summary["root_group"] = Value::Null;
         Some(Self { start_at, test_name, stage, exit_code, summary })
     }
 
@@ -71,7 +73,7 @@ impl PastRun {
     }
 
     /// The share of the planned iterations that were completed. `None` if the script does not plan a number of
-    /// iterations, and in results from 0.3.0.
+    /// iterations, or if the result is from tminus 0.3.0, which did not record them.
     pub fn made_share(&self) -> Option<f64> {
         let planned = self.number("/tminus/load/planned")?;
         let made = self.number("/tminus/load/made")?;
@@ -82,29 +84,30 @@ impl PastRun {
     pub fn is_comparable(&self, load: &LoadToCompare) -> bool {
         if let Some(before) = self.number("/metrics/http_req_failed/value")
             && let Some(now) = load.failed_share
-            && before > now + MANY_FAILED
+            && before > now + MAX_EXTRA_FAILED_SHARE
         {
             return false;
         }
         self.has_same_load(load)
     }
 
-    /// Whether both runs had about the same number of planned iterations, or of VUs if neither script plans a number of
-    /// iterations. True if one of the numbers is unknown.
+    /// Whether both runs had about the same load. True if one of the loads is unknown.
     fn has_same_load(&self, load: &LoadToCompare) -> bool {
         let mut before = self.number("/tminus/load/planned");
         let mut now = load.planned_iterations;
         if before.is_none() && now.is_none() {
+            // Neither run planned a number of iterations, so compare their numbers of VUs instead.
             before = self.number("/metrics/vus_max/max");
             now = load.vus;
         }
         match (before, now) {
-            (Some(before), Some(now)) => (now - before).abs() <= MOST_DIFFERENT_LOAD * before,
+            (Some(before), Some(now)) => (now - before).abs() <= MAX_LOAD_DIFFERENCE * before,
             _ => true,
         }
     }
 
     pub fn fate(&self) -> Fate {
+        // Check the load first, because a run can exit with 0 even if it completed too few iterations.
         if let Some(share) = self.made_share()
             && share < COMPLETE_SHARE
         {

@@ -1,4 +1,4 @@
-//! What all pages share: the styles, and that a page reloads itself until it is complete.
+//! The HTML around the body of each page. It includes the styles, and reloads the page until it is complete.
 
 use std::time::Duration;
 
@@ -7,11 +7,11 @@ use maud::{DOCTYPE, Markup, PreEscaped, html};
 /// How often the HTML report is rewritten during the test.
 pub const PAGE_RENEWED_EVERY: Duration = Duration::from_secs(5);
 
-/// The styles of the page.
+/// The name of the file next to a page that contains a copy of [`STYLES`].
 pub const STYLES_FILE: &str = "report.css";
 
-/// The styles are in the page, so that it can be sent as one file. They are also in a separate file, because some build
-/// servers forbid styles in a page.
+/// Each page contains these styles inline, so that it can be shared as a single file. It also links to a copy of them,
+/// because some build servers block inline styles.
 pub const STYLES: &str = include_str!("report.css");
 
 /// Returns a page with this title. `is_unfinished`: whether a newer version will follow.

@@ -7,15 +7,17 @@ use super::points::{self, Point};
 use crate::history::{Fate, Level, PastRun, levels};
 use crate::units::{counted, duration_text, number_text};
 
-/// Fewer runs do not show what is usual.
-const FEW_RUNS: usize = 5;
+/// With fewer runs than this, the page does not point out changes or unusual runs.
+const MIN_RUNS_TO_JUDGE: usize = 5;
 /// The page shows this many of each test's last runs.
-const MOST_RUNS: usize = 60;
+const MAX_RUNS_PER_TEST: usize = 60;
 
 /// A number that is compared from run to run.
 struct Figure {
     name: &'static str,
+    /// Reads the number from a run's `summary.json`.
     value: fn(&PastRun) -> Option<f64>,
+    /// Formats the number with its unit.
     label: fn(f64) -> String,
 }
 
@@ -38,12 +40,7 @@ const FIGURES: [Figure; 7] = [
     },
     Figure {
         name: "95th percentile of iterations",
-        value: |run| {
-            // Requests, if any, say more.
-            let has_requests = run.number("/metrics/http_reqs/count").is_some();
-            let percentile = run.number("/metrics/iteration_duration/p(95)");
-            if has_requests { None } else { percentile }
-        },
+        value: iteration_p95_if_no_requests,
         label: duration_text,
     },
     Figure {
@@ -63,51 +60,63 @@ const FIGURES: [Figure; 7] = [
     },
 ];
 
+/// The p(95) of the iterations' durations. None if the run sent HTTP requests, whose latency is more informative.
+fn iteration_p95_if_no_requests(run: &PastRun) -> Option<f64> {
+    let has_requests = run.number("/metrics/http_reqs/count").is_some();
+    if has_requests {
+        return None;
+    }
+    run.number("/metrics/iteration_duration/p(95)")
+}
+
 fn percent_text(share: f64) -> String {
     format!("{} %", number_text(100.0 * share))
 }
 
-/// `runs`: of all tests, the oldest first.
+/// Renders the page from the runs of all tests, which must be sorted oldest first.
 pub fn render(runs: &[PastRun]) -> String {
     let body = html! {
-        @for runs in runs_by_test(runs) { (test(&runs)) }
+        @for runs_of_test in runs_by_test(runs) { (render_test(&runs_of_test)) }
     };
     let is_unfinished = false;
     page("Load tests over time", is_unfinished, &body)
 }
 
-/// The last runs of each test. The test that ran last comes first.
+/// Groups the latest runs by test, oldest run first. The test that ran most recently is the first group.
 fn runs_by_test(runs: &[PastRun]) -> Vec<Vec<&PastRun>> {
-    let mut tests: Vec<Vec<&PastRun>> = Vec::new();
+    let mut groups: Vec<Vec<&PastRun>> = Vec::new();
+    // Go from the newest run to the oldest, so that a full group omits the oldest runs.
     for run in runs.iter().rev() {
-        let same_test = tests
+        let group_of_same_test = groups
             .iter_mut()
-            .find(|runs| runs[0].is_of(&run.test_name, &run.stage));
-        match same_test {
-            Some(runs) if runs.len() < MOST_RUNS => runs.push(run),
-            Some(_full) => {}
-            None => tests.push(vec![run]),
+            .find(|group| group[0].is_of(&run.test_name, &run.stage));
+        let Some(group) = group_of_same_test else {
+            groups.push(vec![run]);
+            continue;
+        };
+        if group.len() < MAX_RUNS_PER_TEST {
+            group.push(run);
         }
     }
-    for runs in &mut tests {
-        runs.reverse();
+    for group in &mut groups {
+        group.reverse();
     }
-    tests
+    groups
 }
 
-/// The part of the page about one test.
-fn test(runs: &[&PastRun]) -> Markup {
+/// Renders the part of the page about one test, which has at least one run.
+fn render_test(runs: &[&PastRun]) -> Markup {
     let last = runs[runs.len() - 1];
     let (class, verdict) = match last.fate() {
         Fate::Passed => ("passed", "passed"),
         Fate::ThresholdFailed => ("failed", "failed"),
         Fate::Incomplete => ("unfinished", "not complete"),
     };
-    let mut news = Vec::new();
+    let mut remarks = Vec::new();
     let mut charts = Vec::new();
     for figure in FIGURES {
         if let Some(chart) = Chart::new(&figure, runs) {
-            news.extend(chart.news());
+            remarks.extend(chart.remarks());
             charts.push(chart.draw());
         }
     }
@@ -118,22 +127,23 @@ fn test(runs: &[&PastRun]) -> Markup {
                 "Stage " (last.stage) ": " (counted(runs.len(), "run")) " since " (date(runs[0])) ". "
                 "A band shows where a figure usually is, and a dashed line where it has changed for several runs."
             }
-            @if runs.len() < FEW_RUNS {
+            @if runs.len() < MIN_RUNS_TO_JUDGE {
                 p { "These are too few runs to tell what is usual." }
-            } @else if news.is_empty() {
+            } @else if remarks.is_empty() {
                 p { "Nothing has changed for several runs, and no run was unusual." }
             } @else {
-                ul { @for line in news { li { (line) } } }
+                ul { @for line in remarks { li { (line) } } }
             }
         }
         @for chart in charts { (chart) }
     }
 }
 
-/// A number in all runs of a test that have it.
+/// The chart of one figure, with a point for each run that measured it.
 struct Chart<'a> {
     figure: &'a Figure,
     points: Vec<Point>,
+    /// Each level is a range of consecutive points with about the same value. A new level means a lasting change.
     levels: Vec<Level>,
 }
 
@@ -146,8 +156,8 @@ impl<'a> Chart<'a> {
                 points.push(Point { date: date(run), value, fate: run.fate() });
             }
         }
-        let is_zero = points.iter().all(|point| point.value <= f64::MIN_POSITIVE);
-        if is_zero {
+        let is_always_zero = points.iter().all(|point| point.value <= f64::MIN_POSITIVE);
+        if is_always_zero {
             return None;
         }
         let levels = levels_of_complete_runs(&points);
@@ -164,25 +174,28 @@ impl<'a> Chart<'a> {
     }
 
     /// A sentence for each lasting change, and for each unusual run.
-    fn news(&self) -> Vec<String> {
+    fn remarks(&self) -> Vec<String> {
         let Figure { name, label, .. } = self.figure;
-        let mut news = Vec::new();
+        let mut remarks = Vec::new();
         for pair in self.levels.windows(2) {
-            let (before, after) = (pair[0].median, pair[1].median);
-            let since = &self.points[pair[1].runs.start].date;
+            let old_level = &pair[0];
+            let new_level = &pair[1];
+            let before = old_level.median;
+            let after = new_level.median;
+            let since = &self.points[new_level.runs.start].date;
             let change = change_text(before, after);
-            let runs = counted(pair[1].runs.len(), "run");
-            news.push(format!(
+            let runs = counted(new_level.runs.len(), "run");
+            remarks.push(format!(
                 "Since {since}, for {runs} now: {name} {}, {change} ({} before)",
                 label(after),
                 label(before)
             ));
         }
         for level in &self.levels {
-            for run in level.runs.clone() {
-                let Point { date, value, fate } = &self.points[run];
+            for index in level.runs.clone() {
+                let Point { date, value, fate } = &self.points[index];
                 if *fate != Fate::Incomplete && level.is_unusual(*value) {
-                    news.push(format!(
+                    remarks.push(format!(
                         "Only on {date}: {name} {} (usually {})",
                         label(*value),
                         label(level.median)
@@ -190,32 +203,38 @@ impl<'a> Chart<'a> {
                 }
             }
         }
-        news
+        remarks
     }
 }
 
-/// A metric's levels. Incomplete runs belong to them but do not count, because they say little about the target.
+/// Finds the levels from the complete runs only, because incomplete runs say little about the target.
 fn levels_of_complete_runs(points: &[Point]) -> Vec<Level> {
-    let mut positions = Vec::new();
     let mut values = Vec::new();
-    for (position, point) in points.iter().enumerate() {
+    let mut point_index_of_value = Vec::new();
+    for (index, point) in points.iter().enumerate() {
         if point.fate != Fate::Incomplete {
-            positions.push(position);
             values.push(point.value);
+            point_index_of_value.push(index);
         }
     }
     let mut levels = levels(&values);
+    // So far, `level.runs` are indexes into `values`. Convert them to indexes into `points`. Each level extends to the
+    // start of the next one, so that together they cover the incomplete runs, too.
     for level in &mut levels {
-        // The first level includes the runs before its first complete one.
         let is_first = level.runs.start == 0;
-        let start = if is_first { 0 } else { positions[level.runs.start] };
-        let end = positions.get(level.runs.end).copied();
-        level.runs = start..end.unwrap_or(points.len());
+        let is_last = level.runs.end == values.len();
+        let start = if is_first { 0 } else { point_index_of_value[level.runs.start] };
+        let end = if is_last {
+            points.len()
+        } else {
+            point_index_of_value[level.runs.end]
+        };
+        level.runs = start..end;
     }
     levels
 }
 
-/// `15 % more`, or `8 % less`
+/// Returns a text such as `15 % more` or `8 % less`. It has no percentage if `before` is 0.
 fn change_text(before: f64, after: f64) -> String {
     let percent = 100.0 * (after - before) / before;
     let direction = if after > before { "more" } else { "less" };

@@ -1,4 +1,4 @@
-//! Draws a number over many runs: a point for each run, and behind the points their usual range.
+//! Draws the history of a metric: a point for each run, in front of a band that shows the usual range.
 
 use maud::{Markup, html};
 
@@ -8,50 +8,47 @@ use crate::output::axes::{Axes, ticks};
 const WIDTH: f64 = 1080.0;
 const HEIGHT: f64 = 240.0;
 const AXES: Axes = Axes { left: 80.0, right: 1060.0, top: 14.0, bottom: 210.0 };
-/// How many runs have their date below the chart.
-const DATES: usize = 6;
+/// How many dates are shown below the chart at most.
+const MAX_DATES: usize = 6;
 
-/// Chart height, as a multiple of the highest usual value.
-const MOST_ABOVE_USUAL: f64 = 1.5;
+/// The chart is cut off at this multiple of the highest usual value, so that one outlier does not flatten the rest.
+const CUTOFF_FACTOR: f64 = 1.5;
+/// The vertical axis is this many times as long as needed, to leave some room above the highest point.
+const HEADROOM_FACTOR: f64 = 1.05;
 
 /// One run in a chart.
 pub struct Point {
     pub date: String,
     pub value: f64,
+    /// Whether the run passed, failed or was incomplete.
     pub fate: Fate,
 }
 
-/// `levels`: the ranges of runs in which the number did not change. `label`: formats a value.
+/// Draws the chart.
+///
+/// - `levels`: the ranges of consecutive runs in which the metric had about the same value.
+/// - `label`: formats a value.
 pub fn draw(points: &[Point], levels: &[Level], label: impl Fn(f64) -> String) -> Markup {
-    let highest = points.iter().map(|point| point.value).fold(0.0, f64::max);
-    // An unusual run may be above the chart, with its value next to it, so that it does not flatten the rest.
-    let usual = levels
-        .iter()
-        .map(|level| level.usual.end)
-        .fold(0.0, f64::max);
-    let top = if usual > 0.0 {
-        highest.min(MOST_ABOVE_USUAL * usual)
-    } else {
-        highest
-    };
-    // A little room above the highest point.
-    let scale = Scale { runs: points.len(), highest: 1.05 * top };
-    let every = points.len().div_ceil(DATES).max(1);
+    let cutoff = cutoff(points, levels);
+    let scale = Scale { run_count: points.len(), axis_end: HEADROOM_FACTOR * cutoff };
+    let runs_per_date = points.len().div_ceil(MAX_DATES).max(1);
     html! {
         svg viewBox=(format!("0 0 {WIDTH} {HEIGHT}")) role="img" {
-            @for value in ticks(scale.highest) {
+            @for value in ticks(scale.axis_end) {
                 (AXES.line(scale.y(value), &label(value)))
             }
             @for level in levels { (draw_level(level, &scale)) }
-            @for (run, point) in points.iter().enumerate() {
-                @let x = scale.x(run as f64);
-                circle.(class(point.fate)) cx=(x) cy=(scale.y(point.value.min(top))) r="4" {
-                    title { (point.date) ": " (label(point.value)) (explanation(point.fate)) }
+            @for (index, point) in points.iter().enumerate() {
+                @let x = scale.middle_of_column(index);
+                @let y = scale.y(point.value.min(cutoff));
+                circle.(css_class(point.fate)) cx=(x) cy=(y) r="4" {
+                    title { (point.date) ": " (label(point.value)) (tooltip_suffix(point.fate)) }
                 }
-                @if point.value > top {
-                    text x=(x + 8.0) y=(scale.y(top) + 4.0) { "↑ " (label(point.value)) }
+                // An outlier is drawn at the cutoff, with its real value to the right of it.
+                @if point.value > cutoff {
+                    text x=(x + 8.0) y=(y + 4.0) { "↑ " (label(point.value)) }
                 }
-                @if run % every == 0 {
+                @if index % runs_per_date == 0 {
                     text x=(x) y=(HEIGHT - 8.0) text-anchor="middle" { (point.date) }
                 }
             }
@@ -59,23 +56,38 @@ pub fn draw(points: &[Point], levels: &[Level], label: impl Fn(f64) -> String) -
     }
 }
 
-/// Draws the usual range of a level, its median, and where it begins.
+/// The highest value that is drawn to scale.
+fn cutoff(points: &[Point], levels: &[Level]) -> f64 {
+    let highest_value = points.iter().map(|point| point.value).fold(0.0, f64::max);
+    let mut highest_usual_value = 0.0;
+    for level in levels {
+        highest_usual_value = f64::max(highest_usual_value, level.usual.end);
+    }
+    if highest_usual_value > 0.0 {
+        highest_value.min(CUTOFF_FACTOR * highest_usual_value)
+    } else {
+        highest_value
+    }
+}
+
+/// Draws a band for a level's usual range of values, a line for its median, and a vertical line where it begins.
 fn draw_level(level: &Level, scale: &Scale) -> Markup {
-    let left = scale.x(level.runs.start as f64 - 0.5);
-    let right = scale.x(level.runs.end as f64 - 0.5);
+    let left = scale.left_of_column(level.runs.start);
+    let right = scale.left_of_column(level.runs.end);
     let top = scale.y(level.usual.end);
+    let bottom = scale.y(level.usual.start);
     let middle = scale.y(level.median);
-    let is_change = level.runs.start > 0;
+    let follows_another_level = level.runs.start > 0;
     html! {
-        rect.usual x=(left) y=(top) width=(right - left) height=(scale.y(level.usual.start) - top) {}
+        rect.usual x=(left) y=(top) width=(right - left) height=(bottom - top) {}
         line.level x1=(left) x2=(right) y1=(middle) y2=(middle) {}
-        @if is_change {
+        @if follows_another_level {
             line.change x1=(left) x2=(left) y1=(AXES.top) y2=(AXES.bottom) {}
         }
     }
 }
 
-fn class(fate: Fate) -> &'static str {
+fn css_class(fate: Fate) -> &'static str {
     match fate {
         Fate::Passed => "passed",
         Fate::ThresholdFailed => "failed",
@@ -83,7 +95,7 @@ fn class(fate: Fate) -> &'static str {
     }
 }
 
-fn explanation(fate: Fate) -> &'static str {
+fn tooltip_suffix(fate: Fate) -> &'static str {
     match fate {
         Fate::Passed => "",
         Fate::ThresholdFailed => ", failed",
@@ -91,20 +103,23 @@ fn explanation(fate: Fate) -> &'static str {
     }
 }
 
-/// Turns runs and values into positions in the drawing.
+/// Converts runs and values to positions in the drawing. Each run has a column of the same width.
 struct Scale {
-    runs: usize,
-    /// The value at the top.
-    highest: f64,
+    run_count: usize,
+    /// The value at the top of the vertical axis.
+    axis_end: f64,
 }
 
 impl Scale {
-    /// The middle of a run's slot.
-    fn x(&self, run: f64) -> f64 {
-        AXES.x(run + 0.5, self.runs as f64)
+    fn left_of_column(&self, index: usize) -> f64 {
+        AXES.x(index as f64, self.run_count as f64)
+    }
+
+    fn middle_of_column(&self, index: usize) -> f64 {
+        AXES.x(index as f64 + 0.5, self.run_count as f64)
     }
 
     fn y(&self, value: f64) -> f64 {
-        AXES.y(value, self.highest)
+        AXES.y(value, self.axis_end)
     }
 }
