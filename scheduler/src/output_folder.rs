@@ -1,10 +1,10 @@
 //! A directory that this program writes to, such as `--results`. A script may choose some of the file names.
 //!
-//! The directory itself may be a link, because the user named it. But no link inside it is followed: in a repository, a
-//! planted link would let a script write to any file on this machine.
+//! The directory itself may be a symbolic link, because the user named it. But no link inside it is followed: a link
+//! that someone committed to a repository would otherwise let a script write to any file on this machine.
 //!
-//! Checking for links before a write is not enough, because a link can appear right after the check. So a system call
-//! that fails on links opens each directory on the way to a file.
+//! Checking for links before a write is not enough, because a link can appear right after the check. Instead, each
+//! directory on the way to a file is opened with `O_NOFOLLOW`, which fails on a link.
 
 use std::ffi::{CStr, CString, OsStr};
 use std::fs::{self, File};
@@ -54,7 +54,9 @@ impl OutputFolder {
         Self { root: self.root.clone(), below_root: self.below_root.join(path) }
     }
 
-    /// Another directory that the user named. If it is below this one, no link between the two is followed.
+    /// The `OutputFolder` for a second path that the user named, such as `--history` in addition to `--results`.
+    ///
+    /// If that path is inside this directory, it keeps this directory's root, so that links inside are still refused.
     pub fn other_folder(&self, path: PathBuf) -> Self {
         if let Ok(this_path) = absolute(self.path())
             && let Ok(other_path) = absolute(&path)
@@ -77,8 +79,9 @@ impl OutputFolder {
     /// Fails if there is a link on the way to this directory, which need not exist yet.
     pub fn check(&self) -> io::Result<()> {
         match self.open(IfMissing::Fail) {
-            Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
-            _ => Ok(()),
+            Ok(_) => Ok(()),
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+            Err(error) => Err(error),
         }
     }
 
@@ -98,16 +101,16 @@ impl OutputFolder {
     pub fn write(&self, name: impl AsRef<OsStr>, content: &[u8]) -> io::Result<()> {
         let folder = self.open(IfMissing::Create)?;
         let name = name.as_ref();
-        let mut new_name = name.to_owned();
-        new_name.push(".new");
-        let written = create_file(&folder, &new_name)?.write_all(content);
+        let mut temporary_name = name.to_owned();
+        temporary_name.push(".new");
+        let written = create_file(&folder, &temporary_name)?.write_all(content);
         if let Err(error) = written {
             // The disk may be full, and half a file would only waste space.
-            let _ = unlinkat(&folder, new_name.as_os_str(), UnlinkatFlags::NoRemoveDir);
+            let _ = unlinkat(&folder, temporary_name.as_os_str(), UnlinkatFlags::NoRemoveDir);
             return Err(error);
         }
         // If `name` is a link, this replaces the link itself, not its target.
-        renameat(&folder, new_name.as_os_str(), &folder, name)?;
+        renameat(&folder, temporary_name.as_os_str(), &folder, name)?;
         Ok(())
     }
 
@@ -128,10 +131,10 @@ impl OutputFolder {
             fs::create_dir_all(&self.root)?;
         }
         let mut folder = OwnedFd::from(File::open(&self.root)?);
-        // This path is only for the error message.
-        let mut path = self.root.clone();
+        let mut path_for_message = self.root.clone();
+        // Go down one directory at a time, opening each one relative to its parent.
         for name in &self.below_root {
-            path.push(name);
+            path_for_message.push(name);
             if if_missing == IfMissing::Create {
                 match mkdirat(&folder, name, Mode::from_bits_truncate(0o777)) {
                     Ok(()) | Err(Errno::EEXIST) => {}
@@ -142,7 +145,7 @@ impl OutputFolder {
                 Ok(folder) => folder,
                 // `name` is a file or a link.
                 Err(Errno::ENOTDIR | Errno::ELOOP) => {
-                    let path = path.display();
+                    let path = path_for_message.display();
                     let root = self.root.display();
                     return Err(io::Error::other(format!(
                         "{path} is no folder, and links in {root} are not followed: remove {path}"
@@ -171,19 +174,19 @@ fn create_file(folder: &OwnedFd, name: &OsStr) -> io::Result<File> {
 fn remove_from(parent: impl AsFd, name: &CStr) -> nix::Result<()> {
     match unlinkat(&parent, name, UnlinkatFlags::NoRemoveDir) {
         Ok(()) | Err(Errno::ENOENT) => return Ok(()),
-        // This may be a directory, for which the error depends on the system.
+        // `name` is probably a directory, so go on to remove it as one. The error for that differs between systems.
         Err(_) => {}
     }
     let mut folder = Dir::openat(&parent, name, FOLDER_BUT_NO_LINK, Mode::empty())?;
-    // Read all names before removing the first file, because a removal could disturb the reading.
-    let mut names = Vec::new();
+    // Collect all names first, because removing entries while reading a directory can make the reading skip some.
+    let mut children = Vec::new();
     for entry in folder.iter() {
-        names.push(entry?.file_name().to_owned());
+        children.push(entry?.file_name().to_owned());
     }
-    for name in names {
-        // `.` is the folder itself, and `..` its parent.
-        if name != *c"." && name != *c".." {
-            remove_from(&folder, &name)?;
+    for child in children {
+        let is_self_or_parent = child.as_c_str() == c"." || child.as_c_str() == c"..";
+        if !is_self_or_parent {
+            remove_from(&folder, &child)?;
         }
     }
     unlinkat(parent, name, UnlinkatFlags::RemoveDir)

@@ -1,4 +1,4 @@
-//! What was tested with which programs, in words.
+//! Lists the circumstances of a test for people: the hosts, the version of k6, the commit, and so on.
 
 use std::collections::BTreeSet;
 
@@ -21,7 +21,7 @@ pub fn short_facts(tested: &Tested) -> Vec<Fact> {
     facts
 }
 
-/// All facts, for a page or a file.
+/// All facts, for the result files.
 pub fn facts(tested: &Tested) -> Vec<Fact> {
     let pipeline = &tested.pipeline;
     let mut facts = short_facts(tested);
@@ -50,8 +50,8 @@ fn joined(texts: &BTreeSet<String>) -> String {
 /// Each runner's limits, such as `0.5 CPUs, 512 MB`.
 fn limits(tested: &Tested) -> String {
     let mut limits = Vec::new();
-    if let Some(thousandths) = tested.cpu_limit {
-        limits.push(format!("{} CPUs", number_text(thousandths as f64 / 1e3)));
+    if let Some(millicores) = tested.cpu_limit {
+        limits.push(format!("{} CPUs", number_text(millicores as f64 / 1e3)));
     }
     if let Some(bytes) = tested.memory_limit {
         limits.push(bytes_text(bytes as f64));

@@ -2,15 +2,17 @@
 
 use crate::result::{Finding, StageProblem, Summary, lines_of};
 
-/// Problems, for people. No line repeats another. `local` has only one stage, so its lines do not name it.
+/// The problems, for people. An error of the whole stage is omitted if the runners' problems already explain it.
 pub fn problems(summary: &Summary) -> Vec<String> {
     let mut lines = lines_of(&summary.findings, Finding::is_problem);
     if let Some(problem) = &summary.stage_problem
         && !problem.is_explained_by_runners
     {
+        // `tminus local` does not show the stage's name, because it has only one stage.
         let line = if summary.shows_stage {
             line_with_stage(summary, problem)
         } else if problem.had_start_time {
+            // The error came after the start time was set, so the test may have started.
             problem.error.clone()
         } else {
             format!("the test did not start: {}", problem.error)
@@ -20,8 +22,8 @@ pub fn problems(summary: &Summary) -> Vec<String> {
     lines
 }
 
-/// Problems, for programs, which may search for any of these lines. Lines may repeat each other, and a problem of the
-/// stage always names the stage.
+/// The problems, for JSON and JUnit. Unlike [`problems`], this always includes an error of the whole stage, with the
+/// stage's name, because programs may search for that line.
 pub fn complete_problems(summary: &Summary) -> Vec<String> {
     let mut lines = lines_of(&summary.findings, Finding::is_problem);
     if let Some(problem) = &summary.stage_problem {
@@ -35,7 +37,8 @@ pub fn notes(summary: &Summary) -> Vec<String> {
     lines_of(&summary.findings, |finding| !finding.is_problem())
 }
 
-/// `main did not start: the Job was deleted`
+/// Returns a text such as `main did not start: the Job was deleted`. Once a start time was set, the test may have
+/// started, so the text is `main: the Job was deleted`.
 fn line_with_stage(summary: &Summary, problem: &StageProblem) -> String {
     let stage = &summary.stage;
     let error = &problem.error;

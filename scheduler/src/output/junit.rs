@@ -26,12 +26,13 @@ struct Case {
 
 pub fn render(summary: &Summary) -> Result<String, SerializeError> {
     let mut report = Report::new(valid_text(&summary.test_name));
-    let mut runners = suite(summary, "runners", runners_cases(summary));
-    add_time(&mut runners, summary);
+    // The first suite also carries what applies to the whole load test: its duration and its key figures.
+    let mut runners_suite = suite(summary, "runners", runners_cases(summary));
+    add_time(&mut runners_suite, summary);
     for Figure { name, text, .. } in figures(summary) {
-        runners.add_property((name, &*valid_text(&text)));
+        runners_suite.add_property((name, valid_text(&text).as_str()));
     }
-    report.add_test_suite(runners);
+    report.add_test_suite(runners_suite);
     for (name, cases) in [
         ("thresholds", threshold_cases(summary)),
         ("checks", check_cases(summary)),
@@ -42,7 +43,8 @@ pub fn render(summary: &Summary) -> Result<String, SerializeError> {
     report.to_string()
 }
 
-/// Gives the first test the duration of the load test. The others have none, because build servers add them up.
+/// Gives the suite and its first test the duration of the load test. All other tests keep a duration of 0, because
+/// build servers add up the durations.
 fn add_time(suite: &mut TestSuite, summary: &Summary) {
     if !summary.has_results() {
         return;
@@ -62,12 +64,12 @@ fn suite(summary: &Summary, name: &str, cases: Vec<Case>) -> TestSuite {
     let mut suite = TestSuite::new(&full_name);
     suite.set_time(Duration::ZERO);
     for Fact { name, text, .. } in facts(&summary.tested) {
-        suite.add_property((name, &*valid_text(&text)));
+        suite.add_property((name, valid_text(&text).as_str()));
     }
     for case in cases {
         let text = valid_text(&case.text);
         let mut status = case.status;
-        // If the test passed, this does nothing.
+        // A passed test ignores this message, so the text also goes into `system-out` below.
         status.set_message(&text);
         let mut test = TestCase::new(valid_text(&case.name), status);
         test.set_classname(&full_name);
@@ -95,21 +97,25 @@ fn warning() -> TestCaseStatus {
 /// Removes the characters that XML forbids.
 pub fn valid_text(text: &str) -> String {
     let without_control_characters = printable(text);
-    without_control_characters.replace(['\u{fffe}', '\u{ffff}'], "")
+    let noncharacters = ['\u{fffe}', '\u{ffff}'];
+    without_control_characters.replace(noncharacters, "")
 }
 
 fn runners_cases(summary: &Summary) -> Vec<Case> {
     let mut cases = vec![problems_case(summary)];
     if let Some(load) = summary.made_load {
+        let misses_min_load = load.is_too_small();
+        let status = if misses_min_load {
+            failed()
+        } else if load.is_complete() {
+            passed()
+        } else {
+            // Some iterations are missing, but `--min-load` does not require them.
+            warning()
+        };
         cases.push(Case {
             name: "the planned load was made".to_owned(),
-            status: if load.is_too_small() {
-                failed()
-            } else if load.is_complete() {
-                passed()
-            } else {
-                warning()
-            },
+            status,
             text: format!("{} of {} planned iterations", load.made, load.planned),
         });
     }
@@ -150,14 +156,15 @@ fn threshold_cases(summary: &Summary) -> Vec<Case> {
             },
             text,
         };
-        cases.push(case.without_runners(summary, &threshold.metric));
+        cases.push(case.note_missing_runners(summary, &threshold.metric));
     }
     cases
 }
 
 impl Case {
-    /// Names runners missing from this metric. A pass becomes a warning, because they might have changed it.
-    fn without_runners(mut self, summary: &Summary, metric: &str) -> Self {
+    /// If the metric lacks the samples of some runners, adds that to the text. A passed test then becomes a warning,
+    /// because it might have failed with these samples.
+    fn note_missing_runners(mut self, summary: &Summary, metric: &str) -> Self {
         if let Some(missing) = missing_runners_text(summary, metric) {
             self.text += &format!(" ({missing})");
             if let TestCaseStatus::Success { .. } = self.status {
@@ -176,7 +183,7 @@ fn check_cases(summary: &Summary) -> Vec<Case> {
             status: if check.fails == 0 { passed() } else { warning() },
             text: format!("{} of {} failed", check.fails, check.total()),
         };
-        cases.push(case.without_runners(summary, "checks"));
+        cases.push(case.note_missing_runners(summary, "checks"));
     }
     cases
 }
@@ -186,16 +193,16 @@ fn comparison_cases(summary: &Summary) -> Vec<Case> {
     for difference in &summary.differences {
         let metric = &difference.metric;
         let statistic = &difference.statistic;
-        let text = |value| summary.merged.format(metric, statistic, value);
-        let now = text(difference.now);
-        let before = text(difference.before.median);
+        let with_unit = |value| summary.merged.format(metric, statistic, value);
+        let now = with_unit(difference.now);
+        let before = with_unit(difference.before.median);
         let change = comparison_text(difference);
         let case = Case {
             name: format!("{metric} {statistic}"),
             status: if difference.fails { failed() } else { passed() },
             text: format!("{now}, before {before}: {change}"),
         };
-        cases.push(case.without_runners(summary, metric));
+        cases.push(case.note_missing_runners(summary, metric));
     }
     cases
 }

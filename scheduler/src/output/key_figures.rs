@@ -10,23 +10,23 @@ pub struct Figure {
     pub text: String,
     /// Whether a threshold on it failed.
     pub has_failed: bool,
-    /// Whether it is in k6's summary, which the log also shows.
+    /// Whether it is one of k6's own metrics. The log lists those anyway, so it does not repeat them as key figures.
     pub is_in_k6: bool,
 }
 
-/// Those from k6's metrics: the name, the metric and the statistic.
+/// The key figures that come from k6's metrics, each as (name to show, metric, statistic).
 const METRICS: [(&str, &str, &str); 7] = [
     ("Requests", "http_reqs", "count"),
     ("Request rate", "http_reqs", "rate"),
     ("Failed requests", "http_req_failed", "rate"),
     ("Median", "http_req_duration", "med"),
     ("95th percentile", "http_req_duration", "p(95)"),
-    // Requests that fail at once make the overall latency look better.
+    // Shown only if many requests failed, because quick failures make the latency of all requests look too good.
     ("95th percentile of good requests", GOOD_REQUESTS, "p(95)"),
     ("Checks", "checks", "rate"),
 ];
 
-/// Empty before the end, because the runners report them only then.
+/// The key figures of a test. Empty until it ends, because the runners report their results only then.
 pub fn figures(summary: &Summary) -> Vec<Figure> {
     let mut figures = Vec::new();
     if summary.state != State::Ended {
@@ -35,26 +35,36 @@ pub fn figures(summary: &Summary) -> Vec<Figure> {
     for (name, metric, statistic) in METRICS {
         let text = summary.merged.text(metric, statistic);
         let is_wanted = metric != GOOD_REQUESTS || has_many_failed_requests(summary);
-        if text.is_empty() || !is_wanted {
+        let was_measured = !text.is_empty();
+        if !was_measured || !is_wanted {
             continue;
         }
-        let has_failed = summary.thresholds.iter().any(|threshold| {
-            threshold.has_failed()
-                && threshold.script.is_none()
-                && threshold.metric == metric
-                && threshold.statistic == statistic
-        });
+        let has_failed = has_failed_threshold(summary, metric, statistic);
         figures.push(Figure { name, text, has_failed, is_in_k6: true });
     }
     if let Some(load) = summary.made_load {
         // Round down, because 99.6% must not look like 100%.
         let percent = (100.0 * load.made_share()).floor();
+        let misses_min_load = load.is_too_small();
         figures.push(Figure {
             name: "Planned iterations made",
             text: format!("{percent} % of {}", number_text(load.planned)),
-            has_failed: load.is_too_small(),
+            has_failed: misses_min_load,
             is_in_k6: false,
         });
     }
     figures
+}
+
+/// Whether a threshold on this statistic failed for all runners together.
+fn has_failed_threshold(summary: &Summary, metric: &str, statistic: &str) -> bool {
+    for threshold in &summary.thresholds {
+        // With several scripts, a threshold that names one of them covers only the runners of that script.
+        let covers_all_runners = threshold.script.is_none();
+        let is_on_statistic = threshold.metric == metric && threshold.statistic == statistic;
+        if covers_all_runners && is_on_statistic && threshold.has_failed() {
+            return true;
+        }
+    }
+    false
 }

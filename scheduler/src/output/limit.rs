@@ -1,6 +1,6 @@
 //! Shows the result of `--find-limit`: the highest load that the target sustains.
 //!
-//! Each format has its own module, as for a stage's result. Its functions only read the search.
+//! Each output format has its own module.
 
 pub mod answer_text;
 pub mod chart;
@@ -19,7 +19,8 @@ use super::{html, markdown};
 use crate::output_folder::OutputFolder;
 use crate::search::Search;
 
-/// Writes all files, with the same names as for any other result. During the search, they contain what is known so far.
+/// Writes the result files, which have the same names as those of a normal test. During the search, they contain what
+/// is known so far.
 pub fn write_files(search: &Search, directory: &OutputFolder) {
     if let Err(error) = try_to_write(search, directory) {
         warn_once(format!("the result cannot be written: {error:#}"));

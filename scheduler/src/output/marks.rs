@@ -1,4 +1,4 @@
-//! Marks that show at a glance how something went. `✓` and `✗` are k6's.
+//! Marks that show at a glance how something went. k6 uses the same `✓` and `✗`.
 
 use crate::result::{Difference, Meaning, ThresholdVerdict};
 
@@ -23,6 +23,7 @@ pub fn difference_mark(difference: &Difference) -> &'static str {
         return FAILED;
     }
     match difference.meaning {
+        // `Different` means that the number changed, but it is unknown whether that is good or bad.
         Meaning::Worse | Meaning::Different => NOTE,
         Meaning::Usual | Meaning::Better => "",
     }

@@ -36,8 +36,8 @@ pub fn write_result(summary: &Summary, directory: &OutputFolder) -> Result<PathB
     Ok(directory.path().join(PAGE))
 }
 
-/// Writes a trial's HTML report, and JSON for programs. There is no JUnit, because a build server would count an
-/// intentionally excessive load as a failure.
+/// Writes the HTML report and the JSON for one trial, which is one of the test runs of `--find-limit`. There is no
+/// JUnit, because some trials overload the target on purpose, and a build server would count them as failures.
 pub fn write_trial(summary: &Summary, directory: &OutputFolder) -> Result<()> {
     write_page(&html::render(&document(summary)), directory)?;
     let json = serde_json::to_string_pretty(&json::render(summary))?;
@@ -52,21 +52,23 @@ pub struct Contents {
     pub json: Value,
 }
 
-/// Writes all files, or those that fit on the disk, beginning with the small ones that programs need.
+/// Writes all files. The disk may be nearly full, so the small files that programs need come before the HTML report.
 pub fn write_files(directory: &OutputFolder, contents: &Contents) -> Result<()> {
     let json = serde_json::to_string_pretty(&contents.json)?;
     let small_files = [(MARKDOWN, &contents.markdown), (JUNIT, &contents.junit), (JSON, &json)];
-    let mut written = write_each(directory, &small_files);
-    if written.is_err() {
-        // Make room by removing the old page, which still shows the test as running.
+    let mut small_files_written = write_each(directory, &small_files);
+    if small_files_written.is_err() {
+        // Make room by removing the HTML report that was written during the test, and try again.
         remove_page(directory);
-        written = write_each(directory, &small_files);
+        small_files_written = write_each(directory, &small_files);
     }
     let page_written = write_page(&contents.page, directory);
     if page_written.is_err() {
+        // Otherwise, the old report would remain, and show the test as still running.
         remove_page(directory);
     }
-    written.and(page_written)
+    small_files_written?;
+    page_written
 }
 
 /// Writes as many of these files as possible. Returns the last error.
@@ -82,7 +84,7 @@ fn write_each(directory: &OutputFolder, files: &[(&str, &String)]) -> Result<()>
 
 fn remove_page(directory: &OutputFolder) {
     for name in [PAGE, STYLES_FILE] {
-        // This fails if there is none.
+        // Ignore a failure, because the caller is already handling a failed write.
         let _ = directory.remove(name);
     }
 }
@@ -111,15 +113,15 @@ fn write(directory: &OutputFolder, name: &str, content: &str) -> Result<()> {
     written.with_context(|| directory.path().join(name).display().to_string())
 }
 
-/// Removes an earlier run's result, so that it is not mistaken for that of a new run that fails early. Files of other
-/// programs stay, even if they have the same names.
+/// Removes an earlier run's result. Otherwise, it would look like the new run's result if the new run failed early.
+/// Files of other programs stay, even if they have the same names.
 ///
-/// Fails if the directory cannot be used because of a link.
+/// Fails if the directory is behind a symbolic link that [`OutputFolder`] refuses to follow.
 pub fn remove_old(directory: &OutputFolder) -> io::Result<()> {
     directory.check()?;
     let path = directory.path();
     let is_result_of_tminus = file_contains(&path.join(JSON), "\"tminus\"");
-    // Each page of tminus names its style file.
+    // Every HTML report from tminus links to this style sheet.
     let is_page_of_tminus = file_contains(&path.join(PAGE), STYLES_FILE);
     let old_files = if is_result_of_tminus {
         vec![PAGE, STYLES_FILE, JUNIT, JSON, MARKDOWN, script_files::FOLDER]

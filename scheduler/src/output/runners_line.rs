@@ -14,14 +14,16 @@ pub fn runners_line(summary: &Summary) -> String {
     if summary.started > 1
         && let Some(spread) = summary.spread
     {
-        // Without answers, this is about iterations, or agents up to 0.5.0 reported only when they resumed k6.
-        let what = if spread.answered.is_some() { "first requests" } else { "started" };
-        line += &format!(", {what} within {}", duration_text(spread.measured));
+        // `answered` is the time until each runner had its first response. It is missing if the test sends no requests,
+        // or if an old agent (up to 0.5.0) does not report them. The text then does not mention requests.
+        let are_requests_known = spread.answered.is_some();
+        let event = if are_requests_known { "first requests" } else { "started" };
+        line += &format!(", {event} within {}", duration_text(spread.measured));
         match spread.at_most {
             Some(at_most) if at_most > spread.measured => {
                 line += &format!(" (at most {} with clock error)", duration_text(at_most));
             }
-            // The measured spread is exact, as on a single machine.
+            // Clock errors add nothing, for example if all runners are on one machine.
             Some(_) => {}
             None => line += " (clock error unknown)",
         }

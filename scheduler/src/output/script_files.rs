@@ -12,11 +12,14 @@ use crate::progress_line;
 use crate::terminal::{print, print_error_line, printable};
 use crate::units::counted;
 
-/// The directory for these files, inside that of `--results`, because a script may reuse the names of tminus's own.
+/// The subdirectory of `--results` for the script's files. It keeps them from overwriting tminus's own files.
 pub const FOLDER: &str = "handleSummary";
 
+/// Prints the text that handleSummary() returned, and writes its files.
+///
 /// - `script`: the script's name, if there are several. Its files then get a directory of their own.
-/// - `directory`: for the results. None if the user did not name one.
+/// - `output`: whether standard output is text for people, or data for a program.
+/// - `directory`: the `--results` directory. None if the user did not name one.
 pub fn show_script_summary(
     summary: &ScriptSummary,
     script: Option<&str>,
@@ -36,18 +39,22 @@ pub fn show_script_summary(
     let mut files_without_directory = 0;
     for (path, content) in files {
         if path == "stdout" || path == "stderr" {
-            // Programs that read standard output expect only the result there.
-            let is_for_people = path == "stdout" && output == Output::Text;
             let bytes = content.bytes().unwrap_or_default();
             let colored = with_colors_only(&String::from_utf8_lossy(&bytes));
+            // Build servers run commands that they find in a log, such as `::error::`. A script must not send any.
             let text = without_commands(&colored);
-            if is_for_people {
+            // If a program reads standard output, it expects only the result, so the text goes to standard error.
+            let goes_to_stdout = path == "stdout" && output == Output::Text;
+            if goes_to_stdout {
                 print(&text);
             } else {
                 progress_line::write_error_text(text.as_bytes());
             }
         } else if let Some(directory) = directory {
-            let folder = directory.join(FOLDER).join(script.unwrap_or_default());
+            let mut folder = directory.join(FOLDER);
+            if let Some(script) = script {
+                folder = folder.join(script);
+            }
             match write(&folder, path, content) {
                 Ok(path) => written.push(path.display().to_string()),
                 Err(error) => warn!("{path} of handleSummary() cannot be written: {error:#}"),
@@ -74,8 +81,8 @@ fn write(folder: &OutputFolder, path: &str, content: &Content) -> Result<PathBuf
     Ok(folder.path().join(name))
 }
 
-/// The path without what leads out of a directory: `tmp/a.html` for `/tmp/a.html`, and `a.html` for `../a.html`. None
-/// if nothing is left. It comes from a runner.
+/// Removes `..` and a leading `/` from a path, so that a runner cannot make tminus write outside the directory.
+/// `/tmp/a.html` becomes `tmp/a.html`, and `../a.html` becomes `a.html`. None if nothing is left.
 fn path_inside(path: &str) -> Option<PathBuf> {
     let mut inside = PathBuf::new();
     for component in Path::new(path).components() {
@@ -90,27 +97,30 @@ fn path_inside(path: &str) -> Option<PathBuf> {
 /// Removes all control characters except line breaks, tabs and colours, such as `ESC [ 3 2 m`. The text comes from a
 /// runner, and must not do anything else to the terminal.
 fn with_colors_only(text: &str) -> String {
-    const ESCAPE: char = '\u{1b}';
     let mut cleaned = String::new();
     let mut rest = text;
     while let Some(char) = rest.chars().next() {
-        let length = if char == ESCAPE { color_length(rest) } else { None };
-        let (kept, after) = rest.split_at(length.unwrap_or(char.len_utf8()));
-        let is_kept = length.is_some() || !char.is_control() || char == '\n' || char == '\t';
-        if is_kept {
-            cleaned.push_str(kept);
+        if let Some(length) = color_length(rest) {
+            cleaned.push_str(&rest[..length]);
+            rest = &rest[length..];
+            continue;
         }
-        rest = after;
+        if !char.is_control() || char == '\n' || char == '\t' {
+            cleaned.push(char);
+        }
+        rest = &rest[char.len_utf8()..];
     }
     cleaned
 }
 
 /// The length of the colour escape sequence at the start of the text. None if there is none.
 fn color_length(text: &str) -> Option<usize> {
-    let parameters = text.strip_prefix("\u{1b}[")?;
-    let end = parameters.find(|char: char| !char.is_ascii_digit() && char != ';')?;
-    let is_color = parameters[end..].starts_with('m');
-    is_color.then_some("\u{1b}[".len() + end + "m".len())
+    // The sequence consists of `ESC [`, then numbers separated by `;`, and finally `m`.
+    let after_start = text.strip_prefix("\u{1b}[")?;
+    let after_numbers =
+        after_start.trim_start_matches(|char: char| char.is_ascii_digit() || char == ';');
+    let after_sequence = after_numbers.strip_prefix('m')?;
+    Some(text.len() - after_sequence.len())
 }
 
 #[cfg(test)]

@@ -14,37 +14,39 @@ pub fn failed_share(summary: &Summary) -> f64 {
     share.unwrap_or_default()
 }
 
-/// The runners missing from a metric, such as `without runner-2`. None if it is complete.
+/// Names the runners whose samples a metric lacks, as in `without runner-2`. None if the metric is complete.
 pub fn missing_runners_text(summary: &Summary, metric: &str) -> Option<String> {
-    let mut without_figures = Vec::new();
-    let mut without_end = Vec::new();
+    let mut missing_entirely = Vec::new();
+    let mut missing_last_samples = Vec::new();
+    // An unfinished runner ended without a result, but it may have reported this metric while it ran.
     for runner in &summary.unfinished {
-        if runner.metrics.iter().any(|known| known == metric) {
-            without_end.push(&runner.name);
+        let has_reported_metric = runner.metrics.iter().any(|name| name == metric);
+        if has_reported_metric {
+            missing_last_samples.push(&runner.name);
         } else {
-            without_figures.push(&runner.name);
+            missing_entirely.push(&runner.name);
         }
     }
-    for runner in &summary.runners {
-        // For instance, the runner had infinite samples.
-        if let Some(measured) = &runner.measured
-            && measured
-                .missing_metrics
-                .iter()
-                .any(|missing| missing == metric)
-        {
-            without_figures.push(&runner.runner);
+    // A runner's result can also lack a metric, for instance if some of its samples were infinite.
+    for row in &summary.runners {
+        let Some(measured) = &row.measured else {
+            continue;
+        };
+        if measured.missing_metrics.iter().any(|name| name == metric) {
+            missing_entirely.push(&row.runner);
         }
     }
-    if !without_figures.is_empty() {
-        Some(format!("without {}", name_or_number(&without_figures)))
-    } else if !without_end.is_empty() {
-        Some(format!("without the end of {}", name_or_number(&without_end)))
+    // Mention only the worse kind of gap.
+    if !missing_entirely.is_empty() {
+        Some(format!("without {}", name_or_number(&missing_entirely)))
+    } else if !missing_last_samples.is_empty() {
+        Some(format!("without the end of {}", name_or_number(&missing_last_samples)))
     } else {
         None
     }
 }
 
+/// The name of a single runner, or a text such as `3 runners`.
 fn name_or_number(runners: &[&RunnerName]) -> String {
     match runners {
         [only] => only.to_string(),
@@ -65,21 +67,25 @@ pub fn measured_text(summary: &Summary, threshold: &Threshold) -> MeasuredText {
         return MeasuredText { value: "no samples".to_owned(), bounds: None };
     }
     let merged = summary.merged_for(threshold);
-    let text = |value| merged.format(&threshold.metric, &threshold.statistic, value);
-    let low = text(threshold.measured.low);
-    let high = text(threshold.measured.high);
+    let with_unit = |value| merged.format(&threshold.metric, &threshold.statistic, value);
+    let low = with_unit(threshold.measured.low);
+    let high = with_unit(threshold.measured.high);
     let bounds = if low == high { None } else { Some(format!("{low} to {high}")) };
-    MeasuredText { value: text(threshold.measured.value), bounds }
+    MeasuredText { value: with_unit(threshold.measured.value), bounds }
 }
 
 /// How a number differs from the median of the earlier runs, such as `+12 %`. If it is itself a share, such as the
 /// share of failed requests, the change is in percentage points: from 1% to 3% is `+2 points`.
 pub fn change_text(difference: &Difference) -> String {
-    match difference.points {
-        Some(points) => format!("{points:+.1} points").replace(".0 ", " "),
-        // This turns -0 into 0.
-        None => format!("{:+.0} %", (100.0 * difference.change).round() + 0.0),
+    if let Some(points) = difference.points {
+        let text = format!("{points:+.1} points");
+        // `+2.0 points` becomes `+2 points`.
+        return text.replace(".0 ", " ");
     }
+    let percent = (100.0 * difference.change).round();
+    // A tiny decrease is rounded to -0.0, which equals 0.0, but would be shown as `-0 %`.
+    let shown_percent = if percent == 0.0 { 0.0 } else { percent };
+    format!("{shown_percent:+.0} %")
 }
 
 /// The change of a number, and what it means if it is larger than usual: `+12 %, worse`.

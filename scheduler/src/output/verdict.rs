@@ -9,10 +9,10 @@ use crate::result::{
 };
 use crate::units::{counted, number_text};
 
-/// The maximum length of a problem in the verdict, in characters. Other lines show all of it.
-const LONGEST_PROBLEM: usize = 100;
+/// The verdict cuts off a problem's text after this many characters. The list of problems shows the full text.
+const MAX_PROBLEM_LENGTH: usize = 100;
 
-/// The verdict names failed requests from this share on, because some always fail.
+/// The verdict mentions failed requests only if at least this share failed, because a few failures are normal.
 const MANY_FAILED_REQUESTS: f64 = 0.01;
 
 /// Returns a text such as `is running`, or `failed with exit code 99: p(95) of http_req_duration is 612ms, not <500ms`.
@@ -32,18 +32,18 @@ pub fn verdict(summary: &Summary) -> String {
 fn final_verdict(summary: &Summary) -> String {
     let mut verdict = outcome_text(summary);
     if let Some(explanation) = explanation(summary) {
-        let link = if is_incomplete_with_results(summary) {
-            // `incomplete, exit code 78: 5 of 6 runners have a result; by these, 3 of 3 thresholds hold`
+        let separator = if is_incomplete_with_results(summary) {
+            // For example: `incomplete, exit code 78: 5 of 6 runners have a result; by these, 3 of 3 thresholds hold`
             "; by these, "
         } else {
             ": "
         };
-        verdict += &format!("{link}{explanation}");
+        verdict += &format!("{separator}{explanation}");
     }
     let warnings = warnings(summary).join(", and ");
     if !warnings.is_empty() {
-        let link = if summary.reason == ExitReason::Passed { ", but " } else { "; " };
-        verdict += &format!("{link}{warnings}");
+        let separator = if summary.reason == ExitReason::Passed { ", but " } else { "; " };
+        verdict += &format!("{separator}{warnings}");
     }
     verdict
 }
@@ -60,20 +60,20 @@ fn outcome_text(summary: &Summary) -> String {
     } else if summary.reason != ExitReason::Passed {
         format!("failed with exit code {code}")
     } else if results == 0 {
-        // The user did not ask to wait for the results.
+        // A run can only pass without any results if the user did not ask to wait for them.
         "started".to_owned()
     } else {
         "passed".to_owned()
     }
 }
 
-/// Whether there are results even if runners were missing, lost or late.
+/// Whether some runners were missing, lost or late, but at least one reported its result.
 fn is_incomplete_with_results(summary: &Summary) -> bool {
     summary.reason == ExitReason::Incomplete && summary.complete_results() > 0
 }
 
-/// Why the run failed, such as `p(95) of http_req_duration is 612ms, not <500ms`, or how many thresholds passed if it
-/// did not. None if there is nothing to say.
+/// For a failed run, why it failed, such as `p(95) of http_req_duration is 612ms, not <500ms`. For any other run, how
+/// many thresholds passed. None if there is nothing to say.
 fn explanation(summary: &Summary) -> Option<String> {
     match summary.reason {
         ExitReason::Passed => passed_thresholds_text(summary),
@@ -98,15 +98,15 @@ fn passed_thresholds_text(summary: &Summary) -> Option<String> {
     Some(format!("{passed} of {} {hold}", counted(all, "threshold")))
 }
 
-/// The overall number that failed the run: for a threshold, `--baseline-fail` or `--min-load`. None if there is none,
-/// for instance if a threshold failed for one runner but passed for all together.
+/// Describes the measurement that failed the run. It looks at thresholds first, then at `--baseline-fail`, then at
+/// `--min-load`. None if they all passed, for instance if a threshold failed for one runner but not for all together.
 fn failed_figure_text(summary: &Summary) -> Option<String> {
     let failed = thresholds_with(summary, ThresholdVerdict::Failed);
     if let [only] = failed[..] {
         return Some(failed_threshold_text(summary, only));
     }
-    if let Some(first) = failed.first() {
-        return Some(failed_thresholds_text(summary, &failed, first));
+    if failed.len() > 1 {
+        return Some(failed_thresholds_text(summary, &failed));
     }
     for difference in &summary.differences {
         if difference.fails {
@@ -123,15 +123,19 @@ fn failed_figure_text(summary: &Summary) -> Option<String> {
     None
 }
 
-/// Returns a text such as `2 of 3 thresholds failed`. If all that failed belong to one of several scripts, it is
-/// `checkout: 2 of 3 thresholds failed`, and counts only those of that script.
-fn failed_thresholds_text(summary: &Summary, failed: &[&Threshold], first: &Threshold) -> String {
-    let mut all = Vec::from_iter(&summary.thresholds);
+/// Returns a text such as `2 of 3 thresholds failed`. `failed` must not be empty.
+///
+/// If the test has several scripts and only one of them failed, the text names that script and counts only its
+/// thresholds: `checkout: 2 of 3 thresholds failed`.
+fn failed_thresholds_text(summary: &Summary, failed: &[&Threshold]) -> String {
+    let first = failed[0];
     let are_of_same_script = failed.iter().all(|other| other.script == first.script);
-    if are_of_same_script {
-        all.retain(|threshold| threshold.script == first.script);
-    }
-    let text = format!("{} of {} failed", failed.len(), counted(all.len(), "threshold"));
+    let total = if are_of_same_script {
+        summary.thresholds_of(first.script.as_deref()).len()
+    } else {
+        summary.thresholds.len()
+    };
+    let text = format!("{} of {} failed", failed.len(), counted(total, "threshold"));
     if are_of_same_script { first.with_script(&text) } else { text }
 }
 
@@ -149,14 +153,13 @@ fn worst_problem_text(summary: &Summary) -> Option<String> {
     if finding.text == exit_code {
         return None;
     }
-    // `failed with exit code 107: a: exit code 107: no such file` would name the exit code twice.
-    let problem = summary
-        .line_of(finding)
-        .replacen(&format!("{exit_code}: "), "", 1);
-    if problem.chars().count() <= LONGEST_PROBLEM {
+    // The verdict already names the exit code, so remove it from a line like `runner-1: exit code 107: no such file`.
+    let line = summary.line_of(finding);
+    let problem = line.replacen(&format!("{exit_code}: "), "", 1);
+    if problem.chars().count() <= MAX_PROBLEM_LENGTH {
         return Some(problem);
     }
-    let beginning: String = problem.chars().take(LONGEST_PROBLEM).collect();
+    let beginning: String = problem.chars().take(MAX_PROBLEM_LENGTH).collect();
     Some(format!("{beginning}…"))
 }
 
@@ -168,7 +171,7 @@ pub fn has_warnings(summary: &Summary) -> bool {
 /// What does not fail the run, but may make its result worthless, such as `6 of 6 checks failed`.
 fn warnings(summary: &Summary) -> Vec<String> {
     let mut warnings = Vec::new();
-    // A load that is too small fails the run, so it is no warning.
+    // `is_too_small` means less than `--min-load` requires. That fails the run, so it needs no warning.
     if let Some(load) = summary.made_load
         && !load.is_complete()
         && !load.is_too_small()
@@ -219,7 +222,7 @@ fn failed_requests_text(summary: &Summary) -> Option<String> {
     if summary.has_threshold_on("http_req_failed") || !has_many_failed_requests(summary) {
         return None;
     }
-    // k6 counts a failed request as a pass of this Rate.
+    // In a Rate, `passes` counts the samples that are true. For `http_req_failed`, these are the failed requests.
     let failed = summary.merged.text("http_req_failed", "passes");
     let all = summary.merged.text("http_req_failed", "count");
     Some(format!("{failed} of {all} requests failed"))
@@ -240,20 +243,21 @@ fn failed_checks_text(summary: &Summary) -> Option<String> {
     }
 }
 
-/// Returns a text such as `checkout: p(95) of http_req_duration is 612ms, not <500ms`. If there is only one script, it has
-/// no name there.
+/// Returns a text such as `p(95) of http_req_duration is 612ms, not <500ms`. With several scripts, it starts with the
+/// script's name.
 fn failed_threshold_text(summary: &Summary, threshold: &Threshold) -> String {
     let Threshold { metric, statistic, condition, limit, .. } = threshold;
     let merged = summary.merged_for(threshold);
-    let value = merged.format(metric, statistic, threshold.judged_value);
-    // Add the unit, because the script has only a number of milliseconds, such as `<500`.
-    let limit = merged.format(metric, statistic, *limit);
-    let text = if value == limit {
-        // Rounded, `1503` is `1.5s`, and so is `1500`.
+    let value_text = merged.format(metric, statistic, threshold.judged_value);
+    let limit_text = merged.format(metric, statistic, *limit);
+    let text = if value_text == limit_text {
+        // Rounding hides the difference: 1503 and 1500 are both `1.5s`. Show the exact numbers instead.
         format!("{statistic} of {metric} is {}, not {condition}", threshold.judged_value)
     } else {
-        let operator = condition.trim_end_matches(|char| !"<>=!".contains(char));
-        format!("{statistic} of {metric} is {value}, not {operator}{limit}")
+        // Keep only the `<` of a condition such as `<500`, so that the number can be shown with its unit.
+        let is_operator_char = |char: char| "<>=!".contains(char);
+        let operator = condition.trim_end_matches(|char: char| !is_operator_char(char));
+        format!("{statistic} of {metric} is {value_text}, not {operator}{limit_text}")
     };
     threshold.with_script(&text)
 }

@@ -1,4 +1,5 @@
-//! Draws trials by load as SVG: each is a point that links to its page.
+//! Draws an SVG chart for `--find-limit`, which runs the test several times with different loads. Each such trial is a
+//! point, with its load on the horizontal axis and a measured value, such as its latency, as its height.
 
 use maud::{Markup, html};
 
@@ -8,6 +9,10 @@ use crate::output::axes::{Axes, ticks};
 const WIDTH: f64 = 1080.0;
 const HEIGHT: f64 = 280.0;
 const AXES: Axes = Axes { left: 70.0, right: 1050.0, top: 14.0, bottom: 236.0 };
+/// The horizontal axis is this many times as long as needed, to leave some room to the right of the last point.
+const MARGIN_FACTOR: f64 = 1.05;
+/// The shaded area between two loads is at least this wide, so that it remains visible.
+const MIN_GAP_WIDTH: f64 = 2.0;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Scale {
@@ -24,64 +29,66 @@ pub struct Chart {
     /// Formats a height for the axis.
     pub label: fn(f64) -> String,
     pub points: Vec<Point>,
-    /// The maximum is between these loads.
+    /// The load that the target sustained, and the load at which it failed. The area between them is shaded, because
+    /// the maximum load is there. None unless both are known.
     pub gap: Option<(f64, f64)>,
 }
 
 pub struct Point {
     pub load: f64,
     pub height: f64,
+    /// Whether the target sustained the load. This determines the point's colour.
     pub mark: Mark,
     /// What the browser shows when the mouse is over the point.
     pub text: String,
-    /// The page of the trial.
+    /// The link to the trial's HTML report.
     pub link: Option<String>,
 }
 
 impl Chart {
     /// Draws nothing if all heights are 0 or there are none.
     pub fn draw(&self) -> Markup {
-        let highest = self
-            .points
-            .iter()
-            .map(|point| point.height)
-            .fold(0.0, f64::max);
-        let last_load = self
-            .points
-            .iter()
-            .map(|point| point.load)
-            .fold(0.0, f64::max);
-        if highest <= f64::MIN_POSITIVE || last_load <= f64::MIN_POSITIVE {
+        let mut max_height = 0.0;
+        let mut max_load = 0.0;
+        for point in &self.points {
+            max_height = f64::max(max_height, point.height);
+            max_load = f64::max(max_load, point.load);
+        }
+        if max_height <= f64::MIN_POSITIVE || max_load <= f64::MIN_POSITIVE {
             return html! {};
         }
-        let heights = self.heights_of_labels(highest);
-        let x = |load: f64| AXES.x(load, 1.05 * last_load);
-        let y = |height: f64| self.y(height, &heights, highest);
+        let grid_heights = self.grid_heights(max_height);
+        let load_axis_end = MARGIN_FACTOR * max_load;
+        let x = |load: f64| AXES.x(load, load_axis_end);
+        let y = |height: f64| self.y(height, &grid_heights, max_height);
         html! {
             section {
                 h2 {
                     (self.title)
-                    small { i.{ "c" (colour(Mark::Good)) } {} "holds" }
-                    small { i.{ "c" (colour(Mark::Bad)) } {} "fails" }
-                    small { i.{ "c" (colour(Mark::Unsure)) } {} "says nothing" }
+                    (legend_entry(Mark::Good, "holds"))
+                    (legend_entry(Mark::Bad, "fails"))
+                    (legend_entry(Mark::Unsure, "says nothing"))
                 }
                 svg viewBox=(format!("0 0 {WIDTH} {HEIGHT}")) role="img" {
-                    @if let Some((from, to)) = self.gap {
-                        rect x=(x(from)) y=(AXES.top) width=((x(to) - x(from)).max(2.0)) height=(AXES.bottom - AXES.top)
+                    @if let Some((sustained_load, failed_load)) = self.gap {
+                        @let left = x(sustained_load);
+                        @let width = f64::max(x(failed_load) - left, MIN_GAP_WIDTH);
+                        rect x=(left) y=(AXES.top) width=(width) height=(AXES.bottom - AXES.top)
                             fill="currentColor" fill-opacity="0.08" {
                             title { "The limit is here." }
                         }
                     }
-                    @for height in &heights {
-                        (AXES.line(y(*height), &(self.label)(*height)))
+                    @for &height in &grid_heights {
+                        @let label = (self.label)(height);
+                        (AXES.line(y(height), &label))
                     }
-                    @for load in ticks(1.05 * last_load) {
+                    @for load in ticks(load_axis_end) {
                         (AXES.label_below(x(load), &amount_text(load)))
                     }
                     (AXES.title_below(HEIGHT - 6.0, self.unit))
                     @for point in &self.points {
                         a href=[&point.link] {
-                            circle.{ "c" (colour(point.mark)) } cx=(x(point.load)) cy=(y(point.height)) r="6"
+                            circle.(colour_class(point.mark)) cx=(x(point.load)) cy=(y(point.height)) r="6"
                                 fill="currentColor" {
                                 title { (point.text) }
                             }
@@ -92,39 +99,56 @@ impl Chart {
         }
     }
 
-    /// The heights with a line and a label, the lowest first.
-    fn heights_of_labels(&self, highest: f64) -> Vec<f64> {
+    /// The heights that get a grid line and a label, lowest first.
+    fn grid_heights(&self, max_height: f64) -> Vec<f64> {
         if self.scale == Scale::Linear {
-            return ticks(highest);
+            return ticks(max_height);
         }
-        let heights = self.points.iter().map(|point| point.height);
-        let lowest = heights
-            .filter(|height| *height > 0.0)
-            .fold(highest, f64::min);
-        // Powers of ten, from the one below all points to the one above them.
-        let first = lowest.log10().floor() as i32;
-        let last = highest.log10().ceil() as i32;
-        (first..=last.max(first + 1))
-            .map(|power| 10f64.powi(power))
+        let mut min_height = max_height;
+        for point in &self.points {
+            // A logarithmic scale cannot show 0.
+            if point.height > 0.0 {
+                min_height = min_height.min(point.height);
+            }
+        }
+        // Use the powers of ten, from the one below all points to the one above them.
+        let first_exponent = min_height.log10().floor() as i32;
+        let exponent_above_points = max_height.log10().ceil() as i32;
+        // The axis needs at least two grid lines, one for each end.
+        let last_exponent = exponent_above_points.max(first_exponent + 1);
+        (first_exponent..=last_exponent)
+            .map(|exponent| 10f64.powi(exponent))
             .collect()
     }
 
-    fn y(&self, height: f64, heights: &[f64], highest: f64) -> f64 {
-        let share = match (self.scale, heights) {
-            (Scale::Logarithmic, [first, .., last]) => {
-                (height.max(*first) / first).log10() / (last / first).log10()
-            }
-            _ => height / highest,
-        };
-        AXES.y(share, 1.0)
+    /// The position of a height in the drawing. A logarithmic axis goes from the first grid line to the last, and a
+    /// linear one from 0 to `max_height`.
+    fn y(&self, height: f64, grid_heights: &[f64], max_height: f64) -> f64 {
+        if self.scale == Scale::Logarithmic
+            && let [axis_start, .., axis_end] = *grid_heights
+        {
+            // A height of 0 is drawn at the start of the axis.
+            let height_on_axis = height.max(axis_start);
+            let decades_below_point = (height_on_axis / axis_start).log10();
+            let decades_of_axis = (axis_end / axis_start).log10();
+            return AXES.y(decades_below_point / decades_of_axis, 1.0);
+        }
+        AXES.y(height / max_height, 1.0)
     }
 }
 
-/// The number of a class such as `.c0` in report.css.
-fn colour(mark: Mark) -> usize {
+/// A sample of a colour, followed by what it means. `report.css` draws the empty `i` element as the sample.
+fn legend_entry(mark: Mark, meaning: &str) -> Markup {
+    html! {
+        small { i.(colour_class(mark)) {} (meaning) }
+    }
+}
+
+/// The class in `report.css` that sets the colour for this mark.
+fn colour_class(mark: Mark) -> &'static str {
     match mark {
-        Mark::Good => 1,
-        Mark::Bad => 5,
-        Mark::Unsure => 2,
+        Mark::Good => "c1",
+        Mark::Bad => "c5",
+        Mark::Unsure => "c2",
     }
 }

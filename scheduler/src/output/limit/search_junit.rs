@@ -1,4 +1,4 @@
-//! The search as JUnit, for build servers.
+//! The result of the search for the maximum load (`--find-limit`) as JUnit, for build servers.
 //!
 //! The names must never change, because build servers track tests by name.
 
@@ -14,34 +14,41 @@ pub fn render(search: &Search) -> Result<String, SerializeError> {
     let answer = search.answer();
     let sentence = answer_text(search);
     let mut suite = TestSuite::new(SUITE);
-    let holds = match &answer.holds {
-        Some(holds) => (Mark::Good, load_text(search.unit, holds.load)),
-        None => (Mark::Bad, sentence.clone()),
+
+    let load_holds_case = match &answer.holds {
+        Some(sustained) => {
+            case("a load holds", Mark::Good, &load_text(search.unit, sustained.load))
+        }
+        None => case("a load holds", Mark::Bad, &sentence),
     };
-    suite.add_test_case(case("a load holds", holds));
-    // An unknown maximum does not fail a build. If the target sustains no load, the test above says so.
-    let is_known = match answer_mark(search) {
+    suite.add_test_case(load_holds_case);
+
+    let limit_known_mark = match answer_mark(search) {
+        // An unknown maximum skips this test, so that it does not fail the build.
         Mark::Unsure => Mark::Unsure,
+        // A bad answer is known, too. It fails one of the other two tests instead.
         Mark::Good | Mark::Bad => Mark::Good,
     };
-    suite.add_test_case(case("the limit is known", (is_known, sentence.clone())));
+    suite.add_test_case(case("the limit is known", limit_known_mark, &sentence));
+
+    // There is a difference only if there are earlier searches to compare with.
     if let Some(difference) = &search.difference {
         let mark = if difference.fails { Mark::Bad } else { Mark::Good };
-        suite.add_test_case(case("the limit is not lower than before", (mark, sentence)));
+        suite.add_test_case(case("the limit is not lower than before", mark, &sentence));
     }
     let mut report = Report::new(valid_text(&search.test_name));
     report.add_test_suite(suite);
     report.to_string()
 }
 
-fn case(name: &str, (mark, text): (Mark, String)) -> TestCase {
-    let text = valid_text(&text);
+fn case(name: &str, mark: Mark, text: &str) -> TestCase {
+    let text = valid_text(text);
     let mut status = match mark {
         Mark::Good => TestCaseStatus::success(),
         Mark::Bad => TestCaseStatus::non_success(NonSuccessKind::Failure),
         Mark::Unsure => TestCaseStatus::skipped(),
     };
-    // If the test passed, this does nothing.
+    // A passed test ignores this message, so the text also goes into `system-out` below.
     status.set_message(&text);
     let mut test = TestCase::new(name, status);
     test.set_classname(SUITE);

@@ -13,8 +13,8 @@ use super::NAME_WIDTH;
 use crate::output::values::{GOOD_REQUESTS, failed_share};
 use crate::result::Summary;
 
-/// How wide a column is, in characters. If the name of its statistic is longer, the column is as wide as this name.
-const LEAST_COLUMN_WIDTH: usize = 8;
+/// In characters. A column is wider if its heading needs more room.
+const MIN_COLUMN_WIDTH: usize = 8;
 
 pub fn write_table(text: &mut String, summary: &Summary) -> fmt::Result {
     let statistics = &summary.merged.chosen_statistics;
@@ -23,7 +23,8 @@ pub fn write_table(text: &mut String, summary: &Summary) -> fmt::Result {
         let width = column_width(statistic);
         headings.push(format!("{statistic:>width$}"));
     }
-    writeln!(text, "\n    {:NAME_WIDTH$}{}", "", headings.join(" "))?;
+    let blank_name = " ".repeat(NAME_WIDTH);
+    writeln!(text, "\n    {blank_name}{}", headings.join(" "))?;
 
     for (name, kind) in summary.merged.metrics() {
         if kind != Kind::Trend || !is_in_table(summary, name) {
@@ -31,7 +32,7 @@ pub fn write_table(text: &mut String, summary: &Summary) -> fmt::Result {
         }
         if name.contains('{') {
             // A name with tags may be long, so it gets its own line.
-            write!(text, "    {name}\n    {:NAME_WIDTH$}", "")?;
+            write!(text, "    {name}\n    {blank_name}")?;
         } else {
             write!(text, "    {name:.<NAME_WIDTH$}")?;
         }
@@ -48,17 +49,20 @@ pub fn write_table(text: &mut String, summary: &Summary) -> fmt::Result {
 
 /// Whether the table shows this Trend. The HTML report and `summary.json` show all.
 fn is_in_table(summary: &Summary, trend: &str) -> bool {
-    // Parts of a request, such as `http_req_waiting`, say less than its whole duration.
-    let is_part_of_request = trend.starts_with("http_req_") && !trend.contains("duration");
     if trend == GOOD_REQUESTS {
-        // This Trend differs from that of all requests only if some failed.
+        // k6 always has this Trend for the successful requests. Unless some failed, it repeats `http_req_duration`.
         return summary.has_threshold_on(trend) || failed_share(summary) > 0.0;
     }
-    // Trends with tags matter to the user, because they exist only if the script names them in `thresholds`.
     let has_tags = trend.contains('{');
-    has_tags || !is_part_of_request
+    if has_tags {
+        // Any other Trend with tags exists only because a threshold names it, so it matters to the user.
+        return true;
+    }
+    // The phases of a request, such as `http_req_waiting`, are less informative than its whole duration.
+    let is_phase_of_request = trend.starts_with("http_req_") && !trend.contains("duration");
+    !is_phase_of_request
 }
 
 fn column_width(statistic: &str) -> usize {
-    statistic.len().max(LEAST_COLUMN_WIDTH)
+    statistic.len().max(MIN_COLUMN_WIDTH)
 }
