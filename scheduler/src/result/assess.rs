@@ -1,8 +1,9 @@
 //! Evaluates each runner of a test stage: did it start, how did it end, and what does that mean for the exit code?
 //!
-//! An [`Outcome`] contains the last known status of each runner.
+//! The input is an [`Outcome`], which contains the last known status of each runner. Each problem or note becomes a
+//! [`Finding`], whose [`ExitReason`] is `Passed` if it is only a note.
 
-use chrono::TimeDelta;
+use chrono::{DateTime, TimeDelta, Utc};
 use protocol::{ExitMeaning, Plan, RunnerName, RunnerResult};
 
 use super::finding::Finding;
@@ -19,9 +20,9 @@ use crate::reported_figures::Results;
 use crate::runner::{Runner, RunnerEnd, Status};
 use crate::units::counted;
 
-/// If thresholds ended more runners than this, the time and the value of each are omitted, so that all of them have the
-/// same text and share a line.
-const MOST_WITH_DETAILS: usize = 2;
+/// If a threshold with abortOnFail stopped at most this many runners, each one's message shows when it stopped, and at
+/// which value. With more runners, the messages omit that, so that they are identical and can be shown as one line.
+const MAX_RUNNERS_WITH_DETAILS: usize = 2;
 
 /// What is known about all runners of a stage.
 #[derive(Default)]
@@ -31,7 +32,7 @@ pub struct Assessment {
     pub results: Vec<RunnerResult>,
     /// The runners that started, but ended without reporting a result, for instance when killed.
     pub unfinished: Vec<UnfinishedRunner>,
-    /// How many iterations the script plans, and how many completed. None if it plans no number of them.
+    /// How many iterations the script plans, and how many completed. None if it does not plan a fixed number.
     pub made_load: Option<MadeLoad>,
     /// What all runners measured together.
     pub merged: MergedResult,
@@ -41,8 +42,8 @@ pub struct Assessment {
 /// Evaluates a stage's runners.
 ///
 /// - `results`: what the runners reported.
-/// - `followed_to_end`: whether `tminus` followed the runners until they ended. If not, they are still running, so it
-///   is no problem that they have no result.
+/// - `followed_to_end`: whether `tminus` waited until the runners ended. If not, they are still running, so a missing
+///   result is not a problem.
 pub fn assess_runners(
     outcome: &Outcome,
     mut results: Results,
@@ -52,6 +53,7 @@ pub fn assess_runners(
     let mut without_result = Vec::new();
     let have_enough_started = outcome.count_started() >= outcome.wanted;
     for runner in &outcome.runners {
+        // `outcome.plan` is the start plan, which contains the start time that `tminus` published for the runners.
         let has_started = runner.has_started(outcome.plan.as_ref());
         // What the runner measured, or why that is unknown. Results are large, so they are moved, not copied.
         let result = match results.remove(&runner.name) {
@@ -59,13 +61,13 @@ pub fn assess_runners(
             None => Err(why_without_result(runner)),
         };
         let finding = if runner.status == Status::Unexpected {
-            // A load was reported under a name that no runner has.
+            // This report does not come from any of the test's runners, so it may be forged.
             Some(Finding::about(&runner.name, ExitReason::Invented, runner.status.to_string()))
         } else if was_aborted_because_of_another(runner, outcome) {
             // Only the runner that caused the abort has a problem.
             None
         } else if !has_started && have_enough_started {
-            // Kubernetes replaced this runner's pod, and another runner started instead.
+            // The test did not need this runner, for instance because Kubernetes replaced its pod with another one.
             None
         } else if !has_started {
             assess_missing_start(runner, outcome)
@@ -75,8 +77,8 @@ pub fn assess_runners(
             // The runner is still running, or the start plan was deleted.
             None
         };
-        // No runner starts without a plan, so a missing one was deleted during the test. The whole stage has then
-        // failed, and its results do not count.
+        // If a runner started but there is no start plan, the plan was deleted during the test. The whole stage has
+        // then failed, and its results do not count.
         if has_started && outcome.plan.is_some() {
             if let Ok(result) = result {
                 assessment.add_result(runner, result, outcome);
@@ -88,9 +90,10 @@ pub fn assess_runners(
     }
     assessment.add_never_seen(outcome);
     assessment.add_unfinished(&without_result, outcome);
-    assessment.count_load_from_start_time(outcome);
+    assessment.add_lateness_to_durations(outcome);
     assessment.add_made_load(outcome);
-    assessment.merged = MergedResult::new(&Vec::from_iter(&assessment.results));
+    let all_results: Vec<&RunnerResult> = assessment.results.iter().collect();
+    assessment.merged = MergedResult::new(&all_results);
     assessment
 }
 
@@ -106,16 +109,19 @@ impl Assessment {
         self.runners.push(row);
     }
 
-    /// Notes how many runners are missing without a trace.
+    /// Adds a finding if some of the wanted runners never appeared at all.
     fn add_never_seen(&mut self, outcome: &Outcome) {
-        if outcome.plan.is_none() || outcome.error.is_some() {
-            // There was no start that they could have missed, or the error says more.
+        if has_stage_failed(outcome) {
+            // The stage's own failure explains more than the number of missing runners.
             return;
         }
-        let runners = outcome.runners.iter();
-        let known = runners
-            .filter(|runner| runner.status != Status::Unexpected)
-            .count();
+        let mut known = 0;
+        for runner in &outcome.runners {
+            // `Unexpected` stands for a report that does not come from any of the test's runners.
+            if runner.status != Status::Unexpected {
+                known += 1;
+            }
+        }
         if known < outcome.wanted {
             let text = format!("{} never appeared", counted(outcome.wanted - known, "runner"));
             self.findings
@@ -123,8 +129,7 @@ impl Assessment {
         }
     }
 
-    /// Adds a result, and its agent's remarks on it.
-    ///
+    /// Adds a runner's result, and a finding for each remark in it.
     fn add_result(&mut self, runner: &Runner, result: RunnerResult, outcome: &Outcome) {
         let mut remarks = Vec::new();
         if let Some(live_figures) = &result.live {
@@ -139,8 +144,10 @@ impl Assessment {
             self.findings
                 .push(Finding::about(&runner.name, ExitReason::Passed, remark));
         }
-        // The only runner of a script evaluates all of its thresholds itself.
-        if outcome.wanted_for(runner.script.as_deref()) > 1 {
+        // A threshold that cannot be evaluated over all runners fails the run. But if a script has only one runner,
+        // that runner's k6 has all samples, and its own evaluation is enough.
+        let runners_of_script = outcome.wanted_for(runner.script.as_deref());
+        if runners_of_script > 1 {
             for why in reasons_not_to_evaluate(&result) {
                 self.findings
                     .push(Finding::about(&runner.name, ExitReason::ThresholdFailed, why));
@@ -159,14 +166,17 @@ impl Assessment {
             } else {
                 "ended without a result, and none of its measurements are known"
             };
+            // This is only a note, because `assess_end` has already decided what the runner's end means for the run.
             self.findings
                 .push(Finding::about(&runner.name, ExitReason::Passed, text));
         }
     }
 
-    /// Adds what a late runner missed to its test time, because all rates are calculated over the time from the start
-    /// time to the end of the last runner. With `--late join`, late runners generate load, too.
-    fn count_load_from_start_time(&mut self, outcome: &Outcome) {
+    /// Makes the test duration of each late runner count from the common start time, and not from its own start.
+    ///
+    /// The longest of these durations is used to calculate rates, such as requests per second, so it must cover the
+    /// whole test.
+    fn add_lateness_to_durations(&mut self, outcome: &Outcome) {
         let Some(plan) = &outcome.plan else {
             return;
         };
@@ -176,7 +186,7 @@ impl Assessment {
                 continue;
             };
             if let Some(lateness) = too_late_by(runner, plan, outcome) {
-                // Agents up to 0.4 do not report this time, so `load_seconds()` calculates it.
+                // The field can be None for agents up to 0.4. The function then derives the duration from the metrics.
                 let seconds = load_seconds(&[result]);
                 result.load_seconds = Some(seconds + lateness.as_seconds_f64());
             }
@@ -186,13 +196,18 @@ impl Assessment {
     /// Compares the completed iterations with those that the scripts plan.
     fn add_made_load(&mut self, outcome: &Outcome) {
         let mut loads = Vec::new();
+        // The list of scripts is empty if all runners have the same script.
         if outcome.scripts.is_empty() {
-            loads.push(MadeLoad::of_all(&Vec::from_iter(&self.results), outcome.wanted));
+            let all_results: Vec<&RunnerResult> = self.results.iter().collect();
+            loads.push(MadeLoad::of_all(&all_results, outcome.wanted));
+        } else {
+            for Script { name, wanted } in &outcome.scripts {
+                loads.push(MadeLoad::of_all(&self.results_of_script(name), *wanted));
+            }
         }
-        for Script { name, wanted } in &outcome.scripts {
-            loads.push(MadeLoad::of_all(&self.results_of_script(name), *wanted));
-        }
-        self.made_load = loads.into_iter().flatten().reduce(MadeLoad::plus);
+        // A load is None if its script does not plan a fixed number of iterations.
+        let known_loads = loads.into_iter().flatten();
+        self.made_load = known_loads.reduce(MadeLoad::plus);
         if let Some(load) = self.made_load
             && !load.is_complete()
         {
@@ -207,6 +222,11 @@ impl Assessment {
         runners.retain(|runner| runner.script.as_deref() == Some(script));
         results_of(&runners, &self.results)
     }
+}
+
+/// Whether the stage as a whole failed: it has no start plan, or an error ended it.
+fn has_stage_failed(outcome: &Outcome) -> bool {
+    outcome.plan.is_none() || outcome.error.is_some()
 }
 
 /// Why thresholds cannot be evaluated over all runners. Empty if they can.
@@ -227,10 +247,9 @@ fn reasons_not_to_evaluate(result: &RunnerResult) -> Vec<String> {
 
 /// Evaluates a runner that was needed but did not start.
 fn assess_missing_start(runner: &Runner, outcome: &Outcome) -> Option<Finding> {
-    let has_stage_failed = outcome.plan.is_none() || outcome.error.is_some();
     // An `Armed` runner is ready, and also knows the start time.
     let was_ready = matches!(runner.status, Status::Ready | Status::Armed);
-    if has_stage_failed && was_ready {
+    if has_stage_failed(outcome) && was_ready {
         // This runner is not the reason why the stage failed.
         return None;
     }
@@ -248,7 +267,7 @@ fn why_without_result(runner: &Runner) -> String {
     if let Some(report) = &runner.report
         && let Some(reason) = &report.reason
     {
-        // The last report says why a runner ended.
+        // Why the runner ended also explains why it has no result.
         return reason.clone();
     }
     "its last report did not come".to_owned()
@@ -270,8 +289,8 @@ fn assess_end(
         return Some(assess_loss(runner, plan, outcome));
     }
     if runner.ended_by_threshold() {
-        let has_details = count_ended_by_threshold(outcome) <= MOST_WITH_DETAILS;
-        let text = early_end_text(result, has_details);
+        let shows_details = count_ended_by_threshold(outcome) <= MAX_RUNNERS_WITH_DETAILS;
+        let text = early_end_text(result, shows_details);
         let finding = Finding::about(&runner.name, ExitReason::ThresholdFailed, text);
         return Some(Finding { is_failed_test: true, ..finding });
     }
@@ -281,12 +300,13 @@ fn assess_end(
     {
         let reason = ExitReason::of_runner(end.code);
         let finding = Finding::about(&runner.name, reason, end.to_string());
+        // If the script itself failed the test, the target is to blame, and not the runner.
         let is_failed_test = end.meaning() == ExitMeaning::FailedByScript;
         return Some(Finding { is_failed_test, ..finding });
     }
 
     if let Some(lateness) = too_late_by(runner, plan, outcome) {
-        // The runner generated its load without the others, so part of the common load was missing.
+        // Until this runner started, the target got less load than intended.
         let text = format!("started {:.1} s late", lateness.as_seconds_f64());
         return Some(Finding::about(&runner.name, ExitReason::Incomplete, text));
     }
@@ -300,8 +320,8 @@ fn assess_end(
         && end.meaning() == ExitMeaning::Passed
         && let Some(errors) = &end.reason
     {
-        // If k6 passed, the reason contains the errors in its log, such as exceptions in iterations. They may explain a
-        // strange result.
+        // For a runner that passed, `end.reason` contains the errors that k6 logged, such as exceptions in iterations.
+        // They may explain a strange result.
         let text = format!("k6 logged errors: {errors}");
         return Some(Finding::about(&runner.name, ExitReason::Passed, text));
     }
@@ -320,7 +340,8 @@ fn has_only_missed_thresholds(end: &RunnerEnd, result: &Result<RunnerResult, Str
     }
 }
 
-/// How many runners a threshold with abortOnFail ended, except those then killed or aborted for another one.
+/// Counts the runners that get the message of [`early_end_text`]: a threshold with abortOnFail stopped them, and they
+/// were neither lost nor aborted because of another runner.
 fn count_ended_by_threshold(outcome: &Outcome) -> usize {
     let mut count = 0;
     for runner in &outcome.runners {
@@ -335,21 +356,22 @@ fn count_ended_by_threshold(outcome: &Outcome) -> usize {
     count
 }
 
-/// `ended early after 2.5 s by checks rate>0.9, which was 60.00%`
+/// Returns a text such as `ended early after 2.5 s by checks rate>0.9, which was 60.00%`.
 ///
-/// `result`: what this runner measured, or why that is unknown.
-fn early_end_text(result: &Result<RunnerResult, String>, has_details: bool) -> String {
+/// - `result`: what this runner measured, or why that is unknown.
+/// - `shows_details`: whether to include the time and the measured value.
+fn early_end_text(result: &Result<RunnerResult, String>, shows_details: bool) -> String {
     let mut time = String::new();
     let mut thresholds = Vec::new();
     if let Ok(result) = result {
         let only_this_runner = MergedResult::new(&[result]);
-        if has_details {
+        if shows_details {
             time = format!(" after {:.1} s", only_this_runner.load_seconds);
         }
         for threshold in failed_aborting_thresholds(result) {
             let Threshold { metric, statistic, expression, judged_value, .. } = threshold;
             let mut text = format!("{metric} {expression}");
-            if has_details {
+            if shows_details {
                 let value = only_this_runner.format(&metric, &statistic, judged_value);
                 text += &format!(", which was {value}");
             }
@@ -363,9 +385,10 @@ fn early_end_text(result: &Result<RunnerResult, String>, has_details: bool) -> S
     format!("ended early{time} by {}", thresholds.join(", and "))
 }
 
-/// How long after the start time a runner started. None if that was not too late, or if no other runner started.
+/// How long after the start time a runner started. None if that was not too late.
 fn too_late_by(runner: &Runner, plan: &Plan, outcome: &Outcome) -> Option<TimeDelta> {
     let lateness = lateness(runner, plan)?;
+    // A runner that is alone cannot fall behind any others.
     let is_late = lateness > late_tolerance(plan) && outcome.count_started() > 1;
     is_late.then_some(lateness)
 }
@@ -376,27 +399,32 @@ fn late_tolerance(plan: &Plan) -> TimeDelta {
     TimeDelta::from_std(plan.late_tolerance).unwrap_or(TimeDelta::MAX)
 }
 
-/// `lost 9 s after the start, with 33.3 % of the load (exit code 137: OOMKilled)`
-fn assess_loss(runner: &Runner, plan: &Plan, outcome: &Outcome) -> Finding {
-    let mut lost_at = match &runner.status {
-        Status::Lost(last_report_at) => Some(*last_report_at),
-        // It was killed.
-        Status::Ended(end) => end.at,
-        _ => None,
-    };
-    if lost_at.is_none()
-        && let Some(report) = &runner.report
-    {
-        // It is unknown when the runner ended. Its last report is the closest known time.
-        lost_at = report.written_at;
+/// When a lost runner was killed, or else when it last reported. None if both are unknown.
+fn time_of_loss(runner: &Runner) -> Option<DateTime<Utc>> {
+    if let Status::Lost(last_report_at) = &runner.status {
+        return Some(*last_report_at);
     }
+    if let Status::Ended(end) = &runner.status
+        && let Some(killed_at) = end.at
+    {
+        return Some(killed_at);
+    }
+    let last_report = runner.report.as_ref()?;
+    last_report.written_at
+}
+
+/// Evaluates a lost runner: one that was killed, or stopped reporting.
+///
+/// The finding has a text such as `lost 9 s after the start, with 33.3 % of the load (exit code 137: OOMKilled)`.
+fn assess_loss(runner: &Runner, plan: &Plan, outcome: &Outcome) -> Finding {
     let mut seconds = 0;
-    if let Some(lost_at) = lost_at {
+    if let Some(lost_at) = time_of_loss(runner) {
         // The last report may predate the start time.
         seconds = (lost_at - plan.start_at).num_seconds().max(0);
     }
     // All runners of a script generate an equal load.
-    let percent = 100.0 / outcome.wanted_for(runner.script.as_deref()).max(1) as f64;
+    let runners_of_script = outcome.wanted_for(runner.script.as_deref());
+    let percent = 100.0 / runners_of_script.max(1) as f64;
     let load = match &runner.script {
         Some(script) => format!("the load of {script}"),
         None => "the load".to_owned(),

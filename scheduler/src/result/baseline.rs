@@ -16,11 +16,11 @@ pub struct Baseline {
     is_chosen_by_user: bool,
 }
 
-/// Whether a result that is worse than these earlier runs can fail. This takes several runs, unless the user chose
-/// them, because two also differ by chance.
+/// Whether these earlier runs are a good enough basis for failing a new run that is worse. Two runs can differ by
+/// chance, so several are needed, unless the user explicitly chose what to compare with.
 pub(super) fn can_be_judged_by(baselines: &[&Baseline]) -> bool {
-    let mut all = baselines.iter();
-    baselines.len() >= ENOUGH_RUNS || all.any(|baseline| baseline.is_chosen_by_user)
+    let has_user_chosen = baselines.iter().any(|baseline| baseline.is_chosen_by_user);
+    baselines.len() >= ENOUGH_RUNS || has_user_chosen
 }
 
 impl Baseline {
@@ -43,13 +43,14 @@ impl Baseline {
     /// None if the earlier run lacks the metric, or this statistic of it.
     pub(super) fn value(&self, metric: &str, statistic: &str) -> Option<f64> {
         let fields = &self.summary["metrics"][metric];
-        // These files call the rate of a Rate `value`.
-        let is_rate = fields["passes"].is_number();
-        let value = if is_rate { &fields["value"] } else { &fields[statistic] };
+        // Only a metric of type Rate has `passes`. Only its statistic `rate` is compared, which k6 exports as `value`.
+        let is_rate_metric = fields["passes"].is_number();
+        let value = if is_rate_metric { &fields["value"] } else { &fields[statistic] };
         value.as_f64()
     }
 
-    /// A statistic of the requests with this name. None if the earlier run had no such requests, or is from 0.3.0.
+    /// A statistic of the requests with this name. None if the earlier run had no such requests, or if it is from
+    /// tminus 0.3.0, which did not record requests by name.
     pub(super) fn value_of_request(&self, name: &str, statistic: &str) -> Option<f64> {
         self.summary["tminus"]["byRequest"][name][statistic].as_f64()
     }
@@ -60,12 +61,11 @@ impl Baseline {
     pub(super) fn limit(&self, unit: &str) -> Option<f64> {
         let search = &self.summary["tminus"];
         let limit = &search["limit"];
-        // If the target sustained the whole load, its maximum is unknown. The exit code is different if the search
-        // ended early, or if the runners were too weak for more.
-        let ended_with = |code: u8| search["exitCode"] == code;
-        let is_complete = ended_with(0) || ended_with(exit::THRESHOLDS);
-        let is_found = is_complete && limit["fails"].is_number();
-        if is_found && limit["unit"] == unit {
+        // Any other exit code means that the search ended early, or that the runners could not generate more load.
+        let is_complete = search["exitCode"] == 0 || search["exitCode"] == exit::THRESHOLDS;
+        // If no load failed, the target sustained all that was tried, and its maximum is unknown.
+        let has_failing_load = limit["fails"].is_number();
+        if is_complete && has_failing_load && limit["unit"] == unit {
             limit["holds"].as_f64()
         } else {
             None

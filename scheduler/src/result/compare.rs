@@ -10,19 +10,24 @@ use super::merged_result::MergedResult;
 use super::unit::Unit;
 use crate::units::counted;
 
-/// A change is shown as a share of the earlier value, or of this number if the earlier value is smaller. For example,
-/// if 0% of the requests failed before and 0.2% fail now, the change is 0.002 / 0.01 = 20%, and not infinite.
-const LEAST_DIVISOR: f64 = 0.01;
+/// To get a relative change, the difference is divided by the earlier value, but by no less than this. For example, if
+/// 0% of the requests failed before and 0.2% fail now, the change is 0.002 / 0.01 = 20%, and not infinite.
+const MIN_DIVISOR: f64 = 0.01;
 
-/// A smaller change never stands out, even if all earlier runs were alike. As a share of the earlier value.
+/// A relative change below this counts as usual, even if all earlier runs had exactly the same value.
 const SMALLEST_CHANGE: f64 = 0.05;
 
-/// How many requests are compared by name.
-const MOST_REQUESTS: usize = 10;
-/// If latencies of earlier runs differ by more than this percentage, a change means nothing.
-const TOO_DIFFERENT: f64 = 50.0;
+/// If the latency changed by more than this share, but there are only few earlier runs, a note warns that the change
+/// may be chance.
+const NOTICEABLE_CHANGE: f64 = 0.1;
 
-/// A number of this run, next to those of earlier ones.
+/// How many request names are compared at most.
+const MAX_REQUEST_NAMES: usize = 10;
+/// If the latencies of the earlier runs differ from each other by more than this percentage, a note warns that they are
+/// too noisy to compare with.
+const MAX_SPREAD_PERCENT: f64 = 50.0;
+
+/// Compares one number, such as the p(95) of `http_req_duration`, between this run and earlier runs.
 #[derive(Debug, Clone, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Difference {
@@ -86,11 +91,24 @@ pub(super) enum Worse {
     Neither,
 }
 
+impl Worse {
+    /// What it means that a number changed from `before` to `now`.
+    fn meaning_of(self, now: f64, before: f64) -> Meaning {
+        let is_higher = now > before;
+        let is_worse = match self {
+            Self::Higher => is_higher,
+            Self::Lower => !is_higher,
+            Self::Neither => return Meaning::Different,
+        };
+        if is_worse { Meaning::Worse } else { Meaning::Better }
+    }
+}
+
 /// The comparison of a result with earlier runs.
 #[derive(Default)]
 pub(super) struct Comparison {
     pub differences: Vec<Difference>,
-    /// What the comparison lacks.
+    /// Notes on why the comparison is incomplete or unreliable.
     pub findings: Vec<Finding>,
 }
 
@@ -117,9 +135,10 @@ pub(super) fn compare(
             "some --baseline runs were not compared, because they are from another test stage",
         ));
     }
+    // With too few earlier runs, a worse number may be chance, so it must not fail the run.
     let can_fail = can_be_judged_by(&baselines_of_stage);
-    let has_to_wait = allowed_change.is_some() && !can_fail;
-    let allowed_change = if can_fail { allowed_change } else { None };
+    let needs_more_runs_to_fail = allowed_change.is_some() && !can_fail;
+    let enforced_change = if can_fail { allowed_change } else { None };
 
     for figure in compared_figures(merged) {
         let Some(now) = merged.value(&figure.metric, figure.statistic) else {
@@ -135,22 +154,22 @@ pub(super) fn compare(
             continue;
         }
         let is_share = merged.kind(&figure.metric) == Some(Kind::Rate);
-        let mut difference = Difference::new(figure, now, before, allowed_change);
+        let mut difference = Difference::new(figure, now, before, enforced_change);
         if is_share {
             difference.points = Some(100.0 * (now - difference.before.median));
         }
         comparison.differences.push(difference);
     }
-    let of_requests = compare_requests(&merged.live_figures, &baselines_of_stage);
-    comparison.differences.extend(of_requests);
-    if has_to_wait && runs > 0 {
+    let differences_by_request = compare_requests(&merged.live_figures, &baselines_of_stage);
+    comparison.differences.extend(differences_by_request);
+
+    if needs_more_runs_to_fail && runs > 0 {
         comparison.findings.push(Finding::note(format!(
             "{} cannot tell a change from chance, so --baseline-fail takes effect only with {ENOUGH_RUNS} or more",
             counted(runs, "earlier run")
         )));
-    } else {
-        let doubt = doubt(&comparison.differences, runs);
-        comparison.findings.extend(doubt);
+    } else if let Some(note) = doubt(&comparison.differences, runs) {
+        comparison.findings.push(note);
     }
     comparison
 }
@@ -158,27 +177,26 @@ pub(super) fn compare(
 /// Compares the 95th percentile of the slowest requests, by name. This never fails the run.
 fn compare_requests(live_figures: &LiveFigures, baselines: &[&Baseline]) -> Vec<Difference> {
     const STATISTIC: &str = "p(95)";
-    let requests = live_figures.slowest();
-    if requests.len() < 2 {
-        // The overall numbers say the same.
+    let slowest_first = live_figures.slowest();
+    if slowest_first.len() < 2 {
+        // With a single request name, this would only repeat the comparison of all requests.
         return Vec::new();
     }
     let mut differences = Vec::new();
-    for (name, requests) in requests.into_iter().take(MOST_REQUESTS) {
+    for (name, requests) in slowest_first.into_iter().take(MAX_REQUEST_NAMES) {
         let mut before = Vec::new();
         for baseline in baselines {
-            before.extend(baseline.value_of_request(name, STATISTIC));
+            if let Some(value) = baseline.value_of_request(name, STATISTIC) {
+                before.push(value);
+            }
         }
         if !before.is_empty()
             && let Some(now) = requests.latency.percentile(95.0)
         {
-            // k6's name for this metric. Only gRPC requests are named by a path alone, without a method.
-            let metric = if name.starts_with('/') {
-                "grpc_req_duration"
-            } else {
-                "http_req_duration"
-            };
-            let metric = format!("{metric}{{name:{name}}}");
+            // An HTTP request's name starts with its method, such as `GET`. A gRPC request's name is only a path.
+            let is_grpc = name.starts_with('/');
+            let k6_metric = if is_grpc { "grpc_req_duration" } else { "http_req_duration" };
+            let metric = format!("{k6_metric}{{name:{name}}}");
             let figure = Figure { metric, statistic: STATISTIC, worse: Worse::Neither };
             differences.push(Difference::new(figure, now, before, None));
         }
@@ -186,20 +204,21 @@ fn compare_requests(live_figures: &LiveFigures, baselines: &[&Baseline]) -> Vec<
     differences
 }
 
-/// Finds out whether the earlier runs are too few or too different to judge by. None if they are not, or if nothing
-/// changed much.
+/// Returns a note if the comparison is unreliable: the earlier runs differ too much from each other, or the latency
+/// changed, but there are too few runs to rule out chance.
 fn doubt(differences: &[Difference], runs: usize) -> Option<Finding> {
     let latency = differences
         .iter()
         .find(|difference| difference.is("http_req_duration", "p(95)"))?;
     let EarlierValues { lowest, median, highest } = latency.before;
-    let percent = 100.0 * (highest - lowest) / median.max(f64::MIN_POSITIVE);
-    if percent > TOO_DIFFERENT {
+    let nonzero_median = median.max(f64::MIN_POSITIVE);
+    let percent = 100.0 * (highest - lowest) / nonzero_median;
+    if percent > MAX_SPREAD_PERCENT {
         return Some(Finding::note(format!(
             "the earlier runs differ too much to compare with them: by {percent:.0} % in p(95) of http_req_duration"
         )));
     }
-    let has_changed = latency.change.abs() > 0.1;
+    let has_changed = latency.change.abs() > NOTICEABLE_CHANGE;
     if runs < ENOUGH_RUNS && has_changed {
         return Some(Finding::note(format!(
             "{} cannot tell a change from chance: compare with {ENOUGH_RUNS} or more",
@@ -221,13 +240,13 @@ fn compared_figures(merged: &MergedResult) -> Vec<Figure> {
         figures.push(Figure { metric: metric.to_owned(), statistic: "rate", worse });
     }
     for (metric, kind) in merged.metrics() {
-        // Parts of a request, such as `http_req_waiting`, say less than its whole duration.
-        let is_part_of_request = metric.starts_with("http_req_") && metric != "http_req_duration";
+        // The phases of a request, such as `http_req_waiting`, are less informative than its whole duration.
+        let is_phase_of_request = metric.starts_with("http_req_") && metric != "http_req_duration";
         let has_tags = metric.contains('{');
-        if kind != Kind::Trend || is_part_of_request || has_tags {
+        if kind != Kind::Trend || is_phase_of_request || has_tags {
             continue;
         }
-        // The median and the 99th percentile never fail the run.
+        // These two are only shown. `Worse::Neither` keeps them from failing the run.
         for statistic in ["med", "p(99)"] {
             figures.push(Figure { metric: metric.to_owned(), statistic, worse: Worse::Neither });
         }
@@ -247,7 +266,8 @@ impl Difference {
         self.metric == metric && self.statistic == statistic
     }
 
-    /// `before`: the values of the earlier runs, at least one. `allowed_change`: as for [`compare`].
+    /// - `before`: the values of the earlier runs, at least one.
+    /// - `allowed_change`: how much worse the number may be, as a share of the earlier value. None if it cannot fail.
     pub(super) fn new(
         figure: Figure,
         now: f64,
@@ -258,7 +278,7 @@ impl Difference {
         let lowest = before[0];
         let highest = before[before.len() - 1];
         let median = median(&before);
-        let change = (now - median) / median.max(LEAST_DIVISOR);
+        let change = (now - median) / median.max(MIN_DIVISOR);
 
         let is_worse_than_all = match figure.worse {
             Worse::Higher => now > highest,
@@ -271,13 +291,12 @@ impl Difference {
         };
         let is_in_range = lowest <= now && now <= highest;
         let is_outside = before.len() > 1 && !is_in_range;
-        let is_higher = now > median;
-        let meaning = match figure.worse {
-            _ if !is_outside || change.abs() < SMALLEST_CHANGE => Meaning::Usual,
-            Worse::Neither => Meaning::Different,
-            Worse::Higher if is_higher => Meaning::Worse,
-            Worse::Lower if !is_higher => Meaning::Worse,
-            Worse::Higher | Worse::Lower => Meaning::Better,
+        let is_negligible = change.abs() < SMALLEST_CHANGE;
+        let stands_out = is_outside && !is_negligible;
+        let meaning = if stands_out {
+            figure.worse.meaning_of(now, median)
+        } else {
+            Meaning::Usual
         };
         Self {
             metric: figure.metric,
@@ -297,11 +316,13 @@ impl Difference {
 pub fn median(values: &[f64]) -> f64 {
     let mut sorted = values.to_vec();
     sorted.sort_by(f64::total_cmp);
-    let Some(last) = sorted.len().checked_sub(1) else {
+    if sorted.is_empty() {
         return 0.0;
-    };
-    // The median of four values is between the second and the third.
-    f64::midpoint(sorted[last / 2], sorted[sorted.len() / 2])
+    }
+    // An even number of values has two in the middle. For an odd number, these two are the same value.
+    let lower_middle = sorted[(sorted.len() - 1) / 2];
+    let upper_middle = sorted[sorted.len() / 2];
+    f64::midpoint(lower_middle, upper_middle)
 }
 
 #[cfg(test)]

@@ -3,7 +3,7 @@
 use super::baseline::{Baseline, can_be_judged_by};
 use super::compare::{Difference, Figure, Worse};
 
-/// None if no earlier search found a load in the same unit.
+/// Compares this search's maximum load with the earlier ones. None if no earlier search found a load in the same unit.
 ///
 /// - `now`: the highest sustained load of this search.
 /// - `unit`: the unit of the load, such as `requests/s`.
@@ -29,9 +29,10 @@ pub fn compare_limit(
     }
     // With few earlier searches, a lower load may be noise.
     let can_fail = can_be_judged_by(&baselines_with_limit);
-    let allowed_change = if can_fail { allowed_change } else { None };
+    let enforced_change = if can_fail { allowed_change } else { None };
+    // The maximum load is compared like a metric. It has no statistic such as `p(95)`, so that field holds its unit.
     let figure = Figure { metric: "limit".to_owned(), statistic: unit, worse: Worse::Lower };
-    Some(Difference::new(figure, now, before, allowed_change))
+    Some(Difference::new(figure, now, before, enforced_change))
 }
 
 #[cfg(test)]

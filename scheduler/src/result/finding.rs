@@ -9,10 +9,11 @@ use crate::grouped_runners::GroupedRunners;
 pub struct Finding {
     /// None if the finding is about all runners together.
     pub runner: Option<RunnerName>,
-    /// The reason for the exit code of the run, if this is its worst finding. `Passed` if the finding is only a note.
+    /// What this means for the run's exit code, which the worst finding determines. `Passed` if it is only a note.
     pub reason: ExitReason,
     pub text: String,
-    /// Whether the test ended the runner because of the target: by a threshold with abortOnFail, or by its script.
+    /// Whether the target is to blame, and not the runner: a threshold with abortOnFail stopped k6, or the script
+    /// itself marked the test as failed.
     pub is_failed_test: bool,
 }
 

@@ -1,5 +1,5 @@
-//! What the runners of each script, and of each cluster, measured, if there are several. For instance, the target may be
-//! close to one cluster and far from another, which the latency over all runners does not show.
+//! Separate results for each script and for each cluster, if a test has several. They show what the overall result
+//! hides, for instance that the target is close to one cluster and far from another.
 
 use std::collections::{BTreeMap, HashSet};
 
@@ -28,38 +28,39 @@ pub fn groups_by_cluster(runners: &[RunnerRow], results: &[RunnerResult]) -> Vec
     groups(runners, results, |runner| runner.cluster.as_deref())
 }
 
-/// `name`: the name of a runner's group.
+/// Groups the runners by `group_name_of`, and merges the results of each group. A runner's script or cluster is None if
+/// the test has only one, and there are then no groups.
 fn groups(
     runners: &[RunnerRow],
     results: &[RunnerResult],
-    name: impl Fn(&RunnerRow) -> Option<&str>,
+    group_name_of: impl Fn(&RunnerRow) -> Option<&str>,
 ) -> Vec<Group> {
     let mut runners_by_name: BTreeMap<&str, Vec<&RunnerRow>> = BTreeMap::new();
     for runner in runners {
-        if let Some(name) = name(runner) {
+        if let Some(name) = group_name_of(runner) {
             runners_by_name.entry(name).or_default().push(runner);
         }
     }
     let mut groups = Vec::new();
-    for (name, runners) in runners_by_name {
-        let started = runners.iter().filter(|runner| runner.has_started);
+    for (name, members) in runners_by_name {
+        let started = members.iter().filter(|runner| runner.has_started);
         groups.push(Group {
             name: name.to_owned(),
             started: started.count(),
-            merged: MergedResult::new(&results_of(&runners, results)),
+            merged: MergedResult::new(&results_of(&members, results)),
         });
     }
     groups
 }
 
-/// The results of some runners.
+/// Selects the results that belong to these runners.
 pub fn results_of<'a>(
     runners: &[&RunnerRow],
     results: &'a [RunnerResult],
 ) -> Vec<&'a RunnerResult> {
-    let names: HashSet<_> = runners.iter().map(|runner| &runner.runner).collect();
-    let results = results.iter();
+    let names: HashSet<_> = runners.iter().map(|row| &row.runner).collect();
     results
+        .iter()
         .filter(|result| names.contains(&result.runner))
         .collect()
 }

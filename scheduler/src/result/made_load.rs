@@ -1,11 +1,15 @@
 //! Compares the iterations that the script plans with those that the runners completed.
+//!
+//! A scenario *plans* a number of iterations if its executor fixes that number, as `constant-arrival-rate` does. With
+//! an executor such as `constant-vus`, the iterations are *unplanned*.
 
 use protocol::{Kind, RunnerResult};
 use serde::Serialize;
 
 use super::merge::{merged_value, metric_kind};
 
-/// The load counts as complete from this share on, because the last iterations may not end in time.
+/// The load counts as complete if at least this share of the planned iterations completed. It is not 100%, because the
+/// last iterations may not end in time.
 pub const COMPLETE_SHARE: f64 = 0.99;
 
 /// The iterations of all runners together.
@@ -21,30 +25,30 @@ pub struct MadeLoad {
 }
 
 impl MadeLoad {
-    /// Adds up the iterations of all runners. None if the script plans no number of iterations.
+    /// Adds up the iterations of all runners. None if the script has no planned iterations.
     ///
     /// `wanted`: how many runners there should be. Some of them may have no result.
     pub fn of_all(runners: &[&RunnerResult], wanted: usize) -> Option<Self> {
-        let mut known_plan = 0.0;
+        let mut reported_planned = 0.0;
         let mut runners_with_plan = 0;
         let mut has_unplanned_iterations = false;
         let mut made_by_runners_with_plan = 0.0;
         // A killed runner reported no plan, but perhaps some iterations.
-        let mut made_by_others = 0.0;
+        let mut made_by_runners_without_plan = 0.0;
         for runner in runners {
             let iterations = counter_value(&[runner], "iterations");
             if let Some(load) = runner.planned {
-                known_plan += load.iterations;
+                reported_planned += load.iterations;
                 runners_with_plan += 1;
+                // The "other" scenarios are those that do not plan a number of iterations.
                 has_unplanned_iterations |= load.has_other_scenarios;
                 made_by_runners_with_plan += iterations;
             } else {
-                made_by_others += iterations;
+                made_by_runners_without_plan += iterations;
             }
         }
-        // Runners without a result plan as much as the others. If 2 of 3 runners have one, the sum is multiplied by
-        // 3/2.
-        let planned = known_plan * wanted as f64 / f64::from(runners_with_plan.max(1));
+        // All runners plan the same load, so extrapolate: if only 2 of 3 reported their plan, multiply the sum by 3/2.
+        let planned = reported_planned * wanted as f64 / f64::from(runners_with_plan.max(1));
         // A damaged result may have any number.
         let is_plan_valid = planned.is_finite() && planned >= 1.0;
         if !is_plan_valid {
@@ -52,17 +56,17 @@ impl MadeLoad {
         }
 
         if has_unplanned_iterations {
-            // k6 counts the iterations of all scenarios together, even those that plan no number. But it only drops
-            // planned ones, and these certainly did not run.
+            // k6 has a single count for planned and unplanned iterations, so that count is too high here. Cap it at the
+            // planned iterations minus the dropped ones. This works because k6 only ever drops planned iterations.
             let dropped = counter_value(runners, "dropped_iterations");
-            let planned_and_not_dropped = (known_plan - dropped).max(0.0);
+            let planned_and_not_dropped = (reported_planned - dropped).max(0.0);
             made_by_runners_with_plan = made_by_runners_with_plan.min(planned_and_not_dropped);
-            // How many of theirs were planned is unknown.
-            made_by_others = 0.0;
+            // For a runner that reported no plan, there is no such cap, so its iterations do not count.
+            made_by_runners_without_plan = 0.0;
         }
-        // k6 runs only whole iterations, but three thirds of 100 may add up to 99.99999999999999.
+        // Round, because the runners' shares can be fractions: three thirds of 100 may add up to 99.99999999999999.
         let planned = planned.round();
-        let made = (made_by_runners_with_plan + made_by_others).round();
+        let made = (made_by_runners_with_plan + made_by_runners_without_plan).round();
         Some(Self { planned, made: made.clamp(0.0, planned), required_share: None })
     }
 

@@ -9,10 +9,10 @@ use serde_json::{Value, json};
 
 use super::percentile::{Estimate, max, min, percentile};
 
-/// How many checks keep their names. The rest are added up, because a test may have thousands, such as one per order
-/// with its number in the name.
-const MOST_CHECKS: usize = 2000;
-/// The time of a test without any runners, in seconds. Not 0, because counts are divided by it.
+/// How many checks are listed by name at most. The rest are added up into one. A test can have thousands of checks, for
+/// instance if their names contain an order number.
+const MAX_NAMED_CHECKS: usize = 2000;
+/// The lower bound for a test's duration, in seconds. It is not 0, because counts are divided by the duration.
 const SHORTEST_TIME: f64 = f64::MIN_POSITIVE;
 
 /// A statistic of a metric over all runners, such as `p(95)` of `http_req_duration`. None if no runner has the metric,
@@ -33,8 +33,8 @@ pub fn metrics_with_samples<'a>(runners: &[&'a RunnerResult], metric: &str) -> V
     let mut by_runner = Vec::new();
     for runner in runners {
         if let Some(measured) = runner.metrics.get(metric) {
-            // Trends and Counters have a count. A Gauge has one only if the script never set it: the agent then reports
-            // a count of 0.
+            // This works for Gauges, too: they normally have no count, but the agent adds a count of 0 to one that the
+            // script never set.
             let is_without_samples = measured.get("count") == Some(0.0);
             if !is_without_samples {
                 by_runner.push(measured);
@@ -85,7 +85,7 @@ fn gauge_value(by_runner: &[&Metric], metric: &str, statistic: &str) -> Option<E
     let lowest = min(by_runner, statistic);
     let highest = max(by_runner, statistic);
     match statistic {
-        // The value of a Gauge is the last one that was set. Each runner set its own, and the highest is shown.
+        // Each runner has its own last value of a Gauge. The highest one is shown, and the bounds cover all of them.
         "value" => Some(Estimate { low: lowest, value: highest, high: highest }),
         "min" => Some(Estimate::exact(lowest)),
         "max" => Some(Estimate::exact(highest)),
@@ -100,7 +100,11 @@ fn trend_value(by_runner: &[&Metric], statistic: &str) -> Option<Estimate> {
         "max" => Some(Estimate::exact(max(by_runner, "max"))),
         "avg" => Some(Estimate::exact(average(by_runner))),
         "med" => Some(trend_percentile(by_runner, 50.0)),
-        _ => Some(trend_percentile(by_runner, percent_of(statistic)?)),
+        _ => {
+            // The only other statistics are percentiles, such as `p(95)`.
+            let percent = percent_of(statistic)?;
+            Some(trend_percentile(by_runner, percent))
+        }
     }
 }
 
@@ -146,7 +150,7 @@ pub fn has_no_samples(runners: &[&RunnerResult], metric: &str) -> bool {
 
 /// None if no runner has the metric.
 pub fn metric_kind(runners: &[&RunnerResult], metric: &str) -> Option<Kind> {
-    // Runners with samples come first, because one without may report a metric of unknown type as a Trend.
+    // Prefer a runner with samples. A runner without any may not know the metric's type, and then reports a Trend.
     if let Some(measured) = metrics_with_samples(runners, metric).first() {
         return Some(measured.kind());
     }
@@ -180,7 +184,8 @@ pub fn chosen_statistics(runners: &[&RunnerResult]) -> Vec<String> {
             return chosen.clone();
         }
     }
-    USUAL_STATS.split(',').map(str::to_owned).collect()
+    let k6_defaults = USUAL_STATS.split(',');
+    k6_defaults.map(str::to_owned).collect()
 }
 
 /// How long the test took, from the start time to the end of the last runner.
@@ -202,11 +207,12 @@ pub fn seconds_of_counters(runners: &[&RunnerResult]) -> f64 {
     longest
 }
 
-/// How long one runner's test took. Agents up to 0.4 mostly do not report it, but it follows from their Counters.
+/// How long one runner's test took.
 fn load_seconds_of(runner: &RunnerResult) -> f64 {
     if let Some(seconds) = runner.load_seconds {
         return seconds;
     }
+    // Agents up to 0.4 usually do not report the duration, so derive it from the runner's Counters.
     let mut longest = SHORTEST_TIME;
     for metric in runner.metrics.values() {
         // Only a Counter has both fields. Its rate is its count divided by the time of the test.
@@ -221,36 +227,37 @@ fn load_seconds_of(runner: &RunnerResult) -> f64 {
     longest
 }
 
-/// The metrics over time and by request, added up over all runners.
+/// Adds up the live figures of all runners: the metrics over time and by request, which k6 streams during the test.
 pub fn merged_live_figures(runners: &[&RunnerResult]) -> LiveFigures {
-    // A runner has no such metrics if its k6 could not send them.
+    // `live` is None if the runner's k6 could not stream its metrics.
     let figures = runners.iter().filter_map(|runner| runner.live.as_ref());
     LiveFigures::of_all(figures)
 }
 
 /// k6's tree of groups and checks, with the counts of all runners added up.
 pub fn root_group(runners: &[&RunnerResult]) -> Value {
-    // If a runner's result was too large, all of its checks are in one group. To add them up, all others must be in the
-    // same place.
-    let has_one_group = runners
+    // A runner whose result is too large flattens its tree: it puts all checks into one group. Trees can only be added
+    // up if they have the same shape, so if one is flat, the others are flattened too.
+    let is_any_tree_flat = runners
         .iter()
         .any(|runner| is_in_one_group(&runner.root_group));
     let mut sum = Value::Null;
     for runner in runners {
-        if has_one_group {
-            add_tree(&mut sum, &in_one_group(&checks(&runner.root_group)));
+        if is_any_tree_flat {
+            let flat_tree = in_one_group(&checks(&runner.root_group));
+            add_tree(&mut sum, &flat_tree);
         } else {
             add_tree(&mut sum, &runner.root_group);
         }
     }
-    keep_worst_checks(&mut sum, MOST_CHECKS);
+    keep_worst_checks(&mut sum, MAX_NAMED_CHECKS);
     sum
 }
 
 /// Adds each count of a tree to the count at the same place in `sum`, which is null at first.
 fn add_tree(sum: &mut Value, tree: &Value) {
     match tree {
-        // The checks of a killed runner are unknown.
+        // A killed runner's tree is null, because it never reported its checks.
         Value::Null => {}
         Value::Number(_) => {
             let count_so_far = sum.as_u64().unwrap_or(0);

@@ -28,7 +28,7 @@ pub struct MergedResult {
     time_unit: Option<String>,
     /// How long the test took, from the start time to the end of the last runner.
     pub load_seconds: f64,
-    /// The same with setup() and teardown().
+    /// How long the test took, including setup() and teardown().
     pub total_seconds: f64,
     /// The metrics over time and by request.
     pub live_figures: LiveFigures,
@@ -64,6 +64,7 @@ impl MergedResult {
             chosen_statistics,
             time_unit: runners.iter().find_map(|runner| runner.time_unit.clone()),
             load_seconds: load_seconds(runners),
+            // The rates of Counters are calculated over this same time, which includes setup() and teardown().
             total_seconds: seconds_of_counters(runners),
             live_figures: merged_live_figures(runners),
             root_group: root_group(runners),
@@ -102,9 +103,11 @@ impl MergedResult {
         }
     }
 
-    /// Writes a value of a metric as k6 does, such as `98.20%`, `12.3 kB/s` or `8.41ms`. It can be from an earlier run.
+    /// Formats any value of a metric as k6 does, such as `98.20%`, `12.3 kB/s` or `8.41ms`. The value need not be from
+    /// this result: it can be a threshold's limit, or come from an earlier run.
     pub fn format(&self, metric: &str, statistic: &str, value: f64) -> String {
-        // The runners may have the metric only without tags, but its type is the same.
+        // If a metric such as `http_req_duration{name:login}` is unknown, use `http_req_duration`, which has the same
+        // type and unit.
         let found = self
             .metrics
             .get(metric)
@@ -125,7 +128,7 @@ impl MergedResult {
         }
     }
 
-    /// Writes a time in the unit that the script sets, or else in one that suits its length.
+    /// Formats a time in the unit that the script sets, or else in one that suits its length.
     fn time_text(&self, milliseconds: f64) -> String {
         match self.time_unit.as_deref() {
             Some("s") => format!("{:.2}s", milliseconds / 1e3),

@@ -41,13 +41,13 @@ impl From<Estimate> for [f64; 3] {
     }
 }
 
-/// An agent knows each percentile to a thousandth, and rounds it to four digits, such as 1.0004 ms to 1 ms. The error
-/// is at most this share of the percentile.
-const ROUNDING: f64 = 1.5e-3;
-/// The search for a value ends when its error is at most this share of the value.
+/// The largest relative error of a reported percentile. A runner measures it to within 0.1%, and rounding it to four
+/// significant digits adds up to 0.05%.
+const MAX_REPORTING_ERROR: f64 = 1.5e-3;
+/// The binary search for a value ends when its error is at most this share of the value.
 const PRECISION: f64 = 1e-5;
-/// The search also ends after this many steps, because no error is small enough for 0.
-const MOST_STEPS: usize = 40;
+/// The binary search also ends after this many steps, because it never reaches [`PRECISION`] if the value is 0.
+const MAX_STEPS: usize = 40;
 
 /// The samples of all runners.
 struct Samples<'a> {
@@ -81,7 +81,9 @@ pub fn percentile(by_runner: &[&Metric], percent: f64) -> Estimate {
     for metric in by_runner {
         if let Some(count) = metric.get("count") {
             let values = &metric.distribution;
-            runners.push(Distribution { count, values, quantiles: quantiles(values.len()) });
+            // A runner reports one of a few fixed lists of percentiles. The list's length shows which one it is.
+            let quantiles = quantiles(values.len());
+            runners.push(Distribution { count, values, quantiles });
             total += count;
         }
     }
@@ -107,8 +109,8 @@ fn position(quantile: f64, count: f64) -> f64 {
     1.0 + quantile * (count - 1.0)
 }
 
-/// How many samples come before a position. Half of the sample at the position counts as well: 2 samples come before
-/// the position 2.5, which is between two samples, and 2.5 come before the position 3.
+/// How many samples come before a position. For the position 2.5, which is between two samples, that is 2. For the
+/// position 3, it is 2.5, because a sample exactly at the position counts as half.
 fn samples_before(position: f64) -> f64 {
     position - 0.5
 }
@@ -116,22 +118,22 @@ fn samples_before(position: f64) -> f64 {
 impl Samples<'_> {
     /// The value at a position among the sorted samples of all runners.
     fn value_at(&self, position: f64) -> Estimate {
-        // The value at the position 5.5 lies between the 5th sample and the 6th one.
+        // Take the position 5.5 as an example. Its value lies between the 5th sample and the 6th.
         let lower_sample = position.floor();
         let upper_sample = position.ceil();
-        // At most 4 samples are smaller than this value, so the 5th sample has at least this value.
+        // The 5th sample cannot be less than the first value that 5 samples *may* be less than or equal to.
         let lowest = self.smallest_value(|count| count.at_most >= lower_sample);
-        // At least 6 samples are not larger than this, so the 6th sample has at most this value.
+        // The 6th sample cannot be more than the first value that 6 samples are *certainly* less than or equal to.
         let highest = self.smallest_value(|count| count.at_least >= upper_sample);
         // The reported values are rounded, so the exact bounds may be slightly further out.
-        let low = (lowest - ROUNDING * lowest.abs()).max(self.min);
-        let high = (highest + ROUNDING * highest.abs()).min(self.max);
+        let low = (lowest - MAX_REPORTING_ERROR * lowest.abs()).max(self.min);
+        let high = (highest + MAX_REPORTING_ERROR * highest.abs()).min(self.max);
 
-        // Most likely, as many samples come before the value as before the position.
+        // The best estimate is the value that probably has the right number of samples before it: 5 in the example.
         let wanted_samples = samples_before(position);
         let likely = self.smallest_value(|count| count.likely >= wanted_samples);
-        // If all samples are whole numbers, the percentile must be one, too: 3 meets the threshold `p(95)<=3`, and 3.01
-        // does not. So it is replaced by a value that a runner reported.
+        // Snap the estimate to a value that a runner reported. This matters if all samples are whole numbers: an
+        // estimate of 3.01 would fail the threshold `p(95)<=3`, although the true percentile is 3.
         let value = self.nearest_reported_value(likely);
         Estimate { low, value: value.max(low).min(high), high }
     }
@@ -145,7 +147,7 @@ impl Samples<'_> {
         let mut too_small = self.min;
         // No sample is larger than the maximum.
         let mut large_enough = self.max;
-        for _ in 0..MOST_STEPS {
+        for _ in 0..MAX_STEPS {
             if large_enough - too_small <= PRECISION * large_enough.abs() {
                 break;
             }
@@ -210,8 +212,10 @@ impl Distribution<'_> {
         let previous_position = position(self.quantiles[previous], self.count);
         let next_position = position(self.quantiles[next], self.count);
         // Most likely, the samples between two reported values are spread evenly.
-        let part = (value - self.values[previous]) / (self.values[next] - self.values[previous]);
-        let likely_position = previous_position + (next_position - previous_position) * part;
+        let gap = self.values[next] - self.values[previous];
+        let share_of_gap = (value - self.values[previous]) / gap;
+        let likely_position =
+            previous_position + (next_position - previous_position) * share_of_gap;
         // If the previous position is 3.5, the 3rd sample is certainly not larger than this value.
         let last_not_larger = previous_position.floor();
         // If the next position is 8.5, the 9th sample is certainly larger than this value.

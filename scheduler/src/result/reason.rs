@@ -23,7 +23,7 @@ pub enum ExitReason {
     /// Runners are missing, were lost, or started late.
     Incomplete,
     ThresholdFailed,
-    /// A load was reported that no runner generated, so the result cannot be trusted.
+    /// A report came from none of the test's runners. It may be forged, so the result cannot be trusted.
     Invented,
     Aborted,
     /// A runner ended with this code, and so does the run.
@@ -38,7 +38,7 @@ impl ExitReason {
             Self::AgentNotFound => exit::NOT_FOUND,
             Self::AgentCannotRun => exit::CANNOT_RUN,
             Self::NoAccess => exit::NO_ACCESS,
-            // A runner that gets no start time ends with the same code.
+            // Without enough runners, no start time is published. `NO_PLAN` is the exit code for a missing start time.
             Self::NoQuorum => exit::NO_PLAN,
             Self::Incomplete | Self::Invented => exit::INCOMPLETE,
             Self::ThresholdFailed => exit::THRESHOLDS,
@@ -81,7 +81,7 @@ impl ExitReason {
             ExitMeaning::ThresholdFailed => Self::ThresholdFailed,
             ExitMeaning::Aborted => Self::Aborted,
             // This runner's load is missing, at least in part. `AlreadyStarted` means that its container was restarted
-            // during the test, and did not repeat it.
+            // during the test, and did not run the test a second time.
             ExitMeaning::AlreadyStarted | ExitMeaning::NoLoad | ExitMeaning::Interrupted => {
                 Self::Incomplete
             }
@@ -93,13 +93,15 @@ impl ExitReason {
 
     pub fn of_error(error: &Error) -> Self {
         match error {
+            // This only wraps another error, to name the cluster in which it happened.
             Error::InCluster { error, .. } => Self::of_error(error),
             Error::Usage(_) => Self::WrongUsage,
             Error::Agent { error, .. } => {
                 let was_found = error.kind() != ErrorKind::NotFound;
                 if was_found { Self::AgentCannotRun } else { Self::AgentNotFound }
             }
-            // The cluster is unreachable, or lacks or denies what is needed.
+            // The cluster is unreachable, or lacks or denies what is needed. `Store` means that messages to or from the
+            // runners could not be written or read, and `Silent` that no reports arrived for a long time.
             Error::Cluster(_)
             | Error::UnknownKind { .. }
             | Error::Refused(_)
@@ -120,7 +122,7 @@ impl ExitReason {
         }
     }
 
-    /// The reason if an error prevented the start of a test stage, or ended it early.
+    /// The exit reason for an error that prevented the start of a test stage, or ended it early.
     ///
     /// `had_start_time`: whether the runners already knew when to start.
     pub fn of_stage(error: &Error, had_start_time: bool, runners: &[Runner]) -> Self {
@@ -134,7 +136,7 @@ impl ExitReason {
         }
     }
 
-    /// The reason if a stage cannot start because too many runners ended or cannot become ready.
+    /// The exit reason for a stage that cannot start, because too many runners ended or cannot become ready.
     ///
     /// If a runner failed by itself, the run ends with that runner's exit code. For instance, if k6 finds an error in
     /// the script, all runners end with the same code, which says more than [`NoQuorum`](Self::NoQuorum).
@@ -142,7 +144,8 @@ impl ExitReason {
         for runner in runners {
             if let Status::Ended(end) = &runner.status {
                 let meaning = end.meaning();
-                let has_failed_by_itself = meaning.is_failure() && !meaning.was_stopped();
+                let was_stopped_from_outside = meaning.was_stopped();
+                let has_failed_by_itself = meaning.is_failure() && !was_stopped_from_outside;
                 if has_failed_by_itself {
                     return Self::Runner(end.code);
                 }

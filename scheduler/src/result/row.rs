@@ -19,12 +19,13 @@ pub struct RunnerRow {
     /// None if all runners have the same script.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub script: Option<String>,
-    /// Whether the runner started. It may have been killed before it could report that.
+    /// Whether the runner started the test. This is true even if it was killed before it could report its start.
     #[serde(skip)]
     pub has_started: bool,
-    /// How long after the start time the runner sent its first request, or began its first iteration if it makes no
-    /// requests. If it did not report that, like agents up to 0.5.0, this is when its k6 was resumed. None if it did
-    /// not report its start.
+    /// How long after the start time the runner began to generate load. None if it did not report its start.
+    ///
+    /// The load begins with the first request, or with the first iteration if the test sends no requests. If the runner
+    /// reported neither, as with agents up to 0.5.0, the time at which it told k6 to start is used instead.
     pub lateness: Option<f64>,
     /// How long after the start time the runner got its first answer. None if that is unknown.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -42,14 +43,14 @@ pub struct RunnerRow {
     pub measured: Option<MeasuredByRunner>,
 }
 
-/// What one runner measured, as far as it is shown for each of them.
+/// The measurements that are shown separately for each runner.
 #[derive(Debug, Clone, Default)]
 pub struct MeasuredByRunner {
     /// How many requests the runner made.
     pub requests: Option<f64>,
     /// The 95th percentile of their durations, in milliseconds.
     pub p95: Option<f64>,
-    /// What the runner was short of, so that its latencies may be too high.
+    /// The resources that the runner lacked, such as CPU or memory. Its latencies may then be too high.
     pub shortages: Vec<Shortage>,
     /// The share of each interval of the test that the runner spent waiting for a CPU, in percent. Empty unless it was
     /// short of CPU time.
@@ -63,8 +64,8 @@ pub struct MeasuredByRunner {
 }
 
 impl MeasuredByRunner {
-    /// `seconds_per_interval`: of the merged metrics over time. If the runner reported shorter intervals, they are
-    /// joined.
+    /// `seconds_per_interval`: the length of each interval in `waits_for_cpu`. Pass the length that the merged time
+    /// series uses, so that both line up.
     pub fn new(result: &RunnerResult, seconds_per_interval: usize) -> Self {
         let mut measured = Self {
             shortages: result.shortages(),
@@ -73,7 +74,7 @@ impl MeasuredByRunner {
             missing_metrics: result.missing_metrics.clone(),
             ..Self::default()
         };
-        // If a test makes HTTP and gRPC requests, HTTP is shown.
+        // Use the first of these metrics that has samples, so a test with both kinds of requests shows HTTP.
         for metric in ["http_req_duration", "grpc_req_duration"] {
             if let Some(requests) = merged_value(&[result], metric, "count")
                 && requests.value > 0.0
@@ -87,9 +88,11 @@ impl MeasuredByRunner {
         if measured.shortages.contains(&Shortage::WaitedForCpu)
             && let Some(live) = &result.live
         {
-            for interval in live.timeline.with_step(seconds_per_interval).intervals {
-                let seconds = interval.milliseconds_without_cpu as f64 / 1e3;
-                let percent = 100.0 * seconds / seconds_per_interval as f64;
+            // This joins the runner's intervals if they are shorter.
+            let timeline = live.timeline.with_step(seconds_per_interval);
+            for interval in timeline.intervals {
+                let seconds_waited = interval.milliseconds_without_cpu as f64 / 1e3;
+                let percent = 100.0 * seconds_waited / seconds_per_interval as f64;
                 measured.waits_for_cpu.push(percent.min(100.0));
             }
         }
@@ -121,10 +124,12 @@ impl RunnerRow {
         if let Some(start) = runner.reported_start()
             && let Some(plan) = &outcome.plan
         {
-            let after_start_time =
-                |time: DateTime<Utc>| (time - plan.start_at).as_seconds_f64() * 1e3;
-            row.lateness = Some(after_start_time(start.load_began_at.unwrap_or(start.at)));
-            row.first_answer = start.answered_at.map(after_start_time);
+            let k6_resumed_at = start.at;
+            let load_began_at = start.load_began_at.unwrap_or(k6_resumed_at);
+            row.lateness = Some(milliseconds_after_start(load_began_at, plan));
+            if let Some(answered_at) = start.answered_at {
+                row.first_answer = Some(milliseconds_after_start(answered_at, plan));
+            }
         }
         if let Status::Ended(end) = &runner.status {
             row.exit_code = Some(end.code);
@@ -133,17 +138,24 @@ impl RunnerRow {
     }
 }
 
+/// How long after the start time something happened. `plan` contains the start time that `tminus` published.
+fn milliseconds_after_start(time: DateTime<Utc>, plan: &Plan) -> f64 {
+    (time - plan.start_at).as_seconds_f64() * 1e3
+}
+
 /// Whether the status of a runner shows a problem.
 fn has_problem(runner: &Runner, outcome: &Outcome) -> bool {
     if was_aborted_because_of_another(runner, outcome) {
         return false;
     }
     match &runner.status {
+        // The runner cannot become ready, stopped reporting, or is not one of the test's runners.
         Status::Stuck(_) | Status::Lost(_) | Status::Unexpected => true,
         Status::Ended(end) => {
             let has_started = runner.has_started(outcome.plan.as_ref());
             !has_started || end.meaning().is_failure()
         }
+        // These are the normal steps up to the test. An `Armed` runner is waiting for the start time.
         Status::Waiting(_) | Status::Ready | Status::Armed | Status::Running => false,
     }
 }
@@ -153,10 +165,13 @@ pub fn was_aborted_because_of_another(runner: &Runner, outcome: &Outcome) -> boo
     let Status::Ended(end) = &runner.status else {
         return false;
     };
-    end.meaning() == ExitMeaning::Aborted && outcome.aborted_for.is_some()
+    let has_runner_caused_abort = outcome.aborted_for.is_some();
+    end.meaning() == ExitMeaning::Aborted && has_runner_caused_abort
 }
 
-/// How long after the start time a runner's k6 was resumed. None if the runner did not report its start.
+/// How long after the start time a runner told its paused k6 to start. None if the runner did not report its start.
+///
+/// [`RunnerRow::lateness`] is slightly longer, because it extends to the first request.
 pub fn lateness(runner: &Runner, plan: &Plan) -> Option<TimeDelta> {
     let start = runner.reported_start()?;
     Some(start.at - plan.start_at)

@@ -7,13 +7,15 @@ use super::merged_result::MergedResult;
 use super::thresholds::Threshold;
 use super::unit::Unit;
 
-/// Returns `metrics`, `root_group` and `testRunDurationMs`. The runner adds the rest, such as what setup() returned.
+/// Returns the measured part of handleSummary()'s argument. The runner that calls handleSummary() adds the rest, such
+/// as what setup() returned.
 ///
-/// `merged`: what the script's runners measured. `thresholds`: those of the script.
+/// - `merged`: what the script's runners measured.
+/// - `thresholds`: the script's thresholds.
 pub fn figures_for_script(merged: &MergedResult, thresholds: &[&Threshold]) -> Value {
     let mut metrics = Map::new();
     for (name, kind) in merged.metrics() {
-        metrics.insert(name.to_owned(), metric(merged, thresholds, name, kind));
+        metrics.insert(name.to_owned(), metric_json(merged, thresholds, name, kind));
     }
     json!({
         "metrics": metrics,
@@ -22,7 +24,7 @@ pub fn figures_for_script(merged: &MergedResult, thresholds: &[&Threshold]) -> V
     })
 }
 
-fn metric(merged: &MergedResult, thresholds: &[&Threshold], name: &str, kind: Kind) -> Value {
+fn metric_json(merged: &MergedResult, thresholds: &[&Threshold], name: &str, kind: Kind) -> Value {
     let chosen_statistics = merged.chosen_statistics.iter().map(String::as_str);
     let (type_name, statistics) = match kind {
         Kind::Counter => ("counter", vec!["count", "rate"]),
@@ -36,21 +38,21 @@ fn metric(merged: &MergedResult, thresholds: &[&Threshold], name: &str, kind: Ki
             values.insert(statistic.to_owned(), json!(value));
         }
     }
-    let contains = match merged.unit(name) {
+    let unit = match merged.unit(name) {
         Unit::Time => "time",
         Unit::Data => "data",
         Unit::Plain => "default",
     };
-    let mut metric = json!({"type": type_name, "contains": contains, "values": values});
+    let mut metric = json!({"type": type_name, "contains": unit, "values": values});
 
     let mut thresholds_of_metric = Map::new();
     for threshold in thresholds {
         if threshold.metric == name {
-            thresholds_of_metric
-                .insert(threshold.expression.clone(), json!({ "ok": !threshold.has_failed() }));
+            let verdict = json!({ "ok": !threshold.has_failed() });
+            thresholds_of_metric.insert(threshold.expression.clone(), verdict);
         }
     }
-    // k6 omits this if there are none.
+    // k6 omits the field `thresholds` for a metric that has none.
     if !thresholds_of_metric.is_empty() {
         metric["thresholds"] = thresholds_of_metric.into();
     }

@@ -4,8 +4,8 @@ use serde::Serialize;
 
 use super::row::RunnerRow;
 
-/// How far apart the runners started, in milliseconds: their first requests, or their first iterations if they make no
-/// requests.
+/// How far apart the runners started, in milliseconds. A runner's start is its first request, or its first iteration if
+/// the test sends no requests.
 #[derive(Debug, Clone, Copy, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Spread {
@@ -13,8 +13,8 @@ pub struct Spread {
     pub measured: f64,
     /// The largest possible spread if the clocks are wrong. None if their errors are unknown.
     pub at_most: Option<f64>,
-    /// From the first request until each runner had an answer. The target got the first requests of all runners within
-    /// this time. It includes the clock errors, if known. None if not all runners reported an answer.
+    /// From the earliest request until every runner had its first response, including any known clock errors. This
+    /// bounds how far apart the first requests reached the target. None unless every runner reported a response.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub answered: Option<f64>,
 }
@@ -29,16 +29,21 @@ pub fn spread(runners: &[RunnerRow], share_a_clock: bool) -> Option<Spread> {
     let mut are_clock_errors_known = true;
     let mut have_all_answers = true;
     for runner in runners {
+        // `lateness` and `first_answer` are in milliseconds since the common start time.
         let Some(start) = runner.lateness else {
             continue;
         };
-        let clock_error = if share_a_clock { Some(0.0) } else { runner.clock_error };
-        are_clock_errors_known &= clock_error.is_some();
-        let clock_error = clock_error.unwrap_or_default();
+        let known_clock_error = if share_a_clock { Some(0.0) } else { runner.clock_error };
+        if known_clock_error.is_none() {
+            are_clock_errors_known = false;
+        }
+        let clock_error = known_clock_error.unwrap_or(0.0);
+        let earliest_start = start - clock_error;
+        let latest_start = start + clock_error;
         reported_starts.include(start);
-        possible_starts.include(start - clock_error);
-        possible_starts.include(start + clock_error);
-        until_answered.include(start - clock_error);
+        possible_starts.include(earliest_start);
+        possible_starts.include(latest_start);
+        until_answered.include(earliest_start);
         match runner.first_answer {
             Some(first_answer) => until_answered.include(first_answer + clock_error),
             None => have_all_answers = false,
@@ -46,8 +51,8 @@ pub fn spread(runners: &[RunnerRow], share_a_clock: bool) -> Option<Spread> {
     }
     Some(Spread {
         measured: reported_starts.width()?,
-        at_most: possible_starts.width().filter(|_| are_clock_errors_known),
-        answered: until_answered.width().filter(|_| have_all_answers),
+        at_most: if are_clock_errors_known { possible_starts.width() } else { None },
+        answered: if have_all_answers { until_answered.width() } else { None },
     })
 }
 

@@ -8,27 +8,67 @@ use protocol::{LiveFigures, RunnerResult};
 use serde::Serialize;
 
 /// How many hosts are named at most.
-const MOST_HOSTS: usize = 5;
+const MAX_HOSTS: usize = 5;
 
-/// The environment variables for a run's commit and address, by build server.
+/// The environment variables in which each build server provides the commit and the URL of its build.
 const BUILD_SERVERS: [BuildServer; 7] = [
     BuildServer {
         commit: "GITHUB_SHA",
-        address: &["GITHUB_SERVER_URL", "GITHUB_REPOSITORY", "actions/runs", "GITHUB_RUN_ID"],
+        address: &[
+            UrlPart::Variable("GITHUB_SERVER_URL"),
+            UrlPart::Variable("GITHUB_REPOSITORY"),
+            UrlPart::Text("actions/runs"),
+            UrlPart::Variable("GITHUB_RUN_ID"),
+        ],
     },
-    BuildServer { commit: "CI_COMMIT_SHA", address: &["CI_JOB_URL"] },
-    BuildServer { commit: "GIT_COMMIT", address: &["BUILD_URL"] },
-    BuildServer { commit: "CIRCLE_SHA1", address: &["CIRCLE_BUILD_URL"] },
-    BuildServer { commit: "BUILDKITE_COMMIT", address: &["BUILDKITE_BUILD_URL"] },
-    BuildServer { commit: "DRONE_COMMIT_SHA", address: &["DRONE_BUILD_LINK"] },
+    // GitLab
+    BuildServer { commit: "CI_COMMIT_SHA", address: &[UrlPart::Variable("CI_JOB_URL")] },
+    // Jenkins
+    BuildServer { commit: "GIT_COMMIT", address: &[UrlPart::Variable("BUILD_URL")] },
+    BuildServer {
+        commit: "CIRCLE_SHA1",
+        address: &[UrlPart::Variable("CIRCLE_BUILD_URL")],
+    },
+    BuildServer {
+        commit: "BUILDKITE_COMMIT",
+        address: &[UrlPart::Variable("BUILDKITE_BUILD_URL")],
+    },
+    BuildServer {
+        commit: "DRONE_COMMIT_SHA",
+        address: &[UrlPart::Variable("DRONE_BUILD_LINK")],
+    },
+    // Azure Pipelines
     BuildServer { commit: "BUILD_SOURCEVERSION", address: &[] },
 ];
 
 struct BuildServer {
-    /// The variable with the commit.
+    /// The environment variable that contains the commit.
     commit: &'static str,
-    /// The parts of the address, joined by `/`: names of environment variables, and lower-case texts.
-    address: &'static [&'static str],
+    /// The parts of the build's URL, which are joined with `/`. Empty if the URL is unknown.
+    address: &'static [UrlPart],
+}
+
+enum UrlPart {
+    Text(&'static str),
+    /// The value of this environment variable.
+    Variable(&'static str),
+}
+
+impl BuildServer {
+    /// The URL of the current build. None if it is unknown, or if one of its environment variables is not set.
+    fn build_url(&self, read_variable: impl Fn(&str) -> Option<String>) -> Option<String> {
+        if self.address.is_empty() {
+            return None;
+        }
+        let mut parts = Vec::new();
+        for part in self.address {
+            match *part {
+                UrlPart::Text(text) => parts.push(text.to_owned()),
+                UrlPart::Variable(name) => parts.push(read_variable(name)?),
+            }
+        }
+        Some(parts.join("/"))
+    }
 }
 
 #[derive(Debug, Clone, Default, Serialize)]
@@ -38,11 +78,11 @@ pub struct Tested {
     pub hosts: Vec<String>,
     /// The versions of k6. Runners may have different ones.
     pub k6_versions: BTreeSet<String>,
-    /// The names of the script's environment variables. Their values may be secrets.
+    /// The names of the script's environment variables. Their values are left out, because they may be secrets.
     pub variables: BTreeSet<String>,
     /// The CPU limit of a runner, in thousandths of a CPU. None if there is none, or if it differs between runners.
     pub cpu_limit: Option<u64>,
-    /// The memory limit of a runner, in bytes. None as for `cpu_limit`.
+    /// The memory limit of a runner, in bytes. None if there is none, or if it differs between runners.
     pub memory_limit: Option<u64>,
     #[serde(flatten)]
     pub pipeline: Pipeline,
@@ -51,31 +91,32 @@ pub struct Tested {
 /// The pipeline that started tminus.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 pub struct Pipeline {
-    /// The commit that it is for.
+    /// The commit that the pipeline runs for.
     pub commit: Option<String>,
-    /// Its address.
+    /// The URL of the pipeline's build.
     #[serde(rename = "pipeline")]
     pub address: Option<String>,
 }
 
 impl Tested {
     pub fn new(runners: &[RunnerResult], live_figures: &LiveFigures, pipeline: Pipeline) -> Self {
-        let made_with: Vec<&MadeWith> = runners
+        // A runner's `made_with` describes its environment: its k6 version, its variables, and its resource limits.
+        let environments: Vec<&MadeWith> = runners
             .iter()
             .filter_map(|runner| runner.made_with.as_ref())
             .collect();
         let mut tested = Self {
             hosts: hosts(live_figures),
-            cpu_limit: common(&made_with, |runner| runner.cpu_limit),
-            memory_limit: common(&made_with, |runner| runner.memory_limit),
+            cpu_limit: common_limit(&environments, |environment| environment.cpu_limit),
+            memory_limit: common_limit(&environments, |environment| environment.memory_limit),
             pipeline,
             ..Self::default()
         };
-        for runner in made_with {
-            if !runner.k6_version.is_empty() {
-                tested.k6_versions.insert(runner.k6_version.clone());
+        for environment in environments {
+            if !environment.k6_version.is_empty() {
+                tested.k6_versions.insert(environment.k6_version.clone());
             }
-            tested.variables.extend(runner.variables.iter().cloned());
+            tested.variables.extend(environment.variables.clone());
         }
         tested
     }
@@ -88,7 +129,7 @@ fn hosts(live_figures: &LiveFigures) -> Vec<String> {
     for name in live_figures.requests.keys() {
         if let Some(host) = host_of_request(name)
             && !hosts.contains(&host)
-            && hosts.len() < MOST_HOSTS
+            && hosts.len() < MAX_HOSTS
         {
             hosts.push(host);
         }
@@ -99,35 +140,48 @@ fn hosts(live_figures: &LiveFigures) -> Vec<String> {
 /// The host in a request's name, with its port. None if the name is not a URL.
 fn host_of_request(name: &str) -> Option<String> {
     let (_method_and_scheme, address) = name.split_once("://")?;
-    let host = address.split(['/', '?', '#']).next()?;
-    // The part before the `@` may be a password.
-    Some(host.rsplit('@').next()?.to_owned())
+    let before_path = address.split(['/', '?', '#']).next()?;
+    // Drop the credentials of a URL such as `https://user:password@shop`.
+    let host = before_path.rsplit('@').next()?;
+    Some(host.to_owned())
 }
 
-/// The address that the script uses for its own machine, such as `localhost:3000`, if none of these requests succeeded.
+/// Finds requests to the runner's own machine that all failed. Returns their host, such as `localhost:3000`.
 pub fn unreachable_localhost(live_figures: &LiveFigures) -> Option<String> {
-    for (name, requests) in &live_figures.requests {
-        let host = host_of_request(name).unwrap_or_default();
-        let is_own_machine = ["localhost", "127.0.0.1", "[::1]"]
-            .iter()
-            .any(|own| host == *own || host.starts_with(&format!("{own}:")));
-        if is_own_machine && requests.failed > 0 && requests.failed == requests.requests {
+    for (name, counts) in &live_figures.requests {
+        let Some(host) = host_of_request(name) else {
+            continue;
+        };
+        let have_all_failed = counts.failed > 0 && counts.failed == counts.requests;
+        if is_localhost(&host) && have_all_failed {
             return Some(host);
         }
     }
     None
 }
 
-/// The value that all runners share. None if there is none.
-fn common<T: PartialEq>(
-    runners: &[&MadeWith],
-    value: impl Fn(&MadeWith) -> Option<T>,
-) -> Option<T> {
-    let first = value(runners.first()?)?;
-    let is_common = runners
-        .iter()
-        .all(|runner| value(runner).as_ref() == Some(&first));
-    is_common.then_some(first)
+/// Whether a host, with or without a port, is the machine that sends the request.
+fn is_localhost(host: &str) -> bool {
+    for local_name in ["localhost", "127.0.0.1", "[::1]"] {
+        if host == local_name || host.starts_with(&format!("{local_name}:")) {
+            return true;
+        }
+    }
+    false
+}
+
+/// The CPU or memory limit that all runners share. None if they have none, or different ones.
+fn common_limit(
+    environments: &[&MadeWith],
+    limit_of: impl Fn(&MadeWith) -> Option<u64>,
+) -> Option<u64> {
+    let first_limit = limit_of(environments.first()?);
+    for environment in environments {
+        if limit_of(environment) != first_limit {
+            return None;
+        }
+    }
+    first_limit
 }
 
 impl Pipeline {
@@ -135,20 +189,12 @@ impl Pipeline {
         Self::of_variables(|name| env::var(name).ok())
     }
 
-    /// `variable`: returns an environment variable.
-    fn of_variables(variable: impl Fn(&str) -> Option<String>) -> Self {
+    /// Recognises the build server by its commit variable. `read_variable` returns an environment variable's value.
+    fn of_variables(read_variable: impl Fn(&str) -> Option<String>) -> Self {
         for server in BUILD_SERVERS {
-            let Some(commit) = variable(server.commit) else {
-                continue;
-            };
-            let mut parts = Vec::new();
-            for part in server.address {
-                let is_text = part.starts_with(char::is_lowercase);
-                parts.push(if is_text { Some((*part).to_owned()) } else { variable(part) });
+            if let Some(commit) = read_variable(server.commit) {
+                return Self { commit: Some(commit), address: server.build_url(&read_variable) };
             }
-            let address: Option<Vec<String>> = parts.into_iter().collect();
-            let address = address.filter(|parts| !parts.is_empty());
-            return Self { commit: Some(commit), address: address.map(|parts| parts.join("/")) };
         }
         Self::default()
     }

@@ -13,8 +13,8 @@ const STATISTICS: [&str; 7] = ["count", "rate", "value", "avg", "min", "med", "m
 
 #[derive(Debug, Clone, Serialize)]
 pub struct Threshold {
-    /// The script that it belongs to, if there are several. It is then evaluated over the runners of that script. None for
-    /// a threshold that applies to all runners.
+    /// If the test has several scripts, the one whose runners this threshold applies to. None if it applies to all
+    /// runners.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub script: Option<String>,
     pub metric: String,
@@ -29,7 +29,8 @@ pub struct Threshold {
     /// The number in the expression.
     pub limit: f64,
     pub measured: Estimate,
-    /// The value that was compared. For some Gauges, it differs from `measured`.
+    /// The value that was compared with the limit. It is `measured.value`, except for a Gauge whose lowest value among
+    /// the runners fails the threshold. Then it is that lowest value.
     #[serde(skip)]
     pub judged_value: f64,
     pub verdict: ThresholdVerdict,
@@ -44,7 +45,7 @@ pub enum ThresholdVerdict {
     Passed,
     Failed,
     /// The threshold is about a Rate or a Trend without samples, and k6 lets it pass.
-    // Version 0.2 wrote this word into results, and other programs may look for it.
+    // The name in JSON does not fit, but tminus 0.2 used it, and other programs may still look for it.
     #[serde(rename = "too-close-to-tell")]
     NoSamples,
 }
@@ -56,7 +57,7 @@ impl Threshold {
         self.with_script(&format!("{} {}", self.metric, self.expression))
     }
 
-    /// Adds the name of the script to a text about this threshold, if there are several.
+    /// Prefixes a text with the name of this threshold's script, if the test has several scripts.
     pub fn with_script(&self, text: &str) -> String {
         match &self.script {
             Some(script) => format!("{script}: {text}"),
@@ -64,7 +65,7 @@ impl Threshold {
         }
     }
 
-    /// Whether this is the threshold that the user added.
+    /// Whether this is the same threshold as one that the user added with `--threshold`.
     pub fn is_same(&self, added: &AddedThreshold) -> bool {
         self.metric == added.metric && self.expression == added.expression
     }
@@ -73,7 +74,7 @@ impl Threshold {
         self.verdict == ThresholdVerdict::Failed
     }
 
-    /// Whether the threshold's value is within the measured bounds. If so, the exact value might change the verdict.
+    /// Whether the limit lies between the bounds of the estimate. If so, the exact value might change the verdict.
     pub fn is_close_to_limit(&self) -> bool {
         self.measured.low <= self.limit && self.limit <= self.measured.high
     }
@@ -115,9 +116,9 @@ pub fn judge_thresholds(runners: &[&RunnerResult]) -> Vec<Threshold> {
     thresholds
 }
 
-/// Whether the values in a runner's result confirm that a threshold failed in its k6, as k6's exit code says.
+/// For a runner whose k6 exited because of a failed threshold: whether the values in its result show that failure, too.
 ///
-/// If not, something in the result is missing or wrong.
+/// If they do not, something in the result is missing or wrong.
 pub fn confirms_failed_threshold(result: &RunnerResult) -> bool {
     if !result.missing_metrics.is_empty() {
         // The threshold that failed in k6 may be for a missing metric.
@@ -129,8 +130,8 @@ pub fn confirms_failed_threshold(result: &RunnerResult) -> bool {
         if threshold.has_failed() {
             has_failed_threshold = true;
         } else if has_failed_in_k6 {
-            // With the value in the result, the threshold would have passed, so this value is wrong. For instance, the
-            // script may have changed it in handleSummary().
+            // k6 failed this threshold, but the value in the result passes it, so that value is wrong. For instance,
+            // the script may have changed it in handleSummary().
             return false;
         }
     }
@@ -149,10 +150,10 @@ pub fn failed_aborting_thresholds(result: &RunnerResult) -> Vec<Threshold> {
     failed
 }
 
-/// Whether a threshold may have ended a runner's test, which needs abortOnFail.
+/// Whether a threshold has abortOnFail, or may have it. Call this only for a runner that such a threshold stopped.
 fn may_abort(threshold: &Threshold, result: &RunnerResult) -> bool {
     if result.aborting_thresholds.is_empty() {
-        // Agents of 0.3.0 do not report which thresholds have abortOnFail, so any threshold may have it.
+        // The result must be from an agent of version 0.3.0, which does not list them. Any threshold may be the one.
         return true;
     }
     match result.aborting_thresholds.get(&threshold.metric) {
@@ -173,14 +174,14 @@ pub fn judge_threshold(
 
     let mut judged_value = measured.value;
     if kind == Kind::Gauge && !condition.holds(measured.low) {
-        // Each runner has its own value for a Gauge. The highest is shown as measured, but the condition must hold for
-        // the lowest as well.
+        // Each runner has its own value for a Gauge, and the condition must hold for all of them. `measured.value` is
+        // the highest, and `measured.low` is the lowest.
         judged_value = measured.low;
     }
-    // Without samples, k6 lets each threshold on a Rate pass. For a Trend, it uses the value 0.
+    // Without samples, k6 passes any threshold on a Rate, and evaluates one on a Trend with the value 0.
     let passes_without_samples = kind == Kind::Rate || condition.holds(0.0);
     let verdict = if has_no_samples(runners, metric) && passes_without_samples {
-        // Usually, the metric's name in the script contains a wrong tag.
+        // Such a pass proves nothing, so it gets its own verdict. The usual cause is a misspelled tag.
         ThresholdVerdict::NoSamples
     } else if condition.holds(judged_value) {
         ThresholdVerdict::Passed
@@ -190,7 +191,8 @@ pub fn judge_threshold(
 
     let mut failing_runners = 0;
     for runner in runners {
-        // k6 writes `true` for a failed threshold, sometimes even without samples, as for `count>5`.
+        // In k6's summary, `true` means that a threshold failed. Runners without samples count too, because they can
+        // fail a threshold such as `count>5`.
         if let Some(metric_of_runner) = runner.metrics.get(metric)
             && metric_of_runner.thresholds.get(expression) == Some(&true)
         {

@@ -23,9 +23,10 @@ pub struct UnfinishedRunner {
     pub metrics: Vec<String>,
 }
 
-/// Adds partial results for the runners that ended without reporting one. Returns all of these runners.
+/// Builds a partial result for each runner that ended without a result, if it had reported any load. Returns an entry
+/// for each of these runners, whether or not it got a partial result.
 ///
-/// - `results`: those that other runners reported.
+/// - `results`: the results of the other runners. The partial results are added to them.
 /// - `names`: the runners without a result.
 /// - `reported`: what all runners reported while they ran.
 pub fn add_partial_results(
@@ -39,7 +40,7 @@ pub fn add_partial_results(
         let mut runner =
             UnfinishedRunner { name: name.clone(), has_partial_result: false, metrics: Vec::new() };
         if let Some(figures) = reported.of_runner(name)
-            && (figures.requests > 0 || figures.iterations.unwrap_or(0) > 0)
+            && has_any_load(figures)
         {
             let result = partial_result(name, figures, are_requests_http);
             runner.has_partial_result = true;
@@ -51,6 +52,10 @@ pub fn add_partial_results(
     unfinished
 }
 
+fn has_any_load(figures: &FiguresOfRunner) -> bool {
+    figures.requests > 0 || figures.iterations.unwrap_or(0) > 0
+}
+
 fn have_grpc_requests(results: &[RunnerResult]) -> bool {
     results
         .iter()
@@ -59,8 +64,8 @@ fn have_grpc_requests(results: &[RunnerResult]) -> bool {
 
 /// Builds a result from what a runner reported while it ran.
 ///
-/// `are_requests_http`: whether all requests of the test are HTTP requests. While a runner runs, it reports one number
-/// for HTTP and gRPC requests together. If the test has both, the number of each is unknown.
+/// `are_requests_http`: whether all requests of the test are HTTP requests. If not, the result omits the requests,
+/// because a running runner reports only one count for HTTP and gRPC together.
 fn partial_result(
     runner: &RunnerName,
     figures: &FiguresOfRunner,
@@ -99,7 +104,8 @@ fn counter(count: u64, seconds: f64) -> Metric {
     metric(&[("count", count), ("rate", count / seconds)])
 }
 
-/// `passes`: how many of `all` samples are true. In `http_req_failed`, these are the failed requests.
+/// A metric of type Rate. `passes`: how many of `all` samples are true. In `http_req_failed`, these are the failed
+/// requests.
 fn rate(passes: u64, all: u64) -> Metric {
     let fails = all.saturating_sub(passes);
     let share = passes as f64 / all.max(1) as f64;
@@ -116,7 +122,7 @@ fn trend(latency: &LatencyHistogram) -> Option<Metric> {
         distribution.push(latency.percentile(percent)?);
     }
     distribution.push(max);
-    // Fields such as `med` or `p(95)` are missing, because they would be taken as exact.
+    // Omit fields such as `med` or `p(95)`: the merge treats such a field as exact, but here it would be an estimate.
     let fields = [
         ("avg", latency.mean()?),
         ("min", min),

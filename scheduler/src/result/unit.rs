@@ -13,9 +13,9 @@ pub enum Unit {
 
 pub fn metric_unit(runners: &[&RunnerResult], metric: &str) -> Unit {
     // A metric with tags, such as `http_req_duration{status:200}`, has the same unit as without them.
-    let without_tags = without_tags(metric);
+    let base_name = without_tags(metric);
     for runner in runners {
-        if let Some(unit) = runner.units.get(without_tags) {
+        if let Some(unit) = runner.units.get(base_name) {
             return match unit.as_str() {
                 "time" => Unit::Time,
                 "data" => Unit::Data,
@@ -23,28 +23,28 @@ pub fn metric_unit(runners: &[&RunnerResult], metric: &str) -> Unit {
             };
         }
     }
-    // Agents report the unit of each metric with times or sizes, so this one has plain numbers. But agents of 0.2
-    // report no units at all.
     let are_units_reported = runners.iter().any(|runner| !runner.units.is_empty());
     if are_units_reported {
+        // Runners list only the metrics with times or sizes, and this metric is not among them.
         Unit::Plain
     } else {
-        unit_by_name(without_tags)
+        // Agents of version 0.2 report no units at all.
+        unit_by_name(base_name)
     }
 }
 
-/// `http_req_duration` for the metric `http_req_duration{status:200}`.
+/// Removes the tags from a metric's name: `http_req_duration{status:200}` becomes `http_req_duration`.
 pub fn without_tags(metric: &str) -> &str {
     metric.split('{').next().unwrap_or(metric)
 }
 
-/// The unit of one of k6's own metrics. Those of a script are treated as plain numbers.
+/// Guesses a metric's unit from its name. This works for k6's own metrics. Most custom ones count as plain numbers.
 fn unit_by_name(metric: &str) -> Unit {
     if metric.starts_with("data_") {
         return Unit::Data;
     }
-    // All of k6's Trends are times. Some Counters and Rates have such names, too, but their values look the same with
-    // the units `Time` and `Plain`.
+    // All of k6's own Trends are times. These patterns also match a few other metrics, such as `http_req_failed`. That
+    // is harmless, because only a Trend is ever formatted as a time.
     let is_trend_of_k6 = metric.starts_with("http_req_")
         || metric.starts_with("ws_")
         || metric.ends_with("duration");
