@@ -14,5 +14,6 @@ trap '[[ -z ${shop_PID:-} ]] || { kill "$shop_PID"; wait "$shop_PID" || true; }'
 read -r TARGET <&"${shop[0]}"
 # k6 reports its use to its makers over the internet, which can hold up its end.
 export TARGET K6_NO_USAGE_REPORT=true PATH="$PWD/target/debug:$PWD/${k6%/*}:$PATH"
-echo '$ tminus local --runners 4 -- k6 run examples/checkout.js'
-tminus local --runners 4 -- k6 run examples/checkout.js
+echo "running examples/checkout.js with four runners, against a shop that exists only during this demo" >&2
+tminus local examples/checkout.js --runners 4
+echo "To run a script of your own, install tminus (see README.md), and type: tminus local SCRIPT --runners 4" >&2
