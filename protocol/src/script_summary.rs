@@ -44,10 +44,11 @@ impl ScriptSummary {
         };
         let mut clean_files = BTreeMap::new();
         for (path, mut content) in files {
-            if path == "stdout" || path == "stderr" {
+            let clean_path = clean_text(&path);
+            if clean_path == "stdout" || clean_path == "stderr" {
                 content.shorten();
             }
-            clean_files.insert(clean_text(&path), content);
+            clean_files.insert(clean_path, content);
         }
         Self::Files(clean_files)
     }

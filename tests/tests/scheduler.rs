@@ -82,6 +82,8 @@ fn a_run_that_is_over_cannot_be_aborted() {
     scheduler.ends_with(0);
     let output = run.abort().ends_with(0);
     assert!(output.contains("nothing to abort"), "{output}");
+    let status = run.status().ends_with(0);
+    assert!(status.contains("main: start time"), "{status}");
 }
 
 #[test]

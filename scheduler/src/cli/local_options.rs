@@ -84,9 +84,10 @@ impl LocalOptions {
 
     /// What to run if the user gave one script, or a command instead.
     fn single_script(&self) -> Result<LocalScript, Error> {
-        let unnamed_script = "";
-        let counts = self.count_runners(&[unnamed_script])?;
-        Ok(LocalScript { name: None, command: self.k6_command()?, runners: counts[0] })
+        let RunnerCounts::Same(runners) = self.runners else {
+            return Err(Error::Usage("with one script, --runners must be one number".to_owned()));
+        };
+        Ok(LocalScript { name: None, command: self.k6_command()?, runners })
     }
 
     /// The number of runners for each of the scripts with these names.

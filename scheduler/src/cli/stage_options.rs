@@ -102,7 +102,7 @@ pub enum Others {
 /// Reads `10%` as 0.1.
 pub(super) fn parse_percent(text: &str) -> Result<f64, &'static str> {
     match text.trim_end_matches('%').trim().parse::<f64>() {
-        Ok(number) if number >= 0.0 => Ok(number / 100.0),
+        Ok(number) if number.is_finite() && number >= 0.0 => Ok(number / 100.0),
         _ => Err("write it like 10%"),
     }
 }

@@ -56,11 +56,13 @@ async fn abort_jobs(jobs: &[JobAddress], reason: &str) -> Result<bool, Error> {
 
 /// Returns false if the run was already over.
 async fn abort_on_machine(mut machine: Machine, reason: &str) -> Result<bool, Error> {
+    // A run is over when its main test is, which follows any warm-ups.
+    let snapshot = complete_snapshot(&mut machine, &StageName::main()).await?;
+    if snapshot.published.is_over {
+        return Ok(false);
+    }
     machine
         .publish_to_run(RunNotice::Abort(reason.to_owned()))
         .await?;
-    // Find out whether there was anything left to abort. A run is over when its main test is, which follows any
-    // warm-ups.
-    let snapshot = complete_snapshot(&mut machine, &StageName::main()).await?;
-    Ok(!snapshot.published.is_over)
+    Ok(true)
 }

@@ -80,8 +80,11 @@ pub fn limits_text(container: &Value) -> String {
     };
     let mut texts = Vec::new();
     for (name, amount) in limits {
-        let amount = amount.as_str().unwrap_or_default();
-        texts.push(format!("{name}={amount}"));
+        texts.push(match amount.as_str() {
+            Some(text) => format!("{name}={text}"),
+            // YAML reads `cpu: 2` as a number.
+            None => format!("{name}={amount}"),
+        });
     }
     texts.join(",")
 }

@@ -10,7 +10,7 @@ use k8s_openapi::api::core::v1::{
 };
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use kube::ResourceExt;
-use protocol::clean::clean_text;
+use protocol::clean::{clean_number, clean_text};
 
 use crate::quantity::parse_quantity;
 
@@ -237,8 +237,8 @@ fn container_name(workload: &str, container: &Container, regular: &[Container]) 
 /// `name`: `cpu` or `memory`. A limit of 0 means none, as in Kubernetes.
 fn limit(resources: &Option<ResourceRequirements>, name: &str) -> Option<f64> {
     let limits = resources.as_ref()?.limits.as_ref()?;
-    let amount = parse_quantity(&limits.get(name)?.0)?;
-    amount.is_normal().then_some(amount)
+    let amount = clean_number(parse_quantity(&limits.get(name)?.0)?);
+    (amount > 0.0).then_some(amount)
 }
 
 /// Why and when the pod was told to go. `None` if it was not.

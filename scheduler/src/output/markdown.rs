@@ -74,14 +74,14 @@ fn target_list(lines: &[String]) -> String {
     }
     let mut text = format!("\n{TARGET_TITLE}:\n");
     for line in lines {
-        // A query can begin with characters that mean something at the beginning of a line, such as `-` or `1.`.
-        let mut rest = line.chars();
-        let beginning = match rest.next() {
-            Some(first) if first.is_alphabetic() => first.to_string(),
-            Some(first) => format!("&#{};", u32::from(first)),
-            None => continue,
-        };
-        text += &format!("- {beginning}{}\n", escape(rest.as_str()));
+        let mut item = escape(line);
+        // A query can begin with a character that starts a list, a heading or a quote, such as `-` or `1.`.
+        if let Some(first) = item.chars().next()
+            && (first.is_ascii_digit() || "-+#> ".contains(first))
+        {
+            item.replace_range(..1, &format!("&#{};", u32::from(first)));
+        }
+        text += &format!("- {item}\n");
     }
     text
 }

@@ -233,6 +233,7 @@ fn repeated_event_text(events: &[&Event]) -> String {
         EventKind::Added => format!("{} added", counted(count, "pod")),
         EventKind::Removed => format!("{} removed", counted(count, "pod")),
         EventKind::Evicted => format!("{} evicted", counted(count, "pod")),
+        EventKind::Exited(code) => format!("exited {count} times with code {code}"),
         kind => format!("{} {count} times", kind_text(kind)),
     };
     if first.second == last.second {
@@ -281,12 +282,14 @@ fn percent_text(share: f64) -> String {
     format!("{:.0}%", 100.0 * share)
 }
 
-/// As in a manifest: `100m` or `2`.
+/// `100m`, as in a manifest, or `2 cores`.
 fn cpu_text(cpus: f64) -> String {
-    if cpus < 1.0 {
+    if cpus == 1.0 {
+        "1 core".to_owned()
+    } else if cpus < 1.0 {
         format!("{:.0}m", 1e3 * cpus)
     } else {
-        number_text(cpus)
+        format!("{} cores", number_text(cpus))
     }
 }
 
@@ -301,4 +304,4 @@ fn memory_text(bytes: f64) -> String {
 }
 
 #[cfg(test)]
-mod tests {}
+mod tests;

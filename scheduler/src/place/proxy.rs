@@ -38,8 +38,13 @@ pub fn set_proxy(config: &mut Config, kubeconfig: &Kubeconfig, context: &str) ->
         None => None,
         Some(proxy) => {
             let url = if proxy.contains("://") { proxy } else { format!("http://{proxy}") };
-            let parsed = url.parse();
-            Some(parsed.map_err(|error| Error::Usage(format!("the proxy {url}: {error}")))?)
+            // The message leaves out the URL, because it may contain a password.
+            let mistake = |error| {
+                Error::Usage(format!(
+                    "the proxy in the kubeconfig or in {variable_name} is not a URL: {error}"
+                ))
+            };
+            Some(url.parse().map_err(mistake)?)
         }
     };
     Ok(())

@@ -4,6 +4,8 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
+use protocol::clean::clean_text;
+
 use super::series::Series;
 use crate::observe::{EventKind, ObservedPods, PodEvent, PodRecord, QueryResult, Recording};
 
@@ -150,7 +152,7 @@ impl Workloads {
                 self.get(&event.workload).events.push(Event {
                     second: event.at - test.start,
                     kind: event.kind,
-                    pod: protocol::clean::clean_text(name),
+                    pod: clean_text(name),
                     recovered_second: event.recovered_at.map(|at| at - test.start),
                 });
             }

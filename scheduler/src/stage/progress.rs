@@ -82,17 +82,21 @@ pub fn line_after_plan(
     }
 
     let mut line = format!("{} s", since_start.num_seconds());
-    // Use the duration from the first runner that reports one.
-    let max_duration = reports
-        .iter()
-        .find_map(|report| report.max_duration.as_ref());
-    if let Some(max_duration) = max_duration {
+    if let Some(max_duration) = longest_duration(&reports) {
         line += &format!(" of at most {max_duration}");
     }
     line += &format!(", {running} running");
     line += &requests_so_far(reported);
     line += &requests_now(&reports_of_running);
     line
+}
+
+/// How long the test can take at most, such as `10m30s`. With several scripts, it ends with the longest one.
+fn longest_duration<'a>(reports: &[&'a Report]) -> Option<&'a String> {
+    let durations = reports
+        .iter()
+        .filter_map(|report| report.max_duration.as_ref());
+    durations.max_by_key(|text| humantime::parse_duration(text).ok())
 }
 
 /// `, 2916 requests, 0.2 % failed`
@@ -157,6 +161,18 @@ mod tests {
             let left = time_left(Duration::from_secs(seconds));
             assert!(left.starts_with(text), "{seconds}: {left}");
         }
+    }
+
+    #[test]
+    fn a_test_takes_as_long_as_its_longest_script() {
+        let mut runners = Vec::new();
+        for duration in ["40s", "10m30s", "9m0s"] {
+            let mut report = Report::new(&StageName::main(), &duration.into());
+            report.max_duration = Some(duration.to_owned());
+            runners.push(samples::from_report(report));
+        }
+        let line = line_after_plan(&runners, TimeDelta::seconds(9), &ReportedFigures::default());
+        assert!(line.starts_with("9 s of at most 10m30s"), "{line}");
     }
 
     #[test]

@@ -186,7 +186,7 @@ impl<'a> Chart<'a> {
             let change = change_text(before, after);
             let runs = counted(new_level.runs.len(), "run");
             remarks.push(format!(
-                "Since {since}, for {runs} now: {name} {}, {change} ({} before)",
+                "Since {since}, for {runs}: {name} {}, {change} ({} before)",
                 label(after),
                 label(before)
             ));
