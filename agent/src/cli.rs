@@ -38,7 +38,7 @@ pub const OPTIONS_WITHOUT_EFFECT: [&str; 4] = ["name", "container", "node", "set
 
 #[derive(Debug, Subcommand)]
 pub enum Command {
-    /// Checks if this machine's clock is accurate enough for a runner (exit code 0) or not (71)
+    /// Checks whether this machine's clock is accurate enough for a runner: exits with 0 if so, otherwise with 71
     Clock(ClockOptions),
 }
 
@@ -281,7 +281,7 @@ impl FromStr for TimeSource {
         let mut servers = Vec::new();
         for server in text.split(',') {
             if server.is_empty() {
-                return Err("name the servers, or say `auto` or `none`");
+                return Err("list NTP servers, or use `auto` or `none`");
             }
             servers.push(with_port(server));
         }

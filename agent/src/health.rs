@@ -170,12 +170,12 @@ impl CpuFindings {
         }
         // A runner on a busy machine may also have had to wait. Report whichever lasted longer.
         if had_busy_machine && self.busy_machine_share > self.waiting_share {
-            let advice = "Use larger machines, or put less on each of them";
+            let advice = "Use larger machines, or run less on each";
             return Some(cpu_sentence(Shortage::NoCpuLeft, self.busy_machine_share, advice));
         }
         if had_to_wait {
             // The runner was not throttled, so other programs must have used the CPUs.
-            let advice = "Run fewer others on its machine";
+            let advice = "Run fewer other programs on its machine";
             return Some(cpu_sentence(Shortage::WaitedForCpu, self.waiting_share, advice));
         }
         if let Some(limit) = self.limit
@@ -196,7 +196,7 @@ fn cpu_sentence(shortage: Shortage, share: f64, advice: &str) -> String {
     // Round to a multiple of 5%, so that similar runners report the same sentence, which `tminus` shows only once.
     let percent = (share * 100.0 / 5.0).round() * 5.0;
     format!(
-        "{shortage} for about {percent:.0} % of the time, so it may be the bottleneck, and \
+        "{shortage} for about {percent:.0}% of the time, so it may be the bottleneck, and \
          latencies may be too high. {advice}"
     )
 }
@@ -223,30 +223,30 @@ mod tests {
             // k6 needs more CPU time than its machine has.
             (
                 &CpuFindings { busy_machine_share: 0.96, ..enough },
-                Some(("had no CPU left for about 95 %", "Use larger machines")),
+                Some(("had no CPU left for about 95%", "Use larger machines")),
             ),
             (
                 &CpuFindings { busy_machine_share: 0.96, waiting_share: 0.15, ..enough },
-                Some(("had no CPU left for about 95 %", "Use larger machines")),
+                Some(("had no CPU left for about 95%", "Use larger machines")),
             ),
             // Other programs need the CPUs now and then.
             (
                 &CpuFindings { waiting_share: 0.15, ..enough },
-                Some(("had to wait for a CPU for about 15 %", "Run fewer others")),
+                Some(("had to wait for a CPU for about 15%", "Run fewer other programs")),
             ),
             // The kernel pauses k6 at its limit. Other programs may need the machine as well.
             (
                 &CpuFindings { waiting_share: 0.62, used_up_limit_share: 1.0, ..limited },
-                Some(("had to wait for a CPU for about 60 %", "Raise its CPU limit of 80m")),
+                Some(("had to wait for a CPU for about 60%", "Raise its CPU limit of 80m")),
             ),
             (
                 &CpuFindings { waiting_share: 0.15, busy_machine_share: 1.0, ..limited },
-                Some(("had to wait for a CPU for about 15 %", "Raise its CPU limit of 80m")),
+                Some(("had to wait for a CPU for about 15%", "Raise its CPU limit of 80m")),
             ),
             // k6 v2 computes on only two threads, so the kernel need not pause it.
             (
                 &CpuFindings { used_up_limit_share: 1.0, limit: Some(2000), ..enough },
-                Some(("had no CPU left for about 100 %", "Raise its CPU limit of 2000m")),
+                Some(("had no CPU left for about 100%", "Raise its CPU limit of 2000m")),
             ),
         ] {
             let shortage = findings.shortage();

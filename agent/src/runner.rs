@@ -355,7 +355,7 @@ impl Runner<'_> {
         if timeout(RESUME_TIMEOUT, running).await.is_err()
             && self.k6.api.status().await == Some(PAUSED_BEFORE_RUN)
         {
-            return Err(EndReason::NotResumed("it stays paused".to_owned()));
+            return Err(EndReason::NotResumed("it is still paused".to_owned()));
         }
         // Now that the test runs, tell the scheduler how long it can take.
         let max_duration = self.max_duration().map(format_like_k6);

@@ -47,6 +47,6 @@ fn as_text(reading: &Result<Bounds, ClockError>) -> String {
             Some(error) => format!("{}, at most {error:.1?} off", now.best_guess()),
             None => format!("{}, not measured", now.best_guess()),
         },
-        Err(problem) => format!("no runner could start by this clock: {problem}"),
+        Err(problem) => format!("this clock is not accurate enough for a runner: {problem}"),
     }
 }

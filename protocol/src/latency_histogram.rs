@@ -119,7 +119,7 @@ mod tests {
             (95.0, 917.0..=1000.0),
         ] {
             let percentile = histogram.percentile(percent).expect("there are requests");
-            assert!(expected.contains(&percentile), "{percent} %: {percentile}");
+            assert!(expected.contains(&percentile), "{percent}%: {percentile}");
         }
         assert_eq!(LatencyHistogram::default().percentile(50.0), None);
     }

@@ -55,11 +55,11 @@ pub struct Plan {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, clap::ValueEnum)]
 #[serde(rename_all = "lowercase")]
 pub enum LatePolicy {
-    /// Fail, without load
+    /// Exit with an error, without running the test
     Refuse,
-    /// Start the load all the same
+    /// Start the test anyway
     Join,
-    /// Succeed, without load
+    /// Exit with 0, without running the test
     Skip,
 }
 

@@ -81,7 +81,7 @@ fn warn_of_old_options(matches: &ArgMatches, names: &[&'static str]) {
     }
     if !given.is_empty() {
         // Write directly to standard error, because the log is set up only after the options are read.
-        let _ = writeln!(io::stderr(), "warning: without effect since 0.2: {}", given.join(", "));
+        let _ = writeln!(io::stderr(), "warning: ignored since 0.2: {}", given.join(", "));
     }
 }
 
@@ -207,7 +207,7 @@ fn warn_if_new(logged: &Mutex<BTreeSet<String>>, most_warnings: usize, message: 
         tracing::warn!("{message}");
         logged.insert(message);
         if logged.len() == most_warnings {
-            tracing::warn!("more warnings of this kind are left out");
+            tracing::warn!("further warnings of this kind are suppressed");
         }
     }
 }

@@ -90,7 +90,7 @@ impl Content {
         let bytes = self.bytes().unwrap_or_default();
         if bytes.len() > MOST_SHOWN {
             let text = String::from_utf8_lossy(&bytes[..MOST_SHOWN]);
-            *self = Self::Text(format!("{text}\n… the rest is left out\n"));
+            *self = Self::Text(format!("{text}\n… the rest is omitted\n"));
         }
     }
 

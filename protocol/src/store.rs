@@ -70,11 +70,11 @@ pub enum StoreError {
     MayNotWrite(String),
     #[error("{}: {error}", path.display())]
     Directory { path: PathBuf, error: io::Error },
-    #[error("tminus {0} has written what {VERSION} cannot read: use the same version everywhere")]
+    #[error("tminus {0} wrote data that {VERSION} cannot read: use the same version everywhere")]
     OtherVersion(String),
-    #[error("the data of a runner cannot be shared: {0}")]
+    #[error("a runner's data cannot be shared: {0}")]
     Data(String),
-    #[error("what is published for this run is damaged, so start a new one: {0}")]
+    #[error("this run's shared data is corrupt, so start a new run: {0}")]
     Json(#[from] serde_json::Error),
 }
 
@@ -190,7 +190,7 @@ impl Store {
             let size = packed.len() / 1_000_000;
             let limit = LEASE_CAPACITY * MOST_PARTS / 1_000_000;
             return Err(StoreError::Data(format!(
-                "they have {size} MB when packed, and {limit} are allowed"
+                "it takes up {size} MB compressed, but the maximum is {limit} MB"
             )));
         }
         for (number, part) in parts.iter().enumerate() {

@@ -125,13 +125,13 @@ impl PlaceOptions {
 fn parse_directory(text: &str) -> Result<PathBuf, &'static str> {
     let is_from_0_1 = text.starts_with("kubernetes:");
     if is_from_0_1 {
-        return Err("on Kubernetes, name the Job instead: --job NAME");
+        return Err("on Kubernetes, specify the Job instead: --job NAME");
     }
     store::directory::parse(text)
 }
 
 fn refuse_selector(_text: &str) -> Result<String, &'static str> {
-    Err("name the Job of the pods instead: --job NAME")
+    Err("specify the pods' Job instead: --job NAME")
 }
 
 #[derive(Debug, Args)]

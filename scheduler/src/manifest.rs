@@ -215,7 +215,7 @@ fn check_namespace(object: &Value, by_user: &str) -> Result<(), Error> {
     check(
         by_user == in_manifest,
         format!(
-            "the {kind} {name} names the namespace {in_manifest}, and -n {by_user}: leave one out"
+            "the {kind} {name} specifies the namespace {in_manifest}, but -n specifies {by_user}: remove one of them"
         ),
     )
 }

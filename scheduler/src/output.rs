@@ -71,7 +71,7 @@ pub fn keep_in_history(history: &mut History, summary: impl FnOnce() -> Value) {
     match kept {
         Ok(page) => print_error_line(format_args!("history: {}", page.display())),
         Err(error) => {
-            warn!("the result cannot be kept in {}: {error}", folder.path().display());
+            warn!("the result cannot be saved in {}: {error}", folder.path().display());
         }
     }
 }

@@ -148,7 +148,7 @@ impl OutputFolder {
                     let path = path_for_message.display();
                     let root = self.root.display();
                     return Err(io::Error::other(format!(
-                        "{path} is no folder, and links in {root} are not followed: remove {path}"
+                        "{path} is not a directory, and links in {root} are not followed: remove {path}"
                     )));
                 }
                 Err(error) => return Err(error.into()),
@@ -232,7 +232,7 @@ mod tests {
                 .write("keep.txt", b""),
         ] {
             let error = failed.expect_err("it is below a link").to_string();
-            assert!(error.contains("results/main is no folder"), "{error}");
+            assert!(error.contains("results/main is not a directory"), "{error}");
         }
         let content = |name: &str| fs::read_to_string(path(name)).unwrap_or_default();
         assert_eq!(content("outside/keep.txt"), "mine");

@@ -135,7 +135,7 @@ impl Names {
         }
         if metrics.len() > MOST_NAMES || thresholds.len() > MOST_NAMES {
             return Err(format!(
-                "with it, there would be more than {MOST_NAMES} metrics or thresholds"
+                "it would bring the total to more than {MOST_NAMES} metrics or thresholds"
             ));
         }
         *self = Self { metrics, thresholds };

@@ -319,7 +319,7 @@ impl<P: Place> Run<P> {
         if stopping > 0 {
             let runners = terminal::runners(stopping);
             self.progress.say(&format!(
-                "stopping {runners}, up to 20 s for teardown(); press Ctrl-C again to end now"
+                "stopping {runners}, up to 20 s for teardown(); press Ctrl-C again to stop immediately"
             ));
         }
         self.notify_in_background(RunNotice::Abort(STOPPED_BY_SIGNAL.to_owned()));
@@ -327,7 +327,7 @@ impl<P: Place> Run<P> {
 
     /// Makes each runner kill k6, after another signal.
     fn kill_runners(&mut self) {
-        self.progress.say("ending them now");
+        self.progress.say("killing them now");
         self.notify_in_background(RunNotice::Kill);
     }
 

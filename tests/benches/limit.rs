@@ -40,7 +40,7 @@ fn main() {
     }
 
     println!("A target that can answer {LIMIT} requests per second in time, trials of 10 s");
-    println!("{:44} {:>18} {:>11} {:>8}", "", "found, requests/s", "within 5 %", "time, s");
+    println!("{:44} {:>18} {:>11} {:>8}", "", "found, requests/s", "within 5%", "time, s");
     print_row("--find-limit", &searches);
     print_row("--find-limit, with a stop of 1.5 s a minute", &searches_with_stops);
     print_row("k6's ramp with abortOnFail", &ramps);

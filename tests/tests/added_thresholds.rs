@@ -24,7 +24,7 @@ fn a_threshold_of_the_user_decides_like_one_of_the_script() {
             "count of http_reqs{name:shop} is 6, not <6",
         ),
         (&today, "http_requests: count>1", 104, "http_requests"),
-        (&today, "http_reqs: cont>1", 64, "k6 does not know `cont`"),
+        (&today, "http_reqs: cont>1", 64, "k6 does not support `cont`"),
         (&old, "http_reqs: count<6", 99, "count of http_reqs is 6, not <6"),
         (
             &old,

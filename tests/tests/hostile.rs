@@ -101,7 +101,7 @@ fn what_a_script_returns_floods_neither_the_results_nor_the_log() {
         many_files[number.to_string()] = json!({"text": ""});
     }
     let long_text = json!({"stdout": {"text": "a\n".repeat(5_000_000)}});
-    for (files, says) in [(many_files, "more than 1000 files"), (long_text, "the rest is left out")]
+    for (files, says) in [(many_files, "more than 1000 files"), (long_text, "the rest is omitted")]
     {
         let run = ReportedRun::new(2);
         run.write("b", runner(0, &measured(10, 1.0)));

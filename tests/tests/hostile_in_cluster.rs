@@ -244,7 +244,7 @@ fn a_pod_cannot_invent_other_runners() {
     }
     let output = scheduler.ends_with(78);
     assert!(output.contains("invented-6-ghost: results ignored"), "{output}");
-    let warnings = output.matches("has written what").count();
+    let warnings = output.matches("wrote data that").count();
     assert!((1..=10).contains(&warnings), "{warnings}: {output}");
     assert_eq!(summary(&output)["tminus"]["started"], 6, "{output}");
 }

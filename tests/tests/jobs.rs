@@ -132,7 +132,11 @@ fn what_cannot_run_is_refused_before_there_are_pods() {
     };
     for (files, options, says) in [
         (vec!["template.yaml"], &["-n", "a"][..], "the placeholder ${TEAM}"),
-        (vec!["exported.yaml"], &["-n", "other"], "the namespace default, and -n other"),
+        (
+            vec!["exported.yaml"],
+            &["-n", "other"],
+            "the namespace default, but -n specifies other",
+        ),
         (vec!["script.yaml"], &["-n", "a"], "found 0"),
         (vec!["args.yaml"], &["--job", "arg"], "has no load test arg: found 1: args"),
         (vec!["edges/helm.yaml"], &[], "the placeholder {{ .Name }}"),

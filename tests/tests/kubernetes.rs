@@ -150,7 +150,7 @@ fn a_job_that_cannot_start_ends_the_wait_with_the_cause() {
             "TMINUS_NTP, value: 10.89.0.1",
             "TMINUS_NTP, value: 10.89.0.1:9",
             71,
-            "no NTP server answers",
+            "no NTP server responds",
         ),
         (
             "no-rights",

@@ -46,7 +46,7 @@ impl Search {
     /// How many trials the table has so far.
     fn trials(&self) -> usize {
         let output = self.process.output();
-        let is_trial = |line: &&str| line.contains(" % ") && line.contains("/s");
+        let is_trial = |line: &&str| line.contains("% ") && line.contains("/s");
         output.lines().filter(is_trial).count()
     }
 
@@ -105,9 +105,9 @@ fn a_load_of_which_much_is_refused_does_not_hold() {
     let refuses_from_the_start = 0.001;
     let mut searches = Vec::new();
     for (noticed_by, limit, code, why) in [
-        ("requests", 80.0, 0, " % of the requests failed"),
-        ("checks", 80.0, 0, " % of the checks failed"),
-        ("exceptions", 80.0, 0, " % of the iterations threw an exception"),
+        ("requests", 80.0, 0, "% of the requests failed"),
+        ("checks", 80.0, 0, "% of the checks failed"),
+        ("exceptions", 80.0, 0, "% of the iterations threw an exception"),
         ("test", 80.0, 0, "exit code 110: test run was marked as failed"),
         ("requests", refuses_from_the_start, 99, "does not hold even "),
     ] {

@@ -110,7 +110,7 @@ fn each_moment_has_the_percentiles_of_all_runners() {
                 truths.iter().copied().fold(f64::MAX, f64::min),
                 truths.iter().copied().fold(0.0, f64::max),
             );
-            // A bucket is 9 % wide.
+            // A bucket is 9% wide.
             let is_right = (0.9 * least..=1.1 * most).contains(&measured);
             assert!(is_right, "second {second}, {method}: {measured}, and really {truths:?}");
         }

@@ -84,8 +84,8 @@ fn what_grants_access_stays_here_and_other_files_from_outside_are_named() {
         (".env", without, 64, "To send it anyway: --allow-file .env"),
         ("../login.json", with, 64, "(token)"),
         ("../login.json", without, 64, "(token)"),
-        ("credentials.json", with, 64, "GOOGLE_APPLICATION_CREDENTIALS names"),
-        ("credentials.json", without, 64, "GOOGLE_APPLICATION_CREDENTIALS names"),
+        ("credentials.json", with, 64, "GOOGLE_APPLICATION_CREDENTIALS points to it"),
+        ("credentials.json", without, 64, "GOOGLE_APPLICATION_CREDENTIALS points to it"),
         ("../../KUBECONFIG", with, 64, "gives this machine access to a cluster"),
         ("../../KUBECONFIG", without, 64, "gives this machine access to a cluster"),
         // In a pod, this is another file. But k6 runs the script here first, which could then tell its pods what it has

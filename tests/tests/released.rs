@@ -88,7 +88,7 @@ fn options_of_0_1_are_accepted() {
     let options = format!("{variables} --late-tolerance 2s --max-run 1s --log-format json");
     // The load takes longer than --max-run allows, for which the exit code is 124.
     let output = run.agent("a", &words(&options)).ends_with(124);
-    assert!(output.contains("without effect since 0.2: --name, --node"), "{output}");
+    assert!(output.contains("ignored since 0.2: --name, --node"), "{output}");
     assert!(output.contains(r#""level":"INFO""#), "{output}");
     let end = fs::read_to_string(termination_log).expect("the agent has written it");
     assert!(end.contains("--max-run"), "{end}");

@@ -28,9 +28,9 @@ pub enum ClockError {
     NotReadYet,
     #[error("its error is unknown: set NTP servers with --ntp")]
     NotMeasured,
-    #[error("no NTP server answers: {0}")]
+    #[error("no NTP server responds: {0}")]
     NoAnswer(String),
-    #[error("no majority of the NTP servers agrees")]
+    #[error("there is no majority among the NTP servers")]
     NoMajority,
     #[error("it is not synchronised, according to the kernel: set NTP servers with --ntp")]
     KernelUnsynchronised,

@@ -171,7 +171,7 @@ mod tests {
             let position = percent / 100.0 * (samples.len() - 1) as f64;
             let exact = samples[position.round() as usize];
             let ratio = measured.percentile(percent) / exact;
-            assert!((0.999..1.001).contains(&ratio), "{percent} %: {ratio}");
+            assert!((0.999..1.001).contains(&ratio), "{percent}%: {ratio}");
         }
     }
 }

@@ -53,7 +53,7 @@ impl MissingConnections {
             "Use more pods or machines, or have k6 reuse its connections"
         };
         Some(format!(
-            "{shortage}, so requests failed that never reached the target. {advice}"
+            "{shortage}, so some requests failed without reaching the target. {advice}"
         ))
     }
 }

@@ -156,7 +156,7 @@ impl Api {
         // k6 responds with `{"errors": [{"detail": "…"}]}`.
         let document: Value = serde_json::from_slice(&body).unwrap_or_default();
         let reason = document["errors"][0]["detail"].as_str();
-        Err(reason.unwrap_or("k6 gives no reason").to_owned())
+        Err(reason.unwrap_or("k6 gave no reason").to_owned())
     }
 
     fn url(&self, path: &str) -> String {

@@ -154,7 +154,7 @@ fn run_archive_command(
     log.read_to_end(&mut bytes)?;
     let text = String::from_utf8_lossy(&bytes);
     let last_line = text.lines().rfind(|line| !line.trim().is_empty());
-    bail!(logged_message(last_line.unwrap_or("k6 archive fails")))
+    bail!(logged_message(last_line.unwrap_or("k6 archive failed")))
 }
 
 /// Reads an archive while k6 writes it, and keeps a copy.

@@ -104,7 +104,7 @@ impl Runner<'_> {
         }
         // k6 runs the script from an archive made before the test, which is missing if there was no disk space for it.
         let Some(archive) = &self.test.script.archive else {
-            bail!("there was no room to keep the test");
+            bail!("there was not enough disk space for the test's archive");
         };
         let k6 = with_variables(&self.test.command, &variables);
         let folder = self.test.folder();

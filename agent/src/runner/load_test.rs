@@ -180,11 +180,11 @@ impl LoadTest {
             return false;
         }
         let time = match longest {
-            Some(longest) => humantime::format_duration(longest).to_string(),
-            None => "any time".to_owned(),
+            Some(longest) => format!("for up to {}", humantime::format_duration(longest)),
+            None => "indefinitely".to_owned(),
         };
         info!(
-            "this test can take {time}, so k6 keeps no samples and writes no summary of its own: tminus has the \
+            "this test can run {time}, so k6 keeps no samples and writes no summary of its own: tminus has the \
              result of all runners. With --summary-export=FILE, k6 keeps them"
         );
         true

@@ -86,7 +86,7 @@ impl RunnerResult {
             left_out.push(format!("the names of {unnamed_checks} checks"));
         }
         self.left_out =
-            Some(format!("its result was too large: {} are left out", left_out.join(" and ")));
+            Some(format!("its result was too large: {} were omitted", left_out.join(" and ")));
     }
 
     /// Reads the output of [`pack`](Self::pack), perhaps from an older version.
@@ -103,7 +103,7 @@ impl RunnerResult {
             Some(live) => live.timeline.is_sound(),
             None => true,
         };
-        ensure!(are_metrics_sound && is_timeline_sound, "it was not made by this version");
+        ensure!(are_metrics_sound && is_timeline_sound, "it was not written by this version");
         result.clean();
         Ok(result)
     }
@@ -242,6 +242,6 @@ mod tests {
         assert_eq!(result.metrics.len(), 1);
         assert_eq!(result.metrics["took"].distribution.len(), COARSE_PERCENTILES.len() + 2);
         let left_out = result.left_out.expect("the result was too large");
-        assert!(left_out.ends_with("most percentiles and the names of 19800 checks are left out"));
+        assert!(left_out.ends_with("most percentiles and the names of 19800 checks were omitted"));
     }
 }

@@ -45,7 +45,7 @@ impl RunnerResult {
         if result.memory() > most_memory {
             result.leave_out_details();
         }
-        ensure!(result.memory() <= most_memory, "it is too large for so many runners");
+        ensure!(result.memory() <= most_memory, "it is too large for this many runners");
         Ok(result)
     }
 
@@ -317,6 +317,6 @@ mod tests {
             assert_eq!(crate::checks(&result.root_group).len(), checks, "{most_memory}");
         }
         let error = RunnerResult::unpack_within(&packed, 10_000).expect_err("it is too large");
-        assert_eq!(error.to_string(), "it is too large for so many runners");
+        assert_eq!(error.to_string(), "it is too large for this many runners");
     }
 }

@@ -128,7 +128,7 @@ fn look_up_counts(counts: &[(String, usize)], names: &[&str]) -> Option<Vec<usiz
 
 /// The error message if the value of `--runners` cannot be parsed.
 const WRONG_COUNTS: &str =
-    "write a number from 1, or one for each script or --context, as in search=2,checkout=6";
+    "use a positive number, or one for each script or --context, as in search=2,checkout=6";
 
 impl FromStr for RunnerCounts {
     type Err = &'static str;

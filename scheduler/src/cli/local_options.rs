@@ -107,7 +107,8 @@ impl LocalOptions {
         }
         match self.command.as_slice() {
             [] => Err(Error::Usage(
-                "name a script, or the command that starts k6: tminus local script.js, or tminus local -- npm run load"
+                "specify a script, or the command that starts k6: tminus local script.js, or \
+                 tminus local -- npm run load"
                     .to_owned(),
             )),
             // `tminus local -- script.js --vus 2`

@@ -66,7 +66,7 @@ fn parse_destination(text: &str) -> Result<Destination, &'static str> {
         return Ok(Destination::Addresses(address.into()));
     }
     if !is_kubernetes_name(text) {
-        return Err("name a namespace, or addresses such as 10.1.0.0/16");
+        return Err("specify a namespace, or addresses such as 10.1.0.0/16");
     }
     Ok(Destination::Namespace(text.to_owned()))
 }

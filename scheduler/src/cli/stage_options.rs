@@ -55,7 +55,7 @@ pub struct StageOptions {
     /// Format of the result on standard output: `text`, or `json` with one line per test stage
     #[arg(value_name = "FORMAT", long, default_value = "text")]
     pub output: Output,
-    /// Write report.html, junit.xml and summary.json to this directory, or to DIR/STAGE in a cluster
+    /// Write report.html, summary.md, junit.xml and summary.json to this directory, or to DIR/STAGE in a cluster
     #[arg(long, value_name = "DIR", value_parser = PathBufValueParser::new().map(OutputFolder::named_by_user))]
     pub results: Option<OutputFolder>,
     /// Compare the result with earlier runs, given by their summary.json files

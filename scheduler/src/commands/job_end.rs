@@ -72,7 +72,7 @@ pub async fn end_job_at_once(member: &Member) {
     let why = match timeout(ENDED_WITHIN, member.cluster.end_job()).await {
         Ok(Ok(())) => return,
         Ok(Err(error)) => error.to_string(),
-        Err(_too_late) => "the API server does not respond".to_owned(),
+        Err(_too_late) => "the API server did not respond".to_owned(),
     };
     let name = member.cluster.job.name_any();
     print_error_line(format_args!(

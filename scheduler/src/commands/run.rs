@@ -259,7 +259,9 @@ impl LoadTest {
         let has_default_limits = !self.options.scripts.is_empty() && self.options.limits.is_empty();
         if has_default_limits && let Some(job) = self.jobs.first() {
             let limits = job.manifest.limits_of_script();
-            print_error_line(format_args!("each may use {limits}, unless --limits says otherwise"));
+            print_error_line(format_args!(
+                "each runner can use up to {limits}; change this with --limits"
+            ));
         }
         Ok(())
     }

@@ -57,7 +57,7 @@ pub async fn setup(options: &SetupOptions) -> Result<ExitReason, Error> {
         // The user may want to apply the manifest from another machine.
         Err(no_cluster) => {
             warn!(
-                "assuming that the namespace {namespace} is new, because the cluster cannot be asked: {no_cluster}"
+                "assuming that the namespace {namespace} is new, because the cluster cannot be queried: {no_cluster}"
             );
             Existing::default()
         }

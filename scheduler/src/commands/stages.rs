@@ -190,7 +190,7 @@ async fn add_target_activity(
         }
         target.query_prometheus(&test).await;
     };
-    run.wait_unless_stopped("waiting for the last metrics of the target", completing)
+    run.wait_unless_stopped("waiting for the target's last metrics", completing)
         .await;
     let activity = TargetActivity::new(&target.recording(), &test);
     summary

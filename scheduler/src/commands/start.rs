@@ -73,7 +73,7 @@ fn warn_of_missing_result(options: &StartOptions) {
     let consequence = if !options.stage.baselines.is_empty() {
         "nothing is compared with --baseline"
     } else if options.stage.results.is_some() {
-        "--results gets no results"
+        "nothing is written to --results"
     } else if options.target.is_wanted() {
         "the target is not observed during the main test"
     } else {

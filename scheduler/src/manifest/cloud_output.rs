@@ -12,7 +12,7 @@ pub fn warn_of_separate_cloud_tests(container: &PodContainer, runners: usize) {
     if runners > 1 && sends_to_cloud(container) && !container.has_variable(SHARED_TEST) {
         let runners = terminal::runners(runners);
         print_error_line(format_args!(
-            "warning: with `--out cloud`, {runners} create one test each in Grafana Cloud, not one in all: leave it \
+            "warning: with `--out cloud`, {runners} each create a separate test in Grafana Cloud: leave it \
              out, or have them share a test with the variable {SHARED_TEST}"
         ));
     }

@@ -83,7 +83,7 @@ impl Manifest {
         }
         if !applied.is_empty() {
             print_error_line(format_args!(
-                "created for the runners, which read ConfigMaps and write Leases in the namespace {namespace}: {}",
+                "created so that the runners can read ConfigMaps and write Leases in the namespace {namespace}: {}",
                 applied.join(", ")
             ));
         }

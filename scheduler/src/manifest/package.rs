@@ -86,8 +86,8 @@ fn too_large_error(agents: &[Agent], archive_size: usize) -> Error {
     for agent in agents {
         if agent.content.len() > LARGEST_AGENT {
             return Error::Usage(format!(
-                "{} is too large to send ({} MB), as debug builds are: build it with `make build`, and set \
-                 its path with --agent",
+                "{} is too large to send ({} MB), probably because it is a debug build: build it with `make build`, \
+                 and set its path with --agent",
                 agent.path.display(),
                 agent.content.len() / 1_000_000
             ));

@@ -25,7 +25,7 @@ pub fn short_facts(tested: &Tested) -> Vec<Fact> {
 pub fn facts(tested: &Tested) -> Vec<Fact> {
     let pipeline = &tested.pipeline;
     let mut facts = short_facts(tested);
-    add_if_known(&mut facts, "limits of a runner", limits(tested));
+    add_if_known(&mut facts, "limits per runner", limits(tested));
     add_if_known(&mut facts, "variables", joined(&tested.variables));
     add_if_known(&mut facts, "commit", pipeline.commit.clone().unwrap_or_default());
     if let Some(address) = &pipeline.address {

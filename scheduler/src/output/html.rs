@@ -126,7 +126,7 @@ mod tests {
         for (runner, plan, verdict) in [
             (started, Some(samples::plan()), "is running"),
             (waiting.clone(), Some(samples::plan()), "is about to start"),
-            (waiting, None, "waits for its runners"),
+            (waiting, None, "is waiting for its runners"),
         ] {
             let outcome = Outcome { plan, ..samples::outcome(vec![runner]) };
             let page = render(&document(&summarize_so_far(&outcome, "9 s, 1 running", &[])));
@@ -154,7 +154,7 @@ mod tests {
         let (title, table) = table_with_title
             .split_once("</h2>")
             .expect("it has a title");
-        assert_eq!(title, ", first those with a problem, then the slowest (20 of 31)");
+        assert_eq!(title, ", those with problems first, then the slowest (20 of 31)");
         // The runner with a problem, the slowest one, and the last of the 20.
         let positions = ["late", "fine-39", "fine-21"].map(|name| table.find(name));
         assert!(positions.is_sorted() && positions[0].is_some(), "{table}");

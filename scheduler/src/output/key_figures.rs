@@ -48,7 +48,7 @@ pub fn figures(summary: &Summary) -> Vec<Figure> {
         let misses_min_load = load.is_too_small();
         figures.push(Figure {
             name: "Planned iterations made",
-            text: format!("{percent} % of {}", number_text(load.planned)),
+            text: format!("{percent}% of {}", number_text(load.planned)),
             has_failed: misses_min_load,
             is_in_k6: false,
         });

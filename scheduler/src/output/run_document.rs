@@ -67,8 +67,8 @@ fn lines(summary: &Summary) -> Vec<Line> {
         let written_at = summary.made_at.format("%H:%M:%S UTC on %-d %B %Y");
         let seconds = PAGE_RENEWED_EVERY.as_secs();
         let text = format!(
-            "This page was written at {written_at}, and is renewed every {seconds} s. If that time is more than a minute \
-             ago, tminus has been stopped, and this is not the result."
+            "This page was written at {written_at}, and is refreshed every {seconds} s. If that time is more than a \
+             minute ago, tminus was stopped, and this is not the final result."
         );
         lines.push(Line { mark: "", text });
     }

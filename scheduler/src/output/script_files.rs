@@ -31,7 +31,9 @@ pub fn show_script_summary(
         ScriptSummary::Failed(reason) => {
             // The reason may come from the script, and span several lines.
             let first_line = printable(reason.lines().next().unwrap_or_default());
-            warn!("the script's own report is missing, as handleSummary() failed: {first_line}");
+            warn!(
+                "the script's own report is missing because handleSummary() failed: {first_line}"
+            );
             return;
         }
     };
@@ -57,7 +59,7 @@ pub fn show_script_summary(
             }
             match write(&folder, path, content) {
                 Ok(path) => written.push(path.display().to_string()),
-                Err(error) => warn!("{path} of handleSummary() cannot be written: {error:#}"),
+                Err(error) => warn!("{path} from handleSummary() cannot be written: {error:#}"),
             }
         } else {
             files_without_directory += 1;
@@ -68,14 +70,14 @@ pub fn show_script_summary(
     }
     if files_without_directory > 0 {
         let files = counted(files_without_directory, "file");
-        warn!("handleSummary() has returned {files}: name a folder for them by --results");
+        warn!("handleSummary() returned {files}: specify an output directory with --results");
     }
 }
 
 /// Writes a file into a directory. Returns its path.
 fn write(folder: &OutputFolder, path: &str, content: &Content) -> Result<PathBuf> {
-    let path = path_inside(path).context("this is no path of a file")?;
-    let name = path.file_name().context("this is no path of a file")?;
+    let path = path_inside(path).context("this is not a file path")?;
+    let name = path.file_name().context("this is not a file path")?;
     let folder = folder.join(path.parent().unwrap_or(Path::new("")));
     folder.write(name, &content.bytes()?)?;
     Ok(folder.path().join(name))

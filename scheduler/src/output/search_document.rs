@@ -27,9 +27,9 @@ pub fn document(search: &Search, directory: &Path) -> Document {
     let failures = chart(
         search,
         directory,
-        "Requests that failed and iterations that were dropped, in %",
+        "Failed requests and dropped iterations, in %",
         Scale::Linear,
-        |percent| format!("{} %", number_text((10.0 * percent).round() / 10.0)),
+        |percent| format!("{}%", number_text((10.0 * percent).round() / 10.0)),
         |trial| Some(100.0 * (trial.measured.failed.requests + trial.measured.left_out_share)),
     );
     Document {
@@ -65,11 +65,11 @@ fn lines(search: &Search) -> Vec<Line> {
         lines.push(Line { mark: NOTE, text: note.to_owned() });
     }
     let mut text = format!(
-        "A search for the highest load that holds, with {}",
+        "A search for the highest sustained load, with {}",
         counted(search.trials.len(), "trial")
     );
     if search.ending.is_none() {
-        text += " so far. It goes on, and this page renews itself";
+        text += " so far. It is still running, and this page refreshes automatically";
     }
     lines.push(Line { mark: "", text: text + "." });
     lines
@@ -82,9 +82,9 @@ fn figures(search: &Search) -> Vec<Figure> {
     for (name, text) in [
         ("Holds", answer.holds.map(|bound| load(bound.load))),
         ("Does not hold", answer.fails.map(|bound| load(bound.load))),
-        ("The whole load of the script", answer.whole_load.map(load)),
+        ("The script's full load", answer.whole_load.map(load)),
         (
-            "Runners for the whole load",
+            "Runners needed for the full load",
             answer
                 .runners_needed
                 .map(|runners| format!("about {runners}")),

@@ -75,7 +75,7 @@ fn requests(summary: &Summary) -> Table {
     let columns = ["count", "failed", "median", "p(95)", "p(99)"];
     // With one request name, the key numbers say it all.
     let short = if rows.len() > 1 { MOST_REQUESTS } else { 0 };
-    Table::new("Requests, the slowest first", &columns, rows).with_short(short)
+    Table::new("Requests, slowest first", &columns, rows).with_short(short)
 }
 
 /// Formats a value with the function `write`. Empty if the value is unknown.
@@ -110,7 +110,7 @@ pub fn comparison(summary: &Summary) -> Table {
         ];
         rows.push(Row::new(difference_mark(difference), cells));
     }
-    let columns = ["now", "before", "range before", "change"];
+    let columns = ["now", "before", "earlier range", "change"];
     Table::new("Compared with earlier runs", &columns, rows).with_short(usize::MAX)
 }
 
@@ -213,9 +213,9 @@ fn runners(summary: &Summary) -> Table {
     let all = runners.len();
     runners.truncate(with_problem.max(SHOWN_RUNNERS));
     let mut title = if with_problem > 0 {
-        "Runners, first those with a problem, then the slowest".to_owned()
+        "Runners, those with problems first, then the slowest".to_owned()
     } else {
-        "Runners, the slowest first".to_owned()
+        "Runners, slowest first".to_owned()
     };
     if runners.len() < all {
         title += &format!(" ({} of {all})", runners.len());

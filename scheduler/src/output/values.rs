@@ -40,7 +40,7 @@ pub fn missing_runners_text(summary: &Summary, metric: &str) -> Option<String> {
     if !missing_entirely.is_empty() {
         Some(format!("without {}", name_or_number(&missing_entirely)))
     } else if !missing_last_samples.is_empty() {
-        Some(format!("without the end of {}", name_or_number(&missing_last_samples)))
+        Some(format!("without the last samples of {}", name_or_number(&missing_last_samples)))
     } else {
         None
     }
@@ -74,7 +74,7 @@ pub fn measured_text(summary: &Summary, threshold: &Threshold) -> MeasuredText {
     MeasuredText { value: with_unit(threshold.measured.value), bounds }
 }
 
-/// How a number differs from the median of the earlier runs, such as `+12 %`. If it is itself a share, such as the
+/// How a number differs from the median of the earlier runs, such as `+12%`. If it is itself a share, such as the
 /// share of failed requests, the change is in percentage points: from 1% to 3% is `+2 points`.
 pub fn change_text(difference: &Difference) -> String {
     if let Some(points) = difference.points {
@@ -83,12 +83,12 @@ pub fn change_text(difference: &Difference) -> String {
         return text.replace(".0 ", " ");
     }
     let percent = (100.0 * difference.change).round();
-    // A tiny decrease is rounded to -0.0, which equals 0.0, but would be shown as `-0 %`.
+    // A tiny decrease is rounded to -0.0, which equals 0.0, but would be shown as `-0%`.
     let shown_percent = if percent == 0.0 { 0.0 } else { percent };
-    format!("{shown_percent:+.0} %")
+    format!("{shown_percent:+.0}%")
 }
 
-/// The change of a number, and what it means if it is larger than usual: `+12 %, worse`.
+/// The change of a number, and what it means if it is larger than usual: `+12%, worse`.
 pub fn comparison_text(difference: &Difference) -> String {
     let change = change_text(difference);
     match difference.meaning {

@@ -18,7 +18,7 @@ const MANY_FAILED_REQUESTS: f64 = 0.01;
 /// Returns a text such as `is running`, or `failed with exit code 99: p(95) of http_req_duration is 612ms, not <500ms`.
 pub fn verdict(summary: &Summary) -> String {
     match summary.state {
-        State::Gathering => "waits for its runners".to_owned(),
+        State::Gathering => "is waiting for its runners".to_owned(),
         State::Running => {
             let has_load_started = summary.started > 0;
             let verdict = if has_load_started { "is running" } else { "is about to start" };
@@ -28,13 +28,14 @@ pub fn verdict(summary: &Summary) -> String {
     }
 }
 
-/// Returns a text such as `passed: 3 of 3 thresholds hold, but made 30 % of the planned load`.
+/// Returns a text such as `passed: 3 of 3 thresholds hold, but completed 30% of the planned iterations`.
 fn final_verdict(summary: &Summary) -> String {
     let mut verdict = outcome_text(summary);
     if let Some(explanation) = explanation(summary) {
         let separator = if is_incomplete_with_results(summary) {
-            // For example: `incomplete, exit code 78: 5 of 6 runners have a result; by these, 3 of 3 thresholds hold`
-            "; by these, "
+            // For example:
+            // `incomplete, exit code 78: 5 of 6 runners have a result; based on those, 3 of 3 thresholds hold`
+            "; based on those, "
         } else {
             ": "
         };
@@ -200,14 +201,15 @@ fn warnings(summary: &Summary) -> Vec<String> {
     warnings
 }
 
-/// Returns a text such as `made 29.7 % of the planned load`. If `--min-load 95%` requires more, `, not 95 %` follows.
+/// Returns a text such as `completed 29.7% of the planned iterations`. If `--min-load 95%` requires more,
+/// `, not 95%` follows.
 fn load_text(load: MadeLoad) -> String {
     // Round down to one decimal, because 94.99% must not look like 95%.
     let percent = (1000.0 * load.made_share()).floor() / 10.0;
-    let text = format!("made {} % of the planned load", number_text(percent));
+    let text = format!("completed {}% of the planned iterations", number_text(percent));
     match load.required_share {
         Some(required_share) if load.is_too_small() => {
-            format!("{text}, not {} %", number_text(100.0 * required_share))
+            format!("{text}, not {}%", number_text(100.0 * required_share))
         }
         _ => text,
     }
@@ -302,7 +304,7 @@ mod tests {
                 0,
                 metrics(holds),
                 2,
-                "incomplete, exit code 78: 1 of 2 runners has a result; by these, 1 of 1 threshold holds",
+                "incomplete, exit code 78: 1 of 2 runners has a result; based on those, 1 of 1 threshold holds",
             ),
         ] {
             let mut outcome = samples::outcome(vec![samples::finished("a", exit_code, metrics)]);

@@ -170,7 +170,7 @@ pub fn stages(job: &Job) -> Result<Vec<StageName>, Error> {
         }
         if stages.contains(&stage) {
             return Err(Error::Usage(format!(
-                "two containers are the stage {stage}: choose one with `run --stage {stage}=CONTAINER`, or with \
+                "two containers run the stage {stage}: choose one with `run --stage {stage}=CONTAINER`, or with \
                 TMINUS_STAGE"
             )));
         }

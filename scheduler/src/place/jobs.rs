@@ -64,10 +64,7 @@ impl Jobs {
         for neighbours in members.windows(2) {
             let one = &neighbours[0].cluster.job;
             let other = &neighbours[1].cluster.job;
-            check(
-                one.uid() != other.uid(),
-                "two of these --job and --context lead to the same Job",
-            )?;
+            check(one.uid() != other.uid(), "--job and --context select the same Job twice")?;
             let have_same_stages = job_objects::stages(one)? == job_objects::stages(other)?;
             check(
                 have_same_stages,

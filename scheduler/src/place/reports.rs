@@ -110,7 +110,7 @@ impl Reports {
             Ok(Some(report)) => self.lock().insert(report),
             // The Lease has this run's label, but contains no report.
             Ok(None) => {}
-            Err(error) => warn_of_runner(format!("the report of a runner: {error}")),
+            Err(error) => warn_of_runner(format!("a runner's report: {error}")),
         }
     }
 

@@ -131,7 +131,7 @@ fn missing_pod_status(job: &Job, number: usize, events: &Events) -> Status {
         let explanation = pod_security::with_advice(message.clone(), namespace.unwrap_or_default());
         return refused_pod_status(&explanation, number);
     }
-    waiting_because("not there yet".to_owned())
+    waiting_because("not created yet".to_owned())
 }
 
 /// Adds the reason if a stage's container has not started.

@@ -211,7 +211,7 @@ impl Assessment {
         if let Some(load) = self.made_load
             && !load.is_complete()
         {
-            let text = format!("made {} of {} planned iterations", load.made, load.planned);
+            let text = format!("completed {} of {} planned iterations", load.made, load.planned);
             self.findings.push(Finding::note(text));
         }
     }
@@ -270,7 +270,7 @@ fn why_without_result(runner: &Runner) -> String {
         // Why the runner ended also explains why it has no result.
         return reason.clone();
     }
-    "its last report did not come".to_owned()
+    "its last report never arrived".to_owned()
 }
 
 /// Evaluates a runner that generated load.
@@ -415,7 +415,7 @@ fn time_of_loss(runner: &Runner) -> Option<DateTime<Utc>> {
 
 /// Evaluates a lost runner: one that was killed, or stopped reporting.
 ///
-/// The finding has a text such as `lost 9 s after the start, with 33.3 % of the load (exit code 137: OOMKilled)`.
+/// The finding has a text such as `lost 9 s after the start, with 33.3% of the load (exit code 137: OOMKilled)`.
 fn assess_loss(runner: &Runner, plan: &Plan, outcome: &Outcome) -> Finding {
     let mut seconds = 0;
     if let Some(lost_at) = time_of_loss(runner) {
@@ -431,10 +431,10 @@ fn assess_loss(runner: &Runner, plan: &Plan, outcome: &Outcome) -> Finding {
     };
     let status = &runner.status;
     let mut text =
-        format!("lost {seconds} s after the start, with {percent:.1} % of {load} ({status})");
+        format!("lost {seconds} s after the start, with {percent:.1}% of {load} ({status})");
     // With `--setup once`, one runner runs teardown() for all.
     if plan.runner_for_teardown.as_ref() == Some(&runner.name) {
-        text += "; teardown() did not run, because this runner was to run it for all";
+        text += "; teardown() did not run, because this runner was supposed to run it for all";
     }
     let reason = match status {
         Status::Ended(end) => ExitReason::of_runner(end.code),

@@ -36,7 +36,7 @@ impl Baseline {
         if summary["metrics"].is_object() {
             Ok(Self { summary, is_chosen_by_user: true })
         } else {
-            Err("it is no summary.json of an earlier run".to_owned())
+            Err("it is not a summary.json from an earlier run".to_owned())
         }
     }
 

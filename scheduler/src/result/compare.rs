@@ -165,7 +165,8 @@ pub(super) fn compare(
 
     if needs_more_runs_to_fail && runs > 0 {
         comparison.findings.push(Finding::note(format!(
-            "{} cannot tell a change from chance, so --baseline-fail takes effect only with {ENOUGH_RUNS} or more",
+            "a change cannot be distinguished from noise with only {}, so --baseline-fail takes effect only with \
+             {ENOUGH_RUNS} or more",
             counted(runs, "earlier run")
         )));
     } else if let Some(note) = doubt(&comparison.differences, runs) {
@@ -215,13 +216,13 @@ fn doubt(differences: &[Difference], runs: usize) -> Option<Finding> {
     let percent = 100.0 * (highest - lowest) / nonzero_median;
     if percent > MAX_SPREAD_PERCENT {
         return Some(Finding::note(format!(
-            "the earlier runs differ too much to compare with them: by {percent:.0} % in p(95) of http_req_duration"
+            "the earlier runs vary too much for a comparison: by {percent:.0}% in p(95) of http_req_duration"
         )));
     }
     let has_changed = latency.change.abs() > NOTICEABLE_CHANGE;
     if runs < ENOUGH_RUNS && has_changed {
         return Some(Finding::note(format!(
-            "{} cannot tell a change from chance: compare with {ENOUGH_RUNS} or more",
+            "a change cannot be distinguished from noise with only {}: compare with {ENOUGH_RUNS} or more",
             counted(runs, "earlier run")
         )));
     }
@@ -428,14 +429,16 @@ mod tests {
             (
                 150.0,
                 vec![100.0],
-                Some("1 earlier run cannot tell a change from chance: compare with 3 or more"),
+                Some(
+                    "a change cannot be distinguished from noise with only 1 earlier run: compare with 3 or more",
+                ),
             ),
             (150.0, vec![100.0, 105.0, 110.0], None),
             (
                 100.0,
                 vec![100.0, 60.0, 120.0],
                 Some(
-                    "the earlier runs differ too much to compare with them: by 60 % in p(95) of http_req_duration",
+                    "the earlier runs vary too much for a comparison: by 60% in p(95) of http_req_duration",
                 ),
             ),
         ] {

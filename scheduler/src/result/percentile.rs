@@ -313,7 +313,7 @@ mod tests {
         }
         // If a percentile lies between two samples that differ, the estimate may be either of them.
         let percent = 100 * exact_estimates / all_estimates;
-        assert!(percent >= 97, "{percent} % are exact");
+        assert!(percent >= 97, "{percent}% are exact");
     }
 
     #[test]

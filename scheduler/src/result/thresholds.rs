@@ -85,13 +85,15 @@ pub fn parse_threshold(text: &str) -> Result<AddedThreshold, String> {
     let threshold: AddedThreshold = text.parse()?;
     let expression = &threshold.expression;
     let Some(condition) = Condition::parse(expression) else {
-        return Err(format!("`{expression}` is no condition: write it like p(95)<500"));
+        return Err(format!("`{expression}` is not a condition: write it like p(95)<500"));
     };
     let statistic = condition.statistic;
     let is_percentile = statistic.starts_with("p(") && statistic.ends_with(')');
     if !is_percentile && !STATISTICS.contains(&statistic) {
         let known = STATISTICS.join(", ");
-        return Err(format!("k6 does not know `{statistic}`, but {known} and p(95)"));
+        return Err(format!(
+            "k6 does not support `{statistic}`: use {known} or a percentile such as p(95)"
+        ));
     }
     Ok(threshold)
 }

@@ -54,7 +54,7 @@ impl<P: Place> Run<P> {
             Err(error) => return failed(error),
         };
         if figures.len() > MAX_FIGURES_BYTES {
-            return failed(format!("the figures have {} bytes", figures.len()));
+            return failed(format!("the metrics are too large ({} bytes)", figures.len()));
         }
         let notice = match script {
             Some(_) => Notice::FiguresOfScript { runner: runner.clone(), figures },
@@ -64,12 +64,12 @@ impl<P: Place> Run<P> {
         let answer = tokio::select! {
             answer = ask_runner(&mut self.place, &stage, &runner, notice) => answer,
             // Without a timeout, this would wait for as long as the API server is unreachable.
-            () = sleep(SUMMARIZED_WITHIN) => return failed(format!("{runner} has not answered")),
+            () = sleep(SUMMARIZED_WITHIN) => return failed(format!("{runner} did not respond")),
             _signal = self.signals.next() => return failed("tminus was stopped"),
         };
         match answer {
             Ok(Some(summary)) => Some(summary),
-            Ok(None) => failed(format!("{runner} has ended without an answer")),
+            Ok(None) => failed(format!("{runner} exited without responding")),
             Err(error) => failed(error),
         }
     }

@@ -29,15 +29,15 @@ pub fn line_before_plan(runners: &[Runner], wanted: usize) -> String {
     let mut parts = vec![format!("{ready} of {} ready", terminal::runners(wanted))];
     parts.extend(others.lines());
     if runners.len() < wanted {
-        parts.push(format!("{} not there yet", wanted - runners.len()));
+        parts.push(format!("{} not seen yet", wanted - runners.len()));
     }
     parts.join("; ")
 }
 
-/// How much longer a wait can take: `for 14 min more at most (--max-wait)`
+/// How much longer a wait can take: `up to 14 more min (--max-wait)`
 pub fn time_left(left: Duration) -> String {
     let minutes = left.as_secs().div_ceil(60);
-    format!("for {minutes} min more at most (--max-wait)")
+    format!("up to {minutes} more min (--max-wait)")
 }
 
 /// The status of all runners: `5 runners: running; load-test-3: exit code 137: OOMKilled`
@@ -51,7 +51,7 @@ pub fn status_of_all(runners: &[Runner]) -> String {
 
 /// Progress once there is a plan: `starts in 3 s`, and after the start:
 ///
-/// `12 s of at most 10m30s, 4 running, 2916 requests, 0.2 % failed, now 243/s with p95 118.2ms`
+/// `12 s of at most 10m30s, 4 running, 2916 requests, 0.2% failed, now 243/s with p95 118.2ms`
 ///
 /// `reported`: what these runners have reported so far.
 pub fn line_after_plan(
@@ -99,7 +99,7 @@ fn longest_duration<'a>(reports: &[&'a Report]) -> Option<&'a String> {
     durations.max_by_key(|text| humantime::parse_duration(text).ok())
 }
 
-/// `, 2916 requests, 0.2 % failed`
+/// `, 2916 requests, 0.2% failed`
 fn requests_so_far(reported: &ReportedFigures) -> String {
     let mut all: u64 = 0;
     let mut failed: u64 = 0;
@@ -111,7 +111,7 @@ fn requests_so_far(reported: &ReportedFigures) -> String {
         return String::new();
     }
     let share = 100.0 * failed as f64 / all as f64;
-    format!(", {all} requests, {share:.1} % failed")
+    format!(", {all} requests, {share:.1}% failed")
 }
 
 /// `, now 243/s with p95 118.2ms`. Empty without recent requests, or if a runner has not reported any metrics yet.

@@ -95,7 +95,7 @@ const EDGES: [Edge; 15] = [
         manifest: "one-fits",
         options: &["--max-wait=20s"],
         code: 75,
-        says: "waiting for 1 min more",
+        says: "waiting up to 1 more min",
         // That of the pod which had a node.
         shows: (&["logs", "-l", "app=one-fits", "-c", "k6"], "aborted"),
     },
@@ -131,7 +131,7 @@ const EDGES: [Edge; 15] = [
         manifest: "small-quota",
         options: &["--limits=cpu=500m", "--replace"],
         code: 75,
-        says: "too little for all runners",
+        says: "not enough for all runners",
         // That of a pod for which there was room.
         shows: (&["logs", "-l", "job-name=small-quota", "-c", "k6"], "aborted"),
     },

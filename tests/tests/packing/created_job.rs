@@ -26,7 +26,10 @@ fn the_pods_of_a_script_are_taken_where_policies_are_strict() {
     let server = ApiServer::start(Trouble::None, None);
     // When the Job is created, the API server refuses all further requests: no access to the cluster.
     let output = run(&server, &["part.js", "--requests", "cpu=500m"]).ends_with(69);
-    assert!(output.contains("each may use cpu=2,memory=2Gi, unless --limits"), "{output}");
+    assert!(
+        output.contains("each runner can use up to cpu=2,memory=2Gi; change this with --limits"),
+        "{output}"
+    );
     let job = server.job().expect("it was created");
     let pod = &job["spec"]["template"]["spec"];
     assert_eq!(job["metadata"]["name"], "part");
@@ -106,7 +109,7 @@ fn what_kubectl_refuses_is_refused_before_anything_is_changed() {
         (
             vec![&job, &map],
             vec!["-f", &path],
-            "ConfigMap script names the namespace b, and -n test",
+            "ConfigMap script specifies the namespace b, but -n specifies test",
         ),
         (vec![&job], vec![&*path], "is a manifest: `run -f"),
         (vec![&job], vec!["-f", "part.js"], "is a script: `run part.js`"),

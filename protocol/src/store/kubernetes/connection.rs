@@ -33,7 +33,7 @@ pub fn client(mut config: Config) -> Result<Client, StoreError> {
 pub fn in_short(error: &Error) -> String {
     if let Error::Api(status) = error {
         if status.code == 401 {
-            return "the API server refuses the token: it is wrong, or has expired".to_owned();
+            return "the API server rejected the token: it is invalid or has expired".to_owned();
         }
         return status.message.clone();
     }
@@ -49,7 +49,7 @@ pub fn in_short(error: &Error) -> String {
     } else {
         "from the API server"
     };
-    format!("no answer {from_whom}: {cause}")
+    format!("no response {from_whom}: {cause}")
 }
 
 /// The settings for every watch.

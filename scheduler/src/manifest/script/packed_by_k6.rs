@@ -70,7 +70,7 @@ pub async fn read_files(k6: &K6Command, script: &Path, runners: usize) -> io::Re
     }
     // The script is missing if it is itself an archive: its files then keep the paths of the machine that created it.
     if !files.relative.contains(script) {
-        return Err(io::Error::other("k6 archive does not name the script"));
+        return Err(io::Error::other("k6 archive did not report the script's path"));
     }
     Ok(files)
 }

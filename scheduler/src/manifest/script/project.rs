@@ -30,7 +30,9 @@ pub enum Refusal {
     LinkToOutside { target: PathBuf, project: PathBuf },
     #[error("which contains secrets of this machine")]
     Secret,
-    #[error("which the environment variable {0} names, as if it were a secret of this machine")]
+    #[error(
+        "which may be a secret of this machine, because the environment variable {0} points to it"
+    )]
     NamedByVariable(String),
     #[error("a hidden file outside of {}", .0.display())]
     Hidden(PathBuf),

@@ -23,7 +23,7 @@ pub fn all_charts(summary: &Summary) -> Markup {
             (charts_over_time(summary, timeline))
         } @else if has_results {
             p {
-                "There are no figures over time: k6 made no load, or the tminus-agent of the runners is older than 0.5."
+                "There are no metrics over time: k6 generated no load, or the runners' tminus-agent is older than 0.5."
             }
         }
         (waits_for_cpu(summary))
@@ -213,7 +213,7 @@ fn requests(timeline: &Timeline) -> Markup {
 
 fn vus(timeline: &Timeline) -> Markup {
     let lines = vec![line("VUs", BLUE, timeline, |interval| Some(interval.vus as f64))];
-    let title = "Active VUs: more while responses take longer";
+    let title = "Active VUs, which can rise when responses slow down";
     Chart::new(title, timeline.step, lines, number_text).draw()
 }
 
@@ -228,7 +228,8 @@ fn iterations(timeline: &Timeline) -> Markup {
     // k6 drops an iteration if no VU is free at the planned time.
     let planned =
         |interval: &Interval| Some((interval.iterations + interval.dropped) as f64 / seconds);
-    let lines = vec![line("planned", RED, timeline, planned), line("made", BLUE, timeline, made)];
+    let lines =
+        vec![line("planned", RED, timeline, planned), line("completed", BLUE, timeline, made)];
     let title = "Iterations per second: some were dropped, because no VU was free";
     Chart::new(title, timeline.step, lines, number_text).draw()
 }
@@ -249,7 +250,7 @@ fn waits_for_cpu(summary: &Summary) -> Markup {
             });
         }
     }
-    let title = "Runners that had to wait for a CPU, in % of the time";
+    let title = "Share of the time that runners had to wait for a CPU";
     Chart::new(title, seconds_per_value, lines, |percent| format!("{}%", number_text(percent)))
         .draw()
 }

@@ -23,23 +23,23 @@ struct Figure {
 
 const FIGURES: [Figure; 7] = [
     Figure {
-        name: "Highest load that holds",
+        name: "Highest sustained load",
         value: |run| run.number("/tminus/limit/holds"),
         label: number_text,
     },
     // The median varies less from run to run than higher percentiles, so it shows smaller changes.
     Figure {
-        name: "Median of requests",
+        name: "Median request duration",
         value: |run| run.number("/metrics/http_req_duration/med"),
         label: duration_text,
     },
     Figure {
-        name: "95th percentile of requests",
+        name: "95th percentile of request duration",
         value: |run| run.number("/metrics/http_req_duration/p(95)"),
         label: duration_text,
     },
     Figure {
-        name: "95th percentile of iterations",
+        name: "95th percentile of iteration duration",
         value: iteration_p95_if_no_requests,
         label: duration_text,
     },
@@ -54,7 +54,7 @@ const FIGURES: [Figure; 7] = [
         label: percent_text,
     },
     Figure {
-        name: "Planned load that was made",
+        name: "Planned iterations completed",
         value: PastRun::made_share,
         label: percent_text,
     },
@@ -70,7 +70,7 @@ fn iteration_p95_if_no_requests(run: &PastRun) -> Option<f64> {
 }
 
 fn percent_text(share: f64) -> String {
-    format!("{} %", number_text(100.0 * share))
+    format!("{}%", number_text(100.0 * share))
 }
 
 /// Renders the page from the runs of all tests, which must be sorted oldest first.
@@ -125,12 +125,12 @@ fn render_test(runs: &[&PastRun]) -> Markup {
             h1 { (last.test_name) " " b class=(class) { "last run " (verdict) } }
             p {
                 "Stage " (last.stage) ": " (counted(runs.len(), "run")) " since " (date(runs[0])) ". "
-                "A band shows where a figure usually is, and a dashed line where it has changed for several runs."
+                "A band shows a metric's usual range, and a dashed line marks a change that lasted for several runs."
             }
             @if runs.len() < MIN_RUNS_TO_JUDGE {
-                p { "These are too few runs to tell what is usual." }
+                p { "There are too few runs to tell what is usual." }
             } @else if remarks.is_empty() {
-                p { "Nothing has changed for several runs, and no run was unusual." }
+                p { "There is no lasting change, and no run was unusual." }
             } @else {
                 ul { @for line in remarks { li { (line) } } }
             }
@@ -234,12 +234,12 @@ fn levels_of_complete_runs(points: &[Point]) -> Vec<Level> {
     levels
 }
 
-/// Returns a text such as `15 % more` or `8 % less`. It has no percentage if `before` is 0.
+/// Returns a text such as `15% more` or `8% less`. It has no percentage if `before` is 0.
 fn change_text(before: f64, after: f64) -> String {
     let percent = 100.0 * (after - before) / before;
     let direction = if after > before { "more" } else { "less" };
     if percent.is_finite() {
-        format!("{:.0} % {direction}", percent.abs())
+        format!("{:.0}% {direction}", percent.abs())
     } else {
         direction.to_owned()
     }

@@ -37,7 +37,7 @@ pub fn answer_text(search: &Search) -> String {
         (Some(holds), None) => {
             let load = load_text(search.unit, holds.load);
             if search.ending == Some(Ending::Complete) {
-                format!("holds {load}, the whole load of the script: raise it to find the limit")
+                format!("holds {load}, the script's full load: raise it to find the limit")
             } else {
                 format!("holds at least {load}")
             }
@@ -56,7 +56,7 @@ pub fn answer_text(search: &Search) -> String {
     if let Some(difference) = &search.difference {
         let percent = 100.0 * difference.change;
         let direction = if percent < 0.0 { "less" } else { "more" };
-        text += &format!("; {:.0} % {direction} than before", percent.abs());
+        text += &format!("; {:.0}% {direction} than before", percent.abs());
     }
     if let Some(ending) = early_ending_text(search) {
         text += &format!("; {ending}");
@@ -74,7 +74,7 @@ fn text_of_bounds(search: &Search, answer: &Answer, holds: &Bound, fails: &Bound
     // The runners were too weak. The target may sustain more.
     let mut text = format!("holds at least {load}: {}", reason_text(&fails.verdict));
     if let (Some(runners), Some(whole_load)) = (answer.runners_needed, answer.whole_load) {
-        text += &format!("; for {} take about {runners} such runners", amount_text(whole_load));
+        text += &format!("; {} would need about {runners} such runners", amount_text(whole_load));
     }
     text
 }
@@ -115,13 +115,13 @@ fn early_ending_text(search: &Search) -> Option<String> {
     Some(match search.ending.as_ref()? {
         Ending::Complete => return None,
         Ending::NoTrialsLeft(trials) => format!("ended after {trials} trials (--trials)"),
-        Ending::NoTimeLeft => "ended as the time was over (--for)".to_owned(),
+        Ending::NoTimeLeft => "ended because time ran out (--for)".to_owned(),
         Ending::NotRecovered => {
-            "ended as the target stays slow or refuses requests, even with a light load: restart it"
+            "ended because the target is still slow or rejects requests, even under a light load: restart it"
                 .to_owned()
         }
-        Ending::Interrupted => "ended early, as it was stopped".to_owned(),
-        Ending::TrialFailed(_, why) => format!("ended by a trial that failed: {why}"),
+        Ending::Interrupted => "ended early because it was stopped".to_owned(),
+        Ending::TrialFailed(_, why) => format!("ended because a trial failed: {why}"),
     })
 }
 
@@ -131,7 +131,7 @@ pub fn note(search: &Search) -> Option<&'static str> {
     let is_doubtful =
         matches!(trial.verdict, Verdict::Fails(_)) && trial.measured.had_busy_neighbours;
     if is_doubtful {
-        Some("other programs kept the CPUs of the runners busy, so the limit may be higher")
+        Some("other programs kept the runners' CPUs busy, so the limit may be higher")
     } else {
         None
     }
@@ -162,8 +162,10 @@ pub fn trial_text(trial: &Trial) -> String {
     match &trial.verdict {
         Verdict::Holds => "holds".to_owned(),
         Verdict::Fails(failure) => format!("fails: {}", failure_text(failure)),
-        Verdict::RunnersTooWeak(_) => format!("says nothing: {}", reason_text(&trial.verdict)),
-        Verdict::NoLoad => "made no load: too small a part for the VUs of the script".to_owned(),
+        Verdict::RunnersTooWeak(_) => format!("inconclusive: {}", reason_text(&trial.verdict)),
+        Verdict::NoLoad => {
+            "generated no load: this part is too small for the script's VUs".to_owned()
+        }
     }
 }
 
@@ -188,12 +190,12 @@ fn reason_text(verdict: &Verdict) -> String {
             format!("a runner was lost (only {started} of {wanted} runners started)")
         }
         Verdict::RunnersTooWeak(Weakness::Vus) => {
-            "all VUs were at work, though answers were quick: raise maxVUs in the script".to_owned()
+            "all VUs were busy, although responses were fast: raise maxVUs in the script".to_owned()
         }
     }
 }
 
-/// `http_req_duration p(95)<500`, or `31.2 % of the requests failed, and 4.0 % with a light load`
+/// `http_req_duration p(95)<500`, or `31.2% of the requests failed, compared with 4.0% under a light load`
 pub fn failure_text(failure: &Failure) -> String {
     match failure {
         Failure::Thresholds(thresholds) => thresholds.join(", "),
@@ -204,16 +206,16 @@ pub fn failure_text(failure: &Failure) -> String {
                 Failing::Checks => "checks failed",
                 Failing::Iterations => "iterations threw an exception",
             };
-            let mut text = format!("{:.1} % of the {what_failed}", 100.0 * share);
+            let mut text = format!("{:.1}% of the {what_failed}", 100.0 * share);
             if let Some(usual) = usual {
-                text += &format!(", and {:.1} % with a light load", 100.0 * usual);
+                text += &format!(", compared with {:.1}% under a light load", 100.0 * usual);
             }
             text
         }
         Failure::LeftOut(share) => {
-            format!("{:.1} % of the iterations left out, as no VU was free", 100.0 * share)
+            format!("{:.1}% of the iterations were dropped because no VU was free", 100.0 * share)
         }
-        Failure::Hangs => "no iteration has ended".to_owned(),
+        Failure::Hangs => "no iteration finished".to_owned(),
     }
 }
 
@@ -239,7 +241,7 @@ pub fn amount_text(amount: f64) -> String {
     text
 }
 
-/// `47 %`, `6.3 %`, `0.39 %`
+/// `47%`, `6.3%`, `0.39%`
 pub fn share_text(share: f64) -> String {
     let percent = 100.0 * share;
     let decimals = match percent {
@@ -247,7 +249,7 @@ pub fn share_text(share: f64) -> String {
         ..99.95 => 1,
         _ => 0,
     };
-    format!("{percent:.decimals$} %")
+    format!("{percent:.decimals$}%")
 }
 
 #[cfg(test)]
@@ -303,7 +305,7 @@ mod tests {
                 complete(),
                 Mark::Unsure,
                 78,
-                "holds at least 5,184 requests/s: a runner had no CPU left; for 72,000 take about 84 such \
+                "holds at least 5,184 requests/s: a runner had no CPU left; 72,000 would need about 84 such \
                  runners",
             ),
             (
@@ -311,7 +313,7 @@ mod tests {
                 complete(),
                 Mark::Unsure,
                 78,
-                "holds at least 5,184 requests/s: all VUs were at work, though answers were quick: raise \
+                "holds at least 5,184 requests/s: all VUs were busy, although responses were fast: raise \
                  maxVUs in the script",
             ),
             (
@@ -319,7 +321,7 @@ mod tests {
                 complete(),
                 Mark::Good,
                 0,
-                "holds 72,000 requests/s, the whole load of the script: raise it to find the limit",
+                "holds 72,000 requests/s, the script's full load: raise it to find the limit",
             ),
             (
                 &[(0.1, fails), (0.1, fails)],
@@ -341,14 +343,14 @@ mod tests {
                 Some(Ending::Interrupted),
                 Mark::Unsure,
                 76,
-                "holds at least 18,000 requests/s; ended early, as it was stopped",
+                "holds at least 18,000 requests/s; ended early because it was stopped",
             ),
             (
                 &[(25.0, holds)],
                 ended("a: no such file"),
                 Mark::Unsure,
                 107,
-                "holds at least 18,000 requests/s; ended by a trial that failed: a: no such file",
+                "holds at least 18,000 requests/s; ended because a trial failed: a: no such file",
             ),
             (&[], ended("a: no such file"), Mark::Unsure, 107, "a: no such file"),
         ] {
@@ -389,7 +391,7 @@ mod tests {
         let mut search = search(&[(6.25, &Verdict::Holds)], None);
         assert_eq!(
             search_table::trial_line(&search),
-            "\n      load      requests/s      p(95)\n     6.2 %         4,500/s       20ms   holds\n"
+            "\n      load      requests/s      p(95)\n      6.2%         4,500/s       20ms   holds\n"
         );
         let failed = trial(LoadPart::near(0.065, 1e-4), answers(4680.0, 20.0), fails.clone());
         search.trials.extend([failed.clone(), failed]);

@@ -67,7 +67,7 @@ impl Chart {
                     (self.title)
                     (legend_entry(Mark::Good, "holds"))
                     (legend_entry(Mark::Bad, "fails"))
-                    (legend_entry(Mark::Unsure, "says nothing"))
+                    (legend_entry(Mark::Unsure, "inconclusive"))
                 }
                 svg viewBox=(format!("0 0 {WIDTH} {HEIGHT}")) role="img" {
                     @if let Some((sustained_load, failed_load)) = self.gap {

@@ -35,7 +35,7 @@ pub async fn run(plugin: &ExecConfig) -> Result<Credentials, Error> {
     let program = plugin.command.clone().unwrap_or_default();
     let login_error = |why: String| {
         Error::Cluster(format!(
-            "no login to the cluster: {program}, which the kubeconfig names, {why}"
+            "cannot log in to the cluster: the kubeconfig's credential plugin {program} {why}"
         ))
     };
 

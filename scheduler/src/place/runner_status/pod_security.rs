@@ -6,8 +6,7 @@ pub fn with_advice(message: String, namespace: &str) -> String {
         return message;
     }
     format!(
-        "{message}: add these settings to the manifest, or have an administrator allow such pods by \
-         `tminus setup -n {namespace} --pod-security baseline | kubectl apply -f -`"
+        "{message}: add these settings to the manifest, or have an administrator allow such pods with `tminus setup -n {namespace} --pod-security baseline | kubectl apply -f -`"
     )
 }
 

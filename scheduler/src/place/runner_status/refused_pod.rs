@@ -28,7 +28,7 @@ pub fn refused_pod_status(message: &str, number: usize) -> Status {
             return waiting_because(why.to_owned());
         }
         return needs_change(format!(
-            "{why}: that is too little for all runners. Lower their --requests and --limits, or take fewer --runners"
+            "{why}: that is not enough for all runners. Lower their --requests and --limits, or use fewer --runners"
         ));
     }
     // Search the whole message here, because `without_pod_name` may have removed the word `forbidden`.

@@ -24,7 +24,7 @@ pub fn removal_reason(pod: &Pod, job: &Job) -> Option<String> {
 /// Why one of this Job's pods is being deleted.
 fn reason_of_deletion(job: &Job) -> String {
     if is_suspended(job) {
-        "pod deleted because the Job was suspended, for example by a queue for a more important one"
+        "pod deleted because the Job was suspended, for example by a queue, to make room for a higher-priority Job"
             .to_owned()
     } else if let Some(why) = failure_reason(job) {
         format!("pod deleted by its Job: {why}")
