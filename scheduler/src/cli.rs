@@ -44,7 +44,7 @@ Exit codes:
   75 not enough runners were ready  127 tminus-agent or k6 was not found
   76 aborted                      other the worst exit code of a runner";
 
-/// Options of 0.1 that change nothing any more. They are still accepted, with a warning.
+/// Options from version 0.1 that no longer have an effect. They are still accepted, with a warning.
 pub const OPTIONS_WITHOUT_EFFECT: [&str; 4] =
     ["unarmed", "first-requests", "setup-max-age", "max-clock-error"];
 
@@ -66,7 +66,7 @@ pub enum Command {
     Completion { shell: Shell },
 }
 
-/// Which run a command is for: the one of a Job, or one whose runners share a directory with this program.
+/// Where a command finds the runners: in Kubernetes Jobs, or through a directory that they share with tminus.
 #[derive(Debug, Clone, Args)]
 pub struct PlaceOptions {
     /// The Kubernetes Job whose pods are the runners. Repeat it for one load test with several Jobs
@@ -91,14 +91,14 @@ pub struct PlaceOptions {
 }
 
 impl PlaceOptions {
-    /// The directory that the runners share with this program, and the ID of the run. None if the run is that of a Job.
+    /// The values of `--store` and `--run`. `None` if the runners are in a Kubernetes Job.
     pub fn directory(&self) -> Option<(&Path, &str)> {
         let path = self.store.as_deref()?;
         let run = self.run.as_deref()?;
         Some((path, run))
     }
 
-    /// Each Job in each cluster. Empty if there is a `directory()`.
+    /// Every combination of a `--job` and a cluster. Empty with `--store`.
     pub fn jobs(&self) -> Result<Vec<JobAddress>, Error> {
         let mut jobs = Vec::new();
         for cluster in self.clusters.each()? {
@@ -109,22 +109,23 @@ impl PlaceOptions {
         Ok(jobs)
     }
 
-    /// How many runners all Jobs have together, as the user specified them.
+    /// The total number of runners that `--runners` asks for, over all Jobs and clusters.
     pub fn count_runners(&self, counts: &RunnerCounts) -> Result<usize, Error> {
         let mut names: Vec<&str> = self.jobs.iter().map(String::as_str).collect();
         if names.is_empty() {
-            // The runners are on this machine.
+            // With `--store` there are no Jobs. Count the runners as if they were in one Job without a name.
             names.push("");
         }
-        let by_job = counts.by_script(&names, &self.clusters.each()?)?;
-        Ok(by_job.iter().flatten().sum())
+        // Each Job runs one script, so the Jobs' names serve as the scripts' names.
+        let by_job_and_cluster = counts.by_script(&names, &self.clusters.each()?)?;
+        Ok(by_job_and_cluster.iter().flatten().sum())
     }
 }
 
 /// Reads `dir:PATH`.
 fn parse_directory(text: &str) -> Result<PathBuf, &'static str> {
-    let is_from_0_1 = text.starts_with("kubernetes:");
-    if is_from_0_1 {
+    let is_syntax_of_version_0_1 = text.starts_with("kubernetes:");
+    if is_syntax_of_version_0_1 {
         return Err("on Kubernetes, specify the Job instead: --job NAME");
     }
     store::directory::parse(text)

@@ -50,13 +50,17 @@ const NAME: &str = "tminus";
 const OLD_NAME: &str = "tminus-scheduler";
 
 /// The main function of both binaries, `tminus` and `tminus-scheduler`.
-// Use the main thread only, because the kernel ends an agent when the thread that started it ends.
+// Use only the main thread: the agents of `tminus local` ask Linux to signal them when their parent exits, and Linux
+// takes the thread that spawned them as the parent.
 #[tokio::main(flavor = "current_thread")]
 pub async fn main() -> ExitCode {
+    // This changes the environment variable NO_PROXY, which is safe only before other threads exist.
     place::proxy::tidy_no_proxy();
+    // `--baseline` takes any number of files, so clap would take a script after it for one of them.
     let arguments = with_script_before_baseline(env::args_os());
-    let hint = arguments.get(1).and_then(hint_for_flags_of_k6);
-    let cli: Cli = program::options(arguments, &OPTIONS_WITHOUT_EFFECT, hint);
+    let subcommand = arguments.get(1);
+    let hint_for_unknown_option = subcommand.and_then(hint_for_flags_of_k6);
+    let cli: Cli = program::options(arguments, &OPTIONS_WITHOUT_EFFECT, hint_for_unknown_option);
     // Log only warnings, unless the environment variable TMINUS_LOG sets another level.
     program::log("warn", program::Output::Text);
     let ended = match cli.command {
@@ -81,7 +85,7 @@ pub async fn main() -> ExitCode {
     reason.exit_code().into()
 }
 
-/// The name under which the user started this program, if it is one of its two standard names.
+/// The command name for shell completions: the old name if this binary was started under it, otherwise `tminus`.
 fn name_of_program() -> &'static str {
     let path = env::args_os().next().unwrap_or_default();
     let is_old_name = Path::new(&path).file_name() == Some(OsStr::new(OLD_NAME));

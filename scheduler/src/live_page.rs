@@ -1,4 +1,4 @@
-//! Shows a running stage on a page that reloads itself.
+//! Keeps the HTML report up to date while a test runs. The page reloads itself in the browser.
 
 use protocol::{LiveFigures, RunnerResult};
 use tokio::time::Instant;
@@ -19,22 +19,22 @@ struct LivePage {
     written_at: Option<Instant>,
 }
 
-/// Returns a function that writes the page to this directory. It is called after each look at the runners, and does
-/// nothing without a directory.
+/// Returns a function that writes the page to this directory. It is called each time the runners are polled, and
+/// does nothing without a directory.
 pub fn observer(directory: Option<OutputFolder>, target: Observation) -> Observer {
     let Some(directory) = directory else {
-        return Box::new(|_, _| {});
+        return Box::new(|_outcome, _progress| {});
     };
     let mut page = LivePage { directory, target, written_at: None };
     Box::new(move |outcome, progress| {
-        if page.has_to_be_renewed() {
+        if page.is_outdated() {
             page.write(outcome, progress);
         }
     })
 }
 
 impl LivePage {
-    fn has_to_be_renewed(&self) -> bool {
+    fn is_outdated(&self) -> bool {
         match self.written_at {
             Some(written_at) => written_at.elapsed() > PAGE_RENEWED_EVERY,
             None => true,
@@ -53,8 +53,8 @@ impl LivePage {
     }
 }
 
-/// Each runner's figures, up to the last second that all running ones have reported, because later seconds would show
-/// only part of the load.
+/// Each runner's metrics over time. They are cut off after the last second that all running runners have reported,
+/// because later seconds would show only part of the load.
 fn results_so_far(reported: &ReportedFigures, runners: &[Runner]) -> Vec<RunnerResult> {
     let mut complete_seconds = u32::MAX;
     for runner in runners {
@@ -72,7 +72,7 @@ fn results_so_far(reported: &ReportedFigures, runners: &[Runner]) -> Vec<RunnerR
     let mut results = Vec::new();
     for (runner, figures) in reported.of_all() {
         let mut timeline = match reported.results.get(runner) {
-            // The result includes the last seconds, which no earlier report contained.
+            // This runner has finished. Its final result includes the seconds after its last status report.
             Some(Ok(RunnerResult { live: Some(live), .. })) => live.timeline.clone(),
             _ => figures.timeline.clone(),
         };

@@ -1,9 +1,10 @@
 //! Shows the result of a run or a search to people and programs.
 //!
-//! People read a [`Document`](document::Document), built once and shown as HTML report, Markdown and log.
-//! Programs get JSON and JUnit, whose names never change.
+//! For people, the verdict, tables and charts are first collected in a format-neutral struct, [`document::Document`].
+//! It is then rendered as HTML, Markdown or terminal text. Programs get JSON and JUnit, whose keys and test names must
+//! never change.
 
-// The formats.
+// The output formats. `limit` contains those for `--find-limit`.
 pub mod html;
 pub mod json;
 pub mod junit;
@@ -11,12 +12,12 @@ pub mod limit;
 pub mod markdown;
 pub mod text;
 
-// What the formats show.
+// The format-neutral content, and how it is built for a run and for a search.
 mod document;
 pub mod run_document;
 mod search_document;
 
-// The parts of a document.
+// The building blocks of that content.
 mod axes;
 mod facts;
 pub mod findings;
@@ -44,10 +45,10 @@ use crate::result::Summary;
 use crate::terminal::{print_error_line, print_json, print_text};
 
 pub use html::PAGE_RENEWED_EVERY;
-pub use result_files::{PAGE, remove_old, write_live, write_trial};
+pub use result_files::{HTML_REPORT_FILE, remove_old, write_live, write_trial};
 pub use script_files::show_script_summary;
 
-/// Writes the files of a result. `directory`: None if the user did not name one.
+/// Writes the files of a result. Does nothing without a `directory` (`--results`).
 pub fn write_result(summary: &Summary, directory: Option<&OutputFolder>) {
     let Some(directory) = directory else {
         return;
@@ -58,9 +59,9 @@ pub fn write_result(summary: &Summary, directory: Option<&OutputFolder>) {
     }
 }
 
-/// Adds a result to the directory of `--history`, and updates the page there. Does nothing without that option.
+/// Adds a result to the directory of `--history`, and updates `history.html` there. Does nothing without that option.
 ///
-/// `summary`: builds the content of `summary.json`, which takes a second for a thousand runners.
+/// `summary`: builds the content of `summary.json`. It is called only if needed, because it is slow for many runners.
 pub fn keep_in_history(history: &mut History, summary: impl FnOnce() -> Value) {
     let Some(folder) = history.folder.clone() else {
         return;

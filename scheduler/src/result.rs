@@ -1,7 +1,7 @@
 //! The result of a test stage: what all runners measured together, what went wrong, and the exit code.
 //!
-//! [`assess_runners`] evaluates each runner, and [`judge`] the whole stage. Its [`Summary`] is plain data that never
-//! changes. The formats in `output/` decide how it looks.
+//! [`assess_runners`] evaluates each runner. [`judge`] then evaluates the whole stage, and returns a [`Summary`]. That
+//! is plain data, which the modules in `output/` format.
 
 mod assess;
 mod baseline;

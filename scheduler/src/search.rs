@@ -1,8 +1,8 @@
 //! The search for the highest load that the target sustains: `--find-limit` of `run` and `local`.
 //!
 //! A *trial* is an ordinary run whose runners generate part of the script's load. A load *holds* if all thresholds pass
-//! and no iterations were dropped. It *fails* if that was the target's fault. If the runners were too weak, the trial
-//! says nothing about the target.
+//! and no iterations were dropped. Otherwise it *fails*, unless the runners were the bottleneck: then the trial is
+//! inconclusive.
 //!
 //! `judge.rs` evaluates a trial, `bounds.rs` narrows down the limit, `next.rs` chooses the next step, and `answer.rs`
 //! gives the answer. These are pure functions of the trials so far. `commands/find_limit.rs` runs them.
@@ -65,7 +65,7 @@ pub enum LoadUnit {
 impl LoadUnit {
     /// `has_arrival_rate`: whether the script's load is a rate, not a number of users.
     pub fn of(has_arrival_rate: bool, trials: &[Trial]) -> Self {
-        // A trial has no requests if the target answered none of them.
+        // Look at all trials, because one in which the target never responded has no finished requests.
         let has_requests = trials.iter().any(|trial| trial.measured.has_requests);
         if !has_arrival_rate {
             Self::Users
@@ -90,6 +90,7 @@ impl LoadUnit {
 pub struct Trial {
     /// Starts at 1.
     pub number: usize,
+    /// The fraction of the script's load that the trial ran with, such as 3/16.
     pub part: LoadPart,
     pub measured: Measurements,
     pub verdict: Verdict,
@@ -102,20 +103,22 @@ pub struct Trial {
 }
 
 impl Search {
-    /// How much load a trial generated or, if it failed, should have generated: a target that is too slow gets less.
+    /// A trial's load, in the search's unit. For a trial that does not hold, this is the intended load, because an
+    /// overloaded target slows the runners down.
     pub fn load(&self, trial: &Trial) -> f64 {
-        let made = |trial: &Trial| match self.unit {
+        let measured_load = |trial: &Trial| match self.unit {
             LoadUnit::Users => trial.measured.users,
             LoadUnit::RequestsPerSecond | LoadUnit::IterationsPerSecond => trial.measured.rate,
         };
+        // Unlike a rate, the number of users does not drop when the target is slow.
         let has_all_users = self.unit == LoadUnit::Users && trial.measured.missing_runner.is_none();
         if trial.verdict == Verdict::Holds || has_all_users {
-            return made(trial);
+            return measured_load(trial);
         }
-        // The load is proportional to its part.
+        // Extrapolate from the largest trial that holds.
         match largest_that_holds(&self.trials) {
-            Some(largest) => made(largest) * trial.part.share() / largest.part.share(),
-            None => made(trial),
+            Some(largest) => measured_load(largest) * trial.part.share() / largest.part.share(),
+            None => measured_load(trial),
         }
     }
 }

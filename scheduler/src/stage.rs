@@ -1,9 +1,9 @@
 //! Starts one stage of a run: a warm-up or the main test, for which each runner starts k6 once. Stages are unrelated to
 //! k6's option `stages`.
 //!
-//! The scheduler waits until enough runners are ready (the quorum). Then it publishes the start plan, which contains
-//! the start time, and follows the runners until they end. Runners send *reports* to the scheduler. It sends them
-//! *notices*, such as the start plan.
+//! The scheduler (this program) waits until enough runners are ready: the *quorum*. Then it publishes the start plan,
+//! which contains the start time, and follows the runners until they end. Runners send *reports* to the scheduler. It
+//! sends them *notices*, such as the start plan. A *look* is one poll of all reports and notices.
 
 mod follow;
 mod gather;
@@ -54,10 +54,9 @@ pub const STOPPED_WITHIN: Duration = Duration::from_secs(26);
 /// writes the page with the results so far.
 pub type Observer = Box<dyn FnMut(&Outcome, &str)>;
 
-/// The part of this program that started a run on the user's behalf. It starts many runs and shows their results in its
-/// own way, so they omit messages that would be the same each time.
+/// The hooks with which `--find-limit` controls a *trial*: one of its runs, with part of the script's load.
 pub trait Supervisor {
-    /// Fails if the run must not start with these runners, which are ready.
+    /// Called when the runners are ready. An error prevents the start.
     fn check_runners(&self, outcome: &Outcome) -> Result<(), Error>;
 
     /// Why the runners should stop early. `None` if they should go on. Call this after each look at them.
@@ -75,9 +74,10 @@ pub enum WaitFor {
 
 /// A run whose stages are started one after another.
 pub struct Run<P> {
+    /// Where the runners are: in Kubernetes Jobs, or on this machine.
     pub place: P,
     pub options: StageOptions,
-    /// `None` if the user started the run.
+    /// `None` unless the run is a trial of `--find-limit`.
     pub supervisor: Option<Rc<dyn Supervisor>>,
     quorum: Quorum,
     signals: Signals,
@@ -90,12 +90,13 @@ pub struct Run<P> {
     /// The notices for the current stage's runners. Some may come from `tminus abort`, or from an earlier scheduler of
     /// the same run.
     published: Published,
-    /// Whether a queue is holding the runners back, perhaps for hours.
+    /// Whether a Job queue such as Kueue is holding the runners back, perhaps for hours.
     is_queued: bool,
     /// Whether an abort was noticed, and is being passed on to the runners of all clusters.
     passes_on_abort: bool,
     /// The time on the runners' clocks.
     time: RunnersTime,
+    /// Limits how many runners are accepted on one machine.
     places: Places,
 }
 
@@ -119,6 +120,11 @@ impl<P: Place> Run<P> {
             time: RunnersTime::default(),
             places: Places::default(),
         }
+    }
+
+    /// Whether this run is one of the trials of `--find-limit`.
+    pub fn is_trial(&self) -> bool {
+        self.supervisor.is_some()
     }
 
     /// Starts a stage and follows its runners. `outcome` then contains the result.
@@ -150,7 +156,7 @@ impl<P: Place> Run<P> {
                 self.follow(wait_for).await
             }
             Err(Error::Aborted(reason)) => {
-                // Runners that were getting ready stop now. If some of them do not, report that error instead.
+                // Wait for the runners to stop. If some of them do not, report that instead of the abort.
                 match self.follow(WaitFor::AllEnded).await {
                     Ok(()) => Err(Error::Aborted(reason)),
                     Err(not_stopped) => Err(not_stopped),
@@ -162,7 +168,7 @@ impl<P: Place> Run<P> {
         self.progress.clear();
     }
 
-    /// Waits for something after a stage. Returns early at a signal such as Ctrl-C, or if there has been one.
+    /// Awaits `waiting`, unless a signal such as Ctrl-C arrives or has already arrived.
     ///
     /// `line`: what the terminal shows in the meantime.
     pub async fn wait_unless_stopped(&mut self, line: &str, waiting: impl Future<Output = ()>) {
@@ -180,8 +186,8 @@ impl<P: Place> Run<P> {
         self.progress.clear();
     }
 
-    /// Shows the runners' progress on the terminal and to the observer. The next such line replaces this one; in a log,
-    /// they are at least `log_every` apart.
+    /// Shows the runners' progress on the terminal and to the observer. On a terminal, each line replaces the
+    /// previous one. In a log, the lines are at least `log_every` apart.
     fn show_progress(&mut self, line: &str, log_every: Duration) {
         let line_of_stage = self.outcome.with_stage(line);
         if !self.hides_progress() {
@@ -191,8 +197,9 @@ impl<P: Place> Run<P> {
     }
 
     fn hides_progress(&self) -> bool {
+        let is_terminal = obeys_commands(&stderr());
         // The many trials of a search would fill a log with progress lines.
-        let is_trial_in_log = self.supervisor.is_some() && !obeys_commands(&stderr());
+        let is_trial_in_log = self.is_trial() && !is_terminal;
         // With a single local runner, the terminal shows k6's own progress.
         is_trial_in_log || self.outcome.shows_k6
     }
@@ -211,18 +218,18 @@ impl<P: Place> Run<P> {
         let mut runners = snapshot.runners;
         self.time.observe(&runners, machine_now());
 
-        // Allow 5 s more for each of three missed renewals if there are 500 runners, because a busy API server writes
-        // their reports one after another.
+        // A runner is lost if it stops renewing its report. Allow extra time for each renewal, because a busy API
+        // server writes the reports of all runners one after another.
         let longest_delay = LONGEST_WRITE * runners.len() as i32 * RENEWALS_UNTIL_LOST as i32;
         let now = machine_now();
         for runner in &mut runners {
             // While the API server is unreachable, no runner can renew its report, so none counts as lost.
-            let mut earliest_renewal = None;
+            let mut lost_if_older_than = None;
             if snapshot.is_current {
                 let runner_now = self.time.now_by_clock_of(&runner.name, now);
-                earliest_renewal = runner_now.map(|now| now - LOST_AFTER - longest_delay);
+                lost_if_older_than = runner_now.map(|now| now - LOST_AFTER - longest_delay);
             }
-            runner.update_status(earliest_renewal);
+            runner.update_status(lost_if_older_than);
             self.correct_status(runner);
         }
         if P::IS_ONE_MACHINE {
@@ -233,7 +240,7 @@ impl<P: Place> Run<P> {
             && self.place.has_single_runner()
             && let Some(start) = only_runner.reported_start()
         {
-            // It starts as soon as its k6 is ready, because it is the only runner.
+            // A single local runner does not wait for the planned start time, so record when it really started.
             plan.start_at = start.at;
         }
         self.outcome.reported.collect(&runners);
@@ -243,7 +250,7 @@ impl<P: Place> Run<P> {
         if let Some(reason) = &self.published.abort
             && !self.passes_on_abort
         {
-            // The run may have been aborted in only one of several clusters.
+            // Publish the abort everywhere, because it may have reached only one of several clusters.
             self.passes_on_abort = true;
             self.notify_in_background(RunNotice::Abort(reason.clone()));
         }
@@ -252,6 +259,7 @@ impl<P: Place> Run<P> {
 
     /// Corrects a runner's status by comparing it with the other runners' clocks, and with the previous look.
     fn correct_status(&self, runner: &mut Runner) {
+        // A runner must not start if its clock disagrees with the others.
         if runner.status == Status::Ready
             && let Some(contradiction) = self.time.contradiction(&runner.name)
         {
@@ -262,8 +270,8 @@ impl<P: Place> Run<P> {
         let mut runners_before = self.outcome.runners.iter();
         let same_runner = runners_before.find(|before| before.name == runner.name);
         let status_before = same_runner.map(|before| &before.status);
-        // The runner stays stuck until its pod gets further than waiting. Kubernetes keeps retrying a container that
-        // cannot start, and between two attempts the pod only reports that it waits.
+        // Kubernetes keeps retrying a container that cannot start, and between attempts the pod only reports that it is
+        // waiting. Keep the status `Stuck` during that time.
         let pod_only_waits = runner.report.is_none()
             && matches!(
                 runner.status,
@@ -331,8 +339,8 @@ impl<P: Place> Run<P> {
         self.notify_in_background(RunNotice::Kill);
     }
 
-    /// Publishes a notice for this stage. If the API server does not accept it in time, the caller notices at the next
-    /// look, and publishes it again.
+    /// Publishes a notice for this stage. A timeout is not an error: the caller sees at the next look that the notice
+    /// is missing, and publishes it again.
     async fn publish(&mut self, notice: Notice) -> Result<(), Error> {
         let publishing = self.place.publish(&self.outcome.stage, notice);
         if let Ok(published) = timeout(ANSWER_WITHIN, publishing).await {

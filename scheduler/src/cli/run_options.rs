@@ -94,42 +94,43 @@ pub struct RunOptions {
 }
 
 impl RunOptions {
-    /// How many runners each script has in each cluster.
+    /// The numbers of runners as a table, with a row for each script and a column for each cluster.
     ///
-    /// `by_manifest`: the scripts' names, and how many runners each has in a cluster unless the user specifies it.
-    pub fn count_runners(&self, by_manifest: &[(&str, usize)]) -> Result<Vec<Vec<usize>>, Error> {
+    /// `defaults`: each script's name, and its number of runners per cluster if `--runners` is not set.
+    pub fn count_runners(&self, defaults: &[(&str, usize)]) -> Result<Vec<Vec<usize>>, Error> {
         let clusters = self.clusters.each()?;
         let Some(counts) = &self.runners else {
-            let counts = by_manifest
-                .iter()
-                .map(|(_name, count)| vec![*count; clusters.len()]);
-            return Ok(counts.collect());
+            let mut rows = Vec::new();
+            for (_name, count) in defaults {
+                rows.push(vec![*count; clusters.len()]);
+            }
+            return Ok(rows);
         };
-        let names: Vec<&str> = by_manifest.iter().map(|(name, _count)| *name).collect();
+        let names: Vec<&str> = defaults.iter().map(|(name, _count)| *name).collect();
         counts.by_script(&names, &clusters)
     }
 }
 
-/// How much of something a pod reserves, or may use at most.
+/// One of a pod's resource requests or limits.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Resource {
     /// Such as `cpu` or `memory`.
     pub name: String,
-    /// Such as `500m`. None if there is to be no request or no limit.
+    /// Such as `500m`. `None` if the user wrote `none`, for no request or no limit.
     pub amount: Option<String>,
 }
 
 /// Reads `cpu=500m` or `cpu=none`.
 pub(super) fn parse_resource(text: &str) -> Result<Resource, &'static str> {
-    const MISTAKE: &str = "write it like cpu=500m,memory=512Mi";
-    let (name, amount) = text.split_once('=').ok_or(MISTAKE)?;
+    const USAGE_HINT: &str = "write it like cpu=500m,memory=512Mi";
+    let (name, amount) = text.split_once('=').ok_or(USAGE_HINT)?;
     if name.is_empty() {
-        return Err(MISTAKE);
+        return Err(USAGE_HINT);
     }
     let amount = match amount {
         "none" => None,
         _ if parse_quantity(amount).is_some() => Some(amount.to_owned()),
-        _ => return Err(MISTAKE),
+        _ => return Err(USAGE_HINT),
     };
     Ok(Resource { name: name.to_owned(), amount })
 }

@@ -45,7 +45,7 @@ pub struct SetupOptions {
     pub rights_only: bool,
 }
 
-/// What load tests may reach.
+/// A value of `--egress`: something that load tests are allowed to connect to.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Destination {
     Any,

@@ -28,8 +28,7 @@ use crate::stage::Supervisor;
 use crate::terminal::{print_error_line, print_json, print_text};
 use trial::{TrialRun, failure_of_run};
 
-/// `wait_for_recovery` runs the test with a light load at most this often, and then gives up. Each run takes as long as
-/// a trial, so by then the target has had plenty of time to recover.
+/// After an overload, the test runs with a light load up to this many times, to see whether the target has recovered.
 const MOST_RECOVERY_RUNS: u32 = 5;
 
 pub struct SearchOptions {
@@ -37,7 +36,7 @@ pub struct SearchOptions {
     pub precision: f64,
     /// The maximum number of trials, and the maximum duration of the search.
     pub limit: LimitOptions,
-    /// Each trial's options. Some are only for the result of the whole search, such as `--baseline` and `--history`.
+    /// The options of an ordinary run. Most apply to each trial, but `--baseline`, for example, to the whole search.
     pub stage: StageOptions,
 }
 
@@ -61,8 +60,7 @@ struct Trials<RunTest> {
 ///
 /// `run_test`: runs the whole test once, as without `--find-limit`. Its arguments are
 /// - the options of this trial,
-/// - a supervisor, which rejects runners that can only generate their full load, such as those with an agent before
-///   0.4, and which may end the run early,
+/// - a supervisor: hooks that the run calls, so that the search can reject its runners or stop it early,
 /// - the name of a directory for this trial's logs and results.
 pub async fn find_limit(
     options: SearchOptions,
@@ -113,8 +111,8 @@ where
             if self.search.trials.len() >= self.options.limit.trials as usize {
                 return Ok(Ending::NoTrialsLeft(self.options.limit.trials));
             }
-            // A failed load is tried again, because that may have been chance. But the target may still be slow because
-            // of the failed trial, and the next one would fail only for this reason.
+            // A load that failed is tried again, in case the failure was a fluke. First let the target recover from the
+            // overload, which could otherwise fail the second trial too.
             if let Step::TryAgain(_) = step {
                 let recovered = self.wait_for_recovery().await;
                 if let Err(ending) = recovered {
@@ -140,12 +138,12 @@ where
     async fn run_one(&mut self, part: LoadPart) -> Result<Option<Ending>, Error> {
         let number = self.search.trials.len() + 1;
         let began = Instant::now();
-        // Share the trial, because the run uses it too, as its supervisor.
+        // The run gets this as its supervisor, and records in it what the runners report about the script.
         let trial = Rc::new(TrialRun::new(part));
         let name = format!("trial-{number:02}");
         let end = match self.run_trial(&trial, &name).await {
             Ok(end) => end,
-            // There are no earlier trials whose results should be shown.
+            // If the first trial cannot run, the search has nothing to show but the error.
             Err(error) if self.search.trials.is_empty() => return Err(error),
             Err(error) => return Ok(Some(self.ending_of_error(&error))),
         };
@@ -167,21 +165,20 @@ where
             directory: folder.map(|folder| folder.path()),
             summary: output::json::render(summary),
         });
-        // If the script sets a rate, the limit is in requests per second, or in iterations if it sends no requests.
-        // Otherwise it is a number of users. The runners reported `has_arrival_rate` before their start.
+        // The load is measured per second if the script sets an arrival rate, and otherwise in users.
         self.search.unit = LoadUnit::of(trial.has_arrival_rate.get(), &self.search.trials);
-        // This trial can also change earlier verdicts, for example by showing how many failures are usual.
+        // Evaluate the earlier trials again too, because this one may show what share of failures is normal.
         judge_all(&mut self.search.trials);
         self.show_lines(&limit::search_table::trial_line(&self.search));
         self.write_files();
         Ok(None)
     }
 
-    /// Runs the test with a light load until the target answers as well as before. Fails with the reason why the search
-    /// ends, if the target does not recover.
+    /// Runs the test with a light load until the target responds as well as it did before the overload.
+    /// `Err` means that the search must end.
     async fn wait_for_recovery(&mut self) -> Result<(), Ending> {
         let Some(light) = lightest_that_holds(&self.search.trials) else {
-            // It is not known yet how well the target can answer, so there is nothing to wait for.
+            // No trial has passed yet, so it is unknown how the target responds when it is healthy.
             return Ok(());
         };
         let part = light.part;
@@ -205,14 +202,12 @@ where
                 return Err(Ending::Interrupted);
             }
             if trial.has_recovered.get() {
-                // The supervisor ended the run early, so there is no result to look at.
+                // The runners' live metrics showed the recovery, and the run was stopped early.
                 return Ok(());
             }
-            // `has_recovered` is set by the metrics that runners report every few seconds. Without them, only the
-            // result of the whole run shows how well the target answers.
+            // The runners may have sent no live metrics, so check the final result too.
             let summary = self.result_of(&end)?;
             let measured = Measurements::of(summary, trial.planned_seconds.get());
-            // `failed` contains shares, not counts.
             let failed_share = measured.failed.requests;
             if goal.is_reached(measured.median, failed_share) {
                 return Ok(());
@@ -238,7 +233,7 @@ where
         self.options.stage.at = None;
         let end = ended?;
         for summary in &end.results {
-            // These are known even if the trial failed.
+            // The search's report needs the name and the number of runners, even if this trial failed.
             self.search.test_name.clone_from(&summary.test_name);
             self.search.runners = summary.wanted;
             let Some(folder) = self.folder_of_trial(name, summary) else {
@@ -268,20 +263,19 @@ where
         self.is_interrupted
     }
 
-    /// A trial's result, which comes from its main test. Fails with the reason why the search ends, if the trial was
-    /// interrupted, or if it does not show how the target handled the load, for example because the script threw an
-    /// exception.
+    /// The result of a trial's main test. `Err` means that the search must end, because the trial was interrupted or
+    /// failed for a reason other than its load, such as an error in the script.
     fn result_of<'end>(&mut self, end: &'end RunEnd) -> Result<&'end Summary, Ending> {
         if self.was_interrupted() {
             return Err(Ending::Interrupted);
         }
-        let Some(main_load) = end.results.last() else {
+        let Some(main_test) = end.results.last() else {
             let why = format!("exit code {}", end.reason.exit_code());
             return Err(ending_of_failure(end.reason, why));
         };
-        match failure_of_run(main_load) {
+        match failure_of_run(main_test) {
             Some(why) => Err(ending_of_failure(end.reason, why)),
-            None => Ok(main_load),
+            None => Ok(main_test),
         }
     }
 
@@ -297,27 +291,27 @@ where
     fn finish(&mut self) {
         let options = &self.options.stage;
         let mut history = History::of_options(options);
-        // Each result in the history has a test and a stage. For searches, `STAGE` takes the stage's place. Other runs
-        // are compared only with earlier ones with the same load, according to their planned iterations or their VUs. A
-        // search has no load of its own.
+        // The history groups results by test and stage. Searches have a stage name of their own, so that they are
+        // compared only with other searches.
         let stage = limit::search_json::STAGE;
+        // A search has no single load, so earlier searches are not filtered by load.
         let load = LoadToCompare::default();
         let baselines = history.baselines(options, &self.search.test_name, stage, &load);
         self.search.difference = self.compare(&baselines, options.baseline_fail);
         self.write_files();
+        // The name is unknown if the search was stopped before its first trial had runners.
         let has_name = !self.search.test_name.is_empty();
-        // The search may have been stopped before its first trial had runners.
         if has_name {
             output::keep_in_history(&mut history, || limit::search_json::render(&self.search));
         }
         if let Some(directory) = &self.options.stage.results {
             print_error_line(format_args!(
                 "report: {}",
-                directory.path().join(output::PAGE).display()
+                directory.path().join(output::HTML_REPORT_FILE).display()
             ));
         }
         match self.options.stage.output {
-            // The first trial was interrupted, or showed nothing.
+            // The first trial was interrupted or failed to run, so there is no table to finish.
             Output::Text if self.search.trials.is_empty() => {
                 let answer = limit::answer_text(&self.search);
                 print_error_line(format_args!("error: {answer}"));
@@ -327,7 +321,7 @@ where
         }
     }
 
-    /// `None` if the search did not find the limit, or if there is nothing to compare it with.
+    /// Compares the maximum load with that of earlier searches. `None` if it was not found, or if there are none.
     fn compare(&self, baselines: &[Baseline], allowed_change: Option<f64>) -> Option<Difference> {
         let limit = self.search.limit()?;
         compare_limit(limit, self.search.unit.name(), baselines, allowed_change)

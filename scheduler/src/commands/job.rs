@@ -1,5 +1,5 @@
-//! Starts the runners of a load test's Jobs, for the commands `run` and `start`. `run` creates the Jobs itself, but `start`
-//! does not. Mostly, there is only one. With several scripts or clusters, the runners of all Jobs start together.
+//! Starts the runners of a load test's Jobs, for the commands `run` and `start`. There is usually one Job, but a load
+//! test with several scripts or clusters has several, whose runners all start together.
 
 use std::collections::BTreeMap;
 use std::rc::Rc;
@@ -35,7 +35,9 @@ pub struct JobStart {
     /// Whether to wait until all runners have finished, and to evaluate their results.
     pub wait: bool,
     pub options: StageOptions,
+    /// What to observe of the system under test.
     pub target: ObserveOptions,
+    /// The hooks with which `--find-limit` controls a trial. `None` for an ordinary run.
     pub supervisor: Option<Rc<dyn Supervisor>>,
 }
 
@@ -71,7 +73,8 @@ pub async fn start_jobs(start: JobStart, mut signals: Signals) -> Result<RunEnd,
     let end = start_stages(&mut run, &stages, &stages_of_job, start.wait, &target).await;
 
     if let Some(Error::Silent(_) | Error::NotStopped) = &run.outcome.error {
-        // The runners may still be generating load, so the Job continues.
+        // The runners stopped reporting, or did not confirm an abort. They may still be generating load, so leave the
+        // Job running.
         let options = run.place.options_to_find();
         print_error_line(format_args!(
             "to follow the run: tminus start{options} --wait\n\
@@ -80,11 +83,11 @@ pub async fn start_jobs(start: JobStart, mut signals: Signals) -> Result<RunEnd,
         return Ok(end);
     }
     // The main test is a Job's last stage. The user may have started only the stages before it.
-    let includes_main_load = stages.last() == stages_of_job.last();
-    let has_followed_main_load = start.wait && includes_main_load;
+    let includes_main_test = stages.last() == stages_of_job.last();
+    let has_followed_main_test = start.wait && includes_main_test;
     let mut reason = end.reason;
     for member in run.place.members() {
-        let reason_in_cluster = end_job_if_over(&run, member, has_followed_main_load).await;
+        let reason_in_cluster = end_job_if_over(&run, member, has_followed_main_test).await;
         reason = reason.or_worse(reason_in_cluster);
     }
     Ok(RunEnd { reason, ..end })
@@ -101,8 +104,9 @@ async fn observed_clusters(jobs: &Jobs) -> Result<Vec<ObservedCluster>, Error> {
             context: options.context.clone(),
             job_uids: Vec::new(),
         };
-        let observed = by_context.entry(&options.context).or_insert(observed);
-        observed.job_uids.extend(cluster.job.uid());
+        // If an earlier Job is in the same cluster, add to its entry.
+        let entry = by_context.entry(&options.context).or_insert(observed);
+        entry.job_uids.extend(cluster.job.uid());
     }
     Ok(by_context.into_values().collect())
 }
@@ -110,25 +114,27 @@ async fn observed_clusters(jobs: &Jobs) -> Result<Vec<ObservedCluster>, Error> {
 /// Ends the Job in one cluster if the run is over but the Job would continue. Returns a reason for the exit code if the
 /// Job shows that load is missing, and otherwise [`ExitReason::Passed`].
 ///
-/// `has_followed_main_load`: whether this program followed the runners to the end of the main test.
+/// `has_followed_main_test`: whether this program followed the runners to the end of the main test.
 async fn end_job_if_over(
     run: &Run<Jobs>,
     member: &Member,
-    has_followed_main_load: bool,
+    has_followed_main_test: bool,
 ) -> ExitReason {
     if was_ended_by_deadline(run, &member.cluster) {
         print_error_line("the Job's `activeDeadlineSeconds` ended the test: raise it");
     }
     let has_failed = run.outcome.error.is_some() || run.outcome.aborted_for.is_some();
-    let is_over = has_failed || has_followed_main_load;
+    let is_over = has_failed || has_followed_main_test;
     if !is_over || ends_by_itself(run, &member.cluster) {
         return ExitReason::Passed;
     }
 
+    // `in_any_cluster` unwraps an error that names its cluster.
     let error = run.outcome.error.as_ref().map(Error::in_any_cluster);
-    let cannot_tell_runners = matches!(error, Some(Error::Store(_)));
+    // The store is the ConfigMap and the Leases through which tminus and the runners communicate.
+    let cannot_reach_runners = matches!(error, Some(Error::Store(_)));
     let has_start_time = run.outcome.plan.is_some();
-    if cannot_tell_runners && !has_start_time {
+    if cannot_reach_runners && !has_start_time {
         // Otherwise, the runners would keep waiting for a start time.
         end_job_at_once(member).await;
         return ExitReason::Passed;
@@ -184,6 +190,7 @@ fn ends_by_itself(run: &Run<Jobs>, cluster: &Cluster) -> bool {
 async fn connect(start: &JobStart) -> Result<Jobs, Error> {
     let max_wait = start.options.max_wait;
     let mut names: Vec<&str> = start.jobs.iter().map(|job| &*job.name).collect();
+    // A Job has the same name in each cluster.
     names.dedup();
     let line_while_waiting = || format!("still waiting for the Job {}", names.join(", "));
     let mut connections = Vec::new();
@@ -210,7 +217,7 @@ async fn connect(start: &JobStart) -> Result<Jobs, Error> {
     }
     for error in errors {
         if start.runners.is_none() {
-            // The missing cluster's Job would have shown how many runners to expect.
+            // Without `--runners`, the expected number is read from the Jobs, so none of them can be missing.
             return Err(error);
         }
         accept_missing_cluster(error, runners_found, &start.options)?;
@@ -219,7 +226,7 @@ async fn connect(start: &JobStart) -> Result<Jobs, Error> {
 }
 
 /// Warns that the run continues without a cluster because of this error. Returns the error if the run cannot continue:
-/// the other clusters have fewer runners than `--min-runners`, or the user made a mistake.
+/// the other clusters have fewer runners than `--min-runners`, or it is a usage error.
 pub fn accept_missing_cluster(
     error: Error,
     runners_elsewhere: usize,
@@ -230,8 +237,8 @@ pub fn accept_missing_cluster(
         // Without `--min-runners`, the run needs all runners.
         None => false,
     };
-    let is_mistake = matches!(error.in_any_cluster(), Error::Usage(_));
-    if !are_enough || is_mistake {
+    let is_usage_error = matches!(error.in_any_cluster(), Error::Usage(_));
+    if !are_enough || is_usage_error {
         return Err(error);
     }
     print_error_line(format_args!(
@@ -243,9 +250,9 @@ pub fn accept_missing_cluster(
 /// Rejects a stage that the Job does not have.
 fn check_stages(stages: &[StageName], stages_of_job: &[StageName]) -> Result<(), Error> {
     let names: Vec<&str> = stages_of_job.iter().map(|stage| &**stage).collect();
-    let mistake = format!("this Job has these stages: {}", names.join(", "));
+    let error_message = format!("this Job has these stages: {}", names.join(", "));
     let are_known = stages.iter().all(|stage| stages_of_job.contains(stage));
-    check(are_known, mistake)
+    check(are_known, error_message)
 }
 
 /// Ends the Jobs because of `error`, so that no pod waits in vain for a start time.

@@ -30,14 +30,14 @@ pub async fn local(mut options: LocalOptions) -> Result<ExitReason, Error> {
     let directory = options.stage.output_folder(path);
     // Without `--results`, the result is written next to the logs.
     options.stage.results.get_or_insert(directory.clone());
-    let count = options.scripts()?.iter().map(|script| script.runners).sum();
+    let runner_count = options.scripts()?.iter().map(|script| script.runners).sum();
     if let Some(precision) = options.limit.find_limit {
-        print_folder(count, &directory);
+        print_log_directory(runner_count, &directory);
         return search(options, precision, &directory).await;
     }
     let run = start_runners(options, &directory)?;
-    if count > 1 {
-        print_folder(count, &directory);
+    if runner_count > 1 {
+        print_log_directory(runner_count, &directory);
     }
     Ok(follow_to_end(run).await.reason)
 }
@@ -53,6 +53,7 @@ async fn search(
     find_limit(search, async |stage, supervisor, name| {
         let options = LocalOptions { stage, ..options.clone() };
         let mut run = start_runners(options, &directory.join(name))?;
+        // The supervisor lets the search check the runners, and stop them early.
         run.supervisor = Some(supervisor);
         Ok(follow_to_end(run).await)
     })
@@ -61,14 +62,14 @@ async fn search(
 
 /// Creates a directory for a run, named after the time, and returns its path.
 fn new_directory() -> PathBuf {
-    let beginning = match fs::create_dir_all("tminus-local") {
+    let prefix = match fs::create_dir_all("tminus-local") {
         Ok(()) => "tminus-local/".to_owned(),
-        // The user may not write here.
+        // The working directory may be read-only.
         Err(_) => format!("{}/tminus-local-", env::temp_dir().display()),
     };
     loop {
         let time = Local::now().format("%Y-%m-%d_%H%M%S%.3f");
-        let directory = PathBuf::from(format!("{beginning}{time}"));
+        let directory = PathBuf::from(format!("{prefix}{time}"));
         match fs::create_dir(&directory) {
             // Another run began in the same millisecond.
             Err(error) if error.kind() == ErrorKind::AlreadyExists => {}
@@ -78,17 +79,18 @@ fn new_directory() -> PathBuf {
     }
 }
 
-fn print_folder(count: usize, directory: &OutputFolder) {
-    let runners = runners(count);
+fn print_log_directory(runner_count: usize, directory: &OutputFolder) {
+    let runners = runners(runner_count);
     print_error_line(format_args!("{runners}, with their logs in {}", directory.path().display()));
 }
 
 /// Starts the runners, which then wait for a start time. Their logs go to `directory`.
 fn start_runners(options: LocalOptions, directory: &OutputFolder) -> Result<Run<Machine>, Error> {
     let scripts = options.scripts()?;
-    let count = scripts.iter().map(|script| script.runners).sum();
-    // Reject a wrong `--min-runners` here, before any runner starts.
-    let quorum = Quorum::new(&options.stage, count)?;
+    let runner_count = scripts.iter().map(|script| script.runners).sum();
+    // The quorum is how many runners must be ready. Create it first, so that an invalid `--min-runners` is rejected
+    // before any runner starts.
+    let quorum = Quorum::new(&options.stage, runner_count)?;
     let signals = Signals::listen();
     let absolute_directory = directory.absolute().map_err(on_file(directory.path()))?;
     let machine = Machine::start_agents(&options, &scripts, &absolute_directory, directory.path())?;
@@ -97,24 +99,26 @@ fn start_runners(options: LocalOptions, directory: &OutputFolder) -> Result<Run<
 
 /// Gives the runners their start time, and waits until they finish.
 async fn follow_to_end(mut run: Run<Machine>) -> RunEnd {
-    // There are no warm-ups, so the stages to start are all stages.
+    // A local run has no warm-ups, so the main test is both the only stage to start and the only one there is.
     let only_stage = [StageName::main()];
     let wait = true;
     // `--observe` needs a cluster.
     let no_target = Observation::default();
-    // This forwards Ctrl-Z for as long as the test runs.
-    let terminal = run.place.follow_terminal();
-    let load = async {
+    // This passes Ctrl-Z on to the agents for as long as the test runs.
+    let forward_terminal_events = run.place.follow_terminal();
+    let test = async {
         let end = start_stages(&mut run, &only_stage, &only_stage, wait, &no_target).await;
         end_agents(&mut run).await;
         end
     };
     let mut end = tokio::select! {
-        end = load => end,
-        () = terminal => unreachable!("it never returns"),
+        end = test => end,
+        () = forward_terminal_events => unreachable!("it never returns"),
     };
-    // The last lines are the agents' own. As before the start, those of the first one are shown for all.
-    run.place.show_output(&Published::default());
+    // Show what the agents logged last. `show_output` hides the log once the start time has passed, so pass none.
+    let without_start_time = Published::default();
+    run.place.show_output(&without_start_time);
+    // A command such as `npm run load` can still fail after its k6 has passed.
     if end.reason == ExitReason::Passed
         && let Some((runner, failure)) = run.place.failure_after_k6(&run.outcome.runners)
     {
@@ -131,14 +135,14 @@ async fn end_agents(run: &mut Run<Machine>) {
             run.place.kill_agent(&runner.name).await;
         }
     }
-    let were_stopped_in_vain = matches!(run.outcome.error, Some(Error::NotStopped));
-    if !were_stopped_in_vain {
+    let have_ignored_abort = matches!(run.outcome.error, Some(Error::NotStopped));
+    if !have_ignored_abort {
         let mut signals = Signals::listen();
-        // A command may do more after k6, however long that takes.
-        let has_passed = run.outcome.error.is_none() && run.outcome.aborted_for.is_none();
+        // After a complete test, wait without a timeout, because the user's command may have more to do after k6.
+        let is_test_complete = run.outcome.error.is_none() && run.outcome.aborted_for.is_none();
         tokio::select! {
             () = run.place.wait_for_agents() => {}
-            () = sleep(STOPPED_WITHIN), if !has_passed => {}
+            () = sleep(STOPPED_WITHIN), if !is_test_complete => {}
             // The user does not want to wait.
             _signal = signals.next() => {}
         }

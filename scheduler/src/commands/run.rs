@@ -51,7 +51,7 @@ pub async fn run(options: RunOptions) -> Result<ExitReason, Error> {
         return Ok(ExitReason::Aborted);
     }
     test.print_created()?;
-    // Only `--find-limit` has a supervisor, which monitors each of its runs.
+    // A supervisor is how `--find-limit` controls its trials. An ordinary run has none.
     let supervisor = None;
     let end = test.start(signals, supervisor).await?;
     Ok(end.reason)
@@ -70,8 +70,7 @@ async fn search(
     // `find_limit` calls this for each run of the test, and changes some of the user's `StageOptions` for it.
     let run_test =
         async |stage_options: StageOptions, supervisor: Rc<dyn Supervisor>, _name_of_run: &str| {
-            // Each run listens for signals from its beginning, because Ctrl-C does not end this program by itself
-            // during a search.
+            // Listen from the very beginning: the search handles signals, so Ctrl-C no longer kills this process.
             let mut signals = Signals::listen();
             let options_of_run = RunOptions { stage: stage_options, ..options.clone() };
             let scripts = scripts.iter().map(Script::for_next_run).collect();
@@ -89,16 +88,17 @@ async fn search(
     find_limit(search_options, run_test).await
 }
 
-/// One of the load test's scripts. Most have only one.
+/// One of a load test's scripts. Most load tests have only one.
 #[derive(Clone)]
 struct Script {
-    /// The manifest with the script's runners in all clusters. Each cluster gets part of it.
+    /// The manifest for all of the script's runners. It is later split into one manifest per cluster.
     manifest: Manifest,
-    /// Brings the agent and the script's files into the pods. `None` if the Job's images contain the agent.
+    /// The agent and the script's files, which reach the pods in ConfigMaps. `None` if the images contain the agent.
     package: Option<Package>,
 }
 
 impl Script {
+    /// A copy whose ConfigMaps have new names, because Kubernetes may still be deleting those of the previous run.
     fn for_next_run(&self) -> Self {
         let package = self.package.as_ref();
         let package = package.map(|package| package.for_next_run(self.manifest.name()));
@@ -111,14 +111,13 @@ struct LoadTest {
     options: RunOptions,
     /// The expected number of runners.
     runners: usize,
-    /// Whether it runs in several clusters.
-    are_several_clusters: bool,
+    has_several_clusters: bool,
     jobs: Vec<JobInCluster>,
 }
 
 /// A script's Job in one cluster, which may not have been created yet.
 struct JobInCluster {
-    /// How the user specified the cluster.
+    /// The kubeconfig context and the namespace.
     cluster_options: ClusterOptions,
     client: Client,
     /// The manifest with only this cluster's runners.
@@ -139,30 +138,31 @@ impl LoadTest {
     async fn prepare(mut options: RunOptions, scripts: Vec<Script>) -> Result<Self, Error> {
         let clusters = options.clusters.each()?;
         // Without `-n`, the Jobs get the namespace from the manifest.
-        let named_by_user = options.clusters.namespace.take();
-        let are_several_scripts = scripts.len() > 1;
+        let namespace_option = options.clusters.namespace.take();
+        let has_several_scripts = scripts.len() > 1;
         let mut runners = 0;
         let mut jobs = Vec::new();
         for Script { mut manifest, package } in scripts {
-            manifest.turn_pods_into_runners(&options, package.as_ref(), are_several_scripts)?;
-            if are_several_scripts {
+            manifest.turn_pods_into_runners(&options, package.as_ref(), has_several_scripts)?;
+            if has_several_scripts {
+                // Fails if this Job cannot run in one test together with other Jobs.
                 manifest.check_beside_others()?;
             }
-            // Reject wrong options before there are pods, such as a directory for the results that cannot be created.
+            // Create the `--results` directory now, so that a failure shows before there are any pods.
             prepare_results(&options.stage, &manifest.stages()?)?;
             runners += manifest.runners()?;
-            let brings_agent = package.is_some();
+            let ships_agent = package.is_some();
             let package = package.map(Rc::new);
-            let namespace = manifest.namespace(named_by_user.as_deref())?;
+            let namespace = manifest.namespace(namespace_option.as_deref())?;
             // The clusters and their manifests have the same order.
-            let manifests_of_clusters = manifest.for_clusters(brings_agent)?;
+            let manifests_of_clusters = manifest.for_clusters(ships_agent)?;
             for (cluster, manifest) in clusters.iter().zip(manifests_of_clusters) {
                 let cluster_options =
                     ClusterOptions { namespace: namespace.clone(), ..cluster.clone() };
                 let client = cluster::client(&cluster_options).await?;
-                if let Some(named_by_user) = &named_by_user {
+                if let Some(namespace_option) = &namespace_option {
                     // Fails if an object in the manifest names a different namespace than `-n`.
-                    manifest.check_namespaces(&client, named_by_user).await?;
+                    manifest.check_namespaces(&client, namespace_option).await?;
                 }
                 jobs.push(JobInCluster {
                     cluster_options,
@@ -173,11 +173,11 @@ impl LoadTest {
             }
         }
         check_start(&options.stage, runners)?;
-        let are_several_clusters = clusters.len() > 1;
-        Ok(Self { options, runners, are_several_clusters, jobs })
+        let has_several_clusters = clusters.len() > 1;
+        Ok(Self { options, runners, has_several_clusters, jobs })
     }
 
-    /// Creates the Jobs: in all clusters, or in none unless `--min-runners` allows fewer runners.
+    /// Creates all Jobs, or none if one fails. With `--min-runners`, a failed one is skipped if enough runners remain.
     async fn create_jobs(&mut self, signals: &mut Signals) -> Result<Creation, Error> {
         tokio::select! {
             deleted = self.delete_old_jobs() => deleted?,
@@ -211,7 +211,7 @@ impl LoadTest {
                 .await;
             match deleted {
                 Ok(()) => position += 1,
-                // This moves the next cluster to the same position.
+                // This removes the Job from the list, so `position` then points to the next one.
                 Err(error) => self.leave_out_cluster(position, error)?,
             }
         }
@@ -230,7 +230,7 @@ impl LoadTest {
                 position += 1;
                 continue;
             };
-            // This moves the next cluster to the same position.
+            // This removes the Job from the list, so `position` then points to the next one.
             if let Err(error) = self.leave_out_cluster(position, error) {
                 // No Job was created in the clusters from this position on.
                 self.jobs.truncate(position);
@@ -256,6 +256,7 @@ impl LoadTest {
         for job in &self.jobs {
             job.print_created(self.options.verbose)?;
         }
+        // The default limits apply to a Job made from a script, not to the user's own manifest.
         let has_default_limits = !self.options.scripts.is_empty() && self.options.limits.is_empty();
         if has_default_limits && let Some(job) = self.jobs.first() {
             let limits = job.manifest.limits_of_script();
@@ -268,7 +269,7 @@ impl LoadTest {
 
     /// Starts the runners, and waits until they finish.
     ///
-    /// `supervisor`: `None` if this is the only run, not one in a search.
+    /// `supervisor`: the hooks with which `--find-limit` controls a trial. `None` for an ordinary run.
     async fn start(
         self,
         signals: Signals,
@@ -286,7 +287,7 @@ impl LoadTest {
             stages: Vec::new(),
             // With one cluster, `start_jobs` gets the number of runners from the Jobs. With several, a cluster may have
             // been left out, and its runners count as missing.
-            runners: self.are_several_clusters.then_some(self.runners),
+            runners: self.has_several_clusters.then_some(self.runners),
             wait: true,
             options: self.options.stage,
             target: self.options.target,
@@ -328,9 +329,9 @@ impl JobInCluster {
         let number_of_runners = terminal::runners(self.manifest.runners()?);
         let namespace = self.client.default_namespace();
         let files = self.manifest.files_beside_script();
-        let files_brought = describe_files(files);
+        let files_text = describe_files(files);
         print_error_line(format_args!(
-            "{cluster}created the Job {job} with {number_of_runners} in the namespace {namespace}{files_brought}"
+            "{cluster}created the Job {job} with {number_of_runners} in the namespace {namespace}{files_text}"
         ));
         if verbose {
             let working_folder = env::current_dir().unwrap_or_default();
@@ -347,7 +348,7 @@ impl JobInCluster {
 /// Whether the Job's images contain tminus-agent. Otherwise `run` has to ship it.
 fn has_agent_in_images(options: &RunOptions, manifest: &Manifest) -> Result<bool, Error> {
     if !options.scripts.is_empty() {
-        // The image is k6's, or one that the user specified with `--image`.
+        // A script runs in a plain k6 image: the default one, or the one from `--image`.
         return Ok(false);
     }
     match &options.agent {

@@ -1,11 +1,11 @@
 //! `setup`: prints a manifest for a namespace with load tests, and the permissions that runners and a pipeline need
 //! there. An administrator applies the manifest with `kubectl apply`.
 //!
-//! The manifest contains the objects in `docker/kubernetes/setup.yaml`, changed by the user's options. It leaves out
-//! what `Existing` lists, so that this stays as it is in the cluster.
+//! The manifest contains the objects in `docker/kubernetes/setup.yaml`, changed by the user's options. It omits
+//! objects that already exist and may have been customized, so that `kubectl apply` does not overwrite them.
 //!
-//! The pipeline, which starts the load tests, has its account in a separate namespace. No pod can run there, because
-//! each pod could use all accounts in its namespace.
+//! The pipeline, which starts the load tests, has its service account in a separate namespace. Pods are forbidden
+//! there, because a pod can use any service account in its own namespace.
 
 mod egress;
 mod existing;
@@ -32,17 +32,17 @@ const POD_SECURITY: &str = "pod-security.kubernetes.io/enforce";
 /// The name of both quotas in `setup.yaml`. One limits the load tests' Leases, because runners could otherwise fill the
 /// cluster's database with their reports. The other forbids pods in the pipeline's namespace.
 const QUOTA: &str = "tminus";
-/// The RoleBinding that also lets the pipeline create Jobs. `SECURITY.md` says when to delete it.
+/// The RoleBinding that lets the pipeline create Jobs, as `tminus run` does. An administrator can delete it.
 const RUN_BINDING: &str = "tminus-pipeline-run";
-/// Up to 0.4, the pipeline's account was in the load tests' namespace. This is the name of the account, its Role and
-/// its RoleBinding. Today's account has the same Role.
+/// The name of the pipeline's "old account", which versions up to 0.4 created in the load tests' namespace. Its Role
+/// and its RoleBinding have this name too.
 const OLD_PIPELINE: &str = "tminus-scheduler";
-/// The Role that lets a pipeline create Jobs, and since 0.4 the RoleBinding that gives it to the old account.
+/// The name of the Role that allows creating Jobs, and of the RoleBinding that grants it to the old account.
 const RUN_ROLE: &str = "tminus-scheduler-run";
 /// The maximum number of runners in a load test, unless the user sets another number with `--runners`.
 const DEFAULT_RUNNERS: u32 = 100;
 /// How many load tests the quotas allow at once.
-const LOAD_TESTS: u64 = 2;
+const CONCURRENT_LOAD_TESTS: u64 = 2;
 
 pub async fn setup(options: &SetupOptions) -> Result<ExitReason, Error> {
     let namespace = &options.namespace;
@@ -62,11 +62,11 @@ pub async fn setup(options: &SetupOptions) -> Result<ExitReason, Error> {
             Existing::default()
         }
     };
-    let mistake = format!(
+    let error_message = format!(
         "the namespace {namespace}-pipeline exists, and its pods could use the pipeline's account: allow no pods \
          there, with `kubectl create quota {QUOTA} --hard=pods=0 -n {namespace}-pipeline`, or use another namespace"
     );
-    check(!existing.pipeline_may_have_pods, mistake)?;
+    check(!existing.pipeline_may_have_pods, error_message)?;
     let lacks_pod_security = existing.has_namespace && !existing.has_pod_security;
     if lacks_pod_security && options.pod_security.is_none() && !options.rights_only {
         warn!(
@@ -75,6 +75,7 @@ pub async fn setup(options: &SetupOptions) -> Result<ExitReason, Error> {
         );
     }
     let runners = options.runners.unwrap_or(DEFAULT_RUNNERS);
+    // Begin with all objects in `setup.yaml`.
     let mut objects = namespace_with_rights(namespace, &options.service_account);
     objects.retain(|object| is_wanted(object, options, &existing));
     if existing.old_role_creates_jobs {
@@ -88,8 +89,7 @@ pub async fn setup(options: &SetupOptions) -> Result<ExitReason, Error> {
     let is_egress_limited =
         !options.egress.is_empty() && !options.egress.contains(&Destination::Any);
     if is_egress_limited {
-        // Fails without a cluster, because the manifest has to contain the addresses of its API server, which the pods
-        // have to reach.
+        // This option needs the cluster: the egress rules must allow the API server's addresses, which only it knows.
         let client = client?;
         limit_egress(&mut objects, options, &client).await?;
     }
@@ -111,6 +111,7 @@ fn is_wanted(object: &Value, options: &SetupOptions, existing: &Existing) -> boo
         return !existing.lacks_run_binding;
     }
     if kind == "Role" && name == AGENT_ACCOUNT {
+        // Do not replace the runners' Role if it may have been changed on purpose.
         return !existing.keeps_agent_role;
     }
     if gives_rights(object) {
@@ -147,7 +148,8 @@ fn is_of_namespace(object: &Value, namespace: &str) -> bool {
     namespace_of_object == namespace
 }
 
-/// Lets a pipeline's old account create Jobs as before.
+/// Keeps the old account's permission to create Jobs. In versions 0.2 and 0.3, that was part of its main Role, which
+/// this manifest replaces with one that lacks it.
 fn run_binding_of_old_account(namespace: &str) -> Value {
     json!({
         "apiVersion": "rbac.authorization.k8s.io/v1",
@@ -162,9 +164,9 @@ fn run_binding_of_old_account(namespace: &str) -> Value {
 fn set_quota_of_leases(objects: &mut [Value], namespace: &str, runners: u32) {
     // Each runner has a Lease for the warm-up and one for the main test.
     let leases_of_runners = 2 * u64::from(runners);
-    // Leases also hold what the script's setup() and handleSummary() return. Each may need 60 Leases.
+    // What setup() and handleSummary() return is stored in Leases too, up to 60 for each of the two.
     let leases_of_script = 2 * 60;
-    let leases = LOAD_TESTS * (leases_of_runners + leases_of_script);
+    let leases = CONCURRENT_LOAD_TESTS * (leases_of_runners + leases_of_script);
     for object in objects {
         if object["kind"] == "ResourceQuota" && is_of_namespace(object, namespace) {
             let hard = json!({"count/leases.coordination.k8s.io": leases.to_string()});
@@ -178,15 +180,15 @@ fn set_quota_of_leases(objects: &mut [Value], namespace: &str, runners: u32) {
 ///
 /// `limits`: what each runner can use.
 fn quota_of_pods(namespace: &str, runners: u32, limits: &[Resource]) -> Value {
-    let pods = LOAD_TESTS * u64::from(runners);
+    let pods = CONCURRENT_LOAD_TESTS * u64::from(runners);
     let mut hard = json!({"pods": pods.to_string()});
     for limit in limits {
         // `cpu=none` has no amount, and means no limit.
         let Some(amount) = &limit.amount else {
             continue;
         };
-        if let Some(of_all_pods) = multiply(amount, pods) {
-            hard[format!("limits.{}", limit.name)] = json!(of_all_pods);
+        if let Some(total) = multiply(amount, pods) {
+            hard[format!("limits.{}", limit.name)] = json!(total);
         }
     }
     json!({

@@ -27,8 +27,7 @@ pub const ABORTED_WITHIN: Duration = Duration::from_secs(10);
 /// Creates the directory for `--results`, so that the user learns before the test if this fails. Also removes an
 /// earlier run's results, which would look like this run's results if it fails early.
 ///
-/// `stages`: this run's stages, as far as they are known. If there are none, only the results of the stage `main` are
-/// removed, because nearly every run has this stage.
+/// `stages`: this run's stages. If they are not known yet, this is empty, and the stage `main` is assumed.
 pub fn prepare_results(options: &StageOptions, stages: &[StageName]) -> Result<(), Error> {
     let Some(results) = &options.results else {
         return Ok(());
@@ -59,7 +58,7 @@ impl RunEnd {
     }
 }
 
-/// Starts stages one after another, up to the first one that goes wrong.
+/// Starts stages (the warm-ups and the main test) one after another, and stops after the first one that goes wrong.
 ///
 /// `stages_of_runners`: all stages that the runners have. The user may want to start only some of them.
 ///
@@ -71,7 +70,7 @@ pub async fn start_stages(
     wait: bool,
     target: &Observation,
 ) -> RunEnd {
-    // `prepare_results` may not have known all stages, and `local` does not call that function.
+    // Remove an earlier run's results. `prepare_results` does that only for stages that are known in advance.
     for stage in stages {
         if let Some(directory) = results_directory(run, stage) {
             // If this fails, writing the new result fails too, and reports why.
@@ -97,8 +96,7 @@ pub async fn start_stages(
         let has_failed_threshold = summary.has_failed_threshold();
         results.push(summary);
 
-        let is_worse = worst_reason.or_worse(reason) != worst_reason;
-        if is_worse {
+        if reason.is_worse_than(worst_reason) {
             worst_reason = reason;
             worst_stage = Some(stage);
         }
@@ -110,8 +108,8 @@ pub async fn start_stages(
             // One runner was lost or failed, and all others were told to stop.
             break;
         }
-        // After a warm-up with a failed threshold, the main test would show nothing new. If only some runners failed,
-        // it can still start with the others.
+        // Skip the remaining stages if a threshold failed even in a warm-up. Other failures of single runners do not
+        // end the run, because the next stage can start with the remaining runners.
         let goes_on_after_failure = run.options.on_failure == Some(Others::Continue);
         if has_failed_threshold && !is_last_to_start && !goes_on_after_failure {
             abort_after_warm_up(run, stage).await;
@@ -153,8 +151,8 @@ async fn start_stage(
     if target.is_wanted() && wait_for == WaitFor::AllEnded {
         add_target_activity(run, &mut summary, target).await;
     }
-    if run.supervisor.is_some() {
-        // The supervisor shows the result in its own way.
+    if run.is_trial() {
+        // `--find-limit` writes and prints the results of its trials itself.
         return summary;
     }
 
@@ -199,8 +197,8 @@ async fn add_target_activity(
     summary.target = Some(activity);
 }
 
-/// Has the script's handleSummary() called with the metrics of all runners, and shows what it returns. If there are
-/// several scripts, each function gets the metrics of its own runners.
+/// Asks a runner to call the script's handleSummary() with the merged metrics, and shows what it returns. If there are
+/// several scripts, each one gets the metrics of its own runners.
 async fn call_handle_summaries(
     run: &mut Run<impl Place>,
     summary: &Summary,
@@ -211,6 +209,7 @@ async fn call_handle_summaries(
         results.push((Some(script.name.as_str()), &script.merged));
     }
     if results.is_empty() {
+        // `summary.scripts` is empty if all runners have the same script.
         results.push((None, &summary.merged));
     }
     for (script, merged) in results {
@@ -229,7 +228,7 @@ fn summarize(run: &mut Run<impl Place>, history: &History, wait_for: WaitFor) ->
     let options = &run.options;
     let were_followed_to_end = wait_for == WaitFor::AllEnded;
     if !were_followed_to_end {
-        // The results of a short test may have arrived already. That is chance, so they never count without `--wait`.
+        // A short test's results may have arrived already. Ignore them, so that the outcome does not depend on timing.
         results.clear();
     }
     let assessment = assess_runners(outcome, results, were_followed_to_end);
@@ -250,14 +249,18 @@ fn summarize(run: &mut Run<impl Place>, history: &History, wait_for: WaitFor) ->
     judge(outcome, assessment, &context)
 }
 
-/// The VUs of all runners together, which identify earlier runs with the same load. `None` with agents from 0.3, which
-/// do not report whether the script plans a rate. With a rate, k6 uses more VUs if the target is slow.
+/// The total number of VUs. If a script plans no number of iterations, its run is compared only with earlier runs that
+/// had about as many VUs.
+///
+/// `None` if a runner has an agent from version 0.3, which never reports planned iterations. Its script may then use
+/// an arrival rate, where the number of VUs depends on the target's speed and does not identify the load.
 fn vus_to_compare(assessment: &Assessment) -> Option<f64> {
-    // Agents of 0.3 do not report `made_with` either.
-    let mut results = assessment.results.iter();
-    let is_plan_known = results.all(|result| result.made_with.is_some());
-    if !is_plan_known {
-        return None;
+    for result in &assessment.results {
+        // Agents have reported `made_with` since version 0.4.
+        let is_from_agent_0_3 = result.made_with.is_none();
+        if is_from_agent_0_3 {
+            return None;
+        }
     }
     assessment.merged.value("vus_max", "max")
 }
@@ -267,7 +270,8 @@ fn vus_to_compare(assessment: &Assessment) -> Option<f64> {
 ///
 /// `reason`: why the whole run ended. The result gets the run's exit code.
 fn write_missing_result(run: &Run<impl Place>, stage: &StageName, reason: ExitReason) {
-    if run.supervisor.is_some() {
+    if run.is_trial() {
+        // `--find-limit` writes the results of its trials itself.
         return;
     }
     let Some(directory) = results_directory(run, stage) else {
@@ -289,7 +293,7 @@ fn results_directory(run: &Run<impl Place>, stage: &StageName) -> Option<OutputF
     Some(folder_of_stage(results, stage, run.place.has_stages()))
 }
 
-/// `results`: the directory for the results of all stages.
+/// The directory for one stage's result, given the `--results` directory.
 pub fn folder_of_stage(
     results: &OutputFolder,
     stage: &StageName,
@@ -314,8 +318,7 @@ async fn abort_waiting_runners(run: &Run<impl Place>, error: &Error) {
     let _ = timeout(ABORTED_WITHIN, run.place.publish_to_run(notice)).await;
 }
 
-/// Tells the runners to stop, because a threshold failed in a warm-up. Kubernetes does the same if a warm-up itself
-/// fails: it is an init container, so the pod's other containers do not start.
+/// Tells the runners not to start any further stage, because a threshold failed in a warm-up.
 async fn abort_after_warm_up(run: &Run<impl Place>, warm_up: &StageName) {
     let why = format!("stage {warm_up} failed, so no other stage starts");
     print_error_line(format_args!("{why}. To continue anyway: --on-failure continue"));

@@ -17,7 +17,7 @@ use crate::terminal::print_error_line;
 
 pub async fn start(options: StartOptions) -> Result<ExitReason, Error> {
     prepare_results(&options.stage, &options.stages)?;
-    // Only a scheduler that follows the runners to their end can see one fail.
+    // Without `--wait`, tminus exits after the start, and would not see a runner fail.
     let aborts_others =
         options.stage.on_lost == Others::Abort || options.stage.on_failure == Some(Others::Abort);
     let can_see_failures = options.wait;
@@ -36,6 +36,7 @@ pub async fn start(options: StartOptions) -> Result<ExitReason, Error> {
         Some(runners) => Some(options.place.count_runners(runners)?),
         None => None,
     };
+    // With `--store`, the runners are on this machine and communicate through a directory.
     if let Some((path, run_id)) = options.place.directory() {
         let machine = Machine::open(path, run_id)?;
         let runners = runners.expect("clap requires --runners where there is no --job");
@@ -46,7 +47,10 @@ pub async fn start(options: StartOptions) -> Result<ExitReason, Error> {
             stages.push(StageName::main());
         }
         let no_target = Observation::default();
-        let end = start_stages(&mut run, &stages, &stages, options.wait, &no_target).await;
+        // Without a Job that lists the runners' stages, assume that they have only those to start.
+        let stages_of_runners = &stages;
+        let end =
+            start_stages(&mut run, &stages, stages_of_runners, options.wait, &no_target).await;
         return Ok(end.reason);
     }
 
@@ -58,17 +62,18 @@ pub async fn start(options: StartOptions) -> Result<ExitReason, Error> {
         wait: options.wait,
         options: options.stage,
         target: options.target,
+        // Only the trials of `--find-limit` have a supervisor.
         supervisor: None,
     };
     let started = start_jobs(start, signals).await;
     if let Err(error @ (Error::TimedOut(_) | Error::Aborted(_))) = &started {
+        // Otherwise, the pods would keep waiting for a start time.
         end_unstarted_jobs(&jobs, error).await;
     }
     Ok(started?.reason)
 }
 
-/// Warns of options for the result, which do nothing without `--wait`. They are not an error, because older versions
-/// accept them.
+/// Warns about options that have no effect without `--wait`. This is not an error, because older versions accepted it.
 fn warn_of_missing_result(options: &StartOptions) {
     let consequence = if !options.stage.baselines.is_empty() {
         "nothing is compared with --baseline"

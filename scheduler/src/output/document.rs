@@ -1,5 +1,5 @@
-//! What people read about a run, or a search for the highest load. It is built once, and each format shows all or the
-//! most important parts.
+//! The content of a report on a run or a `--find-limit` search, independent of its format. The HTML report shows all
+//! of it. The log (the text on the terminal) and the Markdown summary show the most important parts.
 
 use maud::Markup;
 
@@ -15,14 +15,15 @@ pub struct Document {
     pub mood: Mood,
     /// Problems come first, then notes, and then lines without a mark.
     pub lines: Vec<Line>,
-    /// What the target did at the same time, with a line for each workload that stands out.
+    /// What `--observe` saw of the system under test: a line for each notable workload.
     pub target: Vec<String>,
-    /// What was tested, with what.
+    /// Details such as the tested hosts and the k6 version.
     pub facts: Vec<Fact>,
+    /// The body of the report, in order.
     pub parts: Vec<Part>,
 }
 
-/// Whether a verdict is good.
+/// The kind of verdict, which determines its colour and its symbol.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Mood {
     Passed,
@@ -31,7 +32,7 @@ pub enum Mood {
     Failed,
     /// The search ended before it had an answer.
     Unknown,
-    /// A newer version will follow.
+    /// The run or the search is still in progress.
     Unfinished,
 }
 
@@ -42,6 +43,7 @@ pub struct Line {
 }
 
 pub enum Part {
+    /// Key numbers, such as the request rate.
     Figures(Vec<Figure>),
     Table(Table),
     /// For the HTML report only.
@@ -50,11 +52,11 @@ pub enum Part {
 
 pub struct Table {
     pub title: String,
-    /// The column headings. The first column has none.
+    /// The headings of the columns after the first, which contains the rows' names.
     pub columns: Vec<&'static str>,
     pub rows: Vec<Row>,
-    /// How many rows the log and the Markdown show. The most important ones come first.
-    pub short: usize,
+    /// How many of the first rows the log and the Markdown summary show. The HTML report shows all.
+    pub rows_in_log: usize,
 }
 
 pub struct Row {
@@ -79,12 +81,17 @@ impl Mood {
 impl Table {
     /// A table for the HTML report only.
     pub fn new(title: &str, columns: &[&'static str], rows: Vec<Row>) -> Self {
-        Self { title: title.to_owned(), columns: columns.to_vec(), rows, short: 0 }
+        Self {
+            title: title.to_owned(),
+            columns: columns.to_vec(),
+            rows,
+            rows_in_log: 0,
+        }
     }
 
-    /// The log and the Markdown show the first rows, too.
-    pub fn with_short(self, short: usize) -> Self {
-        Self { short, ..self }
+    /// Makes the log and the Markdown summary show this many rows too.
+    pub fn with_rows_in_log(self, rows_in_log: usize) -> Self {
+        Self { rows_in_log, ..self }
     }
 }
 

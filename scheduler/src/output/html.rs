@@ -1,4 +1,4 @@
-//! The HTML report. Build servers can show it too, because it has no scripts and loads only its styles.
+//! The HTML report. It uses no JavaScript and loads only its stylesheet, so that build servers can display it.
 
 pub mod charts;
 mod frame;
@@ -21,7 +21,7 @@ pub fn render(document: &Document) -> String {
     let Document { name, verdict, mood, lines, target, facts, parts } = document;
     let body = html! {
         header {
-            h1 { (name) " " b class=(class(*mood)) { (verdict) } }
+            h1 { (name) " " b class=(verdict_class(*mood)) { (verdict) } }
             // report.css chooses the colour by `data-mark`.
             @for line in lines { p data-mark=(line.mark) { (line.text) } }
             (draw_facts(facts))
@@ -37,11 +37,12 @@ pub fn render(document: &Document) -> String {
             }
         }
     };
-    page(&format!("{name}: {verdict}"), *mood == Mood::Unfinished, &body)
+    let reloads_itself = *mood == Mood::Unfinished;
+    page(&format!("{name}: {verdict}"), reloads_itself, &body)
 }
 
-/// The class in report.css.
-fn class(mood: Mood) -> &'static str {
+/// The class in report.css that sets the verdict's colour.
+fn verdict_class(mood: Mood) -> &'static str {
     match mood {
         Mood::Passed => "passed",
         Mood::Doubtful => "doubtful",
@@ -50,6 +51,7 @@ fn class(mood: Mood) -> &'static str {
     }
 }
 
+/// Draws details such as the tested hosts and the k6 version on one line.
 fn draw_facts(facts: &[Fact]) -> Markup {
     html! {
         @if !facts.is_empty() {

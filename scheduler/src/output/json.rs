@@ -1,5 +1,5 @@
-//! The result as JSON, in the format of k6's `--summary-export`, so that the same programs can read it. What k6 does
-//! not write is under `tminus`.
+//! The result as JSON, in the format of k6's `--summary-export`, so that the same programs can read it. Additional
+//! fields are under the key `tminus`.
 
 use protocol::{Interval, Kind, Timeline};
 use serde_json::{Map, Value, json};
@@ -10,10 +10,11 @@ use super::target_json::target_fields;
 use crate::result::{Group, MergedResult, Summary, TREND_STATISTICS, Threshold};
 
 pub fn render(summary: &Summary) -> Value {
-    let for_all = summary.thresholds_of(None);
+    // If there are several scripts, their own thresholds are listed under `tminus.scripts` instead.
+    let thresholds_of_all_runners = summary.thresholds_of(None);
     json!({
         "root_group": summary.merged.root_group,
-        "metrics": metrics(&summary.merged, &for_all),
+        "metrics": metrics(&summary.merged, &thresholds_of_all_runners),
         "tminus": tminus_fields(summary),
     })
 }
@@ -39,6 +40,7 @@ fn metric_fields(
         Kind::Gauge => vec!["value", "min", "max"],
     };
     if kind == Kind::Trend {
+        // Add those from k6's `--summary-trend-stats`.
         statistics.extend(merged.chosen_statistics.iter().map(String::as_str));
     }
     let mut fields = Map::new();
@@ -74,9 +76,9 @@ fn tminus_fields(summary: &Summary) -> Value {
         .iter()
         .map(|interval| interval.requests)
         .collect();
-    let mut all_figures = Map::new();
+    let mut key_figures = Map::new();
     for Figure { name, text, .. } in figures(summary) {
-        all_figures.insert(name.to_owned(), text.into());
+        key_figures.insert(name.to_owned(), text.into());
     }
     let mut fields = json!({
         "subject": summary.test_name,
@@ -94,7 +96,7 @@ fn tminus_fields(summary: &Summary) -> Value {
         "baseline": summary.differences,
         "tested": summary.tested,
         "load": summary.made_load,
-        "figures": all_figures,
+        "figures": key_figures,
         "iterationsThatThrew": summary.iterations_that_threw,
         // These numbers are also in `overTime`, but programs written for version 0.2 look for them here.
         "requests": {"step": timeline.step, "counts": requests},
@@ -126,7 +128,7 @@ fn tminus_fields(summary: &Summary) -> Value {
     fields
 }
 
-/// What the runners of a cluster or a script measured. `kind`: which of both it is.
+/// What the runners of a cluster or a script measured. `kind`: the key for its name, "cluster" or "script".
 fn group_fields(kind: &str, group: &Group) -> Value {
     let Group { name, started, merged } = group;
     json!({
@@ -143,13 +145,13 @@ fn group_fields(kind: &str, group: &Group) -> Value {
 /// The requests by method and name, such as `GET /orders`.
 fn by_request(summary: &Summary) -> Value {
     let mut requests = Map::new();
-    for (name, all) in &summary.merged.live_figures.requests {
+    for (name, totals) in &summary.merged.live_figures.requests {
         let fields = json!({
-            "requests": all.requests,
-            "failed": all.failed,
-            "med": all.latency.percentile(50.0),
-            "p(95)": all.latency.percentile(95.0),
-            "p(99)": all.latency.percentile(99.0),
+            "requests": totals.requests,
+            "failed": totals.failed,
+            "med": totals.latency.percentile(50.0),
+            "p(95)": totals.latency.percentile(95.0),
+            "p(99)": totals.latency.percentile(99.0),
         });
         requests.insert(name.clone(), fields);
     }

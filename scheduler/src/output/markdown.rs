@@ -26,7 +26,7 @@ pub fn render(document: &Document) -> String {
     text
 }
 
-/// A table with one row.
+/// The key numbers, such as the request rate, as a table with one row.
 fn figures_table(figures: &[Figure]) -> String {
     if figures.is_empty() {
         return String::new();
@@ -42,8 +42,9 @@ fn figures_table(figures: &[Figure]) -> String {
     format!("\n{names}\n{alignment}\n{values}\n")
 }
 
+/// The first rows of a table. Empty if the table is only for the HTML report.
 fn short_table(table: &Table) -> String {
-    let shown = table.short.min(MOST_ROWS).min(table.rows.len());
+    let shown = table.rows_in_log.min(MOST_ROWS).min(table.rows.len());
     if shown == 0 {
         return String::new();
     }
@@ -68,6 +69,7 @@ fn short_table(table: &Table) -> String {
     text
 }
 
+/// What was observed of the system under test, as a list.
 fn target_list(lines: &[String]) -> String {
     if lines.is_empty() {
         return String::new();
@@ -86,7 +88,7 @@ fn target_list(lines: &[String]) -> String {
     text
 }
 
-/// The first lines of each mark.
+/// The first few problems and notes. Lines of the same kind are adjacent, and have the same mark, such as ✗.
 fn short_lines(lines: &[Line]) -> String {
     let mut text = String::new();
     for same_mark in lines.chunk_by(|one, other| one.mark == other.mark) {
@@ -144,12 +146,14 @@ fn escape(text: &str) -> String {
     escaped.replace("www.", "www&#46;")
 }
 
-/// Whether Markdown may treat a character between these two as markup. A text never begins a line.
+/// Whether Markdown may treat a character between these two as markup. The text is never at the start of a line,
+/// where more characters would be markup.
 fn has_meaning(before: Option<char>, char: char, after: Option<char>) -> bool {
     let follows_word = before.is_some_and(char::is_alphanumeric);
     let precedes_word = after.is_some_and(char::is_alphanumeric);
     match char {
         '|' | '`' | '*' | '[' | ']' | '\\' | '~' | '$' | '@' => true,
+        // Within a word, as in `http_reqs`, an underscore does not start italics.
         '_' => !(follows_word && precedes_word),
         // As in `https://a.example` and `:tada:`.
         ':' => after == Some('/') || !follows_word,

@@ -16,7 +16,7 @@ use crate::history::PastRun;
 use crate::output_folder::OutputFolder;
 use crate::result::Summary;
 
-pub const PAGE: &str = "report.html";
+pub const HTML_REPORT_FILE: &str = "report.html";
 const JUNIT: &str = "junit.xml";
 const JSON: &str = "summary.json";
 const MARKDOWN: &str = "summary.md";
@@ -33,7 +33,7 @@ pub fn write_result(summary: &Summary, directory: &OutputFolder) -> Result<PathB
         json: json::render(summary),
     };
     write_files(directory, &contents)?;
-    Ok(directory.path().join(PAGE))
+    Ok(directory.path().join(HTML_REPORT_FILE))
 }
 
 /// Writes the HTML report and the JSON for one trial, which is one of the test runs of `--find-limit`. There is no
@@ -83,7 +83,7 @@ fn write_each(directory: &OutputFolder, files: &[(&str, &String)]) -> Result<()>
 }
 
 fn remove_page(directory: &OutputFolder) {
-    for name in [PAGE, STYLES_FILE] {
+    for name in [HTML_REPORT_FILE, STYLES_FILE] {
         // Ignore a failure, because the caller is already handling a failed write.
         let _ = directory.remove(name);
     }
@@ -105,7 +105,7 @@ pub fn write_history(runs: &[PastRun], folder: &OutputFolder) -> io::Result<Path
 
 fn write_page(page: &str, directory: &OutputFolder) -> Result<()> {
     write(directory, STYLES_FILE, STYLES)?;
-    write(directory, PAGE, page)
+    write(directory, HTML_REPORT_FILE, page)
 }
 
 fn write(directory: &OutputFolder, name: &str, content: &str) -> Result<()> {
@@ -122,12 +122,12 @@ pub fn remove_old(directory: &OutputFolder) -> io::Result<()> {
     let path = directory.path();
     let is_result_of_tminus = file_contains(&path.join(JSON), "\"tminus\"");
     // Every HTML report from tminus links to this style sheet.
-    let is_page_of_tminus = file_contains(&path.join(PAGE), STYLES_FILE);
+    let is_page_of_tminus = file_contains(&path.join(HTML_REPORT_FILE), STYLES_FILE);
     let old_files = if is_result_of_tminus {
-        vec![PAGE, STYLES_FILE, JUNIT, JSON, MARKDOWN, script_files::FOLDER]
+        vec![HTML_REPORT_FILE, STYLES_FILE, JUNIT, JSON, MARKDOWN, script_files::FOLDER]
     } else if is_page_of_tminus {
         // The earlier run was killed before it could write the other files.
-        vec![PAGE, STYLES_FILE]
+        vec![HTML_REPORT_FILE, STYLES_FILE]
     } else {
         Vec::new()
     };
@@ -159,7 +159,7 @@ mod tests {
         // The new page cannot be written, as on a full disk.
         fs::create_dir(path.join("report.html.new")).expect("there is room");
         write_result(&samples::summary(&outcome), &results).expect_err("the page has no place");
-        assert!(!path.join(PAGE).exists());
+        assert!(!path.join(HTML_REPORT_FILE).exists());
         for name in [JUNIT, JSON, MARKDOWN] {
             assert!(path.join(name).exists(), "{name}");
         }
@@ -181,7 +181,7 @@ mod tests {
         };
 
         write_result(&samples::summary(&outcome), &results).expect("there is room");
-        assert_eq!(files(), [JUNIT, STYLES_FILE, PAGE, JSON, MARKDOWN]);
+        assert_eq!(files(), [JUNIT, STYLES_FILE, HTML_REPORT_FILE, JSON, MARKDOWN]);
         remove_old(&results).expect("it is ours");
         assert!(files().is_empty());
 
@@ -193,8 +193,8 @@ mod tests {
         remove_old(&results).expect("it is ours");
         assert_eq!(files(), [JUNIT, JSON]);
 
-        fs::write(path.join(PAGE), "<html>").expect("there is room");
+        fs::write(path.join(HTML_REPORT_FILE), "<html>").expect("there is room");
         remove_old(&results).expect("it is ours");
-        assert_eq!(files(), [JUNIT, PAGE, JSON]);
+        assert_eq!(files(), [JUNIT, HTML_REPORT_FILE, JSON]);
     }
 }

@@ -1,4 +1,4 @@
-//! What people read about a run.
+//! Builds the content of a run's report, which is then rendered as HTML, Markdown or terminal text.
 
 use super::document::{Document, Line, Mood, Part};
 use super::facts::{Fact, facts};
@@ -31,12 +31,15 @@ pub fn document(summary: &Summary) -> Document {
     }
 }
 
+/// The kind of verdict, which determines its colour and its symbol.
 fn mood(summary: &Summary) -> Mood {
     // A runner that was short of CPU or memory may have measured latencies that are too high.
-    let measured = summary.runners.iter().flat_map(|runner| &runner.measured);
-    let had_shortage = measured
-        .into_iter()
-        .any(|measured| !measured.shortages.is_empty());
+    let mut had_shortage = false;
+    for runner in &summary.runners {
+        if let Some(measured) = &runner.measured {
+            had_shortage |= !measured.shortages.is_empty();
+        }
+    }
     if summary.state != State::Ended {
         Mood::Unfinished
     } else if summary.reason != ExitReason::Passed {
@@ -48,13 +51,14 @@ fn mood(summary: &Summary) -> Mood {
     }
 }
 
+/// The lines that go with the verdict: problems, notes, and how many runners took part.
 fn lines(summary: &Summary) -> Vec<Line> {
     let mut lines = Vec::new();
     for (mark, texts) in [(FAILED, problems(summary)), (NOTE, notes(summary))] {
         lines.extend(texts.into_iter().map(|text| Line { mark, text }));
     }
     if summary.started > 0 {
-        // `local` has only one test, so its user does not know of warm-ups.
+        // `tminus local` has no warm-ups, so it does not name the stage.
         let text = if summary.shows_stage {
             runners_line_with_stage(summary)
         } else {
@@ -75,6 +79,7 @@ fn lines(summary: &Summary) -> Vec<Line> {
     lines
 }
 
+/// The start time, followed by details such as the tested hosts and the k6 version.
 fn facts_with_start(summary: &Summary) -> Vec<Fact> {
     let mut all = Vec::new();
     if let Some(at) = summary.start_at {

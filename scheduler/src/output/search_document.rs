@@ -1,4 +1,5 @@
-//! What people read about a search for the highest load (`--find-limit`).
+//! Builds the content of the report on a search for the highest load (`--find-limit`). A search consists of trials,
+//! each of which runs the test with part of the script's load.
 
 use std::path::Path;
 
@@ -10,11 +11,11 @@ use super::limit::answer_text::{
 };
 use super::limit::chart::{Chart, Point, Scale};
 use super::marks::NOTE;
-use super::result_files::PAGE;
+use super::result_files::HTML_REPORT_FILE;
 use crate::search::{Search, Trial};
 use crate::units::{counted, duration_text, number_text};
 
-/// `directory`: where the page will be. The trials' pages are below it.
+/// `directory`: where the HTML report will be written. The trials' own reports are in its subdirectories.
 pub fn document(search: &Search, directory: &Path) -> Document {
     let latency = chart(
         search,
@@ -30,7 +31,7 @@ pub fn document(search: &Search, directory: &Path) -> Document {
         "Failed requests and dropped iterations, in %",
         Scale::Linear,
         |percent| format!("{}%", number_text((10.0 * percent).round() / 10.0)),
-        |trial| Some(100.0 * (trial.measured.failed.requests + trial.measured.left_out_share)),
+        percent_failed_or_dropped,
     );
     Document {
         name: search.test_name.clone(),
@@ -48,6 +49,13 @@ pub fn document(search: &Search, directory: &Path) -> Document {
     }
 }
 
+fn percent_failed_or_dropped(trial: &Trial) -> Option<f64> {
+    let failed_share = trial.measured.failed.requests;
+    let dropped_share = trial.measured.left_out_share;
+    Some(100.0 * (failed_share + dropped_share))
+}
+
+/// The kind of answer, which determines its colour and its symbol.
 fn mood(search: &Search) -> Mood {
     if search.ending.is_none() {
         return Mood::Unfinished;
@@ -75,6 +83,7 @@ fn lines(search: &Search) -> Vec<Line> {
     lines
 }
 
+/// The key numbers of the search, as far as they are known.
 fn figures(search: &Search) -> Vec<Figure> {
     let answer = search.answer();
     let load = |load| load_text(search.unit, load);
@@ -113,10 +122,13 @@ fn trials(search: &Search, directory: &Path) -> Table {
     }
     let columns =
         ["part of the load", search.unit.name(), "measured requests/s", "median", "p(95)"];
-    Table::new("Trials", &columns, rows).with_short(usize::MAX)
+    Table::new("Trials", &columns, rows).with_rows_in_log(usize::MAX)
 }
 
-/// `value`: the height of a trial's point. None if the trial has no such value.
+/// A chart with a point for each trial, and the load on the x axis.
+///
+/// - `label`: formats a value on the y axis.
+/// - `value`: a trial's value on the y axis, if it has one.
 fn chart(
     search: &Search,
     directory: &Path,
@@ -147,6 +159,7 @@ fn chart(
         scale,
         label,
         points,
+        // The maximum load is between these two, so the chart shades this range.
         gap: bounds.map(|(holds, fails)| (holds.load, fails.load)),
     }
 }
@@ -154,5 +167,5 @@ fn chart(
 /// The path of a trial's page, relative to the search's page.
 fn page_of_trial(trial: &Trial, directory: &Path) -> Option<String> {
     let folder = trial.directory.as_ref()?.strip_prefix(directory).ok()?;
-    Some(folder.join(PAGE).display().to_string())
+    Some(folder.join(HTML_REPORT_FILE).display().to_string())
 }

@@ -1,4 +1,5 @@
-//! The tables about a run.
+//! The tables in a run's report. The HTML report shows all rows. The log and the Markdown summary show only as many as
+//! `with_rows_in_log` sets, and none by default.
 
 use std::cmp::Reverse;
 use std::ops::Range;
@@ -17,7 +18,7 @@ const SHOWN_RUNNERS: usize = 20;
 const TREND_STATISTICS: [&str; 8] =
     ["avg", "min", "med", "p(90)", "p(95)", "p(99)", "p(99.9)", "max"];
 
-/// How many checks the log and the Markdown show. The same holds for the other lists.
+// How many rows of these tables the log and the Markdown summary show.
 const MOST_CHECKS: usize = 8;
 const MOST_REQUESTS: usize = 3;
 const MOST_FAILURES: usize = 5;
@@ -40,7 +41,7 @@ pub fn all_others(summary: &Summary) -> impl Iterator<Item = Table> {
     tables.into_iter()
 }
 
-/// The runners of each script or cluster. Empty if there is only one.
+/// A row for each script or cluster. `groups` is empty if the test has only one.
 fn groups(title: &str, groups: &[Group]) -> Table {
     let mut rows = Vec::new();
     for Group { name, started, merged } in groups {
@@ -57,7 +58,7 @@ fn groups(title: &str, groups: &[Group]) -> Table {
         rows.push(Row::new("", cells));
     }
     let columns = ["runners", "requests", "failed", "median", "p(95)", "iterations"];
-    Table::new(title, &columns, rows).with_short(usize::MAX)
+    Table::new(title, &columns, rows).with_rows_in_log(usize::MAX)
 }
 
 /// The requests by name, such as `GET /orders`.
@@ -73,9 +74,9 @@ fn requests(summary: &Summary) -> Table {
         rows.push(Row::new("", cells));
     }
     let columns = ["count", "failed", "median", "p(95)", "p(99)"];
-    // With one request name, the key numbers say it all.
-    let short = if rows.len() > 1 { MOST_REQUESTS } else { 0 };
-    Table::new("Requests, slowest first", &columns, rows).with_short(short)
+    // With only one request name, the table would repeat the totals.
+    let rows_in_log = if rows.len() > 1 { MOST_REQUESTS } else { 0 };
+    Table::new("Requests, slowest first", &columns, rows).with_rows_in_log(rows_in_log)
 }
 
 /// Formats a value with the function `write`. Empty if the value is unknown.
@@ -91,7 +92,7 @@ fn failures(summary: &Summary) -> Table {
     for (reason, count) in summary.merged.live_figures.failures() {
         rows.push(Row::new(FAILED, vec![reason.clone(), count.to_string()]));
     }
-    Table::new("Why requests failed", &["times"], rows).with_short(MOST_FAILURES)
+    Table::new("Why requests failed", &["times"], rows).with_rows_in_log(MOST_FAILURES)
 }
 
 pub fn comparison(summary: &Summary) -> Table {
@@ -111,7 +112,7 @@ pub fn comparison(summary: &Summary) -> Table {
         rows.push(Row::new(difference_mark(difference), cells));
     }
     let columns = ["now", "before", "earlier range", "change"];
-    Table::new("Compared with earlier runs", &columns, rows).with_short(usize::MAX)
+    Table::new("Compared with earlier runs", &columns, rows).with_rows_in_log(usize::MAX)
 }
 
 /// The thresholds. Failed ones come first, in the order in which they were missed.
@@ -119,12 +120,13 @@ pub fn thresholds(summary: &Summary) -> Table {
     let mut thresholds = Vec::new();
     for threshold in &summary.thresholds {
         let timeline = &summary.merged_for(threshold).live_figures.timeline;
+        // `limit` is `None` if the threshold's metric is not recorded over time.
         let missed = limit(threshold).and_then(|limit| limit.longest_miss(timeline));
         thresholds.push((threshold, missed));
     }
     thresholds.sort_by_key(|(threshold, missed)| {
-        // `false` comes before `true`.
         let missed_from = missed.as_ref().map_or(usize::MAX, |time| time.start);
+        // `false` sorts before `true`, so failed thresholds come first.
         (!threshold.has_failed(), missed_from)
     });
 
@@ -132,6 +134,7 @@ pub fn thresholds(summary: &Summary) -> Table {
     for (threshold, missed) in thresholds {
         let measured = measured_text(summary, threshold);
         let mut value = measured.value;
+        // A merged percentile is an estimate. Show its bounds if the exact value could change the verdict.
         if let Some(bounds) = measured.bounds
             && threshold.is_close_to_limit()
         {
@@ -145,10 +148,10 @@ pub fn thresholds(summary: &Summary) -> Table {
     }
     // If there are several scripts, each threshold is evaluated over the runners of one of them.
     let heading = if summary.scripts.is_empty() { "all runners" } else { "measured" };
-    Table::new("Thresholds", &[heading, ""], rows).with_short(usize::MAX)
+    Table::new("Thresholds", &[heading, ""], rows).with_rows_in_log(usize::MAX)
 }
 
-/// When or where a threshold was missed, such as `missed from 20s to 34s`. Empty if its value needs no more words.
+/// When or where a threshold was missed, such as `missed from 20s to 34s`. Empty if there is nothing to add.
 fn missed_text(summary: &Summary, threshold: &Threshold, missed: Option<Range<usize>>) -> String {
     let failing = threshold.failing_runners;
     let merged = summary.merged_for(threshold);
@@ -171,11 +174,11 @@ fn missed_text(summary: &Summary, threshold: &Threshold, missed: Option<Range<us
 fn checks_table(summary: &Summary) -> Table {
     let mut checks = checks(&summary.merged.root_group);
     checks.sort_by_key(|check| Reverse(check.fails));
-    // A threshold on checks sets how many may fail.
+    // Failed checks are not marked as a problem if the script has a threshold on `checks`, and it passed.
     let mut thresholds = summary.thresholds.iter();
-    let has_failed =
+    let has_threshold_failed =
         thresholds.any(|threshold| threshold.metric == "checks" && threshold.has_failed());
-    let may_fail = summary.has_threshold_on("checks") && !has_failed;
+    let are_failures_tolerated = summary.has_threshold_on("checks") && !has_threshold_failed;
     let has_failed_check = checks.iter().any(|check| check.fails > 0);
     let mut rows = Vec::new();
     for check in checks {
@@ -189,16 +192,16 @@ fn checks_table(summary: &Summary) -> Table {
         ];
         let mark = if check.fails == 0 {
             PASSED
-        } else if may_fail {
+        } else if are_failures_tolerated {
             ""
         } else {
             FAILED
         };
         rows.push(Row::new(mark, cells));
     }
-    let short = if has_failed_check { MOST_CHECKS } else { 0 };
+    let rows_in_log = if has_failed_check { MOST_CHECKS } else { 0 };
     let columns = ["succeeded", "failed", "of"];
-    Table::new("Checks", &columns, rows).with_short(short)
+    Table::new("Checks", &columns, rows).with_rows_in_log(rows_in_log)
 }
 
 /// The table of runners. Those with a problem come first, and all of them are shown. The rest are sorted by latency,
@@ -206,7 +209,7 @@ fn checks_table(summary: &Summary) -> Table {
 fn runners(summary: &Summary) -> Table {
     let mut runners = Vec::from_iter(&summary.runners);
     runners.sort_by(|one, other| latency(other).total_cmp(&latency(one)));
-    // `false` comes before `true`. Otherwise, the runners keep their order.
+    // Move those with a problem to the front. The sort is stable, so both groups stay sorted by latency.
     runners.sort_by_key(|runner| !runner.has_problem);
 
     let with_problem = runners.iter().filter(|runner| runner.has_problem).count();

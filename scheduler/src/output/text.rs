@@ -36,7 +36,7 @@ pub fn render(summary: &Summary) -> String {
 fn write_all(text: &mut String, summary: &Summary) -> fmt::Result {
     let document = document(summary);
     if summary.shows_k6 {
-        // k6 already printed the others.
+        // k6 printed its own summary, as with a single local runner. It lacks only the comparison with earlier runs.
         write_table(text, &tables::comparison(summary))?;
     } else if summary.has_results() {
         for part in &document.parts {
@@ -53,6 +53,7 @@ fn write_all(text: &mut String, summary: &Summary) -> fmt::Result {
     write_end(text, summary, &document)
 }
 
+/// Writes what was observed of the system under test.
 fn write_target(text: &mut String, lines: &[String]) -> fmt::Result {
     if !lines.is_empty() {
         writeln!(text, "\n  █ {}\n", TARGET_TITLE.to_uppercase())?;
@@ -65,6 +66,7 @@ fn write_target(text: &mut String, lines: &[String]) -> fmt::Result {
 
 /// Writes what is known about the runners, then the verdict, because people read the end of a log first.
 fn write_end(text: &mut String, summary: &Summary, document: &Document) -> fmt::Result {
+    // Problems and notes have a mark such as ✗. The line about the runners has none.
     let (about_runners, marked): (Vec<_>, Vec<_>) =
         document.lines.iter().partition(|line| line.mark.is_empty());
     if !summary.shows_k6 {
@@ -86,7 +88,7 @@ fn write_end(text: &mut String, summary: &Summary, document: &Document) -> fmt::
     writeln!(text, "  {} {}", document.mood.symbol(), document.verdict)
 }
 
-/// Writes a line such as `hosts: shop; k6: 2.2.0`. The rest is only in the files, because its lines are long.
+/// Writes a line such as `hosts: shop; k6: 2.2.0`. The other details are too long, and appear only in the files.
 fn write_tested(text: &mut String, summary: &Summary) -> fmt::Result {
     let mut facts = Vec::new();
     for Fact { name, text, .. } in short_facts(&summary.tested) {
@@ -100,17 +102,15 @@ fn write_tested(text: &mut String, summary: &Summary) -> fmt::Result {
 
 /// Writes the first rows of a table, or nothing if there are none.
 fn write_table(text: &mut String, table: &Table) -> fmt::Result {
-    let shown = table.short.min(table.rows.len());
+    let shown = table.rows_in_log.min(table.rows.len());
     if shown == 0 {
         return Ok(());
     }
-    let heading = Row::new(
-        "",
-        [""].iter()
-            .chain(&table.columns)
-            .map(|text| (*text).to_owned())
-            .collect(),
-    );
+    // The first column, with the names, has no heading.
+    let mut heading = Row::new("", vec![String::new()]);
+    for column in &table.columns {
+        heading.cells.push((*column).to_owned());
+    }
     let rows = &table.rows[..shown];
     let mut widths = vec![0; heading.cells.len()];
     for row in rows.iter().chain([&heading]) {
@@ -138,6 +138,7 @@ fn write_row(text: &mut String, row: &Row, widths: &[usize]) -> fmt::Result {
         if column > 0 {
             line += &format!("  {cell:>width$}");
         } else if cell.chars().count() > *width {
+            // The name is too long for its column, so the other cells go on the next line.
             line += &format!("{cell}\n      {:width$}", "");
         } else {
             line += &format!("{cell:width$}");
@@ -146,7 +147,7 @@ fn write_row(text: &mut String, row: &Row, widths: &[usize]) -> fmt::Result {
     writeln!(text, "{}", line.trim_end())
 }
 
-/// Writes what k6 shows in its summary, and the numbers that k6 does not know.
+/// Writes what k6 shows in its summary, followed by the key numbers that k6 does not have.
 fn write_totals(text: &mut String, summary: &Summary, figures: &[Figure]) -> fmt::Result {
     writeln!(text, "\n  █ TOTAL RESULTS\n")?;
     write_checks(text, summary)?;
@@ -194,6 +195,7 @@ fn write_metrics(text: &mut String, summary: &Summary) -> fmt::Result {
                 let range = format!("min={} max={}", value("min"), value("max"));
                 write_total(text, name, &value("value"), &range)?;
             }
+            // Trends have a table of their own.
             Kind::Trend => {}
         }
     }

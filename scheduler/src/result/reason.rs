@@ -50,7 +50,11 @@ impl ExitReason {
     /// Returns the worse of two reasons. If they are equally bad, it is `self`.
     #[must_use]
     pub fn or_worse(self, other: Self) -> Self {
-        if other.severity() > self.severity() { other } else { self }
+        if other.is_worse_than(self) { other } else { self }
+    }
+
+    pub fn is_worse_than(self, other: Self) -> bool {
+        self.severity() > other.severity()
     }
 
     /// How bad a reason is: 0 for the best.

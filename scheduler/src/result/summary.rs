@@ -1,4 +1,4 @@
-//! How a test stage went, or how it is going.
+//! Evaluates a test stage (a warm-up or the main test), and collects everything that the reports show about it.
 
 use std::ops::Range;
 
@@ -44,7 +44,7 @@ pub struct Summary {
     /// How many runners started.
     pub started: usize,
     pub runners: Vec<RunnerRow>,
-    /// What the runners of each cluster measured. Empty if all are in one, and before the end.
+    /// What the runners of each cluster measured. Empty if there is only one cluster, or the stage is still running.
     pub clusters: Vec<Group>,
     /// What the runners of each script measured. Empty if all have the same one.
     pub scripts: Vec<Group>,
@@ -61,7 +61,7 @@ pub struct Summary {
     /// The runners that started, but ended without reporting a result, for instance when killed.
     pub unfinished: Vec<UnfinishedRunner>,
     pub thresholds: Vec<Threshold>,
-    /// How many iterations the script plans, and how many completed. None if it plans no number of them.
+    /// How many iterations the script plans, and how many completed. None if the script plans no fixed number.
     pub made_load: Option<MadeLoad>,
     /// How many iterations ended with an exception. None if no runner counted them.
     pub iterations_that_threw: Option<u64>,
@@ -89,7 +89,7 @@ pub struct StageProblem {
     pub error: String,
     /// Whether the runners already knew when to start.
     pub had_start_time: bool,
-    /// Whether [`Summary::findings`] say the same in more detail. People then do not see the error.
+    /// Whether [`Summary::findings`] say the same in more detail. Reports for people then omit the error.
     pub is_explained_by_runners: bool,
 }
 
@@ -99,7 +99,7 @@ impl Summary {
         thresholds.any(|threshold| threshold.metric == metric)
     }
 
-    /// From the start of the test to its end, or as far as it has come, in Unix time. `None` if no runner started.
+    /// The time that the test has covered so far, in Unix seconds. `None` if no runner started.
     pub fn time_of_test(&self) -> Option<Range<i64>> {
         if self.started == 0 {
             return None;
@@ -124,7 +124,7 @@ impl Summary {
         count_complete_results(&self.merged, &self.unfinished)
     }
 
-    /// What the runners measured to which a threshold applies.
+    /// The metrics that a threshold applies to: those of its own script if it has one, otherwise those of all runners.
     pub fn merged_for(&self, threshold: &Threshold) -> &MergedResult {
         let mut scripts = self.scripts.iter();
         let script = scripts.find(|script| Some(&script.name) == threshold.script.as_ref());
@@ -155,7 +155,9 @@ impl Summary {
 
     /// The line of a finding, with the names of all runners that it applies to.
     pub fn line_of(&self, finding: &Finding) -> String {
-        lines_of(&self.findings, |other| other.text == finding.text).swap_remove(0)
+        // Findings with the same text are merged into one line.
+        let mut lines = lines_of(&self.findings, |other| other.text == finding.text);
+        lines.remove(0)
     }
 
     /// Whether a threshold failed the run: over all runners, or by ending one of them (abortOnFail).
@@ -163,7 +165,7 @@ impl Summary {
         if self.reason != ExitReason::ThresholdFailed {
             return false;
         }
-        // `--min-load` and `--baseline-fail` fail a run for the same reason, so look for a failed threshold.
+        // `--min-load` and `--baseline-fail` set this reason too, so check that it really was a threshold.
         let has_failed_over_all = self.thresholds.iter().any(Threshold::has_failed);
         // A finding has this reason if a threshold ended a runner, or could not be evaluated.
         let has_finding_about_threshold = self
@@ -191,7 +193,7 @@ pub struct Context<'a> {
 
 /// Evaluates a stage after `tminus` stopped following its runners.
 ///
-/// The user may demand more than the script's thresholds, with `--threshold`, `--min-load` and `--baseline-fail`.
+/// This includes the user's *demands*: the requirements set with `--threshold`, `--min-load` and `--baseline-fail`.
 pub fn judge(outcome: &Outcome, assessment: Assessment, context: &Context) -> Summary {
     let mut thresholds = judge_scripts(outcome, &assessment, context.thresholds);
     let mut reason = reason_without_demands(outcome, &assessment.findings, &thresholds);
@@ -214,10 +216,9 @@ pub fn judge(outcome: &Outcome, assessment: Assessment, context: &Context) -> Su
     let mut findings = assessment.findings;
     findings.extend(demands.findings);
 
-    // With `local`, which shows no stages, the runners are on the user's machine.
-    if outcome.shows_stage
-        && let Some(address) = unreachable_localhost(&assessment.merged.live_figures)
-    {
+    // With `tminus local`, localhost is a valid target. Only that command hides the name of the stage.
+    let is_local_run = !outcome.shows_stage;
+    if !is_local_run && let Some(address) = unreachable_localhost(&assessment.merged.live_figures) {
         findings.push(Finding::note(format!(
             "all requests to {address} failed: in a cluster, that is the runner's own pod. Set the target's address in the \
              script, or with -e if the script reads it from a variable"
@@ -257,12 +258,14 @@ fn judge_scripts(
     added: &[AddedThreshold],
 ) -> Vec<Threshold> {
     if outcome.scripts.is_empty() {
+        // All runners have the same script.
         return judge_thresholds(&Vec::from_iter(&assessment.results));
     }
     let mut thresholds = Vec::new();
     for Script { name, .. } in &outcome.scripts {
         for threshold in judge_thresholds(&assessment.results_of_script(name)) {
-            // Agents report the thresholds of `--threshold` like those of their script.
+            // Agents also report the thresholds from `--threshold`. Skip them here: `judge_demands` evaluates them over
+            // the runners of all scripts.
             let is_added = added.iter().any(|added| threshold.is_same(added));
             if !is_added {
                 thresholds.push(Threshold { script: Some(name.clone()), ..threshold });
@@ -275,7 +278,7 @@ fn judge_scripts(
 /// What the user demands in addition to the script's thresholds, and what was measured.
 #[derive(Default)]
 struct Demands {
-    /// From earlier runs. With `--baseline-fail`, a difference can fail the run.
+    /// The comparison with earlier runs. With `--baseline-fail`, a difference can fail the run.
     differences: Vec<Difference>,
     /// The completed iterations, and how many `--min-load` requires.
     made_load: Option<MadeLoad>,
@@ -294,7 +297,9 @@ impl Demands {
     }
 }
 
-/// `judged_thresholds`: those that the runners reported.
+/// Evaluates `--baseline-fail`, `--min-load` and `--threshold`.
+///
+/// `judged_thresholds`: the thresholds that the runners reported, which are already evaluated.
 fn judge_demands(
     outcome: &Outcome,
     assessment: &Assessment,
@@ -307,9 +312,9 @@ fn judge_demands(
     if context.baselines.is_empty() && context.allowed_change.is_some() {
         demands.findings.push(Finding::note(NO_EARLIER_RUN));
     }
-    // Fewer runners make fewer requests, which says nothing about the target.
-    let are_all_there = count_complete_results(merged, unfinished) >= outcome.wanted;
-    let allowed_change = if are_all_there { context.allowed_change } else { None };
+    // Ignore `--baseline-fail` if results are missing: fewer runners send fewer requests, however fast the target is.
+    let has_all_results = count_complete_results(merged, unfinished) >= outcome.wanted;
+    let allowed_change = if has_all_results { context.allowed_change } else { None };
     let compared = compare(&outcome.stage, merged, &context.baselines, allowed_change);
     demands.differences = compared.differences;
     demands.findings.extend(compared.findings);
@@ -324,13 +329,14 @@ fn judge_demands(
 
     for added in context.thresholds {
         // Agents since 0.4 add the thresholds of `--threshold` to those of the script, and report them together.
-        let is_judged = judged_thresholds
-            .iter()
-            .any(|threshold| threshold.script.is_none() && threshold.is_same(added));
+        let is_judged = judged_thresholds.iter().any(|threshold| {
+            let applies_to_all_runners = threshold.script.is_none();
+            applies_to_all_runners && threshold.is_same(added)
+        });
         if is_judged {
             continue;
         }
-        // Older agents do not know this threshold. It can still be evaluated if they reported its metric.
+        // The agents are older, or there are several scripts. Evaluate the threshold here, if its metric was reported.
         match judge_threshold(&Vec::from_iter(results), &added.metric, &added.expression) {
             Some(threshold) => demands.thresholds.push(threshold),
             None => demands.findings.push(not_judged(added)),
@@ -355,7 +361,7 @@ fn not_judged(AddedThreshold { metric, expression }: &AddedThreshold) -> Finding
 /// `reason`: the reason for the exit code so far.
 fn unjudged_demands(reason: ExitReason, context: &Context) -> Vec<Finding> {
     let mut findings = Vec::new();
-    // The next run will lack an earlier one as well, so always say this.
+    // Mention a missing baseline even if this run failed, because the next run will have the same problem.
     if context.baselines.is_empty() && context.allowed_change.is_some() {
         findings.push(Finding::note(NO_EARLIER_RUN));
     }
@@ -396,7 +402,7 @@ fn reason_without_demands(
     if let [only_runner] = &outcome.runners[..]
         && let Status::Ended(end) = &only_runner.status
     {
-        // The test ended like its only runner, which may have failed before it started.
+        // With a single runner, use its exit code, even if it failed before the start.
         reason = reason.or_worse(ExitReason::of_runner(end.code));
     }
     // If the run was aborted because of one runner, the others did not complete their load.
@@ -409,6 +415,7 @@ fn reason_without_demands(
 
 fn stage_problem(outcome: &Outcome, findings: &[Finding]) -> Option<StageProblem> {
     let error = outcome.error.as_ref()?;
+    // These errors say only that too few runners are left or can become ready, not why.
     let says_only_that_runners_failed = matches!(error, Error::Impossible | Error::Stuck);
     let has_problems = findings.iter().any(Finding::is_problem);
     Some(StageProblem {

@@ -5,8 +5,8 @@ use protocol::{ExitMeaning, Kind, RunnerName, Shortage};
 use super::failures::{FailedShares, Failure};
 use crate::result::{MeasuredByRunner, RunnerRow, Summary, TargetActivity, Threshold};
 
-/// If k6 uses a larger share of a machine's CPU time than this, it may be the reason why no CPU is idle.
-const MUCH_CPU: f64 = 0.4;
+/// If k6 uses more than this share of the CPU time, a CPU shortage is blamed on the load, not on other programs.
+const HIGH_CPU_SHARE: f64 = 0.4;
 
 /// What all runners of a trial measured together.
 #[derive(Debug, Clone, Default, PartialEq)]
@@ -30,13 +30,13 @@ pub struct Measurements {
     pub failed_test: Option<Failure>,
     /// The share of iterations that k6 dropped because no VU was free.
     pub left_out_share: f64,
-    /// What the runners lacked because of their load.
+    /// A resource, such as CPU or memory, that the runners ran short of because of their own load.
     pub shortage: Option<Shortage>,
     /// Whether other programs kept the runners' CPUs busy. Latencies may then be too high.
     pub had_busy_neighbours: bool,
     /// The first runner whose load was missing. `None` if all runners generated theirs.
     pub missing_runner: Option<MissingRunner>,
-    /// What the target lacked at the same time. Empty without `--observe`.
+    /// The resources that the target ran short of. Empty without `--observe`.
     pub target_shortages: Vec<TargetShortage>,
 }
 
@@ -57,29 +57,31 @@ pub enum MissingRunner {
 }
 
 impl Measurements {
-    /// `planned_seconds`: for how long k6 should start iterations. `None` if unknown.
+    /// `planned_seconds`: the test's planned duration, without k6's `gracefulStop`. `None` if unknown.
     pub fn of(summary: &Summary, planned_seconds: Option<f64>) -> Self {
         let value = |metric: &str, statistic: &str| summary.merged.value(metric, statistic);
         let iterations = value("iterations", "count").unwrap_or_default();
         let checks = value("checks", "count").unwrap_or_default();
         let failed_checks = value("checks", "fails").unwrap_or_default();
         let exceptions = summary.iterations_that_threw.unwrap_or_default() as f64;
-        let left_out = value("dropped_iterations", "count").unwrap_or_default();
+        let dropped = value("dropped_iterations", "count").unwrap_or_default();
         let (requests, failed_requests) = requests_during_load(summary);
-        // `http_reqs` includes the requests of setup(), and `requests` includes gRPC requests.
+        // Neither count is enough on its own: `requests` includes gRPC, and `http_reqs` includes requests in setup().
         let has_requests = requests > 0.0 && value("http_reqs", "count").unwrap_or_default() > 0.0;
         let count = if has_requests { requests } else { iterations };
         let trend = if has_requests { "http_req_duration" } else { "iteration_duration" };
         let mut seconds = summary.merged.load_seconds;
         if let Some(planned) = planned_seconds {
-            // If a request hangs, k6 waits for it long after the test. `max(1.0)` prevents a division by 0.
+            // Do not count the time that k6 waited for hanging requests after the test, which would lower the rate.
+            // `max(1.0)` prevents a division by 0.
             seconds = seconds.min(planned.max(1.0));
         }
         let (due_to_load, due_to_others) = shortages(summary);
-        let plans = measured_by_runners(summary).filter_map(|measured| measured.planned_iterations);
+        let planned_by_runner =
+            measured_by_runners(summary).filter_map(|measured| measured.planned_iterations);
         Self {
             iterations,
-            planned_iterations: plans.reduce(f64::max),
+            planned_iterations: planned_by_runner.reduce(f64::max),
             rate: count / seconds,
             has_requests,
             // `max(1.0)` prevents a division by 0.
@@ -92,7 +94,7 @@ impl Measurements {
             median: value(trend, "med"),
             p95: value(trend, "p(95)"),
             failed_test: failed_test(summary),
-            left_out_share: left_out / (iterations + left_out).max(1.0),
+            left_out_share: dropped / (iterations + dropped).max(1.0),
             had_busy_neighbours: !due_to_others.is_empty(),
             shortage: due_to_load.first().copied(),
             missing_runner: first_missing_runner(summary),
@@ -133,7 +135,7 @@ fn measured_by_runners(summary: &Summary) -> impl Iterator<Item = &MeasuredByRun
         .filter_map(|runner| runner.measured.as_ref())
 }
 
-/// What the runners lacked: first because of their load, then because of other programs.
+/// The runners' shortages as two lists: those caused by their own load, and those caused by other programs.
 fn shortages(summary: &Summary) -> (Vec<Shortage>, Vec<Shortage>) {
     let mut due_to_load = Vec::new();
     let mut due_to_others = Vec::new();
@@ -160,6 +162,7 @@ fn requests_during_load(summary: &Summary) -> (f64, f64) {
     if intervals.is_empty() {
         // Agents of 0.4 may send no figures over time.
         let all = summary.merged.value("http_reqs", "count");
+        // A Rate's `passes` are its true samples, which here are the failed requests.
         let failed = summary.merged.value("http_req_failed", "passes");
         return (all.unwrap_or_default(), failed.unwrap_or_default());
     }
@@ -205,10 +208,10 @@ fn is_k6_busy(summary: &Summary) -> bool {
         // If a runner does not know how much CPU its k6 used, k6 may have used all of it.
         sum += measured.cpu_use.unwrap_or(1.0);
     }
-    sum > MUCH_CPU
+    sum > HIGH_CPU_SHARE
 }
 
-/// The first runner that was killed or lost. If there is none, returns whether some runners never started.
+/// The first runner that was killed or lost. If there is none, `NotStarted` if some runners never started.
 fn first_missing_runner(summary: &Summary) -> Option<MissingRunner> {
     if let Some(lost) = summary.runners.iter().find(|row| is_lost(row)) {
         return Some(MissingRunner::Lost {

@@ -12,8 +12,18 @@ use super::target_charts::{marks, query_charts, usage_chart};
 use crate::result::{MergedResult, State, Summary, TargetActivity};
 use crate::units::{duration_text, number_text};
 
-/// How much of the last interval may be missing.
-const TOLERANCE: f64 = 0.1;
+/// The last interval still counts as complete if the test ended at most this share of an interval too early.
+const INTERVAL_TOLERANCE: f64 = 0.1;
+
+/// Whether and how a chart draws a threshold.
+enum Placement {
+    /// The threshold belongs in another chart, if any.
+    Elsewhere,
+    /// It is about the line with this colour.
+    WithLine(usize),
+    /// It belongs in this chart, but is about a percentile that has no line.
+    WithoutLine,
+}
 
 pub fn all_charts(summary: &Summary) -> Markup {
     let timeline = &complete_intervals(summary, &summary.merged);
@@ -39,7 +49,7 @@ fn charts_over_time(summary: &Summary, timeline: &Timeline) -> Markup {
     let load = html! { (requests(timeline)) (vus(timeline)) };
     html! {
         @if let Some(usage) = usage_chart(target, timeline) {
-            // Charts normally fill the page row by row. Columns keep the target directly below the latency.
+            // Charts normally fill the page row by row. A column keeps the target's usage right below the latency.
             div.column { (latency) (usage) }
             div.column { (load) }
             (by_script) (by_request)
@@ -51,15 +61,13 @@ fn charts_over_time(summary: &Summary, timeline: &Timeline) -> Markup {
     }
 }
 
-/// The timeline without a last interval in which the test ended: its lower number of requests would look as if the
-/// target had broken down.
-///
-/// `merged`: what the runners measured whose timeline it is.
+/// The timeline of `merged`, without its last interval if the test ended partway through it. That interval has fewer
+/// requests, which would look as if the target had broken down.
 fn complete_intervals(summary: &Summary, merged: &MergedResult) -> Timeline {
     let mut timeline = merged.live_figures.timeline.clone();
     if summary.state == State::Ended && summary.has_results() {
         let intervals = merged.load_seconds / timeline.step as f64;
-        let complete = (intervals + TOLERANCE).floor() as usize;
+        let complete = (intervals + INTERVAL_TOLERANCE).floor() as usize;
         timeline.intervals.truncate(complete.max(1));
     }
     timeline
@@ -88,13 +96,16 @@ fn latency(summary: &Summary, timeline: &Timeline, marks: Vec<Mark>) -> Markup {
     for (name, colour, percent) in percentiles {
         lines.push(line(name, colour, timeline, |interval| interval.latency.percentile(percent)));
     }
-    let limits = limit_lines(summary, None, timeline, |figure| match figure {
-        Figure::Latency { percent, request: None } => {
-            let mut shown = percentiles.iter();
-            let same = shown.find(|(_, _, shown_percent)| *shown_percent == percent);
-            Some(same.map(|(_, colour, _)| *colour))
+    let limits = limit_lines(summary, None, timeline, |figure| {
+        let Figure::Latency { percent, request: None } = figure else {
+            return Placement::Elsewhere;
+        };
+        for (_name, colour, percent_of_line) in percentiles {
+            if percent_of_line == percent {
+                return Placement::WithLine(colour);
+            }
         }
-        _ => None,
+        Placement::WithoutLine
     });
     let title = "Latency over time";
     let chart = Chart {
@@ -119,17 +130,12 @@ fn by_script(summary: &Summary, seconds_per_value: usize) -> Markup {
         requests.push(line(name, colour, timeline, |interval| {
             Some(interval.requests as f64 / seconds_per_value as f64)
         }));
-        limits_of_scripts.extend(limit_lines(
-            summary,
-            Some(name),
-            timeline,
-            |figure| match figure {
-                Figure::Latency { percent, request: None } => {
-                    Some((percent == 95.0).then_some(colour))
-                }
-                _ => None,
-            },
-        ));
+        let limits = limit_lines(summary, Some(name), timeline, |figure| match figure {
+            Figure::Latency { percent: 95.0, request: None } => Placement::WithLine(colour),
+            Figure::Latency { request: None, .. } => Placement::WithoutLine,
+            _ => Placement::Elsewhere,
+        });
+        limits_of_scripts.extend(limits);
     }
     let title = "95th percentile by script";
     let latency = Chart {
@@ -149,54 +155,54 @@ fn latency_by_request(summary: &Summary, timeline: &Timeline) -> Markup {
         return Markup::default();
     }
     let mut lines = Vec::new();
-    for (name, _) in summary
-        .merged
-        .live_figures
-        .slowest()
-        .into_iter()
-        .take(COLOURS)
-    {
-        let colour = lines.len();
+    let slowest_first = summary.merged.live_figures.slowest();
+    for (colour, (name, _metrics)) in slowest_first.into_iter().take(COLOURS).enumerate() {
         lines.push(line(name, colour, timeline, |interval| {
             let latency = interval.by_name.get(name)?;
             latency.percentile(95.0)
         }));
     }
-    let limits = limit_lines(summary, None, timeline, |figure| match figure {
-        Figure::Latency { percent: 95.0, request: Some(name) } => {
-            let line = lines.iter().find(|line| is_named(&line.name, name))?;
-            Some(Some(line.colour))
+    let limits = limit_lines(summary, None, timeline, |figure| {
+        let Figure::Latency { percent: 95.0, request: Some(name) } = figure else {
+            return Placement::Elsewhere;
+        };
+        match lines.iter().find(|line| is_named(&line.name, name)) {
+            Some(line) => Placement::WithLine(line.colour),
+            None => Placement::Elsewhere,
         }
-        _ => None,
     });
     let title = "95th percentile by request";
     let chart = Chart { limits, ..Chart::new(title, timeline.step, lines, duration_text) };
     chart.draw()
 }
 
-/// The thresholds for a chart.
+/// The horizontal lines for the thresholds that belong in a chart.
 ///
 /// - `script`: whose thresholds to show. None for those that apply to all runners.
-/// - `colour`: returns the colour of the line that a threshold is for, or `Some(None)` if the chart has no such line.
-///   None if the threshold is for another chart.
+/// - `placement`: decides from what a threshold measures whether and how this chart draws it.
 fn limit_lines(
     summary: &Summary,
     script: Option<&str>,
     timeline: &Timeline,
-    colour: impl Fn(Figure) -> Option<Option<usize>>,
+    placement: impl Fn(Figure) -> Placement,
 ) -> Vec<LimitLine> {
     let mut lines = Vec::new();
     for threshold in summary.thresholds_of(script) {
-        if let Some(limit) = limit(threshold)
-            && let Some(colour) = colour(limit.figure)
-        {
-            lines.push(LimitLine {
-                name: threshold.with_script(&threshold.expression),
-                colour,
-                value: limit.value(),
-                missed: limit.missed(timeline),
-            });
-        }
+        let Some(limit) = limit(threshold) else {
+            // No chart shows this threshold's metric.
+            continue;
+        };
+        let colour = match placement(limit.figure) {
+            Placement::Elsewhere => continue,
+            Placement::WithLine(colour) => Some(colour),
+            Placement::WithoutLine => None,
+        };
+        lines.push(LimitLine {
+            name: threshold.with_script(&threshold.expression),
+            colour,
+            value: limit.value(),
+            missed: limit.missed(timeline),
+        });
     }
     lines
 }
@@ -224,12 +230,14 @@ fn iterations(timeline: &Timeline) -> Markup {
         return Markup::default();
     }
     let seconds = timeline.step as f64;
-    let made = |interval: &Interval| Some(interval.iterations as f64 / seconds);
+    let completed = |interval: &Interval| Some(interval.iterations as f64 / seconds);
     // k6 drops an iteration if no VU is free at the planned time.
     let planned =
         |interval: &Interval| Some((interval.iterations + interval.dropped) as f64 / seconds);
-    let lines =
-        vec![line("planned", RED, timeline, planned), line("completed", BLUE, timeline, made)];
+    let lines = vec![
+        line("planned", RED, timeline, planned),
+        line("completed", BLUE, timeline, completed),
+    ];
     let title = "Iterations per second: some were dropped, because no VU was free";
     Chart::new(title, timeline.step, lines, number_text).draw()
 }

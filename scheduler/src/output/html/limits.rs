@@ -1,5 +1,4 @@
-//! Thresholds on metrics that the charts show over time. The charts also show the values of these thresholds, and when
-//! they were missed.
+//! Finds the thresholds that can be drawn in the charts over time, and the intervals in which they were missed.
 
 use std::ops::Range;
 
@@ -25,7 +24,7 @@ pub enum Figure<'a> {
     FailedShare,
 }
 
-/// None if the threshold is about anything but latency and failures, such as a check or a custom metric.
+/// Interprets a threshold for the charts. None unless it is about the latency or the failures of requests.
 pub fn limit(threshold: &Threshold) -> Option<Limit<'_>> {
     let condition = Condition::parse(&threshold.expression)?;
     let figure = if threshold.metric == "http_req_failed" {
@@ -36,8 +35,8 @@ pub fn limit(threshold: &Threshold) -> Option<Limit<'_>> {
     Some(Limit { threshold, condition, figure })
 }
 
-/// `metric`: `http_req_duration`, or `http_req_duration{name:/orders}`. None for any other metric, and for a statistic
-/// that is not known over time, such as `avg`.
+/// Recognizes a percentile of `http_req_duration` or `http_req_duration{name:/orders}`. None for any other metric, and
+/// for a statistic that is not recorded per interval, such as `avg`.
 fn latency_figure<'a>(metric: &'a str, condition: &Condition) -> Option<Figure<'a>> {
     let percent = match condition.statistic {
         "med" => 50.0,
@@ -63,7 +62,7 @@ impl Limit<'_> {
         for interval in &timeline.intervals {
             let is_met = match self.figure.measured(interval) {
                 Some(value) => self.condition.holds(value),
-                // No request could have missed it.
+                // There were no such requests in this interval.
                 None => true,
             };
             // If a threshold passes for the whole test, an occasional slow second does not count.
@@ -72,11 +71,10 @@ impl Limit<'_> {
         missed
     }
 
-    /// The longest uninterrupted time for which the threshold was missed, in seconds after the start. A single bad
-    /// second at another time says little.
+    /// The longest uninterrupted time for which the threshold was missed, in seconds after the start.
     pub fn longest_miss(&self, timeline: &Timeline) -> Option<Range<usize>> {
         let mut longest = 0..0;
-        // The interval after the last one that met the threshold.
+        // The first interval of the current streak of misses.
         let mut missed_since = 0;
         for (index, is_missed) in self.missed(timeline).into_iter().enumerate() {
             let next_index = index + 1;
@@ -103,7 +101,7 @@ impl Figure<'_> {
         match self {
             Self::Latency { percent, request: None } => interval.latency.percentile(*percent),
             Self::Latency { percent, request: Some(name) } => {
-                // k6 uses the same name for `GET /orders` and `POST /orders`.
+                // `by_name` lists `GET /orders` and `POST /orders` separately, but k6's tag `name:/orders` covers both.
                 let mut latency_of_name = LatencyHistogram::default();
                 for (full_name, latency) in &interval.by_name {
                     if is_named(full_name, name) {

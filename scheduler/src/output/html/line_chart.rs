@@ -1,4 +1,4 @@
-//! Draws metrics over time, with a line for each.
+//! Draws a line chart of metrics over time, as SVG.
 
 use std::collections::BTreeSet;
 
@@ -9,6 +9,7 @@ use crate::units::number_text;
 
 const WIDTH: f64 = 520.0;
 const HEIGHT: f64 = 260.0;
+/// The edges of the plot area within the drawing.
 const AXES: Axes = Axes { left: 60.0, right: 500.0, top: 14.0, bottom: 220.0 };
 
 /// A threshold is drawn if it is at most this many times as high as the highest value. A higher one would flatten all
@@ -18,7 +19,7 @@ const HIGHEST_DRAWN_LIMIT: f64 = 2.5;
 /// How many colours there are for the lines of a chart: the classes `.c0` to `.c5` in report.css. No chart has more
 /// lines.
 pub const COLOURS: usize = 6;
-// The numbers of some of these classes.
+// The colours that charts choose by name. For example, `BLUE` is the class `.c0`.
 pub const BLUE: usize = 0;
 pub const GREEN: usize = 1;
 pub const YELLOW: usize = 2;
@@ -49,16 +50,16 @@ pub struct Line {
 pub struct LimitLine {
     /// Such as `p(95)<500`.
     pub name: String,
-    /// The colour of the line that it is for. None if there is no such line.
+    /// The colour of the metric's line. None if the chart has no line for this percentile.
     pub colour: Option<usize>,
     pub value: f64,
-    /// For each value of the lines, whether the threshold was missed then.
+    /// For each interval on the time axis, whether the threshold was missed.
     pub missed: Vec<bool>,
 }
 
 /// A vertical line at the time of an event, such as a restart of the target.
 pub struct Mark {
-    /// After the start time.
+    /// When the event happened, in seconds after the start time.
     pub second: f64,
     /// The character at the top of the line.
     pub symbol: &'static str,
@@ -112,11 +113,11 @@ impl Chart {
             return html! {};
         }
 
-        let (inside, above): (Vec<_>, Vec<_>) = self
+        let (drawn_limits, limits_above_chart): (Vec<_>, Vec<_>) = self
             .limits
             .iter()
             .partition(|limit| limit.value <= HIGHEST_DRAWN_LIMIT * peak);
-        for limit in &inside {
+        for limit in &drawn_limits {
             peak = peak.max(limit.value);
         }
         let scale = Scale { seconds: (number_of_values * self.seconds_per_value) as f64, peak };
@@ -132,7 +133,7 @@ impl Chart {
                         }
                     }
                     (legend_of_marks(&self.marks))
-                    @for limit in &above { small { "↑ " (limit.name) " is above this chart" } }
+                    @for limit in &limits_above_chart { small { "↑ " (limit.name) " is above this chart" } }
                 }
                 svg viewBox=(format!("0 0 {WIDTH} {HEIGHT}")) role="img" {
                     // Later elements of the drawing cover earlier ones.
@@ -143,10 +144,11 @@ impl Chart {
                         }
                     }
                     @for value in ticks(peak) {
+                        // A horizontal grid line, with its label.
                         (AXES.line(scale.y(value), &(self.label)(value)))
                     }
                     (time_axis(&scale))
-                    @for limit in inside { (draw_limit(limit, &scale)) }
+                    @for limit in drawn_limits { (draw_limit(limit, &scale)) }
                     @for line in &self.lines {
                         path.{ "c" (line.colour) } d=(self.path(line, &scale)) {}
                     }
@@ -167,7 +169,7 @@ impl Chart {
                 is_after_gap = true;
                 continue;
             };
-            let (left, right) = self.ends(index, scale);
+            let (left, right) = self.x_range(index, scale);
             let y = scale.y(*value);
             let command = if is_after_gap { 'M' } else { 'L' };
             path += &format!("{command}{left:.1},{y:.1}H{right:.1}");
@@ -177,7 +179,7 @@ impl Chart {
     }
 
     /// The left and right ends of the time that a value covers.
-    fn ends(&self, index: usize, scale: &Scale) -> (f64, f64) {
+    fn x_range(&self, index: usize, scale: &Scale) -> (f64, f64) {
         let from = index * self.seconds_per_value;
         let to = from + self.seconds_per_value;
         (scale.x(from as f64), scale.x(to as f64))
@@ -189,16 +191,16 @@ impl Chart {
         limits.any(|limit| limit.missed.get(index) == Some(&true))
     }
 
-    /// The area above a part of the time axis.
+    /// A rectangle of the chart's full height that covers the time of one value.
     fn column(&self, class: &str, index: usize, scale: &Scale, content: Markup) -> Markup {
-        let (left, right) = self.ends(index, scale);
+        let (left, right) = self.x_range(index, scale);
         let Axes { top, bottom, .. } = AXES;
         html! {
             rect.(class) x=(left) y=(top) width=(right - left) height=(bottom - top) { (content) }
         }
     }
 
-    /// An invisible area above a part of the time axis. When the mouse is over it, the browser shows its title, which
+    /// An invisible column for the time of one value. When the mouse is over it, the browser shows its title, which
     /// contains the time and each line's value.
     fn values_on_hover(&self, index: usize, scale: &Scale) -> Markup {
         let time = scale.time((index * self.seconds_per_value) as f64);
@@ -245,11 +247,10 @@ fn draw_mark(mark: &Mark, scale: &Scale) -> Markup {
 
 /// Explains each symbol once.
 fn legend_of_marks(marks: &[Mark]) -> Markup {
-    let symbols = BTreeSet::from_iter(
-        marks
-            .iter()
-            .map(|mark| (mark.name, mark.symbol, mark.class)),
-    );
+    let mut symbols = BTreeSet::new();
+    for mark in marks {
+        symbols.insert((mark.name, mark.symbol, mark.class));
+    }
     html! {
         @for (name, symbol, class) in symbols { small { b.(class) { (symbol) } " " (name) } }
     }
@@ -265,11 +266,11 @@ impl Scale {
         AXES.y(value.max(0.0), self.peak)
     }
 
-    /// The time unit that suits the length of the test: the unit's seconds, and its name.
+    /// The time unit that suits the length of the test: its length in seconds, and its name.
     fn unit(&self) -> (f64, &'static str) {
-        if self.seconds < 300.0 {
+        if self.seconds < 5.0 * 60.0 {
             (1.0, "s")
-        } else if self.seconds < 18_000.0 {
+        } else if self.seconds < 5.0 * 3600.0 {
             (60.0, "min")
         } else {
             (3600.0, "h")

@@ -1,4 +1,6 @@
-//! The answer of a search in one sentence, and trial results. All formats use the same words.
+//! Puts the answer of a `--find-limit` search and the results of its trials into words, for all output formats.
+//!
+//! A trial runs the test with part of the script's load. A load *holds* if the target sustains it.
 
 use crate::search::{
     Answer, Bound, Ending, Failing, Failure, LoadUnit, MissingRunner, Search, TargetShortage,
@@ -29,6 +31,7 @@ pub fn answer_text(search: &Search) -> String {
     if search.trials.is_empty()
         && let Some(Ending::TrialFailed(_, why)) = &search.ending
     {
+        // The first trial could not run, so there is only its error to report.
         return why.clone();
     }
     let answer = search.answer();
@@ -36,6 +39,7 @@ pub fn answer_text(search: &Search) -> String {
         (Some(holds), Some(fails)) => text_of_bounds(search, &answer, holds, fails),
         (Some(holds), None) => {
             let load = load_text(search.unit, holds.load);
+            // A complete search without a failing load has reached the script's full load.
             if search.ending == Some(Ending::Complete) {
                 format!("holds {load}, the script's full load: raise it to find the limit")
             } else {
@@ -64,6 +68,7 @@ pub fn answer_text(search: &Search) -> String {
     text
 }
 
+/// The answer if one load holds and a higher one does not.
 fn text_of_bounds(search: &Search, answer: &Answer, holds: &Bound, fails: &Bound) -> String {
     let load = load_text(search.unit, holds.load);
     if let Verdict::Fails(failure) = &fails.verdict {
@@ -71,7 +76,7 @@ fn text_of_bounds(search: &Search, answer: &Answer, holds: &Bound, fails: &Bound
         let target = target_at_failing_load(search);
         return format!("holds {load}, fails at {}{target}: {why}", amount_text(fails.load));
     }
-    // The runners were too weak. The target may sustain more.
+    // The runners could not generate the higher load, so the target may sustain more.
     let mut text = format!("holds at least {load}: {}", reason_text(&fails.verdict));
     if let (Some(runners), Some(whole_load)) = (answer.runners_needed, answer.whole_load) {
         text += &format!("; {} would need about {runners} such runners", amount_text(whole_load));
@@ -84,10 +89,11 @@ fn target_at_failing_load(search: &Search) -> String {
     let Some(failed) = search.failed_trial() else {
         return String::new();
     };
-    // A load that fails is tried twice, and metrics-server may have missed one of these trials.
+    // A load that fails is tried twice. Look at both trials, because one may lack the target's CPU and memory metrics.
     for trial in &search.trials {
-        let is_same = trial.part == failed.part && matches!(trial.verdict, Verdict::Fails(_));
-        if is_same && !trial.measured.target_shortages.is_empty() {
+        let failed_at_same_load =
+            trial.part == failed.part && matches!(trial.verdict, Verdict::Fails(_));
+        if failed_at_same_load && !trial.measured.target_shortages.is_empty() {
             return target_text(trial);
         }
     }
@@ -125,7 +131,7 @@ fn early_ending_text(search: &Search) -> Option<String> {
     })
 }
 
-/// How reliable the answer is. None if there is nothing to say.
+/// A caveat about the answer, if there is one.
 pub fn note(search: &Search) -> Option<&'static str> {
     let trial = search.failed_trial()?;
     let is_doubtful =
@@ -139,18 +145,20 @@ pub fn note(search: &Search) -> Option<&'static str> {
 
 pub fn answer_mark(search: &Search) -> Mark {
     let answer = search.answer();
-    let is_worse = search
+    let is_worse_than_baseline = search
         .difference
         .as_ref()
         .is_some_and(|difference| difference.fails);
-    let has_failed = search.ending == Some(Ending::Complete) && answer.holds.is_none();
-    let is_found = match &answer.fails {
+    let no_load_holds = search.ending == Some(Ending::Complete) && answer.holds.is_none();
+    let is_conclusive = match &answer.fails {
+        // The target must have caused the failure, not the runners.
         Some(fails) => matches!(fails.verdict, Verdict::Fails(_)),
+        // No load failed.
         None => true,
     };
-    if is_worse || has_failed {
+    if is_worse_than_baseline || no_load_holds {
         Mark::Bad
-    } else if search.ending == Some(Ending::Complete) && is_found {
+    } else if search.ending == Some(Ending::Complete) && is_conclusive {
         Mark::Good
     } else {
         Mark::Unsure
@@ -224,7 +232,7 @@ pub fn load_text(unit: LoadUnit, load: f64) -> String {
     format!("{} {}", amount_text(load), unit.name())
 }
 
-/// A number with at least three digits, and commas if it is large: `23.7`, `191`, `72,000`.
+/// Rounds to one decimal below 100, and otherwise to a whole number with commas: `23.7`, `191`, `72,000`.
 pub fn amount_text(amount: f64) -> String {
     if amount < 100.0 {
         return number_text((10.0 * amount).round() / 10.0);
@@ -246,6 +254,7 @@ pub fn share_text(share: f64) -> String {
     let percent = 100.0 * share;
     let decimals = match percent {
         ..1.0 => 2,
+        // From 99.95 on, one decimal would show as `100.0`.
         ..99.95 => 1,
         _ => 0,
     };

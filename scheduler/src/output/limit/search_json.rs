@@ -1,12 +1,12 @@
-//! The search as JSON, with the result for the highest sustained load. It has the format of k6's summary, so that the
-//! same programs can read it. The maximum load and all trials are under `tminus`.
+//! A `--find-limit` search as JSON, in the format of k6's summary, so that the same programs can read it. The metrics
+//! come from the trial with the highest sustained load. The maximum load and all trials are under the key `tminus`.
 
 use serde_json::{Value, json};
 
 use super::answer_text::{answer_text, note, trial_text};
 use crate::search::{Search, Verdict};
 
-/// Replaces the name of a stage, so that a search is only compared with other searches.
+/// The stage name in a search's result. Results are compared by stage, so searches are compared only with each other.
 pub const STAGE: &str = "find-limit";
 
 pub fn render(search: &Search) -> Value {
@@ -20,19 +20,21 @@ pub fn render(search: &Search) -> Value {
             "users": trial.measured.users,
             "p(95)": trial.measured.p95,
             "failed": trial.measured.failed.requests,
+            // The share of iterations that k6 dropped.
             "leftOut": trial.measured.left_out_share,
             "holds": trial.verdict == Verdict::Holds,
             "verdict": trial_text(trial),
             "second": trial.began_after.round(),
+            // What `--observe` saw of the target, copied from the trial's own JSON result.
             "target": trial.summary["tminus"]["target"]["lines"],
             "directory": trial.directory,
         }));
     }
-    let best = search.best_trial();
+    let highest_sustained = search.best_trial();
     let no_metrics = json!({});
     json!({
-        "metrics": best.map_or(&no_metrics, |trial| &trial.summary["metrics"]),
-        "root_group": best.map(|trial| &trial.summary["root_group"]),
+        "metrics": highest_sustained.map_or(&no_metrics, |trial| &trial.summary["metrics"]),
+        "root_group": highest_sustained.map(|trial| &trial.summary["root_group"]),
         "tminus": {
             "subject": search.test_name,
             "stage": STAGE,

@@ -1,12 +1,12 @@
-//! The search as text: a table that gets a new line after each trial, and the answer in the last line.
+//! A `--find-limit` search as text: a table that gets a new line after each trial, and the answer in the last line.
 
 use super::answer_text::{
     amount_text, answer_mark, answer_text, note, share_text, target_text, trial_text,
 };
-use crate::search::{LoadUnit, Search, Verdict};
+use crate::search::{LoadUnit, Search, Trial, Verdict};
 use crate::units::duration_text;
 
-/// The line of the last trial. The table's header comes before the first one.
+/// The table row for the latest trial. For the first trial, this includes the table's header.
 pub fn trial_line(search: &Search) -> String {
     let Some((trial, earlier)) = search.trials.split_last() else {
         return String::new();
@@ -15,18 +15,17 @@ pub fn trial_line(search: &Search) -> String {
     if earlier.is_empty() {
         text += &format!("\n  {:>8}  {:>14}  {:>9}\n", "load", search.unit.name(), "p(95)");
     }
-    let rate = if search.unit == LoadUnit::Users { "" } else { "/s" };
-    let load = format!("{}{rate}", amount_text(search.load(trial)));
+    let unit_suffix = if search.unit == LoadUnit::Users { "" } else { "/s" };
+    let load = format!("{}{unit_suffix}", amount_text(search.load(trial)));
     let p95 = trial.measured.p95.map(duration_text).unwrap_or_default();
     let verdict = trial_text(trial);
-    let is_repeated = trial.verdict != Verdict::Holds
-        && earlier
-            .iter()
-            .any(|other| other.part == trial.part && trial_text(other) == verdict);
+    // A load that does not hold is tried a second time, to confirm the result.
+    let had_same_result = |other: &Trial| other.part == trial.part && trial_text(other) == verdict;
+    let is_repeated = trial.verdict != Verdict::Holds && earlier.iter().any(had_same_result);
     let twice = if is_repeated { "  (twice)" } else { "" };
-    let target = target_text(trial);
+    let target_shortages = target_text(trial);
     let share = share_text(trial.part.share());
-    text += &format!("  {share:>8}  {load:>14}  {p95:>9}   {verdict}{target}{twice}\n");
+    text += &format!("  {share:>8}  {load:>14}  {p95:>9}   {verdict}{target_shortages}{twice}\n");
     text
 }
 
