@@ -8,12 +8,13 @@ HOST := $(shell rustc --print host-tuple)
 BUILD_STATIC := RUSTFLAGS='-C target-feature=+crt-static' cargo build $(LOCKED) --target $(HOST) \
 	--package tminus-agent --package tminus-scheduler
 
-TEST_IN_CLUSTER := cargo test $(LOCKED) --package tminus-tests \
+# With --package instead of --workspace, cargo would build many dependencies a second time, with fewer features.
+TEST_IN_CLUSTER := cargo test $(LOCKED) --workspace \
 	--test kubernetes --test kubernetes_away --test kubernetes_events --test jobs --test recipes --test targets_in_cluster \
 	--test hostile_in_cluster
-TEST_IN_CLUSTERS := cargo test $(LOCKED) --package tminus-tests --test clusters
-TEST_FAULTS := cargo test $(LOCKED) --package tminus-tests --test faults
-TEST_FAULTS_IN_CLUSTERS := cargo test $(LOCKED) --package tminus-tests --test faults_in_clusters
+TEST_IN_CLUSTERS := cargo test $(LOCKED) --workspace --test clusters
+TEST_FAULTS := cargo test $(LOCKED) --workspace --test faults
+TEST_FAULTS_IN_CLUSTERS := cargo test $(LOCKED) --workspace --test faults_in_clusters
 # Runs the command that follows it in a test cluster, whose images have the static programs.
 IN_CLUSTER := TMINUS_PROGRAMS=target/$(HOST)/debug tests/cluster.sh
 # The same beside a second cluster.
@@ -70,9 +71,9 @@ test-nodes: ## Runs one load test in pods for amd64 and, emulated, for arm64, on
 	strip -o target/nodes/tminus-agent target/$(HOST)/debug/tminus-agent
 	cp "$$(CARGO_PROFILE_DEV_STRIP=symbols tools/build.sh arm64 --package tminus-agent $(LOCKED))/tminus-agent" \
 		target/nodes/tminus-agent-arm64
-	cargo test $(LOCKED) --package tminus-tests --test arm64 --no-run
+	cargo test $(LOCKED) --workspace --test arm64 --no-run
 	TMINUS_ARM64=.tools/arm64 TMINUS_PROGRAMS=target/nodes \
-		tests/cluster.sh cargo test $(LOCKED) --package tminus-tests --test arm64 --offline
+		tests/cluster.sh cargo test $(LOCKED) --workspace --test arm64 --offline
 
 .PHONY: faults
 faults: ## Runs load tests under random faults on a real Kubernetes, as root: TMINUS_ROUNDS=10, TMINUS_SEED=…
@@ -105,7 +106,7 @@ bench: build ## Measures what tminus costs k6, and on a real Kubernetes, as root
 check: ## Checks formatting, lints, and the licences and sources of the dependencies
 	cargo fmt --all --check
 	cargo clippy --workspace --all-targets $(LOCKED) -- --deny warnings
-	cargo clippy --package tminus-tests --test '*' $(LOCKED) -- --deny warnings
+	cargo clippy --workspace --test '*' $(LOCKED) -- --deny warnings
 	$$(tools/get.sh cargo-deny) $(LOCKED) check bans licenses sources
 
 .PHONY: advisories

@@ -1,6 +1,6 @@
 //! A threshold's condition, such as `p(95)<500`.
 
-use crate::Metric;
+use crate::{Metric, percent_of};
 
 /// Compares a value (first) with the condition's limit (second).
 type Compare = fn(&f64, &f64) -> bool;
@@ -69,12 +69,6 @@ pub fn has_failed(expression: &str, metric: &Metric) -> bool {
         // A Rate without samples has no value. k6 lets every threshold on it pass.
         None => false,
     }
-}
-
-/// `95` for the statistic `p(95)`. None if it is not a percentile.
-pub fn percent_of(statistic: &str) -> Option<f64> {
-    let number = statistic.strip_prefix("p(")?.strip_suffix(')')?;
-    number.trim().parse().ok()
 }
 
 #[cfg(test)]

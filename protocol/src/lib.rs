@@ -33,13 +33,13 @@ pub mod terminal_text;
 mod timeline;
 
 pub use added_threshold::AddedThreshold;
-pub use condition::{Condition, has_failed, percent_of};
+pub use condition::{Condition, has_failed};
 pub use exit::ExitMeaning;
 pub use k6_command::{Action, K6Command};
 pub use latency_histogram::LatencyHistogram;
 pub use live_figures::{LiveFigures, OTHERS};
 pub use load_part::LoadPart;
-pub use measurements::{Check, Kind, Metric, RunnerResult, checks, keep_worst_checks};
+pub use measurements::{Check, Kind, Metric, RunnerResult, checks, keep_worst_checks, percent_of};
 pub use names::{RunnerName, StageName};
 pub use plan::{LatePolicy, Plan, SharedSetup};
 pub use program::{Output, warn_if_it_lasts, warn_of_runner, warn_once};

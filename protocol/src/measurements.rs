@@ -22,9 +22,9 @@ pub use longest_load::{longest_load, planned_duration};
 pub use made_with::MadeWith;
 pub use packing::{deflate, inflate};
 pub use planned_load::{PlannedLoad, has_arrival_rate, seconds};
-pub use trend_stats::{USUAL_STATS, percentiles, quantiles};
+pub use trend_stats::{USUAL_STATS, percent_of, percentiles, quantiles};
 
-use crate::{LiveFigures, RunnerName, Shortage, percent_of};
+use crate::{LiveFigures, RunnerName, Shortage};
 
 /// A runner's result. `metrics` and `root_group` have the names and the structure of k6's `--summary-export`.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]

@@ -27,6 +27,7 @@ mod runners_line;
 mod tables;
 mod target_json;
 mod target_lines;
+mod threshold_limits;
 mod values;
 mod verdict;
 

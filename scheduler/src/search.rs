@@ -16,6 +16,7 @@ mod judge;
 mod measured;
 mod next;
 mod recovery;
+mod trial_verdict;
 
 use std::path::PathBuf;
 
@@ -27,10 +28,11 @@ use serde_json::Value;
 pub use answer::{Answer, Bound, Ending};
 pub use bounds::lightest_that_holds;
 pub use failures::{FailedShares, Failing, Failure};
-pub use judge::{Verdict, Weakness, judge_all};
+pub use judge::judge_all;
 pub use measured::{Measurements, MissingRunner, TargetShortage};
 pub use next::{Step, next_step};
 pub use recovery::RecoveryGoal;
+pub use trial_verdict::{Verdict, Weakness};
 
 use crate::result::Difference;
 use bounds::largest_that_holds;

@@ -31,6 +31,7 @@ spec:
               printf 'Content-Type: text/plain\r\n\r\nok'
               echo >/tmp/leak
               END
+              echo ok >/tmp/index.html
               chmod +x work leak
               mkfifo /tmp/leak
               httpd -p 8080 -h /tmp

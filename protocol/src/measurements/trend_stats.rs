@@ -101,3 +101,9 @@ fn rounded(value: f64) -> f64 {
     // Scientific notation with three decimals has four significant digits, as in `1.235e1`.
     format!("{value:.3e}").parse().unwrap_or(value)
 }
+
+/// `95` for the statistic `p(95)`. None if it is not a percentile.
+pub fn percent_of(statistic: &str) -> Option<f64> {
+    let number = statistic.strip_prefix("p(")?.strip_suffix(')')?;
+    number.trim().parse().ok()
+}

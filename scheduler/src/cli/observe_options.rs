@@ -11,12 +11,13 @@ const QUESTIONS: &str = "questions";
 #[derive(Debug, Clone, Args)]
 #[command(group = ArgGroup::new(QUESTIONS).multiple(true))]
 pub struct ObserveOptions {
-    /// Show the CPU, memory and restarts of the target's pods in the result, such as shop or shop/app=cart. Can be
-    /// repeated
-    #[arg(long, value_name = "NAMESPACE[/LABELS]", group = QUESTIONS)]
+    /// Show the CPU, memory and restarts of the target's pods in the result. PODS is NAMESPACE[/LABELS], such as shop
+    /// or shop/app=cart. Can be repeated
+    #[arg(long, value_name = "PODS", group = QUESTIONS)]
     pub observe: Vec<PodSelection>,
-    /// The Prometheus that knows how much the observed pods were throttled, and that answers --query
-    #[arg(long, value_name = "NAMESPACE/SERVICE:PORT", requires = QUESTIONS)]
+    /// Ask this Prometheus how much the observed pods were throttled, and for each --query. SERVICE is
+    /// NAMESPACE/SERVICE:PORT, such as monitoring/prometheus:9090
+    #[arg(long, value_name = "SERVICE", requires = QUESTIONS)]
     pub prometheus: Option<ServicePort>,
     /// Chart this Prometheus query in the HTML report. Can be repeated
     #[arg(long = "query", value_name = "PROMQL", requires = "prometheus", group = QUESTIONS)]

@@ -37,8 +37,8 @@ pub struct SetupOptions {
     /// Let the pipeline see the pods of this namespace with their CPU and memory, for `run --observe`. Can be repeated
     #[arg(long, value_name = "NAMESPACE")]
     pub observe: Vec<PodSelection>,
-    /// Let the pipeline query this Prometheus, for `run --prometheus`
-    #[arg(long, value_name = "NAMESPACE/SERVICE:PORT")]
+    /// Let the pipeline query this Prometheus, such as monitoring/prometheus:9090, for `run --prometheus`
+    #[arg(long, value_name = "SERVICE")]
     pub prometheus: Option<ServicePort>,
     /// Set up permissions only: add no PodSecurity label, quotas or NetworkPolicy to the namespace
     #[arg(long, conflicts_with_all = ["pod_security", "runner_limits", "egress"])]

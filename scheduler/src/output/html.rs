@@ -3,7 +3,6 @@
 pub mod charts;
 mod frame;
 pub mod history_page;
-pub mod limits;
 mod line_chart;
 mod points;
 mod target_charts;

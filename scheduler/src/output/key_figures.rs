@@ -47,7 +47,7 @@ pub fn figures(summary: &Summary) -> Vec<Figure> {
         let percent = (100.0 * load.made_share()).floor();
         let misses_min_load = load.is_too_small();
         figures.push(Figure {
-            name: "Planned iterations made",
+            name: "Iterations completed",
             text: format!("{percent}% of {}", number_text(load.planned)),
             has_failed: misses_min_load,
             is_in_k6: false,

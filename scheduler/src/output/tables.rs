@@ -7,8 +7,8 @@ use std::ops::Range;
 use protocol::{Kind, checks};
 
 use super::document::{Row, Table};
-use super::html::limits::limit;
 use super::marks::{FAILED, PASSED, difference_mark, threshold_mark};
+use super::threshold_limits::limit;
 use super::values::{comparison_text, measured_text, missing_runners_text};
 use crate::result::{Group, RunnerRow, Summary, Threshold};
 use crate::units::{duration_text, number_text};

@@ -5,7 +5,7 @@
 
 use std::ops::Range;
 
-use super::html::limits::{Figure, Limit, limit};
+use super::threshold_limits::{Figure, Limit, limit};
 use crate::observe::{EventKind, Reading};
 use crate::result::{Event, Query, SAME_MOMENT_SECONDS, Summary, Workload};
 use crate::units::{counted, duration_text, number_text};

@@ -1,40 +1,14 @@
 //! Decides what a trial shows about the target. A *trial* is one of the tests that `--find-limit` runs, each with part
 //! of the script's load.
 
-use protocol::Shortage;
-
 use super::bounds::lightest_that_holds;
 use super::failures::usual_failures;
-use super::{FailedShares, Failure, Measurements, MissingRunner, Trial};
+use super::{FailedShares, Failure, Measurements, Trial, Verdict, Weakness};
 
 /// A load counts as generated if k6 dropped at most this share of its iterations.
 const MAX_DROPPED_SHARE: f64 = 0.001;
 /// Responses count as slow if they take this many times longer than under a light load.
 const SLOW_FACTOR: f64 = 1.5;
-
-/// What a trial shows about its load.
-#[derive(Debug, Clone, PartialEq)]
-pub enum Verdict {
-    /// The target sustains the load.
-    Holds,
-    /// The target was too slow, or responded with errors.
-    Fails(Failure),
-    /// The runners could not generate or measure this load. That says nothing about the target.
-    RunnersTooWeak(Weakness),
-    /// The trial used such a small part of the script's load that no VU had anything to do.
-    NoLoad,
-}
-
-/// What the runners lacked.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Weakness {
-    /// A runner was short of a resource, such as CPU time or memory.
-    Shortage(Shortage),
-    /// A runner was lost, or never started.
-    Loss(MissingRunner),
-    /// The script has too few VUs: all of them were active, although the target was fast.
-    Vus,
-}
 
 /// Sets the verdicts of all trials. A new trial can change earlier verdicts, because it may reveal how fast the target
 /// can be, and what fails under any load.
@@ -125,7 +99,10 @@ fn has_latency_risen(now: Option<f64>, before: Option<f64>) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use protocol::Shortage;
+
     use super::*;
+    use crate::search::MissingRunner;
     use crate::search::failures::Failing;
 
     #[test]

@@ -17,8 +17,9 @@ use crate::error::Error;
 use crate::place::Place;
 use crate::runner::{Runner, Status};
 
-/// How long to wait for the runner's answer. The runner gives handleSummary() 60 s, and the rest is for the messages.
-const SUMMARIZED_WITHIN: Duration = Duration::from_secs(75);
+/// How long to wait for the runner's answer. The runner gives handleSummary() 120 s, as k6 does, and the rest is for
+/// the messages.
+const SUMMARIZED_WITHIN: Duration = Duration::from_secs(135);
 /// The maximum size of the compressed figures. All notices share a ConfigMap of at most 1 MiB, which may have to hold
 /// the figures of both a warm-up and the main test.
 const MAX_FIGURES_BYTES: usize = 400_000;

@@ -155,9 +155,12 @@ mod tests {
 
     #[test]
     fn a_wait_is_told_in_whole_minutes() {
-        for (seconds, text) in
-            [(0, "for 0 min"), (1, "for 1 min"), (60, "for 1 min"), (890, "for 15 min")]
-        {
+        for (seconds, text) in [
+            (0, "up to 0 more"),
+            (1, "up to 1 more"),
+            (60, "up to 1 more"),
+            (890, "up to 15 more"),
+        ] {
             let left = time_left(Duration::from_secs(seconds));
             assert!(left.starts_with(text), "{seconds}: {left}");
         }

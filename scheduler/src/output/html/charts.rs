@@ -6,9 +6,9 @@
 use maud::{Markup, html};
 use protocol::{FEW_NAMES, Interval, Timeline};
 
-use super::limits::{Figure, is_named, limit};
 use super::line_chart::{BLUE, COLOURS, Chart, LimitLine, Line, Mark, RED, YELLOW};
 use super::target_charts::{marks, query_charts, usage_chart};
+use crate::output::threshold_limits::{Figure, is_named, limit};
 use crate::result::{MergedResult, State, Summary, TargetActivity};
 use crate::units::{duration_text, number_text};
 

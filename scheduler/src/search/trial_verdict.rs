@@ -1,0 +1,29 @@
+//! What a trial of `--find-limit` can show. A *trial* runs the test with part of the script's load.
+
+use protocol::Shortage;
+
+use super::{Failure, MissingRunner};
+
+/// What a trial shows about its load.
+#[derive(Debug, Clone, PartialEq)]
+pub enum Verdict {
+    /// The target sustains the load.
+    Holds,
+    /// The target was too slow, or responded with errors.
+    Fails(Failure),
+    /// The runners could not generate or measure this load. That says nothing about the target.
+    RunnersTooWeak(Weakness),
+    /// The trial used such a small part of the script's load that no VU had anything to do.
+    NoLoad,
+}
+
+/// What the runners lacked.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Weakness {
+    /// A runner was short of a resource, such as CPU time or memory.
+    Shortage(Shortage),
+    /// A runner was lost, or never started.
+    Loss(MissingRunner),
+    /// The script has too few VUs: all of them were active, although the target was fast.
+    Vus,
+}
