@@ -6,8 +6,8 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-# Whoever changes the version of k6, Kubernetes or containerd also changes it in tools/*/requirements.txt or tools/*/go.mod.
-readonly K6=1.1.0 KUBERNETES=1.36.3 CONTAINERD=2.2.9 CARGO_DENY=0.20.2 CARGO_BOLERO=0.13.5
+# Whoever changes the version of k6, Kubernetes, containerd or metrics-server also changes it in tools/*/requirements.txt or tools/*/go.mod.
+readonly K6=1.1.0 KUBERNETES=1.36.3 CONTAINERD=2.2.9 METRICS_SERVER=0.8.1 CARGO_DENY=0.20.2 CARGO_BOLERO=0.13.5
 # Each released version with its commit.
 readonly RELEASED=(
     0.2.0=4c68c21f86f595d524dbb675a47f8cc08f245a3c
@@ -74,12 +74,9 @@ kubernetes() {
     echo 'tools: building Kubernetes takes some ten minutes, once' >&2
     # The programs of Kubernetes work together only if each of them knows its version.
     build kubernetes "$1/" -ldflags "-s -w -X $version.gitVersion=v$KUBERNETES \
-        -X $version.gitMajor=${KUBERNETES%%.*} -X $version.gitMinor=${minor%%.*}" \
-        k8s.io/kubernetes/cmd/{kube-apiserver,kube-controller-manager,kube-scheduler,kubectl,kubelet}
+        -X $version.gitMajor=${KUBERNETES%%.*} -X $version.gitMinor=${minor%%.*}" tool
     expect "Kubernetes v$KUBERNETES" "$1/kube-apiserver" --version
 }
-
-metrics_server() { build kubernetes "$1/" -ldflags '-s -w' sigs.k8s.io/metrics-server/cmd/metrics-server; }
 
 containerd() {
     build containerd "$1/" -tags 'no_btrfs no_devmapper no_zfs' \
@@ -89,6 +86,7 @@ containerd() {
 
 chronyd() { unpack "$1" chrony; }
 faketime() { unpack "$1" libfaketime; }
+metrics_server() { build metrics-server "$1/" -ldflags '-s -w' tool; }
 prometheus() { unpack "$1" prometheus; }
 etcd() { unpack "$1" etcd-server; }
 node() { unpack "$1" runc containernetworking-plugins buildah busybox-static iproute2; }
@@ -193,7 +191,7 @@ for tool in "$@"; do
         chronyd) get chrony chronyd && echo .tools/chrony/usr/sbin/chronyd ;;
         faketime) get faketime faketime && echo .tools/faketime ;;
         kubernetes) get "kubernetes-$KUBERNETES" kubernetes && echo ".tools/kubernetes-$KUBERNETES" ;;
-        metrics-server) get metrics-server metrics_server && echo .tools/metrics-server/metrics-server ;;
+        metrics-server) get "metrics-server-$METRICS_SERVER" metrics_server && echo ".tools/metrics-server-$METRICS_SERVER/metrics-server" ;;
         prometheus) get prometheus prometheus && echo .tools/prometheus/usr/bin/prometheus ;;
         etcd) get etcd etcd && echo .tools/etcd ;;
         containerd) get "containerd-$CONTAINERD" containerd && echo ".tools/containerd-$CONTAINERD" ;;

@@ -82,7 +82,7 @@ impl Monitoring {
         let kubeconfig = env::var("KUBECONFIG").expect("run `make test-cluster`");
         let tools = project().join(".tools");
 
-        let mut command = Command::new(tools.join("metrics-server/metrics-server"));
+        let mut command = Command::new(tools.join("metrics-server-0.8.1/metrics-server"));
         for option in ["kubeconfig", "authentication-kubeconfig", "authorization-kubeconfig"] {
             command.arg(format!("--{option}={kubeconfig}"));
         }
