@@ -90,8 +90,8 @@ pub struct RunOptions {
         hide = true
     )]
     pub thresholds: Vec<AddedThreshold>,
-    /// When the script's setup() runs: `early` = before the start time, `k6` = after it, `once` = before it, in one
-    /// runner for all
+    /// When the script's setup() runs: `early` = before the start time, `k6` = after it, `once` = before it, in a
+    /// single runner that shares the data with the others
     #[arg(value_name = "WHEN", long, default_value = "early")]
     pub setup: Setup,
     /// What to do if k6 is not ready at the start time: `refuse`, `join` or `skip` [default: as set by tminus]

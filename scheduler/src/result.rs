@@ -24,6 +24,7 @@ mod summary;
 mod target_activity;
 mod tested;
 mod thresholds;
+mod time_at_limit;
 mod unfinished;
 mod unit;
 

@@ -106,6 +106,8 @@ impl Monitoring {
         ]);
         let prometheus = Process::start(command.current_dir(&directory));
 
+        // If a step below fails, dropping this cleans up.
+        let monitoring = Self { _processes: [metrics_server, prometheus], _directory: directory };
         apply(METRICS_SERVER);
         apply(PROMETHEUS);
         for path in [
@@ -117,7 +119,7 @@ impl Monitoring {
                 try_kubectl(&["get", "--raw", path]).ok()
             });
         }
-        Self { _processes: [metrics_server, prometheus], _directory: directory }
+        monitoring
     }
 }
 

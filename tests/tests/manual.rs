@@ -90,7 +90,7 @@ fn the_page_of_options_has_what_help_says() {
          | option | command | description |\n|---|---|---|\n{}\n\
          ## tminus-agent\n\n\
          The agent starts k6 in each runner. In a manifest, set its options with environment variables, such as \
-         `TMINUS_NTP`. `tminus-agent clock` checks a machine's clock. In the table, `runner` is the agent without a command.\n\n\
+         `TMINUS_NTP`. `tminus-agent clock` checks a machine's clock. In the table, `runner` means `tminus-agent` run without a subcommand.\n\n\
          | option | command | description |\n|---|---|---|\n{}",
         rows("tminus", &commands),
         rows("tminus-agent", &["", "clock"]),

@@ -24,11 +24,11 @@ pub struct LocalOptions {
     /// Set an environment variable for the script
     #[arg(short, long, value_name = "NAME=VALUE", value_parser = parse_variable)]
     pub env: Vec<(String, String)>,
-    /// Share the script's load between the runners, instead of generating all of it in each
+    /// Share the script's load between the runners, instead of having each one generate the full load
     #[arg(long)]
     pub split: bool,
-    /// When the script's setup() runs: `early` = before the start time, `k6` = after it, `once` = before it, in one
-    /// runner for all
+    /// When the script's setup() runs: `early` = before the start time, `k6` = after it, `once` = before it, in a
+    /// single runner that shares the data with the others
     #[arg(long, value_name = "WHEN", default_value = "early")]
     pub setup: String,
     /// Directory for logs and results [default: tminus-local/TIME]

@@ -15,7 +15,7 @@ pub struct ObserveOptions {
     /// or shop/app=cart. Can be repeated
     #[arg(long, value_name = "PODS", group = QUESTIONS)]
     pub observe: Vec<PodSelection>,
-    /// Ask this Prometheus how much the observed pods were throttled, and for each --query. SERVICE is
+    /// The Prometheus server to use for the observed pods' CPU throttling and for each --query. SERVICE is
     /// NAMESPACE/SERVICE:PORT, such as monitoring/prometheus:9090
     #[arg(long, value_name = "SERVICE", requires = QUESTIONS)]
     pub prometheus: Option<ServicePort>,

@@ -54,14 +54,14 @@ pub struct RunOptions {
     /// Replace a Job with the same name even if it is still running
     #[arg(long)]
     pub replace: bool,
-    /// Share the script's load between the runners, instead of generating all of it in each
+    /// Share the script's load between the runners, instead of having each one generate the full load
     #[arg(long)]
     pub split: bool,
     /// NTP servers for the runners: HOST[:PORT],… or `none` [default: the cloud's own, or else the node's clock]
     #[arg(long, value_name = "SERVERS")]
     pub ntp: Option<String>,
-    /// When the script's setup() runs: `early` = before the start time, `k6` = after it, `once` = before it, in one
-    /// runner for all [default: early]
+    /// When the script's setup() runs: `early` = before the start time, `k6` = after it, `once` = before it, in a
+    /// single runner that shares the data with the others [default: early]
     #[arg(long, value_name = "WHEN")]
     pub setup: Option<String>,
     /// Use CONTAINER as the stage NAME, if its command does not show that it runs k6

@@ -61,12 +61,13 @@ pub struct StageOptions {
     /// Compare the result with earlier runs, given by their summary.json files
     #[arg(long = "baseline", value_name = "FILE", num_args = 1.., value_parser = Baseline::read, group = EARLIER_RUNS)]
     pub baselines: Vec<Baseline>,
-    /// Save the result in this directory, and chart the results there in history.html. Compares with the last 10 runs
+    /// Save the result in this directory, and chart all saved results in DIR/history.html. Compares with the last 10
+    /// runs
     /// that passed, unless --baseline is given
     #[arg(long, value_name = "DIR", group = EARLIER_RUNS)]
     pub history: Option<PathBuf>,
-    /// Exit with 99 if a built-in k6 rate, or the p(95) of a Trend that measures time, is worse than before by more
-    /// than this, and worse than in every run it is compared with
+    /// Exit with 99 if a built-in k6 rate, or the p(95) of a Trend that measures time, has regressed by more than
+    /// PERCENT, and is worse than in each of the earlier runs
     #[arg(long, value_name = "PERCENT", requires = EARLIER_RUNS, value_parser = parse_percent)]
     pub baseline_fail: Option<f64>,
     /// A threshold in addition to the script's own, such as 'http_req_duration: p(95)<500'. It applies to all runners

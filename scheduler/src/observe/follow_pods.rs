@@ -128,11 +128,12 @@ impl PodFollower {
                     metrics.add_to(observed);
                     observed.metrics_problem = None;
                 }
-                // Without the pods, their metrics are of no use, and one warning is enough.
-                Err(_) if !observed.are_listed => {}
                 Err(error) => {
                     let problem = self.metrics_problem(&error);
-                    warn_if_it_lasts(&problem);
+                    // Without the pods, their metrics are of no use, so one warning is enough.
+                    if observed.watch_problem.is_none() {
+                        warn_if_it_lasts(&problem);
+                    }
                     observed.metrics_problem = Some(problem);
                 }
             });

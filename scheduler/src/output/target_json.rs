@@ -23,8 +23,10 @@ pub fn target_fields(summary: &Summary, target: &TargetActivity) -> Value {
 }
 
 fn workload_fields(workload: &Workload) -> Value {
+    let at_cpu_limit = workload.longest_time_at_cpu_limit();
     json!({
         "name": workload.name,
+        "atCpuLimit": at_cpu_limit.map(|time| json!({"from": time.start, "to": time.end})),
         "cpu": usage_fields(&workload.cpu),
         "memory": usage_fields(&workload.memory),
         "throttled": workload.throttling.highest().map(|reading| reading.value),
@@ -35,11 +37,9 @@ fn workload_fields(workload: &Workload) -> Value {
 /// `None` if nothing was measured.
 fn usage_fields(series: &Series) -> Option<Value> {
     let highest = series.highest()?;
-    let at_limit = series.longest_time_at_limit();
     Some(json!({
         "highest": highest.value,
         "limit": highest.limit,
-        "atLimit": at_limit.map(|time| json!({"from": time.start, "to": time.end})),
     }))
 }
 

@@ -67,7 +67,7 @@ fn is_in_trouble(workload: &Workload) -> bool {
 
 fn workload_line(summary: &Summary, workload: &Workload) -> String {
     let mut sentences = Vec::new();
-    let at_cpu_limit = workload.cpu.longest_time_at_limit();
+    let at_cpu_limit = workload.longest_time_at_cpu_limit();
     if let Some(time) = &at_cpu_limit {
         sentences.push(at_cpu_limit_text(summary, workload, time));
     }
@@ -87,11 +87,10 @@ fn workload_line(summary: &Summary, workload: &Workload) -> String {
 /// `at its CPU limit of 100m from 0:21 to 0:52 (2 of 3 pods); p(95) passed 200ms at 0:25`
 fn at_cpu_limit_text(summary: &Summary, workload: &Workload, time: &Range<i64>) -> String {
     let cpu = &workload.cpu;
-    // The limit may have changed during the test, so take the one from the beginning of this time.
-    let first = cpu
-        .readings()
-        .find(|reading| reading.from == time.start && reading.is_at_limit());
-    let cpu_limit = first.and_then(|reading| reading.limit).unwrap_or_default();
+    let cpu_limit = cpu
+        .highest()
+        .and_then(|highest| highest.limit)
+        .unwrap_or_default();
     let mut text =
         format!("at its CPU limit of {} from {}", cpu_text(cpu_limit), clock(time.start));
     // Where the readings end, the container may have stayed at its limit.

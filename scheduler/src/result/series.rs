@@ -86,26 +86,6 @@ impl Series {
             .count()
     }
 
-    /// The longest uninterrupted time in which at least one pod was at its limit.
-    pub fn longest_time_at_limit(&self) -> Option<Range<i64>> {
-        let mut at_limit = Vec::from_iter(self.readings().filter(|reading| reading.is_at_limit()));
-        at_limit.sort_by_key(|reading| reading.from);
-        let first = at_limit.first()?;
-        let mut current = first.from..first.to;
-        let mut longest = current.clone();
-        for reading in at_limit {
-            let is_after_break = reading.from > current.end;
-            if is_after_break {
-                current.start = reading.from;
-            }
-            current.end = current.end.max(reading.to);
-            if current.end - current.start > longest.end - longest.start {
-                longest = current.clone();
-            }
-        }
-        Some(longest)
-    }
-
     /// Whether any pod has a reading for this second.
     pub fn is_known_at(&self, second: i64) -> bool {
         self.readings()
@@ -150,24 +130,6 @@ mod tests {
             series.add(&number.to_string(), &readings, &(0..100));
         }
         series
-    }
-
-    #[test]
-    fn the_time_at_the_limit_is_the_longest_without_a_break() {
-        for (case, series, expected) in [
-            ("below", series(&[&[(0, 15, 89.0)]]), None),
-            ("mostly before the test", series(&[&[(-10, 5, 100.0)]]), None),
-            ("partly before the test", series(&[&[(-5, 10, 100.0)]]), Some(0..10)),
-            (
-                "a peak, and then for longer",
-                series(&[&[(0, 15, 99.0), (15, 30, 40.0), (30, 45, 90.0), (45, 60, 104.0)]]),
-                Some(30..60),
-            ),
-            ("missing data", series(&[&[(0, 20, 100.0), (40, 55, 100.0)]]), Some(0..20)),
-            ("two pods", series(&[&[(20, 40, 100.0)], &[(10, 25, 95.0)]]), Some(10..40)),
-        ] {
-            assert_eq!(series.longest_time_at_limit(), expected, "{case}");
-        }
     }
 
     #[test]

@@ -7,6 +7,7 @@ use std::ops::Range;
 use protocol::clean::clean_text;
 
 use super::series::Series;
+use super::time_at_limit::{longest_without_break, times_at_limit};
 use crate::observe::{EventKind, ObservedPods, PodEvent, PodRecord, QueryResult, Recording};
 
 /// Kubernetes cuts its times to whole seconds, so two things that happen together can seem this far apart.
@@ -28,6 +29,8 @@ pub struct Workload {
     pub name: String,
     /// In CPUs.
     pub cpu: Series,
+    /// When a pod was at its CPU limit.
+    times_at_cpu_limit: Vec<Range<i64>>,
     /// In bytes.
     pub memory: Series,
     /// The share of the kernel's scheduling periods in which the container was throttled.
@@ -74,7 +77,7 @@ impl TargetActivity {
     /// The workload that was at its CPU limit for the longest time, or else came closest to it.
     pub fn busiest_in_cpu(&self) -> Option<&Workload> {
         self.highest_by(|workload| {
-            let at_limit = workload.cpu.longest_time_at_limit().unwrap_or_default();
+            let at_limit = workload.longest_time_at_cpu_limit().unwrap_or_default();
             Some((at_limit.end - at_limit.start, workload.cpu.highest_rank()?))
         })
     }
@@ -106,6 +109,11 @@ impl TargetActivity {
 }
 
 impl Workload {
+    /// The longest uninterrupted time in which at least one pod was at its CPU limit.
+    pub fn longest_time_at_cpu_limit(&self) -> Option<Range<i64>> {
+        longest_without_break(&self.times_at_cpu_limit)
+    }
+
     pub fn was_killed_for_memory(&self) -> bool {
         let mut events = self.events.iter();
         events.any(|event| event.kind == EventKind::KilledForMemory)
@@ -143,6 +151,9 @@ impl Workloads {
         for container in pod.containers.values() {
             let workload = self.get(&container.workload);
             workload.cpu.add(name, &container.cpu, test);
+            workload
+                .times_at_cpu_limit
+                .extend(times_at_limit(&container.cpu, test));
             workload.memory.add(name, &container.memory, test);
             workload.throttling.add(name, &container.throttling, test);
         }
@@ -234,7 +245,7 @@ fn note(observed: &ObservedPods, test: &Range<i64>) -> Option<String> {
         return None;
     }
     Some(format!(
-        "metrics-server has no CPU or memory of {name} for the time of the test. It measures every 15 to 60 s, so \
-         short tests may be missed"
+        "metrics-server did not measure {name} during the test. It measures only every 15 to 60 s, so it can miss \
+         short tests"
     ))
 }

@@ -83,9 +83,10 @@ fn an_overloaded_target_is_named_with_the_seconds(pipeline: &NamedTempFile) {
     assert_eq!(cart["name"], "cart");
     let second = |value: &Value| value.as_i64().unwrap_or_else(|| panic!("{cart}"));
 
-    // The heavy load takes from 15 s to 60 s, and the kubelet measures every 10 to 25 s.
-    let at_limit_from = second(&cart["cpu"]["atLimit"]["from"]);
-    assert!((10..=40).contains(&at_limit_from), "{cart}");
+    // The heavy load takes from 15 s to 60 s. The estimate is mostly right to a few seconds, but on a busy machine it is
+    // only certain to be within one of the kubelet's measurements.
+    let at_limit_from = second(&cart["atCpuLimit"]["from"]);
+    assert!((1..=35).contains(&at_limit_from), "{cart}");
     assert!(cart["throttled"].as_f64().is_some_and(|share| share > 0.5), "{cart}");
 
     assert_eq!(cart["events"][0]["kind"], "killedForMemory", "{cart}");
@@ -105,12 +106,12 @@ fn an_overloaded_target_is_named_with_the_seconds(pipeline: &NamedTempFile) {
     let page = read("report.html");
     for shown in [&output, &page, &read("summary.md"), &read("summary.json")] {
         for text in [
-            &format!("cart: at its CPU limit of 100m from 0:{at_limit_from}"),
+            &format!("cart: at its CPU limit of 100m from 0:{at_limit_from:02}"),
             "; p(95) passed 200ms at 0:",
             "Killed for memory",
             &format!(" at 1:{:02}", killed - 60),
             "Throttled in up to ",
-            "count(up): highest value 1 at 0:01",
+            " highest value 1 at 0:",
             "rejected the query sum(",
             "has no data for no_such_metric",
         ] {

@@ -72,7 +72,7 @@ fn summary(recording: &Recording) -> Summary {
 #[test]
 fn the_lines_say_what_was_measured_and_no_more() {
     let calm = [Some(40)];
-    let overloaded = [Some(45), Some(100), Some(101), None, Some(3)];
+    let overloaded = [Some(2), Some(100), Some(101), None, Some(3)];
     let killed = [(KilledForMemory, 61, Some(62)), (NotReady, 62, Some(65))];
     for (pods, expected) in [
         (
@@ -83,7 +83,7 @@ fn the_lines_say_what_was_measured_and_no_more() {
         ),
         (
             // The threshold was missed only later.
-            vec![pod("cart", &[Some(95), Some(50)], &[]), pod("cart", &calm, &[])],
+            vec![pod("cart", &[Some(95), Some(1)], &[]), pod("cart", &calm, &[])],
             vec!["cart: at its CPU limit of 100m from 0:06 to 0:21 (1 of 2 pods)"],
         ),
         (
@@ -141,7 +141,7 @@ fn memory_throttling_and_missing_limits_are_shown() {
 #[test]
 fn a_test_without_metrics_gets_a_note() {
     let without = TargetActivity::new(&recording(vec![pod("cart", &[], &[])]), &TEST);
-    assert!(without.notes[0].starts_with("metrics-server has no CPU or memory of shop"));
+    assert!(without.notes[0].starts_with("metrics-server did not measure shop"));
     let with = TargetActivity::new(&recording(vec![pod("cart", &[Some(1)], &[])]), &TEST);
     assert!(with.notes.is_empty());
 }
