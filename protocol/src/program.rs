@@ -14,7 +14,7 @@ use tracing_subscriber::EnvFilter;
 
 use crate::clean::without_commands;
 use crate::exit;
-use crate::terminal_text::obeys_commands;
+use crate::terminal_text::supports_escape_codes;
 
 /// How long a problem must last before it is logged.
 const LOGGED_AFTER: Duration = Duration::from_secs(3);
@@ -130,7 +130,7 @@ pub fn log(level: &str, format: Output) {
         // This program logs the errors that kube returns, so kube need not log them as well.
         Err(_unset_or_invalid) => EnvFilter::new(format!("{level},kube=off")),
     };
-    let supports_colours = obeys_commands(&io::stderr());
+    let supports_colours = supports_escape_codes(&io::stderr());
     let log = tracing_subscriber::fmt()
         .with_env_filter(filter)
         .with_writer(|| SanitizedStderr)

@@ -11,7 +11,7 @@ const CURSOR_UP_PREFIX: &[u8] = b"\r\x1b[J\x1b[";
 
 /// Whether this is a terminal that supports escape sequences, for example for colours. Like k6, this excludes
 /// `TERM=dumb`, which Emacs and some build servers set.
-pub fn obeys_commands(output: &impl IsTerminal) -> bool {
+pub fn supports_escape_codes(output: &impl IsTerminal) -> bool {
     let is_dumb = env::var_os("TERM").is_some_and(|name| name == "dumb");
     output.is_terminal() && !is_dumb
 }

@@ -6,7 +6,7 @@ use std::pin::pin;
 use std::time::Duration;
 
 use protocol::clean::without_commands;
-use protocol::terminal_text::obeys_commands as supports_escape_codes;
+use protocol::terminal_text::supports_escape_codes;
 use tokio::time::{Instant, sleep};
 
 use crate::terminal::{harmless, print_error_line};

@@ -8,9 +8,9 @@
 mod follow;
 mod gather;
 mod handle_summary;
-mod places;
 pub mod progress;
 pub mod quorum;
+mod runner_slots;
 mod setup_turns;
 mod time;
 
@@ -18,7 +18,7 @@ use std::io::stderr;
 use std::rc::Rc;
 use std::time::Duration;
 
-use protocol::terminal_text::obeys_commands;
+use protocol::terminal_text::supports_escape_codes;
 use protocol::{Notice, Published, RunNotice, Signals, StageName, warn_once};
 use tokio::time::{Instant, sleep, timeout};
 use tracing::info;
@@ -32,8 +32,8 @@ use crate::progress_line::ProgressLine;
 use crate::reported_figures::ReportedFigures;
 use crate::runner::{LOST_AFTER, RENEWALS_UNTIL_LOST, Runner, Status, Stuck, Waiting};
 use crate::terminal;
-use places::Places;
 use quorum::Quorum;
+use runner_slots::RunnerSlots;
 use time::{LONGEST_WRITE, RunnersTime};
 
 /// The reason that the runners get when a signal stops this program.
@@ -97,7 +97,7 @@ pub struct Run<P> {
     /// The time on the runners' clocks.
     time: RunnersTime,
     /// Limits how many runners are accepted on one machine.
-    places: Places,
+    slots: RunnerSlots,
 }
 
 impl<P: Place> Run<P> {
@@ -118,7 +118,7 @@ impl<P: Place> Run<P> {
             is_queued: false,
             passes_on_abort: false,
             time: RunnersTime::default(),
-            places: Places::default(),
+            slots: RunnerSlots::default(),
         }
     }
 
@@ -140,7 +140,7 @@ impl<P: Place> Run<P> {
         self.observer = observer;
         self.published = Published::default();
         self.time = RunnersTime::default();
-        self.places = Places::default();
+        self.slots = RunnerSlots::default();
 
         // The scheduler needs results to evaluate the thresholds, and only runners that have ended have one.
         let scheduler_judges_thresholds = wait_for == WaitFor::AllEnded;
@@ -197,7 +197,7 @@ impl<P: Place> Run<P> {
     }
 
     fn hides_progress(&self) -> bool {
-        let is_terminal = obeys_commands(&stderr());
+        let is_terminal = supports_escape_codes(&stderr());
         // The many trials of a search would fill a log with progress lines.
         let is_trial_in_log = self.is_trial() && !is_terminal;
         // With a single local runner, the terminal shows k6's own progress.
@@ -233,7 +233,7 @@ impl<P: Place> Run<P> {
             self.correct_status(runner);
         }
         if P::IS_ONE_MACHINE {
-            self.places.assign(&mut runners, self.quorum.wanted);
+            self.slots.assign(&mut runners, self.quorum.wanted);
         }
         if let [only_runner] = &runners[..]
             && let Some(plan) = &mut self.outcome.plan

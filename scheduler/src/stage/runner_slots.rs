@@ -5,14 +5,14 @@ use protocol::RunnerName;
 
 use crate::runner::{Runner, Status};
 
-/// There is one place for each wanted runner. A runner takes one when it starts its test, and frees it if it is lost.
+/// There is one slot for each wanted runner. A runner takes one when it starts its test, and frees it if it is lost.
 #[derive(Debug, Default)]
-pub struct Places {
+pub struct RunnerSlots {
     taken_by: Vec<RunnerName>,
 }
 
-impl Places {
-    /// Gives places to runners that have started, and rejects those for which no place is left.
+impl RunnerSlots {
+    /// Gives slots to runners that have started, and rejects those for which no slot is left.
     pub fn assign(&mut self, runners: &mut [Runner], wanted: usize) {
         for runner in runners {
             if runner.status.is_lost() {
@@ -46,14 +46,14 @@ mod tests {
     fn the_first_runners_count_and_a_lost_one_is_replaced() {
         let finished = |name| samples::finished(name, 0, json!({}));
         let lost = |name| samples::finished(name, exit::SIGKILLED, json!({}));
-        let mut places = Places::default();
+        let mut slots = RunnerSlots::default();
         for (mut runners, expected) in [
             (vec![finished("m")], vec![]),
             (vec![finished("a"), finished("m"), finished("z")], vec!["z"]),
             (vec![lost("a"), finished("m"), finished("z")], vec![]),
             (vec![lost("a"), finished("b"), finished("m"), finished("z")], vec!["b"]),
         ] {
-            places.assign(&mut runners, 2);
+            slots.assign(&mut runners, 2);
             let mut unexpected = Vec::new();
             for runner in &runners {
                 if runner.status == Status::Unexpected {
