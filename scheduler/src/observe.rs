@@ -7,7 +7,9 @@ mod follow_pods;
 mod pod_metrics;
 mod pod_record;
 mod prometheus;
+mod prometheus_response;
 mod recording;
+mod throttling;
 
 use std::ops::Range;
 use std::rc::Rc;
@@ -63,11 +65,13 @@ impl ObservedCluster {
         }
     }
 
-    /// The command that gives the pipeline's account the permissions for an option, such as `--observe shop`.
-    fn setup_command(&self, option: &str) -> String {
+    /// Says how to get the permissions for an option, such as `--observe shop`.
+    fn no_permission_text(&self, option: &str) -> String {
         let namespace = self.client.default_namespace();
         let context = self.context_option();
-        format!("tminus setup -n {namespace}{context} {option} | kubectl apply{context} -f -")
+        let command =
+            format!("tminus setup -n {namespace}{context} {option} | kubectl apply{context} -f -");
+        format!("no permission. To grant it to the pipeline: {command}")
     }
 }
 
@@ -91,7 +95,7 @@ impl Observation {
                 tasks.spawn(PodFollower::new(cluster, selection, &recording).follow());
             }
             if let Some(service) = &options.prometheus {
-                prometheus.push(Prometheus::new(cluster, service, &options.queries));
+                prometheus.push(Prometheus::new(cluster, service, &options.queries, &recording));
             }
         }
         Self { recording, prometheus, _tasks: Rc::new(tasks) }
@@ -120,11 +124,11 @@ impl Observation {
 
     /// Adds what Prometheus knows about a test to the recording. `test`: its start and its end, in Unix time.
     pub async fn query_prometheus(&self, test: &Range<i64>) {
-        // These are from the warm-up.
+        // Discard the answers for an earlier stage, such as a warm-up.
         self.recording().query_results.clear();
         self.recording().prometheus_problems.clear();
         for prometheus in &self.prometheus {
-            prometheus.add_to(&self.recording, test).await;
+            prometheus.record(test).await;
         }
     }
 }

@@ -44,3 +44,4 @@ pub use summary::{Context, StageProblem, State, Summary, judge, summarize_so_far
 pub use target_activity::{Event, Query, SAME_MOMENT_SECONDS, TargetActivity, Workload};
 pub use tested::{Pipeline, Tested};
 pub use thresholds::{Threshold, ThresholdVerdict, parse_threshold};
+pub use time_at_limit::TimeAtLimit;

@@ -169,10 +169,7 @@ impl PodFollower {
 
     fn no_permission(&self) -> String {
         let option = format!("--observe {}", self.selection.namespace);
-        format!(
-            "no permission. To grant it to the pipeline: {}",
-            self.cluster.setup_command(&option)
-        )
+        self.cluster.no_permission_text(&option)
     }
 
     /// Selects the user's pods, except the runners of this test.

@@ -7,256 +7,165 @@ use std::time::Duration;
 
 use http::{Request, StatusCode};
 use kube::client::Body;
-use protocol::clean::{clean_number, clean_text};
+use protocol::clean::clean_text;
 use protocol::store::kubernetes::in_short;
-use serde::Deserialize;
 use tokio::time::timeout;
 
 use super::ObservedCluster;
 use super::pod_record::Reading;
+use super::prometheus_response::{Response, TimeSeries};
 use super::recording::{ObservedPods, QueryResult, SharedRecording};
+use super::throttling::{THROTTLED_PERIODS, add_throttling, throttling_query};
 use crate::cli::ServicePort;
 
 /// The charts of the HTML report have no more values than this.
 const MOST_VALUES: i64 = 240;
+/// Raw samples are read for this long before and after a test, to include the scrapes around its start and its end.
+const MARGIN_SECONDS: i64 = 60;
 const ANSWER_WITHIN: Duration = Duration::from_secs(10);
 
+/// In all of its methods, `test` is the start and the end of the test, in Unix time.
 #[derive(Clone)]
 pub struct Prometheus {
     cluster: ObservedCluster,
     service: ServicePort,
     /// From `--query`.
     queries: Vec<String>,
-}
-
-/// A response of Prometheus, or of the API server if it does not pass the request on.
-#[derive(Default, Deserialize)]
-#[serde(default)]
-struct Response {
-    data: Option<Matrix>,
-    /// Prometheus calls this field `error`, and the API server `message`.
-    #[serde(alias = "message")]
-    error: Option<String>,
-}
-
-#[derive(Deserialize)]
-struct Matrix {
-    result: Vec<TimeSeries>,
-}
-
-#[derive(Deserialize)]
-struct TimeSeries {
-    #[serde(rename = "metric")]
-    labels: BTreeMap<String, String>,
-    /// Each is a Unix time, and a number as text, which can be `NaN`.
-    #[serde(default)]
-    values: Vec<(f64, String)>,
+    /// Gets the answers, and the reasons why some are missing.
+    recording: SharedRecording,
 }
 
 impl Prometheus {
-    pub fn new(cluster: &ObservedCluster, service: &ServicePort, queries: &[String]) -> Self {
+    pub fn new(
+        cluster: &ObservedCluster,
+        service: &ServicePort,
+        queries: &[String],
+        recording: &SharedRecording,
+    ) -> Self {
         Self {
             cluster: cluster.clone(),
             service: service.clone(),
             queries: queries.to_vec(),
+            recording: recording.clone(),
         }
     }
 
-    /// Adds the throttling of the observed pods in this cluster, and the answers to the user's queries.
-    ///
-    /// `test`: its start and its end, in Unix time.
-    pub async fn add_to(&self, recording: &SharedRecording, test: &Range<i64>) {
-        let count = recording.lock().observed.len();
+    /// Records the throttling of the observed pods in this cluster, and the answers to the user's queries.
+    pub async fn record(&self, test: &Range<i64>) {
+        let count = self.recording.lock().observed.len();
         for position in 0..count {
-            let Some(query) = self.throttling_query(&recording.lock().observed[position]) else {
-                continue;
-            };
-            let what = "throttling (container_cpu_cfs_throttled_periods_total)";
-            let series = self.query_or_note(&query, what, test, recording).await;
-            add_throttling(&mut recording.lock().observed[position], &series, test);
+            self.record_throttling(position, test).await;
         }
         for query in &self.queries {
-            let mut series = BTreeMap::new();
-            for one in self.query_or_note(query, query, test, recording).await {
-                series.insert(one.name(), one.readings(test));
-            }
-            let result = QueryResult { query: self.cluster.qualify(&clean_text(query)), series };
-            recording.lock().query_results.push(result);
+            self.record_query(query, test).await;
         }
+    }
+
+    /// `position`: of the pods in `Recording::observed`.
+    async fn record_throttling(&self, position: usize, test: &Range<i64>) {
+        let Some(namespace) = self.namespace_to_query(&self.recording.lock().observed[position])
+        else {
+            return;
+        };
+        let seconds = test.end - test.start + 2 * MARGIN_SECONDS;
+        let parameters = [
+            ("query", throttling_query(&namespace, seconds)),
+            ("time", (test.end + MARGIN_SECONDS).to_string()),
+        ];
+        let subject = format!("{THROTTLED_PERIODS} in {namespace}");
+        let answer = self.ask(&self.url("query", &parameters), &subject).await;
+        add_throttling(&mut self.recording.lock().observed[position], &answer);
     }
 
     /// `None` if the pods are in another cluster, or have no CPU limit that could throttle them.
-    fn throttling_query(&self, observed: &ObservedPods) -> Option<String> {
-        let mut containers = observed
-            .pods
-            .values()
-            .flat_map(|pod| pod.containers.values());
-        let has_cpu_limit = containers.any(|container| container.cpu_limit.is_some());
-        if observed.cluster != self.cluster.name || !has_cpu_limit {
-            return None;
-        }
-        // `irate` uses only the last two samples, whereas `rate` would spread a short peak over the whole range. Two
-        // minutes contain two samples even if Prometheus scrapes only once a minute.
-        let samples = format!(r#"{{namespace="{}",container!=""}}[2m]"#, observed.namespace);
-        Some(format!(
-            "max by (pod, container) (irate(container_cpu_cfs_throttled_periods_total{samples}) \
-             / irate(container_cpu_cfs_periods_total{samples}))"
-        ))
+    fn namespace_to_query(&self, observed: &ObservedPods) -> Option<String> {
+        let has_cpu_limit = observed
+            .containers()
+            .any(|container| container.cpu_limit.is_some());
+        let is_in_this_cluster = observed.cluster == self.cluster.name;
+        (is_in_this_cluster && has_cpu_limit).then(|| observed.namespace.clone())
     }
 
-    /// If there is no data, returns none and adds the reason to the recording. `what`: the query's name there.
-    async fn query_or_note(
-        &self,
-        query: &str,
-        what: &str,
-        test: &Range<i64>,
-        recording: &SharedRecording,
-    ) -> Vec<TimeSeries> {
-        let why = match timeout(ANSWER_WITHIN, self.query(query, test)).await {
-            Ok(Ok(series)) if !series.is_empty() => return series,
-            Ok(Ok(_no_series)) => format!("has no data for {what}"),
-            Ok(Err(why)) => why,
+    async fn record_query(&self, query: &str, test: &Range<i64>) {
+        let step = 1 + (test.end - test.start) / MOST_VALUES;
+        // The value at a time is shown for the step before it.
+        let first_time = test.start + step;
+        let parameters = [
+            ("query", query.to_owned()),
+            ("start", first_time.to_string()),
+            ("end", test.end.max(first_time).to_string()),
+            ("step", step.to_string()),
+        ];
+        let mut readings_by_series = BTreeMap::new();
+        for series in self.ask(&self.url("query_range", &parameters), query).await {
+            let mut readings = Vec::new();
+            for (time, value) in series.samples() {
+                readings.push(Reading { from: time - step, to: time, value, limit: None });
+            }
+            readings_by_series.insert(series.name(), readings);
+        }
+        let query = self.cluster.qualify(&clean_text(query));
+        let result = QueryResult { query, series: readings_by_series };
+        self.recording.lock().query_results.push(result);
+    }
+
+    /// If there is no data, records why, and returns an empty list. `subject`: what to call the query then.
+    async fn ask(&self, url: &str, subject: &str) -> Vec<TimeSeries> {
+        let why = match timeout(ANSWER_WITHIN, self.get(url)).await {
+            Ok(Ok((_status, Response { data: Some(data), .. }))) => {
+                if !data.result.is_empty() {
+                    return data.result;
+                }
+                format!("has no data for {subject}")
+            }
+            Ok(Ok((status, failure))) => self.refusal_text(status, failure, subject),
+            Ok(Err(error)) => format!("cannot be reached: {}", in_short(&error)),
             Err(_too_late) => format!("did not answer within {} s", ANSWER_WITHIN.as_secs()),
         };
         let name = self.cluster.qualify(&self.service.to_string());
         let problem = clean_text(&format!("Prometheus {name} {why}"));
-        recording.lock().prometheus_problems.insert(problem);
+        self.recording.lock().prometheus_problems.insert(problem);
         Vec::new()
     }
 
-    /// Fails with the end of a sentence about Prometheus, such as `rejected the query …`.
-    async fn query(&self, query: &str, test: &Range<i64>) -> Result<Vec<TimeSeries>, String> {
-        let (status, body) = self
-            .get(&self.url(query, test))
-            .await
-            .map_err(|error| format!("cannot be reached: {}", in_short(&error)))?;
-        let response: Response = serde_json::from_slice(&body).unwrap_or_default();
-        if let Some(matrix) = response.data {
-            return Ok(matrix.result);
-        }
-        let error = response
+    /// The end of a sentence about Prometheus, such as `rejected the query …`.
+    fn refusal_text(&self, status: StatusCode, failure: Response, subject: &str) -> String {
+        let error = failure
             .error
             .unwrap_or(format!("unexpected response ({status})"));
-        Err(match status {
+        match status {
             StatusCode::FORBIDDEN => {
-                let command = self
-                    .cluster
-                    .setup_command(&format!("--prometheus {}", self.service));
-                format!("cannot be queried: no permission. To grant it to the pipeline: {command}")
+                let option = format!("--prometheus {}", self.service);
+                format!("cannot be queried: {}", self.cluster.no_permission_text(&option))
             }
             StatusCode::BAD_REQUEST | StatusCode::UNPROCESSABLE_ENTITY => {
-                format!("rejected the query {query}: {error}")
+                format!("rejected the query {subject}: {error}")
             }
             _ => format!(
                 "cannot be reached: {error}. To list the Services: kubectl get services -n {}{}",
                 self.service.namespace,
                 self.cluster.context_option()
             ),
-        })
+        }
     }
 
-    async fn get(&self, url: &str) -> kube::Result<(StatusCode, Vec<u8>)> {
+    /// The response is empty if its body is not in Prometheus' format.
+    async fn get(&self, url: &str) -> kube::Result<(StatusCode, Response)> {
         let request = Request::get(url).body(Body::empty());
-        let response = self
-            .cluster
-            .client
-            .send(request.map_err(kube::Error::HttpError)?)
-            .await?;
+        let request = request.map_err(kube::Error::HttpError)?;
+        let response = self.cluster.client.send(request).await?;
         let status = response.status();
         let body = response.into_body().collect_bytes().await?;
-        Ok((status, body.into()))
+        Ok((status, serde_json::from_slice(&body).unwrap_or_default()))
     }
 
-    fn url(&self, query: &str, test: &Range<i64>) -> String {
+    /// `endpoint`: of Prometheus' API, such as `query_range`.
+    fn url(&self, endpoint: &str, parameters: &[(&str, String)]) -> String {
         let ServicePort { namespace, service_and_port } = &self.service;
-        let step = step_seconds(test);
-        // The value at a time describes the step before it.
-        let first_time = test.start + step;
-        let parameters = form_urlencoded::Serializer::new(String::new())
-            .append_pair("query", query)
-            .append_pair("start", &first_time.to_string())
-            .append_pair("end", &test.end.max(first_time).to_string())
-            .append_pair("step", &step.to_string())
-            .finish();
+        let mut encoder = form_urlencoded::Serializer::new(String::new());
+        let parameters = encoder.extend_pairs(parameters).finish();
         format!(
-            "/api/v1/namespaces/{namespace}/services/{service_and_port}/proxy/api/v1/query_range?{parameters}"
+            "/api/v1/namespaces/{namespace}/services/{service_and_port}/proxy/api/v1/{endpoint}?{parameters}"
         )
-    }
-}
-
-impl TimeSeries {
-    /// Such as `job=db, state=idle`.
-    fn name(&self) -> String {
-        let mut labels = Vec::new();
-        for (name, value) in &self.labels {
-            // `__name__` is the metric's name.
-            let label = if name == "__name__" {
-                value.clone()
-            } else {
-                format!("{name}={value}")
-            };
-            labels.push(label);
-        }
-        clean_text(&labels.join(", "))
-    }
-
-    fn readings(&self, test: &Range<i64>) -> Vec<Reading> {
-        let mut readings = Vec::new();
-        for (time, text) in &self.values {
-            let to = time.round() as i64;
-            let is_during_test = test.start < to && to <= test.end;
-            if is_during_test
-                && let Ok(value) = text.parse::<f64>()
-                && value.is_finite()
-            {
-                let from = to - step_seconds(test);
-                readings.push(Reading { from, to, value: clean_number(value), limit: None });
-            }
-        }
-        readings
-    }
-}
-
-fn step_seconds(test: &Range<i64>) -> i64 {
-    1 + (test.end - test.start) / MOST_VALUES
-}
-
-/// `series`: one for each container in the namespace. Those that the user's labels do not select are left out.
-fn add_throttling(observed: &mut ObservedPods, series: &[TimeSeries], test: &Range<i64>) {
-    for one in series {
-        if let Some(pod) = one.labels.get("pod")
-            && let Some(container) = one.labels.get("container")
-            && let Some(pod) = observed.pods.get_mut(pod)
-            && let Some(container) = pod.containers.get_mut(container)
-        {
-            container.throttling = one.readings(test);
-        }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use serde_json::json;
-
-    use super::*;
-
-    #[test]
-    fn only_numbers_during_the_test_become_readings() {
-        let values = json!([
-            [100, "1"],
-            [101, "0.5"],
-            [102, "NaN"],
-            [103, "+Inf"],
-            [104, "<b>"],
-            [105, "-2"],
-            [1e300, "1"],
-        ]);
-        let series = json!({"metric": {"__name__": "up", "job": "a\nb\u{1b}"}, "values": values});
-        let series: TimeSeries = serde_json::from_value(series).expect("it is a time series");
-        assert_eq!(series.name(), "up, job=a b");
-        let readings = series.readings(&(100..160)).into_iter();
-        let found =
-            Vec::from_iter(readings.map(|reading| (reading.from, reading.to, reading.value)));
-        assert_eq!(found, [(100, 101, 0.5), (104, 105, -2.0)]);
     }
 }

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use super::pod_record::{PodRecord, Reading};
+use super::pod_record::{ContainerRecord, PodRecord, Reading};
 
 #[derive(Default)]
 pub struct Recording {
@@ -44,6 +44,13 @@ pub struct QueryResult {
     pub query: String,
     /// The readings of each time series, by its labels, such as `pod=cart-0`.
     pub series: BTreeMap<String, Vec<Reading>>,
+}
+
+impl ObservedPods {
+    /// The containers of all pods.
+    pub fn containers(&self) -> impl Iterator<Item = &ContainerRecord> {
+        self.pods.values().flat_map(|pod| pod.containers.values())
+    }
 }
 
 impl Recording {

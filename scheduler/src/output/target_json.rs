@@ -26,7 +26,7 @@ fn workload_fields(workload: &Workload) -> Value {
     let at_cpu_limit = workload.longest_time_at_cpu_limit();
     json!({
         "name": workload.name,
-        "atCpuLimit": at_cpu_limit.map(|time| json!({"from": time.start, "to": time.end})),
+        "atCpuLimit": at_cpu_limit.map(|time| json!({"from": time.from, "to": time.is_end_known.then_some(time.to)})),
         "cpu": usage_fields(&workload.cpu),
         "memory": usage_fields(&workload.memory),
         "throttled": workload.throttling.highest().map(|reading| reading.value),

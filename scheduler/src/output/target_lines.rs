@@ -3,11 +3,9 @@
 //!
 //! The lines only say what happened at the same time. They never name a cause, which these measurements cannot show.
 
-use std::ops::Range;
-
 use super::threshold_limits::{Figure, Limit, limit};
 use crate::observe::{EventKind, Reading};
-use crate::result::{Event, Query, SAME_MOMENT_SECONDS, Summary, Workload};
+use crate::result::{Event, Query, SAME_MOMENT_SECONDS, Summary, TimeAtLimit, Workload};
 use crate::units::{counted, duration_text, number_text};
 
 /// Comes before the lines.
@@ -68,7 +66,7 @@ fn is_in_trouble(workload: &Workload) -> bool {
 fn workload_line(summary: &Summary, workload: &Workload) -> String {
     let mut sentences = Vec::new();
     let at_cpu_limit = workload.longest_time_at_cpu_limit();
-    if let Some(time) = &at_cpu_limit {
+    if let Some(time) = at_cpu_limit {
         sentences.push(at_cpu_limit_text(summary, workload, time));
     }
     sentences.extend(near_memory_limit_text(workload));
@@ -85,17 +83,15 @@ fn workload_line(summary: &Summary, workload: &Workload) -> String {
 }
 
 /// `at its CPU limit of 100m from 0:21 to 0:52 (2 of 3 pods); p(95) passed 200ms at 0:25`
-fn at_cpu_limit_text(summary: &Summary, workload: &Workload, time: &Range<i64>) -> String {
+fn at_cpu_limit_text(summary: &Summary, workload: &Workload, time: TimeAtLimit) -> String {
     let cpu = &workload.cpu;
     let cpu_limit = cpu
         .highest()
         .and_then(|highest| highest.limit)
         .unwrap_or_default();
-    let mut text =
-        format!("at its CPU limit of {} from {}", cpu_text(cpu_limit), clock(time.start));
-    // Where the readings end, the container may have stayed at its limit.
-    if cpu.is_known_at(time.end) {
-        text += &format!(" to {}", clock(time.end));
+    let mut text = format!("at its CPU limit of {} from {}", cpu_text(cpu_limit), clock(time.from));
+    if time.is_end_known {
+        text += &format!(" to {}", clock(time.to));
     }
     if cpu.count_pods() > 1 {
         text += &format!(" ({} of {} pods)", cpu.count_pods_at_limit(), cpu.count_pods());
@@ -107,7 +103,7 @@ fn at_cpu_limit_text(summary: &Summary, workload: &Workload, time: &Range<i64>) 
 }
 
 /// `p(95) passed 200ms at 0:25`. `None` if no threshold on latency or failures was missed during this time.
-fn first_threshold_missed_during(summary: &Summary, time: &Range<i64>) -> Option<String> {
+fn first_threshold_missed_during(summary: &Summary, time: TimeAtLimit) -> Option<String> {
     let mut misses = Vec::new();
     for limit in summary.thresholds.iter().filter_map(limit) {
         let timeline = &summary.merged_for(limit.threshold).live_figures.timeline;
@@ -116,7 +112,7 @@ fn first_threshold_missed_during(summary: &Summary, time: &Range<i64>) -> Option
         };
         let missed_from = missed.start as i64;
         let missed_to = missed.end as i64;
-        if missed_from < time.end && time.start < missed_to {
+        if missed_from < time.to && time.from < missed_to {
             misses.push((missed_from, limit));
         }
     }

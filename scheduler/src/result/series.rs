@@ -25,6 +25,11 @@ impl Reading {
         self.share_of_limit().is_some_and(|share| share >= AT_LIMIT)
     }
 
+    /// The value times the seconds for which it was measured.
+    fn total(&self) -> f64 {
+        self.value * (self.to - self.from) as f64
+    }
+
     /// Orders readings by how close they are to their limit. Those without a limit come first, ordered by value.
     fn rank(&self) -> Rank {
         (self.share_of_limit(), self.value)
@@ -86,56 +91,22 @@ impl Series {
             .count()
     }
 
-    /// Whether any pod has a reading for this second.
-    pub fn is_known_at(&self, second: i64) -> bool {
-        self.readings()
-            .any(|reading| reading.from <= second && second < reading.to)
-    }
-
-    /// The highest value in each of the first `intervals` of the test. `None` for an interval without a reading.
-    ///
-    /// `value`: what to take from a reading. `None` leaves the reading out.
-    pub fn highest_per_interval(
-        &self,
-        intervals: usize,
-        seconds_per_interval: usize,
-        value: impl Fn(&Reading) -> Option<f64>,
-    ) -> Vec<Option<f64>> {
-        let mut highest = vec![None; intervals];
-        for reading in self.readings() {
-            let value = value(reading);
-            let first = reading.from as usize / seconds_per_interval;
-            let after_last = (reading.to as usize).div_ceil(seconds_per_interval);
-            for so_far in highest.iter_mut().take(after_last).skip(first) {
-                // Any value is higher than `None`.
-                if value > *so_far {
-                    *so_far = value;
-                }
+    /// The pod that used the most over the whole test.
+    pub fn busiest_pod(&self) -> Option<&str> {
+        let mut busiest = None;
+        let mut highest_total = f64::NEG_INFINITY;
+        for (pod, readings) in &self.by_pod {
+            let total: f64 = readings.iter().map(Reading::total).sum();
+            if total > highest_total {
+                busiest = Some(pod.as_str());
+                highest_total = total;
             }
         }
-        highest
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    /// Each pod has readings with their times and values, and a limit of 100. The test takes from 0 to 100.
-    fn series(pods: &[&[(i64, i64, f64)]]) -> Series {
-        let mut series = Series::default();
-        for (number, values) in pods.iter().enumerate() {
-            let reading = |&(from, to, value)| Reading { from, to, value, limit: Some(100.0) };
-            let readings = Vec::from_iter(values.iter().map(reading));
-            series.add(&number.to_string(), &readings, &(0..100));
-        }
-        series
+        busiest
     }
 
-    #[test]
-    fn intervals_without_a_reading_have_no_value() {
-        let series = series(&[&[(0, 3, 10.0), (8, 99, 30.0)], &[(1, 2, 20.0)]]);
-        let values = series.highest_per_interval(5, 2, |reading| Some(reading.value));
-        assert_eq!(values, [Some(20.0), Some(10.0), None, None, Some(30.0)]);
+    /// Empty if there is no such pod.
+    pub fn of_pod(&self, pod: &str) -> &[Reading] {
+        self.by_pod.get(pod).map_or(&[], Vec::as_slice)
     }
 }

@@ -7,7 +7,7 @@ use std::ops::Range;
 use protocol::clean::clean_text;
 
 use super::series::Series;
-use super::time_at_limit::{longest_without_break, times_at_limit};
+use super::time_at_limit::{TimeAtLimit, longest_without_break, times_at_limit};
 use crate::observe::{EventKind, ObservedPods, PodEvent, PodRecord, QueryResult, Recording};
 
 /// Kubernetes cuts its times to whole seconds, so two things that happen together can seem this far apart.
@@ -30,7 +30,7 @@ pub struct Workload {
     /// In CPUs.
     pub cpu: Series,
     /// When a pod was at its CPU limit.
-    times_at_cpu_limit: Vec<Range<i64>>,
+    times_at_cpu_limit: Vec<TimeAtLimit>,
     /// In bytes.
     pub memory: Series,
     /// The share of the kernel's scheduling periods in which the container was throttled.
@@ -64,7 +64,7 @@ impl TargetActivity {
         for observed in &recording.observed {
             workloads.prefix = prefix(observed, &recording.observed);
             for (name, pod) in &observed.pods {
-                workloads.add_pod(name, pod, test);
+                workloads.add_pod(&clean_text(name), pod, test);
             }
             notes.extend(note(observed, test));
         }
@@ -78,7 +78,7 @@ impl TargetActivity {
     pub fn busiest_in_cpu(&self) -> Option<&Workload> {
         self.highest_by(|workload| {
             let at_limit = workload.longest_time_at_cpu_limit().unwrap_or_default();
-            Some((at_limit.end - at_limit.start, workload.cpu.highest_rank()?))
+            Some((at_limit.seconds(), workload.cpu.highest_rank()?))
         })
     }
 
@@ -110,13 +110,19 @@ impl TargetActivity {
 
 impl Workload {
     /// The longest uninterrupted time in which at least one pod was at its CPU limit.
-    pub fn longest_time_at_cpu_limit(&self) -> Option<Range<i64>> {
+    pub fn longest_time_at_cpu_limit(&self) -> Option<TimeAtLimit> {
         longest_without_break(&self.times_at_cpu_limit)
     }
 
-    pub fn was_killed_for_memory(&self) -> bool {
+    /// The first pod in which the container was killed for memory.
+    pub fn pod_killed_for_memory(&self) -> Option<&str> {
         let mut events = self.events.iter();
-        events.any(|event| event.kind == EventKind::KilledForMemory)
+        let kill = events.find(|event| event.kind == EventKind::KilledForMemory)?;
+        Some(&kill.pod)
+    }
+
+    pub fn was_killed_for_memory(&self) -> bool {
+        self.pod_killed_for_memory().is_some()
     }
 }
 
@@ -163,7 +169,7 @@ impl Workloads {
                 self.get(&event.workload).events.push(Event {
                     second: event.at - test.start,
                     kind: event.kind,
-                    pod: clean_text(name),
+                    pod: name.to_owned(),
                     recovered_second: event.recovered_at.map(|at| at - test.start),
                 });
             }
@@ -236,11 +242,7 @@ fn note(observed: &ObservedPods, test: &Range<i64>) -> Option<String> {
     if observed.metrics_problem.is_some() {
         return observed.metrics_problem.clone();
     }
-    let containers = observed
-        .pods
-        .values()
-        .flat_map(|pod| pod.containers.values());
-    let mut readings = containers.flat_map(|container| &container.cpu);
+    let mut readings = observed.containers().flat_map(|container| &container.cpu);
     if readings.any(|reading| Series::is_during(reading, test)) {
         return None;
     }

@@ -1,72 +1,123 @@
 //! Estimates when a container was at its CPU limit.
 //!
-//! A reading is an average over about 15 s, so the container mostly reaches its limit in the middle of one. That
-//! reading stays below the limit, but shows how early it was: after a reading of 10%, one of 70% means two thirds of
-//! its time at 100%, and one third at 10%. This is exact if the load jumps, and some seconds early if it ramps up.
+//! A reading is an average over about 15 s, so a container usually reaches its limit in the middle of one. That reading
+//! stays below the limit, but shows how early this happened: after readings of 10%, one of 70% means a third of its
+//! time at 10%, and two thirds at 100%.
 
 use std::ops::Range;
 
 use super::series::Series;
 use crate::observe::Reading;
 
-/// The times at which one container was at its limit, in seconds after the start. They can overlap.
+/// In seconds after the start of the test.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct TimeAtLimit {
+    pub from: i64,
+    pub to: i64,
+    /// False if the container's readings stop at `to`. It may then have stayed at its limit.
+    pub is_end_known: bool,
+}
+
+impl TimeAtLimit {
+    pub fn seconds(self) -> i64 {
+        self.to - self.from
+    }
+}
+
+/// The times at which one container was at its limit. They can overlap.
 ///
-/// `readings`: sorted by time, including those around the test. Their times and `test` are in Unix time.
-pub fn times_at_limit(readings: &[Reading], test: &Range<i64>) -> Vec<Range<i64>> {
+/// `readings`: sorted by time, including those before and after the test. Their times and `test` are in Unix time.
+pub fn times_at_limit(readings: &[Reading], test: &Range<i64>) -> Vec<TimeAtLimit> {
     let mut times = Vec::new();
     for (index, reading) in readings.iter().enumerate() {
         if !reading.is_at_limit() || !Series::is_during(reading, test) {
             continue;
         }
-        let earlier = readings[..index].iter().rev();
-        let later = readings[index + 1..].iter();
-        let from = reading.from - seconds_in_neighbour(reading, earlier);
-        let to = reading.to + seconds_in_neighbour(reading, later);
-        times.push(from.max(test.start) - test.start..to.min(test.end) - test.start);
+        let earlier = adjacent_readings(reading, readings[..index].iter().rev());
+        let later = adjacent_readings(reading, readings[index + 1..].iter());
+        let from = reading.from - seconds_at_limit_in_nearest(&earlier);
+        let to = reading.to + seconds_at_limit_in_nearest(&later);
+        let drops_below_limit = later.first().is_some_and(|next| !next.is_at_limit());
+        times.push(TimeAtLimit {
+            from: from.max(test.start) - test.start,
+            to: to.min(test.end) - test.start,
+            is_end_known: drops_below_limit && to < test.end,
+        });
     }
     times
 }
 
-/// How many seconds of the reading next to `at_limit` the container spent at its limit, too.
-///
-/// `others`: the readings on one side of `at_limit`, the nearest first.
-fn seconds_in_neighbour<'a>(
-    at_limit: &Reading,
-    mut others: impl Iterator<Item = &'a Reading>,
-) -> i64 {
-    let Some(neighbour) = others.next() else {
+/// Up to three readings that follow `origin` without a gap, in either direction. `others`: the nearest first.
+fn adjacent_readings<'a>(
+    origin: &Reading,
+    others: impl Iterator<Item = &'a Reading>,
+) -> Vec<Reading> {
+    let mut adjacent = Vec::new();
+    for other in others.take(3) {
+        let last = adjacent.last().unwrap_or(origin);
+        let has_gap = other.to != last.from && other.from != last.to;
+        if has_gap {
+            break;
+        }
+        adjacent.push(*other);
+    }
+    adjacent
+}
+
+/// `adjacent`: the readings on one side of a reading at the limit, the nearest first.
+fn seconds_at_limit_in_nearest(adjacent: &[Reading]) -> i64 {
+    let Some((nearest, further)) = adjacent.split_first() else {
         return 0;
     };
-    let is_adjacent = neighbour.to == at_limit.from || neighbour.from == at_limit.to;
-    if !is_adjacent {
-        return 0;
-    }
-    let seconds = neighbour.to - neighbour.from;
-    if neighbour.is_at_limit() {
+    let seconds = nearest.to - nearest.from;
+    if nearest.is_at_limit() {
         return seconds;
     }
-    // The reading beyond the neighbour shows how much CPU the container uses while it is not at its limit.
-    let calm = others.next().filter(|beyond| !beyond.is_at_limit());
-    let calm_share = calm.and_then(Reading::share_of_limit).unwrap_or(0.0);
-    let share = neighbour.share_of_limit().unwrap_or(0.0);
-    let part_at_limit = (share - calm_share).max(0.0) / (1.0 - calm_share);
+    let measured = share(nearest);
+    let expected = expected_share(further);
+    if measured <= expected {
+        return 0;
+    }
+    // Solves `measured = part_at_limit * 1 + (1 - part_at_limit) * expected`.
+    let part_at_limit = (measured - expected) / (1.0 - expected);
     (part_at_limit * seconds as f64).round() as i64
 }
 
-/// The longest time that these cover without a break. `None` if there are none.
-pub fn longest_without_break(times: &[Range<i64>]) -> Option<Range<i64>> {
-    let mut sorted = times.to_vec();
-    sorted.sort_by_key(|time| time.start);
-    let mut current = sorted.first()?.clone();
-    let mut longest = current.clone();
-    for time in sorted {
-        let is_after_break = time.start > current.end;
-        if is_after_break {
-            current.start = time.start;
+/// The share of the limit that a reading would show if the container had not jumped to its limit, judging by the
+/// readings next to it. `neighbours`: the nearest first.
+fn expected_share(neighbours: &[Reading]) -> f64 {
+    match neighbours {
+        [] => 0.0,
+        // The reading lies between two at the limit, so nothing shows how low the dip was.
+        [nearest, ..] if nearest.is_at_limit() => 0.0,
+        [only] => share(only),
+        [nearest, second, ..] => {
+            // Under a ramp, each reading is higher than the one before, without any jump.
+            let rise = (share(nearest) - share(second)).max(0.0);
+            share(nearest) + rise
         }
-        current.end = current.end.max(time.end);
-        if current.end - current.start > longest.end - longest.start {
-            longest = current.clone();
+    }
+}
+
+fn share(reading: &Reading) -> f64 {
+    reading.share_of_limit().unwrap_or(0.0)
+}
+
+/// The longest time that these cover without a break. `None` if there are none.
+pub fn longest_without_break(times: &[TimeAtLimit]) -> Option<TimeAtLimit> {
+    let mut sorted = times.to_vec();
+    sorted.sort_by_key(|time| time.from);
+    let mut current = *sorted.first()?;
+    let mut longest = current;
+    for time in sorted {
+        if time.from > current.to {
+            // There is a break before this time.
+            current = time;
+        } else if time.to >= current.to {
+            current = TimeAtLimit { from: current.from, ..time };
+        }
+        if current.seconds() >= longest.seconds() {
+            longest = current;
         }
     }
     Some(longest)
@@ -76,18 +127,31 @@ pub fn longest_without_break(times: &[Range<i64>]) -> Option<Range<i64>> {
 mod tests {
     use super::*;
 
+    fn time(from: i64, to: i64, is_end_known: bool) -> TimeAtLimit {
+        TimeAtLimit { from, to, is_end_known }
+    }
+
     #[test]
     fn the_time_at_the_limit_extends_into_the_readings_around_it() {
         // Each reading covers 15 s, and the first one begins 10 s before the test. -1 is a missing reading.
         for (case, percentages, expected) in [
             ("below the limit", vec![0, 89, 89], None),
             ("only before the test", vec![100, 5, 5], None),
-            ("a jump within a reading", vec![10, 10, 70, 100, 40, 10], Some(25..55)),
-            ("a jump between two readings", vec![80, 80, 79, 100], Some(35..50)),
-            ("from the start", vec![40, 100, 104], Some(0..35)),
-            ("missing data", vec![0, 60, -1, 100, -1, 100], Some(35..50)),
-            ("a peak, and then for longer", vec![0, 99, 0, 0, 90, 100], Some(50..80)),
-            ("a dip", vec![0, 100, 85, 100], Some(5..50)),
+            (
+                "a jump within a reading",
+                vec![10, 10, 70, 100, 40, 10],
+                Some(time(25, 55, true)),
+            ),
+            ("a jump between two readings", vec![80, 80, 79, 100], Some(time(35, 50, false))),
+            ("a ramp", vec![20, 50, 80, 100, 100], Some(time(35, 65, false))),
+            ("from the start", vec![40, 100, 104, 0], Some(time(0, 35, true))),
+            ("missing data", vec![0, 60, -1, 100, -1, 5], Some(time(35, 50, false))),
+            (
+                "a peak, and then for longer",
+                vec![0, 99, 0, 0, 90, 100],
+                Some(time(50, 80, false)),
+            ),
+            ("a dip", vec![0, 100, 85, 100], Some(time(5, 50, false))),
         ] {
             let mut readings = Vec::new();
             for (from, percent) in (990..).step_by(15).zip(percentages) {
@@ -103,6 +167,7 @@ mod tests {
 
     #[test]
     fn the_times_of_several_pods_are_joined() {
-        assert_eq!(longest_without_break(&[20..40, 50..60, 10..25]), Some(10..40));
+        let times = [time(20, 40, false), time(50, 60, true), time(10, 25, true)];
+        assert_eq!(longest_without_break(&times), Some(time(10, 40, false)));
     }
 }

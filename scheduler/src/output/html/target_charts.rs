@@ -6,7 +6,7 @@ use protocol::Timeline;
 use super::line_chart::{BLUE, COLOURS, Chart, GREEN, LimitLine, Line, Mark, PURPLE};
 use crate::observe::{EventKind, Reading};
 use crate::output::target_lines::event_text;
-use crate::result::{Series, TargetActivity};
+use crate::result::{TargetActivity, Workload};
 use crate::units::number_text;
 
 /// More marks would cover each other.
@@ -14,17 +14,24 @@ const MOST_MARKS: usize = 100;
 
 /// The CPU and memory of the busiest containers. `None` if these are unknown, or have no limits.
 pub fn usage_chart(target: &TargetActivity, timeline: &Timeline) -> Option<Markup> {
-    let percent_of_limit = |reading: &Reading| Some(100.0 * reading.share_of_limit()?);
     let mut lines = Vec::new();
-    if let Some(workload) = target.busiest_in_cpu() {
-        let name = format!("CPU of {}", workload.name);
-        lines.push(line(name, BLUE, &workload.cpu, timeline, percent_of_limit));
-        let percent = |reading: &Reading| Some(100.0 * reading.value);
-        lines.push(line("throttled".to_owned(), PURPLE, &workload.throttling, timeline, percent));
+    // Each line shows a single pod. The highest value of all pods would hide that the busiest one's data is missing.
+    if let Some(workload) = target.busiest_in_cpu()
+        && let Some(pod) = workload.cpu.busiest_pod()
+    {
+        let cpu = per_interval(workload.cpu.of_pod(pod), timeline, percent_of_limit);
+        lines.push(Line { name: legend("CPU", workload, pod), colour: BLUE, values: cpu });
+        let throttling =
+            per_interval(workload.throttling.of_pod(pod), timeline, percent_of_periods);
+        lines.push(Line { name: "throttled".to_owned(), colour: PURPLE, values: throttling });
     }
-    if let Some(workload) = target.busiest_in_memory() {
-        let name = format!("memory of {}", workload.name);
-        lines.push(line(name, GREEN, &workload.memory, timeline, percent_of_limit));
+    if let Some(workload) = target.busiest_in_memory()
+        && let Some(pod) = workload
+            .pod_killed_for_memory()
+            .or(workload.memory.busiest_pod())
+    {
+        let memory = per_interval(workload.memory.of_pod(pod), timeline, percent_of_limit);
+        lines.push(Line { name: legend("memory", workload, pod), colour: GREEN, values: memory });
     }
     lines.retain(|line| line.values.iter().any(Option::is_some));
     if lines.is_empty() {
@@ -53,9 +60,8 @@ pub fn query_charts(target: &TargetActivity, timeline: &Timeline) -> Markup {
         let mut lines = Vec::new();
         for (colour, (labels, series)) in query.series.iter().take(COLOURS).enumerate() {
             let name = if labels.is_empty() { "value" } else { labels };
-            lines.push(line(name.to_owned(), colour, series, timeline, |reading| {
-                Some(reading.value)
-            }));
+            let values = per_interval(series.readings(), timeline, |reading| Some(reading.value));
+            lines.push(Line { name: name.to_owned(), colour, values });
         }
         let mut title = query.text.clone();
         if query.series.len() > COLOURS {
@@ -89,13 +95,42 @@ pub fn marks(target: &TargetActivity) -> Vec<Mark> {
     marks
 }
 
-fn line(
-    name: String,
-    colour: usize,
-    series: &Series,
+/// `CPU of cart`, or `CPU of cart, in cart-5d9c7b-x7k2p` if the workload has several pods.
+fn legend(resource: &str, workload: &Workload, pod: &str) -> String {
+    let mut legend = format!("{resource} of {}", workload.name);
+    if workload.cpu.count_pods() > 1 {
+        legend += &format!(", in {pod}");
+    }
+    legend
+}
+
+fn percent_of_limit(reading: &Reading) -> Option<f64> {
+    Some(100.0 * reading.share_of_limit()?)
+}
+
+fn percent_of_periods(throttling: &Reading) -> Option<f64> {
+    Some(100.0 * throttling.value)
+}
+
+/// The highest value in each interval of the timeline. `None` for an interval without a reading.
+///
+/// `value_of`: what to take from a reading. `None` leaves the reading out.
+fn per_interval<'a>(
+    readings: impl IntoIterator<Item = &'a Reading>,
     timeline: &Timeline,
-    value: impl Fn(&Reading) -> Option<f64>,
-) -> Line {
-    let values = series.highest_per_interval(timeline.intervals.len(), timeline.step, value);
-    Line { name, colour, values }
+    value_of: fn(&Reading) -> Option<f64>,
+) -> Vec<Option<f64>> {
+    let mut highest = vec![None; timeline.intervals.len()];
+    for reading in readings {
+        let value = value_of(reading);
+        let first = reading.from as usize / timeline.step;
+        let after_last = (reading.to as usize).div_ceil(timeline.step);
+        for so_far in highest.iter_mut().take(after_last).skip(first) {
+            // Any value is higher than `None`.
+            if value > *so_far {
+                *so_far = value;
+            }
+        }
+    }
+    highest
 }

@@ -1,5 +1,7 @@
 //! From a recording of the target to the lines of the result.
 
+use std::ops::Range;
+
 use protocol::{Interval, LatencyHistogram};
 use serde_json::json;
 
@@ -149,7 +151,9 @@ fn a_test_without_metrics_gets_a_note() {
 #[test]
 fn no_line_is_drawn_through_missing_data() {
     let cart = pod("cart", &[Some(45), Some(100), None, Some(3)], &[]);
-    let page = html::render(&document(&summary(&recording(vec![cart]))));
+    // Its readings must not fill the gap.
+    let idle = pod("cart", &[Some(1); 4], &[]);
+    let page = html::render(&document(&summary(&recording(vec![idle, cart]))));
     let (_, chart) = page.split_once("CPU of cart").expect("it is in the legend");
     let (_, path) = chart
         .split_once(r#"<path class="c0" d=""#)
