@@ -10,6 +10,7 @@ use crate::clock::{Bounds, Clock, ClockError};
 pub async fn show_clock(options: &ClockOptions) -> u8 {
     let clock = Clock::new(&options.source);
     clock.measure().await;
+    // This is an error if the clock is not accurate enough to start a test.
     let reading = clock.check();
     match options.output {
         Output::Json => println!("{}", as_json(&reading)),
@@ -43,6 +44,7 @@ fn as_json(reading: &Result<Bounds, ClockError>) -> String {
 
 fn as_text(reading: &Result<Bounds, ClockError>) -> String {
     match reading {
+        // `error()` is how far off the time can be, if that is known.
         Ok(now) => match now.error() {
             Some(error) => format!("{}, at most {error:.1?} off", now.best_guess()),
             None => format!("{}, not measured", now.best_guess()),

@@ -34,7 +34,7 @@ pub struct RunnerResult {
     pub metrics: BTreeMap<String, Metric>,
     /// The script's groups and checks, as k6 writes them: a group contains its checks and further groups.
     pub root_group: Value,
-    /// The number of requests over time, for tminus 0.2. Later versions read it from `live`.
+    /// The number of requests over time. Only tminus 0.2 needs this field: later versions find the numbers in `live`.
     pub requests: RequestCounts,
     /// Each metric's unit: `time` or `data`. Metrics of plain numbers are not in this map.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
@@ -42,7 +42,7 @@ pub struct RunnerResult {
     /// The Trend statistics that the user chose to see, such as `p(99)`. None for k6's defaults.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub trend_stats: Option<Vec<String>>,
-    /// The unit that the user chose for times: `s`, `ms` or `us`. None if each time has the unit that suits it.
+    /// The unit that the user chose for times: `s`, `ms` or `us`. None to choose a suitable unit for each value.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub time_unit: Option<String>,
     /// How many iterations this runner should run. None if the script's options do not determine that, and in results
@@ -69,8 +69,8 @@ pub struct RunnerResult {
     /// The thresholds that stop the test as soon as they fail (`abortOnFail`): their expressions, by metric.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub aborting_thresholds: BTreeMap<String, Vec<String>>,
-    /// The metrics that have thresholds, but are not in `metrics`, so these thresholds cannot be evaluated. For
-    /// instance, a metric with infinite values is missing there.
+    /// The metrics whose thresholds cannot be evaluated because they are missing from `metrics`. That happens to a
+    /// metric with infinite values, for example.
     #[serde(rename = "unjudged", skip_serializing_if = "Vec::is_empty")]
     pub missing_metrics: Vec<String>,
     /// Why the runner could not read the script's thresholds. They then cannot be evaluated over all runners, but only
@@ -90,6 +90,7 @@ impl RunnerResult {
     pub fn shortages(&self) -> Vec<Shortage> {
         let mut shortages = Vec::new();
         if let Some(live) = &self.live {
+            // Runners report a shortage only as a warning for the user, such as `was short of memory: …`.
             for remark in &live.remarks {
                 if let Some(shortage) = Shortage::of_sentence(remark) {
                     shortages.push(shortage);
@@ -166,13 +167,14 @@ impl Metric {
                 // A Rate has only one statistic. Thresholds call it `rate`, but k6's summary calls it `value`.
                 if has_samples && name == "rate" { self.get("value") } else { None }
             }
-            // These have a value even without samples, because k6 then uses 0.
+            // Gauges and Counters need no check for samples, because k6 uses 0 if there are none.
             Kind::Gauge | Kind::Counter => self.get(name),
         }
     }
 
     /// The metric's type. k6's summary does not name it, so it is inferred from the fields.
     pub fn kind(&self) -> Kind {
+        // Gauge comes last, because it has no field of its own: Rates have `value` too, and Trends `min` and `max`.
         if self.fields.contains_key("avg") {
             Kind::Trend
         } else if self.fields.contains_key("passes") {

@@ -12,12 +12,13 @@ pub enum Error {
     /// The user asked for something impossible.
     #[error("{0}")]
     Usage(String),
-    /// The agent's binary cannot be started.
+    /// The agent's binary cannot be read or started.
     #[error("{}: {error}: set the path of the tminus-agent binary with --agent", program.display())]
     Agent { program: PathBuf, error: io::Error },
     /// There is no cluster, or something in it is missing or wrong, such as the Job.
     #[error("{0}")]
     Cluster(String),
+    /// The cluster does not know the kind of an object in the manifest. `api` is the object's `apiVersion`.
     #[error(
         "the {kind} {name} was not created, because this cluster has no such kind in {api}: install its CustomResourceDefinition \
         first"
@@ -58,7 +59,7 @@ pub enum Error {
     DifferentClocks(String),
     #[error("the Job was deleted")]
     JobDeleted,
-    /// The start time from `--at`, and how long before it the runners must be ready.
+    /// The start time from `--at` came too soon. Contains that time, and how long before it the runners must be ready.
     #[error("the runners were not ready in time for --at {0}: they must be ready {1:?} before it")]
     TooSoon(DateTime<Utc>, Duration),
     /// The run was aborted, for this reason.
@@ -82,7 +83,7 @@ impl Error {
         }
     }
 
-    /// The error itself, without the cluster's name.
+    /// Undoes [`in_cluster`](Self::in_cluster), so that the caller can match on the error wherever it occurred.
     pub fn in_any_cluster(&self) -> &Self {
         match self {
             Self::InCluster { error, .. } => error.in_any_cluster(),
@@ -97,9 +98,9 @@ impl From<kube::Error> for Error {
     }
 }
 
-/// Returns a usage error with the text `mistake` unless `is_right`.
-pub fn check(is_right: bool, mistake: impl Into<String>) -> Result<(), Error> {
-    if is_right { Ok(()) } else { Err(Error::Usage(mistake.into())) }
+/// Returns a usage error with the text `mistake` if `condition` is false.
+pub fn check(condition: bool, mistake: impl Into<String>) -> Result<(), Error> {
+    if condition { Ok(()) } else { Err(Error::Usage(mistake.into())) }
 }
 
 /// For `map_err`: creates a usage error that names the file or directory as the user wrote it.

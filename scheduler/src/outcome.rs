@@ -26,9 +26,9 @@ pub struct Outcome {
     pub aborted_for: Option<String>,
     /// The runners, each with its latest known status.
     pub runners: Vec<Runner>,
-    /// What the runners reported while they ran.
+    /// The metrics that the runners sent in their status reports during the test.
     pub reported: ReportedFigures,
-    /// Whether all runners are on one machine.
+    /// Whether all runners are on one machine. If so, clock errors do not affect the gap between their starts.
     pub share_a_clock: bool,
     /// Whether the terminal shows all of k6's output, as it does for `tminus local` with a single runner.
     pub shows_k6: bool,
@@ -63,7 +63,7 @@ impl Outcome {
         self.wanted
     }
 
-    /// `main: starts in 3 s`, or just `starts in 3 s` if messages do not name the stage.
+    /// Puts the stage's name before a line, as in `main: starts in 3 s`, unless messages omit that name.
     pub fn with_stage(&self, line: &str) -> String {
         if self.shows_stage {
             format!("{}: {line}", self.stage)

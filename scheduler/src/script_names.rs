@@ -26,12 +26,12 @@ pub fn script_names(scripts: &[&Path]) -> Result<Vec<String>, Error> {
     Ok(names)
 }
 
-/// `check-out` for `load/Check Out.js`.
+/// A name that Kubernetes accepts, made from the file's name: `load/Check Out.js` becomes `check-out`.
 pub fn name_of_script(script: &Path) -> String {
     valid_name(&script.file_stem().unwrap_or_default().to_string_lossy())
 }
 
-/// `pay-index` for `load/pay/index.js`.
+/// Like [`name_of_script`], but includes the directory: `load/pay/index.js` becomes `pay-index`.
 fn name_with_directory(script: &Path) -> String {
     let directory = script
         .parent()
@@ -48,8 +48,8 @@ fn valid_name(text: &str) -> String {
     for char in text.to_lowercase().chars().take(LONGEST_NAME) {
         name.push(if char.is_ascii_alphanumeric() { char } else { '-' });
     }
-    let name = name.trim_matches('-');
-    if name.is_empty() { "k6".to_owned() } else { name.to_owned() }
+    let trimmed = name.trim_matches('-');
+    if trimmed.is_empty() { "k6".to_owned() } else { trimmed.to_owned() }
 }
 
 fn has_duplicates(names: &[String]) -> bool {

@@ -13,7 +13,8 @@ use crate::k6::thresholds::Threshold;
 const CHECK_EVERY: Duration = Duration::from_secs(2);
 
 impl Runner<'_> {
-    /// Returns the threshold that should stop the test, such as `checks rate>0.9`. Call this when the test begins.
+    /// Waits until a threshold with abortOnFail fails, and returns it, such as `checks rate>0.9`. Never returns if none
+    /// does. Call this when the test begins.
     pub(super) async fn wait_for_failed_threshold(&self) -> String {
         if !self.test.agent_evaluates_thresholds {
             // k6 evaluates them, and exits by itself.
@@ -35,9 +36,9 @@ impl Runner<'_> {
         let elapsed = self.time_since_start()?;
         let thresholds = self.test.thresholds.iter();
         let aborting = thresholds.filter(|threshold| can_abort(threshold, elapsed));
-        let figures = self.samples.figures();
+        let measured_so_far = self.samples.figures();
         let known_metrics = self.known_metrics.borrow();
-        let failed = failed_thresholds(aborting, &figures, &known_metrics, elapsed);
+        let failed = failed_thresholds(aborting, &measured_so_far, &known_metrics, elapsed);
         if failed.is_empty() { None } else { Some(failed.join(", ")) }
     }
 }

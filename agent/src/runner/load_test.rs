@@ -90,6 +90,7 @@ impl LoadTest {
         let mut test = Self {
             setup: when_setup_runs(options, &script),
             thresholds: thresholds(&script.options),
+            // These two are decided below, because that needs the other fields.
             agent_evaluates_thresholds: false,
             has_no_summary: false,
             name_in_files: name_in_files(),
@@ -103,10 +104,11 @@ impl LoadTest {
         // A single runner of `tminus local` leaves the summary and the thresholds to k6, as without tminus.
         if !options.is_only_runner() {
             test.has_no_summary = test.has_too_many_samples();
-            // k6 cannot evaluate thresholds without samples. And some thresholds would stop k6 while it waits for the
-            // start time.
+            // The agent takes over the thresholds if k6 keeps no samples to evaluate them with, or if one of them could
+            // stop k6 while it is only waiting.
             test.agent_evaluates_thresholds = test.has_no_summary || test.may_fail_without_load();
         }
+        // This must come after the decision above, because it only looks at thresholds that the agent evaluates.
         test.learn_types_of_threshold_metrics(options)?;
         test.add_runner_name_to_summary_files()
             .map_err(cannot_run)?;
@@ -116,7 +118,7 @@ impl LoadTest {
     /// Finds the types of the metrics whose thresholds the agent evaluates. Fails if one of these metrics does not
     /// exist in the script.
     fn learn_types_of_threshold_metrics(&mut self, options: &RunOptions) -> Result<(), EndReason> {
-        // The types are read from the output of `k6 archive`. Without that, they stay unknown for now.
+        // Finding the types needs the script's archive. If `k6 archive` produced none, they stay unknown for now.
         let Some(archive) = &self.script.archive else {
             return Ok(());
         };
@@ -132,8 +134,8 @@ impl LoadTest {
         if unknown.is_empty() {
             return Ok(());
         }
-        let k6 = with_variables(&self.command, &self.variables);
-        match types_in_script(&unknown, &k6, archive) {
+        let k6_command = with_variables(&self.command, &self.variables);
+        match types_in_script(&unknown, &k6_command, archive) {
             Ok(kinds) => self.known_metrics.add_all(&kinds),
             // If the script cannot run, k6 reports that when it is started for the test.
             Err(error) => {
@@ -141,6 +143,7 @@ impl LoadTest {
                 return Ok(());
             }
         }
+        // k6 has logged the type of each metric that exists, so one that is still unknown is not in the script.
         for name in unknown {
             if !self.known_metrics.contains(&name) {
                 return Err(EndReason::UnknownMetric(name));
@@ -149,12 +152,14 @@ impl LoadTest {
         Ok(())
     }
 
-    /// Wraps the script in [`RENAME_FILES_MODULE`] if needed. k6 then gets both as an archive on its standard input.
+    /// Keeps runners on one machine from overwriting each other's handleSummary() files, by wrapping the script in
+    /// [`RENAME_FILES_MODULE`]. k6 then gets the script and the module as an archive on its standard input.
     fn add_runner_name_to_summary_files(&mut self) -> io::Result<()> {
         if let Some(name) = &self.name_in_files
             && let Some(archive) = &self.script.archive
             && self.script.has_handle_summary
         {
+            // Replace `'RUNNER'` in the module's source with the runner's name as a JavaScript string.
             let placeholders = [("'RUNNER'", literal(name))];
             self.standard_input = archive.with_module(RENAME_FILES_MODULE, &placeholders)?;
             self.command.read_archive_from_input();
@@ -163,24 +168,20 @@ impl LoadTest {
     }
 
     /// Whether k6 could run out of memory if it kept the samples of the whole test, and the user does not need them for
-    /// a summary. If so, this tells the user that k6 keeps no samples.
+    /// a summary. If so, this also logs a message that k6 will keep no samples.
     fn has_too_many_samples(&self) -> bool {
-        let wants_summary = SUMMARY_SETTINGS.iter().any(|name| {
-            let value = self.command.setting(name).unwrap_or_default();
-            !value.is_empty() && value != "disabled"
-        });
         // The options are null if k6 could not read the script. The test's duration is then unknown.
         let is_script_readable = !self.script.options.is_null();
-        if wants_summary || !is_script_readable {
+        if self.user_wants_k6_summary() || !is_script_readable {
             return false;
         }
         // None means that the test never ends by itself.
         let longest = longest_load(&self.script.options);
-        if longest.is_some_and(|longest| longest <= LONGEST_TEST_WITH_SAMPLES) {
+        if longest.is_some_and(|duration| duration <= LONGEST_TEST_WITH_SAMPLES) {
             return false;
         }
         let time = match longest {
-            Some(longest) => format!("for up to {}", humantime::format_duration(longest)),
+            Some(duration) => format!("for up to {}", humantime::format_duration(duration)),
             None => "indefinitely".to_owned(),
         };
         info!(
@@ -190,12 +191,22 @@ impl LoadTest {
         true
     }
 
+    fn user_wants_k6_summary(&self) -> bool {
+        for name in SUMMARY_SETTINGS {
+            let value = self.command.setting(name).unwrap_or_default();
+            if !value.is_empty() && value != "disabled" {
+                return true;
+            }
+        }
+        false
+    }
+
     /// Whether a threshold could stop k6 while it generates no load: before the start time, or while it waits for the
     /// other runners after the test.
     fn may_fail_without_load(&self) -> bool {
         for threshold in &self.thresholds {
             let may_fail_before_load = threshold.may_fail_before_load();
-            // After the test, the number of VUs is 0.
+            // The number of VUs drops to 0 after the test, which can fail a threshold on that number.
             let may_fail_after_load = self.waits_after_load() && threshold.is_about_vus();
             if may_fail_before_load || may_fail_after_load {
                 return true;
@@ -301,6 +312,7 @@ impl LoadTest {
             added_arguments: added.words(),
             name_in_files,
             lingers: self.waits_after_load(),
+            // Several runners on one machine could not share the user's address, so only a single runner uses it.
             users_address: if options.is_only_runner() { self.users_address() } else { None },
             resumed_at: resumed_at.clone(),
             // With several runners, the terminal only shows their combined metrics.
@@ -356,7 +368,8 @@ fn when_setup_runs(options: &RunOptions, script: &Script) -> Setup {
         // There are no other runners to share setup() with, or to start with.
         return Setup::K6;
     }
-    // The script has no setup(), or the user disabled it. k6's API, which runs it early, would ignore `--no-setup`.
+    // There is nothing to run early if the script has no setup(), or the user disabled it. The agent runs setup() early
+    // through k6's API, which would ignore `--no-setup`.
     if options.setup == Setup::Early && !script.wants_setup() {
         return Setup::K6;
     }

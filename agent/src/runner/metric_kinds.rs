@@ -31,7 +31,7 @@ impl Runner<'_> {
     }
 
     pub(super) async fn ask_k6_for_metric_types(&self) {
-        // There is no response if a sample's value is `Infinity`, which JSON cannot express.
+        // k6 may fail to respond, for example if a sample's value is `Infinity`, which JSON cannot express.
         if let Some(answer) = self.k6.api.metrics().await {
             self.known_metrics.borrow_mut().learn(&answer);
         }
@@ -40,11 +40,12 @@ impl Runner<'_> {
     /// Finds the types that k6 did not report, because the test was too short or its summary is disabled. Call this
     /// only after k6 exits, because it starts another k6 process, which takes time and memory.
     pub(super) async fn read_metric_types_from_script(&self) {
+        // Wait until all samples have been read, because the last ones may belong to a new metric.
         while !self.samples.have_ended() {
             sleep(POLL_INTERVAL_FOR_LAST_SAMPLES).await;
         }
         let unknown = self.unknown_metrics();
-        // The script is read from the output of `k6 archive`. Without that, the types stay unknown.
+        // Finding the types needs the script's archive. If `k6 archive` produced none, they stay unknown.
         let Some(archive) = &self.test.script.archive else {
             return;
         };
@@ -59,7 +60,8 @@ impl Runner<'_> {
 
     /// Makes k6 run the script's init code, and log the types of these metrics.
     async fn types_in_script(&self, metrics: &[String], archive: &Archive) -> io::Result<Value> {
-        let mut command = Command::from(command_for_kinds(metrics, &self.test.command, archive)?);
+        let blocking_command = command_for_kinds(metrics, &self.test.command, archive)?;
+        let mut command = Command::from(blocking_command);
         let output = command.kill_on_drop(true).output().await?;
         kinds_in_log(&output.stderr)
     }

@@ -5,8 +5,8 @@ use std::path::Path;
 
 /// Flags that name a file to write.
 pub const WRITING_FLAGS: [&str; 4] = ["console-output", "log-output", "out", "summary-export"];
-/// The flags whose whole value is a path, unlike `--log-output file=k6.log,level=debug`. The `web-dashboard-` entries
-/// are not real flags: they stand for environment variables such as K6_WEB_DASHBOARD_EXPORT.
+/// The flags whose whole value is a path, as in `--config k6.json`. The `web-dashboard-` entries are not real flags:
+/// they stand for environment variables such as K6_WEB_DASHBOARD_EXPORT.
 const PATH_ONLY_FLAGS: [&str; 6] = [
     "config",
     "console-output",
@@ -97,9 +97,10 @@ fn split_before_path(setting: &str) -> (&str, &str) {
         rest = after_prefix;
     }
     let prefix_length = setting.len() - rest.len();
-    // As in `csv=saveInterval=1s`.
+    // A prefix is not always followed by a path: in `csv=saveInterval=1s`, another setting follows.
     let is_rest_another_setting = rest.contains('=');
-    if prefix_length > 0 && !is_rest_another_setting {
+    let has_prefix = prefix_length > 0;
+    if has_prefix && !is_rest_another_setting {
         setting.split_at(prefix_length)
     } else {
         (setting, "")

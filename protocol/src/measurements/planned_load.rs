@@ -55,18 +55,18 @@ pub fn has_arrival_rate(options: &Value) -> bool {
 }
 
 /// A script's scenarios. A script without `scenarios` has a single one, which k6 creates from other options, such as
-/// `iterations` or `duration`.
+/// `iterations` or `duration`. None if `options` is null, as it is if k6 could not read the script.
 pub(super) fn scenarios(options: &Value) -> Option<Vec<Value>> {
     let options = options.as_object()?;
-    if let Some(Value::Object(scenarios)) = options.get("scenarios") {
-        return Some(scenarios.values().cloned().collect());
+    if let Some(Value::Object(scenarios_by_name)) = options.get("scenarios") {
+        return Some(scenarios_by_name.values().cloned().collect());
     }
     let has_duration = is_set(options.get("duration")) || is_set(options.get("stages"));
     let executor = if has_duration && !is_set(options.get("iterations")) {
         // With `stages`, k6 uses `ramping-vus`. That makes no difference here, because neither plans its iterations.
         "constant-vus"
     } else {
-        // This is also k6's default: without any of these options, it runs one iteration.
+        // k6 uses this executor if `iterations` is set, and also for its default of a single iteration.
         "shared-iterations"
     };
     // The top-level options have the same names as a scenario's fields.
@@ -93,7 +93,8 @@ fn planned_iterations(scenario: &Value) -> Option<f64> {
         "shared-iterations" => Some(number_or_1("iterations")),
         "per-vu-iterations" => Some(number_or_1("vus") * number_or_1("iterations")),
         "constant-arrival-rate" => {
-            Some(number_or_1("rate") * seconds(&scenario["duration"])? / time_unit)
+            let duration = seconds(&scenario["duration"])?;
+            Some(number_or_1("rate") * duration / time_unit)
         }
         "ramping-arrival-rate" => {
             let mut rate = scenario["startRate"].as_f64().unwrap_or(0.0);
@@ -115,8 +116,8 @@ fn planned_iterations(scenario: &Value) -> Option<f64> {
 pub fn seconds(duration: &Value) -> Option<f64> {
     // k6 writes microseconds as `µs`. Give humantime the ASCII spelling, `us`.
     let text = duration.as_str()?.replace('µ', "u");
-    let duration = humantime::parse_duration(&text).ok()?;
-    Some(duration.as_secs_f64())
+    let parsed = humantime::parse_duration(&text).ok()?;
+    Some(parsed.as_secs_f64())
 }
 
 /// The part of the load that the option `executionSegment` makes k6 generate: 0.25 for `1/4:1/2`. None if it is not
@@ -129,7 +130,9 @@ fn execution_segment(options: &Value) -> Option<f64> {
 /// Reads `1/4` or `1`.
 fn fraction(text: &str) -> Option<f64> {
     let (numerator, denominator) = text.split_once('/').unwrap_or((text, "1"));
-    Some(numerator.parse::<f64>().ok()? / denominator.parse::<f64>().ok()?)
+    let dividend: f64 = numerator.parse().ok()?;
+    let divisor: f64 = denominator.parse().ok()?;
+    Some(dividend / divisor)
 }
 
 #[cfg(test)]

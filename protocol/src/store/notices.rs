@@ -26,14 +26,14 @@ pub enum Notice {
     /// Runners must wait for `SetUpNow` before they run setup(). Schedulers before 0.6 send neither notice, and runners
     /// then run setup() as soon as they can.
     SetupFollows,
-    /// Enough runners are ready except for setup(). So they run it now, right before the start time.
+    /// Runners must run setup() now, right before the start time, because enough of them are otherwise ready.
     SetUpNow,
     /// With `--setup once`: this runner runs setup() for all. `attempt` counts from 0. If the runner is lost, the
     /// scheduler chooses another one, and publishes it as the next attempt.
     SetUp { attempt: usize, runner: RunnerName },
     /// With `--setup once`: setup() has run, and this is where the other runners find its data.
     SetupData(SharedSetup),
-    /// With `--setup once`: all other runners have finished, so the last one can run teardown().
+    /// With `--setup once`: one runner runs teardown() for all. It can do so now, because all others have finished.
     TearDown,
     /// All of the stage's runners have finished. A runner that becomes ready only now has no test to join.
     Over,
@@ -59,6 +59,7 @@ impl Notice {
         let key = |name: &str| format!("{stage}.{name}");
         Ok(match self {
             Self::MaxWait(wait) => (key("max-wait"), serde_json::to_string(wait)?),
+            // Only the start plan's key has no suffix.
             Self::Plan(plan) => (stage.to_string(), serde_json::to_string(plan)?),
             Self::SetupFollows => (key("setup-follows"), String::new()),
             Self::SetUpNow => (key("setup-now"), String::new()),
@@ -107,7 +108,7 @@ pub struct Published {
 }
 
 impl Published {
-    /// Reads a stage's notices from those for the whole run.
+    /// Reads the notices for this stage and those for the whole run. Ignores the entries of other stages.
     pub fn from_entries(entries: &Entries, stage: &StageName) -> Result<Self, StoreError> {
         let stage_entry = |name: &str| entries.get(&format!("{stage}.{name}"));
         let mut published = Self {
@@ -138,12 +139,12 @@ impl Published {
         }
         let figures_key_prefix = format!("{stage}.{FIGURES_FOR}");
         for (key, figures) in entries {
-            if let Some(runner) = key.strip_prefix(&figures_key_prefix) {
-                let runner = RunnerName::new(runner);
+            if let Some(runner_name) = key.strip_prefix(&figures_key_prefix) {
+                let runner = RunnerName::new(runner_name);
                 published.figures_by_runner.insert(runner, figures.clone());
             }
         }
-        // The attempts are numbered without gaps.
+        // The attempts to run setup() are numbered without gaps, so the first missing number ends the list.
         for attempt in 0.. {
             let Some(runner) = stage_entry(&format!("setup-{attempt}")) else {
                 break;

@@ -62,13 +62,14 @@ impl LocalOptions {
         if self.scripts.len() < 2 {
             return Ok(vec![self.single_script()?]);
         }
+        // clap puts every positional word before `--` into `scripts`, even if it is not a script.
         if !self.scripts.iter().all(is_script) {
             return Err(self.misplaced_words_error());
         }
         check(self.setup != "once", "--setup once works only with one script: leave it out")?;
         let paths: Vec<&Path> = self.scripts.iter().map(Path::new).collect();
-        let names = script_names(&paths)?;
-        let names: Vec<&str> = names.iter().map(String::as_str).collect();
+        let owned_names = script_names(&paths)?;
+        let names: Vec<&str> = owned_names.iter().map(String::as_str).collect();
         let counts = self.count_runners(&names)?;
         let k6_flags = &self.command;
         let mut scripts = Vec::new();
@@ -91,10 +92,10 @@ impl LocalOptions {
     }
 
     /// The number of runners for each of the scripts with these names.
-    fn count_runners(&self, scripts: &[&str]) -> Result<Vec<usize>, Error> {
+    fn count_runners(&self, names: &[&str]) -> Result<Vec<usize>, Error> {
         // `by_script` returns a number for each script in each cluster. This machine counts as the only cluster.
         let this_machine = [ClusterOptions::default()];
-        let counts = self.runners.by_script(scripts, &this_machine)?;
+        let counts = self.runners.by_script(names, &this_machine)?;
         Ok(counts.into_iter().flatten().collect())
     }
 

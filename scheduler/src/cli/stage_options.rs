@@ -83,8 +83,8 @@ pub struct StageOptions {
 }
 
 impl StageOptions {
-    /// Wraps the path of another output directory, such as `--history`. If it is inside `--results`, no symlink between
-    /// the two is followed.
+    /// Creates the `OutputFolder` for another output directory, such as `--history`. Symbolic links inside `--results`
+    /// are refused, and that also applies to this directory if it is in there.
     pub fn output_folder(&self, path: PathBuf) -> OutputFolder {
         match &self.results {
             Some(results) => results.other_folder(path),
@@ -108,7 +108,7 @@ pub(super) fn parse_percent(text: &str) -> Result<f64, &'static str> {
     }
 }
 
-/// Reads a percentage of at most 100%.
+/// Like [`parse_percent`], but accepts at most 100%.
 fn parse_share(text: &str) -> Result<f64, &'static str> {
     let share = parse_percent(text)?;
     // Reject `0.95`: the user probably means 95%, as in k6's thresholds, but it would be read as 0.95%.

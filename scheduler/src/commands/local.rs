@@ -36,6 +36,7 @@ pub async fn local(mut options: LocalOptions) -> Result<ExitReason, Error> {
         return search(options, precision, &directory).await;
     }
     let run = start_runners(options, &directory)?;
+    // A single runner's output goes to the terminal, so the user does not need its log.
     if runner_count > 1 {
         print_log_directory(runner_count, &directory);
     }
@@ -48,11 +49,12 @@ async fn search(
     precision: f64,
     directory: &OutputFolder,
 ) -> Result<ExitReason, Error> {
-    let search =
+    let search_options =
         SearchOptions { precision, limit: options.limit.clone(), stage: options.stage.clone() };
-    find_limit(search, async |stage, supervisor, name| {
-        let options = LocalOptions { stage, ..options.clone() };
-        let mut run = start_runners(options, &directory.join(name))?;
+    // `find_limit` calls the closure for each run of the test, with the `StageOptions` for that run.
+    find_limit(search_options, async |stage, supervisor, name_of_run| {
+        let options_of_run = LocalOptions { stage, ..options.clone() };
+        let mut run = start_runners(options_of_run, &directory.join(name_of_run))?;
         // The supervisor lets the search check the runners, and stop them early.
         run.supervisor = Some(supervisor);
         Ok(follow_to_end(run).await)
@@ -71,7 +73,7 @@ fn new_directory() -> PathBuf {
         let time = Local::now().format("%Y-%m-%d_%H%M%S%.3f");
         let directory = PathBuf::from(format!("{prefix}{time}"));
         match fs::create_dir(&directory) {
-            // Another run began in the same millisecond.
+            // Another run began in the same millisecond. Try again with a later time.
             Err(error) if error.kind() == ErrorKind::AlreadyExists => {}
             // If this failed for another reason, writing the first file reports it.
             _ => return directory,
@@ -93,7 +95,9 @@ fn start_runners(options: LocalOptions, directory: &OutputFolder) -> Result<Run<
     let quorum = Quorum::new(&options.stage, runner_count)?;
     let signals = Signals::listen();
     let absolute_directory = directory.absolute().map_err(on_file(directory.path()))?;
-    let machine = Machine::start_agents(&options, &scripts, &absolute_directory, directory.path())?;
+    let path_for_messages = directory.path();
+    let machine =
+        Machine::start_agents(&options, &scripts, &absolute_directory, path_for_messages)?;
     Ok(Run::new(machine, quorum, options.stage, signals))
 }
 
@@ -101,13 +105,13 @@ fn start_runners(options: LocalOptions, directory: &OutputFolder) -> Result<Run<
 async fn follow_to_end(mut run: Run<Machine>) -> RunEnd {
     // A local run has no warm-ups, so the main test is both the only stage to start and the only one there is.
     let only_stage = [StageName::main()];
-    let wait = true;
+    let wait_for_end = true;
     // `--observe` needs a cluster.
     let no_target = Observation::default();
-    // This passes Ctrl-Z on to the agents for as long as the test runs.
+    // `run.place` is the `Machine` with the agents. This future passes Ctrl-Z on to them for as long as the test runs.
     let forward_terminal_events = run.place.follow_terminal();
     let test = async {
-        let end = start_stages(&mut run, &only_stage, &only_stage, wait, &no_target).await;
+        let end = start_stages(&mut run, &only_stage, &only_stage, wait_for_end, &no_target).await;
         end_agents(&mut run).await;
         end
     };
@@ -130,13 +134,15 @@ async fn follow_to_end(mut run: Run<Machine>) -> RunEnd {
 
 /// Waits for the agents to exit, and kills those that do not.
 async fn end_agents(run: &mut Run<Machine>) {
+    // Do not wait for lost runners, because their agents may hang or be suspended.
     for runner in &run.outcome.runners {
         if let Status::Lost(_) = runner.status {
             run.place.kill_agent(&runner.name).await;
         }
     }
-    let have_ignored_abort = matches!(run.outcome.error, Some(Error::NotStopped));
-    if !have_ignored_abort {
+    // Waiting longer is pointless if the runners did not stop after an abort.
+    let runners_ignored_abort = matches!(run.outcome.error, Some(Error::NotStopped));
+    if !runners_ignored_abort {
         let mut signals = Signals::listen();
         // After a complete test, wait without a timeout, because the user's command may have more to do after k6.
         let is_test_complete = run.outcome.error.is_none() && run.outcome.aborted_for.is_none();

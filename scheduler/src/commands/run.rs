@@ -22,6 +22,7 @@ use crate::terminal::{self, print_error_line};
 use crate::units::bytes_text;
 
 pub async fn run(options: RunOptions) -> Result<ExitReason, Error> {
+    // There is one manifest per script.
     let manifests = Manifest::from_options(&options).await?;
     if options.dry_run {
         let mut yaml = Vec::new();
@@ -45,7 +46,7 @@ pub async fn run(options: RunOptions) -> Result<ExitReason, Error> {
         return search(options, scripts, precision).await;
     }
     let mut test = LoadTest::prepare(options, scripts).await?;
-    // Before this line, there is nothing to clean up, and Ctrl-C ends this program at once.
+    // Catch Ctrl-C only from here on. Until now there was nothing to clean up, so it could end this program at once.
     let mut signals = Signals::listen();
     if test.create_jobs(&mut signals).await? == Creation::Interrupted {
         return Ok(ExitReason::Aborted);
@@ -70,7 +71,8 @@ async fn search(
     // `find_limit` calls this for each run of the test, and changes some of the user's `StageOptions` for it.
     let run_test =
         async |stage_options: StageOptions, supervisor: Rc<dyn Supervisor>, _name_of_run: &str| {
-            // Listen from the very beginning: the search handles signals, so Ctrl-C no longer kills this process.
+            // Listen before `prepare`, or a Ctrl-C during it would be missed: the search already catches signals, so
+            // they no longer kill this process.
             let mut signals = Signals::listen();
             let options_of_run = RunOptions { stage: stage_options, ..options.clone() };
             let scripts = scripts.iter().map(Script::for_next_run).collect();
@@ -78,7 +80,7 @@ async fn search(
             if test.create_jobs(&mut signals).await? == Creation::Interrupted {
                 return Ok(RunEnd::before_start(ExitReason::Aborted));
             }
-            // The later runs would print nearly the same.
+            // Announce only the first run's Jobs, because the lines for later runs would be nearly the same.
             if is_first_run.get() {
                 test.print_created()?;
                 is_first_run.set(false);
@@ -100,8 +102,9 @@ struct Script {
 impl Script {
     /// A copy whose ConfigMaps have new names, because Kubernetes may still be deleting those of the previous run.
     fn for_next_run(&self) -> Self {
-        let package = self.package.as_ref();
-        let package = package.map(|package| package.for_next_run(self.manifest.name()));
+        let job_name = self.manifest.name();
+        let old_package = self.package.as_ref();
+        let package = old_package.map(|old| old.for_next_run(job_name));
         Self { manifest: self.manifest.clone(), package }
     }
 }
@@ -129,7 +132,7 @@ struct JobInCluster {
 #[derive(PartialEq)]
 enum Creation {
     Complete,
-    /// A signal such as Ctrl-C arrived. None of the new Jobs are left.
+    /// A signal such as Ctrl-C arrived. Any Jobs that were already created have been deleted again.
     Interrupted,
 }
 
@@ -152,23 +155,25 @@ impl LoadTest {
             prepare_results(&options.stage, &manifest.stages()?)?;
             runners += manifest.runners()?;
             let ships_agent = package.is_some();
-            let package = package.map(Rc::new);
+            let shared_package = package.map(Rc::new);
             let namespace = manifest.namespace(namespace_option.as_deref())?;
-            // The clusters and their manifests have the same order.
+            // `for_clusters` returns one manifest per cluster, in the same order as `clusters`.
             let manifests_of_clusters = manifest.for_clusters(ships_agent)?;
-            for (cluster, manifest) in clusters.iter().zip(manifests_of_clusters) {
+            for (cluster, cluster_manifest) in clusters.iter().zip(manifests_of_clusters) {
                 let cluster_options =
                     ClusterOptions { namespace: namespace.clone(), ..cluster.clone() };
                 let client = cluster::client(&cluster_options).await?;
                 if let Some(namespace_option) = &namespace_option {
                     // Fails if an object in the manifest names a different namespace than `-n`.
-                    manifest.check_namespaces(&client, namespace_option).await?;
+                    cluster_manifest
+                        .check_namespaces(&client, namespace_option)
+                        .await?;
                 }
                 jobs.push(JobInCluster {
                     cluster_options,
                     client,
-                    manifest,
-                    package: package.clone(),
+                    manifest: cluster_manifest,
+                    package: shared_package.clone(),
                 });
             }
         }
@@ -189,6 +194,7 @@ impl LoadTest {
         };
         let is_complete = matches!(creation, Ok(Creation::Complete));
         if !is_complete {
+            // Delete whatever was created before the error or the signal.
             for job in &self.jobs {
                 job.manifest.delete_job(&job.client).await;
                 if let Some(package) = &job.package {
@@ -231,24 +237,25 @@ impl LoadTest {
                 continue;
             };
             // This removes the Job from the list, so `position` then points to the next one.
-            if let Err(error) = self.leave_out_cluster(position, error) {
+            if let Err(fatal_error) = self.leave_out_cluster(position, error) {
                 // No Job was created in the clusters from this position on.
                 self.jobs.truncate(position);
-                return Err(error);
+                return Err(fatal_error);
             }
         }
         Ok(())
     }
 
-    /// Continues without a cluster after an error there. Returns the error if `--min-runners` does not allow that.
+    /// Removes the Job at `position` from `jobs` after an error in its cluster, and warns the user. Returns the error
+    /// instead if the run cannot continue, for example because fewer than `--min-runners` remain.
     fn leave_out_cluster(&mut self, position: usize, error: Error) -> Result<(), Error> {
         let failed = self.jobs.remove(position);
         let mut runners_elsewhere = 0;
         for job in &self.jobs {
             runners_elsewhere += job.manifest.runners()?;
         }
-        let error = error.in_cluster(failed.cluster_options.name.as_deref());
-        accept_missing_cluster(error, runners_elsewhere, &self.options.stage)
+        let error_with_cluster = error.in_cluster(failed.cluster_options.name.as_deref());
+        accept_missing_cluster(error_with_cluster, runners_elsewhere, &self.options.stage)
     }
 
     /// Prints which Jobs were created, and what their pods can use.
@@ -276,13 +283,13 @@ impl LoadTest {
         supervisor: Option<Rc<dyn Supervisor>>,
     ) -> Result<RunEnd, Error> {
         let is_run_of_search = supervisor.is_some();
-        let mut jobs = Vec::new();
+        let mut addresses = Vec::new();
         for job in &self.jobs {
             let name = job.manifest.name().to_owned();
-            jobs.push(JobAddress { name, cluster: job.cluster_options.clone() });
+            addresses.push(JobAddress { name, cluster: job.cluster_options.clone() });
         }
         let start = JobStart {
-            jobs: jobs.clone(),
+            jobs: addresses.clone(),
             // An empty list means all stages of the Jobs.
             stages: Vec::new(),
             // With one cluster, `start_jobs` gets the number of runners from the Jobs. With several, a cluster may have
@@ -295,8 +302,8 @@ impl LoadTest {
         };
         let ended = start_jobs(start, signals).await;
         if let Err(error) = &ended {
-            // Otherwise, the pods would keep waiting for a start time.
-            end_unstarted_jobs(&jobs, error).await;
+            // End the Jobs, or their pods would keep waiting for a start time.
+            end_unstarted_jobs(&addresses, error).await;
         }
 
         // If k6 failed, or the runners could not be started, the pods' logs may say why.

@@ -70,15 +70,16 @@ pub struct Agent {
 impl Manifest {
     /// Reads the agents that the Job's nodes may need. If the user specifies one with `--agent`, it is the only one.
     pub async fn read_agents(&self, options: &RunOptions) -> Result<Vec<Agent>, Error> {
-        let agent_of_this_machine = read_agent(agent_program(options.agent.as_ref()));
+        // This is the agent from `--agent`, or else the one that `tminus local` would use.
+        let main_agent = read_agent(agent_program(options.agent.as_ref()));
         if options.agent.is_some() {
-            return Ok(vec![agent_of_this_machine?]);
+            return Ok(vec![main_agent?]);
         }
         let mut agents = Vec::new();
-        let mut error_of_this_machine = None;
-        match agent_of_this_machine {
+        let mut main_agent_error = None;
+        match main_agent {
             Ok(agent) => agents.push(agent),
-            Err(error) => error_of_this_machine = Some(error),
+            Err(error) => main_agent_error = Some(error),
         }
         for architecture in Architecture::ALL {
             let is_covered = agents
@@ -91,7 +92,7 @@ impl Manifest {
         }
         // Fail only if there is no agent at all. A release for macOS has agents for the nodes, but none for macOS.
         if agents.is_empty()
-            && let Some(error) = error_of_this_machine
+            && let Some(error) = main_agent_error
         {
             return Err(error);
         }
@@ -100,6 +101,7 @@ impl Manifest {
             let needed = self.architectures_of_nodes(options).await;
             agents.retain(|agent| match agent.architecture {
                 Some(architecture) => needed.contains(&architecture),
+                // Any node may need an agent whose architecture is unknown.
                 None => true,
             });
         }
@@ -124,7 +126,9 @@ impl Manifest {
             let quoted_name = format!("\"{}\"", architecture.name());
             let mut is_needed = pod_as_text.contains(&quoted_name);
             for client in &clients {
-                is_needed = is_needed || may_have_nodes(client, architecture).await;
+                if !is_needed {
+                    is_needed = may_have_nodes(client, architecture).await;
+                }
             }
             if is_needed {
                 architectures.push(architecture);
@@ -152,7 +156,7 @@ async fn may_have_nodes(client: &Client, architecture: Architecture) -> bool {
 
 /// Where a release keeps the agent for an architecture: next to `tminus`, with a name such as `tminus-agent-arm64`.
 fn path_beside_this_program(architecture: Architecture) -> PathBuf {
-    // Resolve links, because kubectl starts this program through one if it is installed as a plugin.
+    // Resolve symbolic links, because this program is started through a link if it is installed as a kubectl plugin.
     let this_program = env::current_exe()
         .and_then(fs::canonicalize)
         .unwrap_or_default();

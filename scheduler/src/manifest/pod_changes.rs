@@ -44,6 +44,7 @@ impl PodChanges {
             ));
         };
         for name in fields.keys() {
+            // `apiVersion` and `kind` are accepted but ignored, so that a complete Pod manifest works too.
             let is_known = ["apiVersion", "kind", "metadata", "spec"].contains(&name.as_str());
             let mistake = format!(
                 "a Pod has no field `{name}`, only `metadata` and `spec`: does it belong in `spec`?"
@@ -84,11 +85,11 @@ fn merge(value: &mut Value, changes: &Value) {
     for (name, change) in changed_fields {
         if change.is_null() {
             value.as_object_mut().expect("it is an object").remove(name);
-        } else if let Some(key) = key_of_items(name)
+        } else if let Some(identifying_field) = identifying_field_of(name)
             && let Some(items) = value[name].as_array_mut()
             && let Some(changed_items) = change.as_array()
         {
-            merge_items(items, changed_items, key);
+            merge_items(items, changed_items, identifying_field);
         } else {
             merge(&mut value[name], change);
         }
@@ -96,11 +97,13 @@ fn merge(value: &mut Value, changes: &Value) {
 }
 
 /// The field that identifies the items of a list, such as `mountPath` for `volumeMounts`. `None` if there is none.
-fn key_of_items(list_name: &str) -> Option<&'static str> {
-    let (_list, key) = LISTS_OF_NAMED_ITEMS
-        .iter()
-        .find(|(list, _key)| *list == list_name)?;
-    Some(key)
+fn identifying_field_of(list_name: &str) -> Option<&'static str> {
+    for (list, identifying_field) in LISTS_OF_NAMED_ITEMS {
+        if list == list_name {
+            return Some(identifying_field);
+        }
+    }
+    None
 }
 
 /// Changes the items that exist, and appends the others. `key`: the field that identifies an item.

@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-/// The file is a symbolic link to `docker/kubernetes/setup.yaml`.
+/// `scheduler/setup.yaml` is a symbolic link to `docker/kubernetes/setup.yaml`.
 const SETUP: &str = include_str!("../../setup.yaml");
 /// The runners' service account if the manifest names none. Its Role and its RoleBinding have the same name.
 pub const AGENT_ACCOUNT: &str = "tminus-agent";
@@ -11,7 +11,8 @@ const NAMESPACE: &str = "load-test";
 
 /// Everything that a namespace with load tests needs: all objects in `setup.yaml`.
 ///
-/// `account`: the runners' service account. Only [`AGENT_ACCOUNT`] is among the objects, so any other must exist.
+/// `account`: the runners' service account. The objects include it only if it is [`AGENT_ACCOUNT`]. Any other account
+/// must already exist.
 pub fn namespace_with_rights(namespace: &str, account: &str) -> Vec<Value> {
     let setup: Vec<Value> = serde_saphyr::from_multiple(SETUP).expect("it is valid YAML");
     let mut objects = Vec::new();
@@ -19,7 +20,7 @@ pub fn namespace_with_rights(namespace: &str, account: &str) -> Vec<Value> {
         let is_agent_account =
             object["kind"] == "ServiceAccount" && object["metadata"]["name"] == AGENT_ACCOUNT;
         if is_agent_account && account != AGENT_ACCOUNT {
-            // The runners use another account.
+            // Leave out the default account, because the runners use another one.
             continue;
         }
         set_namespace(&mut object, namespace);
@@ -80,8 +81,8 @@ pub fn binding_name(account: &str) -> String {
     }
 }
 
-/// Whether the runners' Role has exactly the rules that tminus 0.1 or 0.2 created, which are no longer enough. If the
-/// rules differ from today's in any other way, an administrator changed them on purpose.
+/// Whether the runners' Role has exactly the rules that tminus 0.1 or 0.2 created, which are no longer enough. Any
+/// other difference from the rules in `setup.yaml` is assumed to be an administrator's deliberate change.
 pub fn is_role_of_older_version(rules: &Value) -> bool {
     let mut rules = rules.clone();
     let rules_of_0_2 = json!([

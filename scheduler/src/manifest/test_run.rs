@@ -80,6 +80,7 @@ pub fn job_spec_from_test_run(
 
     complete_init_containers(&mut pod, &container);
     if let Some((volume, mount)) = script.volume_and_mount {
+        // Mount the script in the init containers too, not only in the k6 container.
         insert(&mut pod["volumes"], 0, [volume]);
         for init_container in items_mut(&mut pod, "initContainers") {
             insert(&mut init_container["volumeMounts"], 0, [mount.clone()]);
@@ -112,10 +113,10 @@ pub fn job_spec_from_test_run(
 }
 
 fn read_test_run(test_run: &Value) -> Result<TestRun, Error> {
-    let mut test_run = test_run.clone();
-    remove_nulls(&mut test_run);
+    let mut without_nulls = test_run.clone();
+    remove_nulls(&mut without_nulls);
     // The error names the field, such as `spec.paralellism`.
-    serde_path_to_error::deserialize(test_run).map_err(|error| {
+    serde_path_to_error::deserialize(without_nulls).map_err(|error| {
         let field = error.path().to_string();
         let why = error.into_inner();
         Error::Usage(format!("the TestRun's field `{field}` is not valid: {why}"))
@@ -124,9 +125,9 @@ fn read_test_run(test_run: &Value) -> Result<TestRun, Error> {
 
 /// Fails if a value from the TestRun's `runner` has the wrong type for its field in a pod.
 fn check_types(metadata: &Value, pod: &Value, container: &Value) -> Result<(), Error> {
-    let mut pod = pod.clone();
-    pod["containers"] = json!([container]);
-    let template = json!({"metadata": metadata, "spec": pod});
+    let mut pod_with_container = pod.clone();
+    pod_with_container["containers"] = json!([container]);
+    let template = json!({"metadata": metadata, "spec": pod_with_container});
     // The error names the field, such as `spec.affinity`.
     match serde_path_to_error::deserialize::<_, PodTemplateSpec>(template) {
         Ok(_) => Ok(()),
@@ -140,9 +141,9 @@ fn check_types(metadata: &Value, pod: &Value, container: &Value) -> Result<(), E
 /// are comments.
 fn remove_nulls(value: &mut Value) {
     if let Some(fields) = value.as_object_mut() {
-        fields.retain(|_name, value| !value.is_null());
-        for (_name, value) in fields {
-            remove_nulls(value);
+        fields.retain(|_name, field| !field.is_null());
+        for (_name, field) in fields {
+            remove_nulls(field);
         }
     }
 }

@@ -7,7 +7,7 @@ use super::target_lines::TARGET_TITLE;
 
 /// The maximum number of table rows.
 const MOST_ROWS: usize = 12;
-/// The maximum number of problems, and also of notes.
+/// The summary shows at most this many problems, and at most this many notes.
 const MOST_LINES: usize = 3;
 
 pub fn render(document: &Document) -> String {
@@ -48,6 +48,7 @@ fn short_table(table: &Table) -> String {
     if shown == 0 {
         return String::new();
     }
+    // The first column is for each row's mark, such as ✗. The title is the heading of the second, with the names.
     let mut text = format!("\n| | {} |", table.title);
     let mut alignment = String::from("|---|---|");
     for column in &table.columns {
@@ -77,7 +78,8 @@ fn target_list(lines: &[String]) -> String {
     let mut text = format!("\n{TARGET_TITLE}:\n");
     for line in lines {
         let mut item = escape(line);
-        // A query can begin with a character that starts a list, a heading or a quote, such as `-` or `1.`.
+        // A line can begin with the user's `--query`, whose first character could start a list, a heading or a quote,
+        // as `-` or `1.` do. `escape` keeps these, so replace that character with its HTML entity.
         if let Some(first) = item.chars().next()
             && (first.is_ascii_digit() || "-+#> ".contains(first))
         {
@@ -94,6 +96,7 @@ fn short_lines(lines: &[Line]) -> String {
     for same_mark in lines.chunk_by(|one, other| one.mark == other.mark) {
         text += "\n";
         for Line { mark, text: line } in same_mark.iter().take(MOST_LINES) {
+            // Only the line about the runners has no mark. It is a paragraph instead of a list item.
             let bullet = if mark.is_empty() { String::new() } else { format!("- {mark} ") };
             text += &format!("{bullet}{}\n", escape(line));
         }
@@ -109,6 +112,7 @@ fn facts_line(facts: &[Fact]) -> String {
     let mut texts = Vec::new();
     for Fact { name, text, is_link } in facts {
         let text = if *is_link {
+            // Markdown makes a link of `<URL>`, unless the URL contains one of these characters.
             format!("<{}>", text.replace(['<', '>', ' '], ""))
         } else {
             escape(text)
@@ -130,34 +134,34 @@ fn escape(text: &str) -> String {
     let chars: Vec<char> = text.chars().collect();
     let mut escaped = String::new();
     for (position, char) in chars.iter().enumerate() {
-        let before = position.checked_sub(1).map(|before| chars[before]);
+        let before = chars[..position].last().copied();
         let after = chars.get(position + 1).copied();
         if char.is_control() || char.is_whitespace() {
             escaped.push(' ');
         } else if *char == '<' {
             escaped += "&lt;";
-        } else if has_meaning(before, *char, after) {
+        } else if may_be_markup(before, *char, after) {
             escaped += &format!("&#{};", u32::from(*char));
         } else {
             escaped.push(*char);
         }
     }
-    // GitHub turns these into links.
+    // GitHub turns a word that starts with `www.` into a link.
     escaped.replace("www.", "www&#46;")
 }
 
 /// Whether Markdown may treat a character between these two as markup. The text is never at the start of a line,
 /// where more characters would be markup.
-fn has_meaning(before: Option<char>, char: char, after: Option<char>) -> bool {
+fn may_be_markup(before: Option<char>, char: char, after: Option<char>) -> bool {
     let follows_word = before.is_some_and(char::is_alphanumeric);
     let precedes_word = after.is_some_and(char::is_alphanumeric);
     match char {
         '|' | '`' | '*' | '[' | ']' | '\\' | '~' | '$' | '@' => true,
         // Within a word, as in `http_reqs`, an underscore does not start italics.
         '_' => !(follows_word && precedes_word),
-        // As in `https://a.example` and `:tada:`.
+        // A colon can be part of a link such as `https://a.example`, or start an emoji such as `:tada:`.
         ':' => after == Some('/') || !follows_word,
-        // As in `#12`, `!12` and `%12`, which GitHub or GitLab make into links, and in `&amp;` and `&#95;`.
+        // GitHub or GitLab turn `#12`, `!12` and `%12` into links. `&` starts an entity such as `&amp;` or `&#95;`.
         '#' | '!' | '%' | '&' => precedes_word || after == Some('#'),
         _ => false,
     }

@@ -23,8 +23,8 @@ const LONGEST_NAME: usize = 44;
 const MOST_BARS: usize = 50;
 /// The bar characters, from lowest to highest.
 const BARS: [char; 8] = ['▁', '▂', '▃', '▄', '▅', '▆', '▇', '█'];
-/// The maximum number of problems, and also of notes.
-const MOST_PROBLEMS: usize = 10;
+/// The log shows at most this many problems, and at most this many notes.
+const MOST_LINES_PER_MARK: usize = 10;
 
 pub fn render(summary: &Summary) -> String {
     let mut text = String::new();
@@ -34,6 +34,7 @@ pub fn render(summary: &Summary) -> String {
 }
 
 fn write_all(text: &mut String, summary: &Summary) -> fmt::Result {
+    // The document is the content that the log shares with the Markdown summary and the HTML report.
     let document = document(summary);
     if summary.shows_k6 {
         // k6 printed its own summary, as with a single local runner. It lacks only the comparison with earlier runs.
@@ -69,19 +70,21 @@ fn write_end(text: &mut String, summary: &Summary, document: &Document) -> fmt::
     // Problems and notes have a mark such as ✗. The line about the runners has none.
     let (about_runners, marked): (Vec<_>, Vec<_>) =
         document.lines.iter().partition(|line| line.mark.is_empty());
+    // Leave these lines out if k6 printed its own summary, which it does only for a single local runner.
     if !summary.shows_k6 {
         for line in about_runners {
             writeln!(text, "  {}", line.text)?;
         }
-        write_tested(text, summary)?;
+        write_hosts_and_versions(text, summary)?;
     }
+    // Lines with the same mark are adjacent, so each chunk contains all problems or all notes.
     for same_mark in marked.chunk_by(|one, other| one.mark == other.mark) {
-        for Line { mark, text: line } in same_mark.iter().take(MOST_PROBLEMS) {
+        for Line { mark, text: line } in same_mark.iter().take(MOST_LINES_PER_MARK) {
             writeln!(text, "  {mark} {line}")?;
         }
-        if same_mark.len() > MOST_PROBLEMS {
+        if same_mark.len() > MOST_LINES_PER_MARK {
             let mark = same_mark[0].mark;
-            let more = same_mark.len() - MOST_PROBLEMS;
+            let more = same_mark.len() - MOST_LINES_PER_MARK;
             writeln!(text, "  {mark} and {more} more (--output json shows all)")?;
         }
     }
@@ -89,7 +92,7 @@ fn write_end(text: &mut String, summary: &Summary, document: &Document) -> fmt::
 }
 
 /// Writes a line such as `hosts: shop; k6: 2.2.0`. The other details are too long, and appear only in the files.
-fn write_tested(text: &mut String, summary: &Summary) -> fmt::Result {
+fn write_hosts_and_versions(text: &mut String, summary: &Summary) -> fmt::Result {
     let mut facts = Vec::new();
     for Fact { name, text, .. } in short_facts(&summary.tested) {
         facts.push(format!("{name}: {text}"));
@@ -112,13 +115,7 @@ fn write_table(text: &mut String, table: &Table) -> fmt::Result {
         heading.cells.push((*column).to_owned());
     }
     let rows = &table.rows[..shown];
-    let mut widths = vec![0; heading.cells.len()];
-    for row in rows.iter().chain([&heading]) {
-        for (width, cell) in widths.iter_mut().zip(&row.cells) {
-            *width = cell.chars().count().max(*width);
-        }
-    }
-    widths[0] = widths[0].min(LONGEST_NAME);
+    let widths = column_widths(&heading, rows);
 
     writeln!(text, "\n  █ {}", table.title.to_uppercase())?;
     write_row(text, &heading, &widths)?;
@@ -131,11 +128,25 @@ fn write_table(text: &mut String, table: &Table) -> fmt::Result {
     Ok(())
 }
 
+/// Each column is as wide as its longest cell, but the first one, with the names, is at most `LONGEST_NAME` wide.
+fn column_widths(heading: &Row, rows: &[Row]) -> Vec<usize> {
+    let mut widths = vec![0; heading.cells.len()];
+    for row in rows.iter().chain([heading]) {
+        for (width, cell) in widths.iter_mut().zip(&row.cells) {
+            let cell_width = cell.chars().count();
+            *width = cell_width.max(*width);
+        }
+    }
+    widths[0] = widths[0].min(LONGEST_NAME);
+    widths
+}
+
 /// Writes the name on the left, and right-aligns the other cells in their columns.
 fn write_row(text: &mut String, row: &Row, widths: &[usize]) -> fmt::Result {
     let mut line = format!("    {:1} ", row.mark);
     for (column, (cell, width)) in row.cells.iter().zip(widths).enumerate() {
-        if column > 0 {
+        let is_name = column == 0;
+        if !is_name {
             line += &format!("  {cell:>width$}");
         } else if cell.chars().count() > *width {
             // The name is too long for its column, so the other cells go on the next line.
@@ -153,6 +164,7 @@ fn write_totals(text: &mut String, summary: &Summary, figures: &[Figure]) -> fmt
     write_checks(text, summary)?;
     write_metrics(text, summary)?;
     for Figure { name, text: value, is_in_k6, .. } in figures {
+        // k6's own metrics already have a line.
         if !is_in_k6 {
             write_total(text, name, value, "")?;
         }

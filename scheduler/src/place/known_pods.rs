@@ -35,7 +35,7 @@ impl KnownPods {
         known.update(job, pods);
         let mut runners_without_pod = HashSet::new();
         for report in reports {
-            if known.is_test_of_unknown_pod(report) {
+            if known.claims_start_without_known_pod(report) {
                 runners_without_pod.insert(report.runner.clone());
             }
         }
@@ -44,6 +44,7 @@ impl KnownPods {
         let can_all_be_real = runners_without_pod.len() <= count_gone_pods(job, pods);
         if can_all_be_real {
             for name in runners_without_pod {
+                // An entry makes the pod known, so its runner's reports are accepted.
                 known.removal_reasons.insert(name, None);
             }
         }
@@ -65,7 +66,7 @@ impl KnownPods {
 
     /// Whether a report claims that its runner started the test, although no known pod has that runner's name. Reports
     /// from before the start are not checked, because they contain no results.
-    fn is_test_of_unknown_pod(&self, report: &Report) -> bool {
+    fn claims_start_without_known_pod(&self, report: &Report) -> bool {
         let has_started_test = report.start.is_some();
         let is_pod_known = self.removal_reasons.contains_key(&report.runner);
         has_started_test && !is_pod_known
@@ -76,7 +77,7 @@ impl KnownPods {
     pub fn take_invented(&self, reports: &mut Vec<Arc<Report>>, stage: &StageName) -> Vec<Runner> {
         let mut invented = Vec::new();
         reports.retain(|report| {
-            let is_invented = self.is_test_of_unknown_pod(report);
+            let is_invented = self.claims_start_without_known_pod(report);
             if is_invented && report.stage == *stage {
                 let no_report = None;
                 invented.push(Runner::new(&report.runner, no_report, Status::Unexpected));
@@ -105,7 +106,8 @@ fn count_gone_pods(job: &Job, pods: &[Arc<Pod>]) -> usize {
             .status
             .as_ref()
             .and_then(|status| status.phase.as_deref());
-        if let Some("Succeeded" | "Failed") = phase {
+        let has_ended = matches!(phase, Some("Succeeded" | "Failed"));
+        if has_ended {
             ended_but_present += 1;
         }
     }

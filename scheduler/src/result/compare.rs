@@ -14,7 +14,7 @@ use crate::units::counted;
 /// 0% of the requests failed before and 0.2% fail now, the change is 0.002 / 0.01 = 20%, and not infinite.
 const MIN_DIVISOR: f64 = 0.01;
 
-/// A relative change below this counts as usual, even if all earlier runs had exactly the same value.
+/// A relative change below this is neither better nor worse, even if all earlier runs had exactly the same value.
 const SMALLEST_CHANGE: f64 = 0.05;
 
 /// If the latency changed by more than this share, but there are only few earlier runs, a note warns that the change
@@ -64,10 +64,11 @@ impl From<EarlierValues> for [f64; 3] {
     }
 }
 
-/// A number to compare.
+/// Names a number to compare, such as the p(95) of `http_req_duration`.
 pub(super) struct Figure {
     pub metric: String,
     pub statistic: &'static str,
+    /// Whether a higher or a lower value is worse.
     pub worse: Worse,
 }
 
@@ -135,7 +136,7 @@ pub(super) fn compare(
             "some --baseline runs were not compared, because they are from another test stage",
         ));
     }
-    // With too few earlier runs, a worse number may be chance, so it must not fail the run.
+    // With too few earlier runs, a worse number may be chance. It then fails the run only if the user chose those runs.
     let can_fail = can_be_judged_by(&baselines_of_stage);
     let needs_more_runs_to_fail = allowed_change.is_some() && !can_fail;
     let enforced_change = if can_fail { allowed_change } else { None };
@@ -153,6 +154,7 @@ pub(super) fn compare(
         if before.is_empty() {
             continue;
         }
+        // A Rate, such as `http_req_failed`, is a share from 0 to 1.
         let is_share = merged.kind(&figure.metric) == Some(Kind::Rate);
         let mut difference = Difference::new(figure, now, before, enforced_change);
         if is_share {
@@ -170,6 +172,7 @@ pub(super) fn compare(
             counted(runs, "earlier run")
         )));
     } else if let Some(note) = doubt(&comparison.differences, runs) {
+        // The note warns that the comparison is unreliable.
         comparison.findings.push(note);
     }
     comparison
@@ -213,6 +216,7 @@ fn doubt(differences: &[Difference], runs: usize) -> Option<Finding> {
         .find(|difference| difference.is("http_req_duration", "p(95)"))?;
     let EarlierValues { lowest, median, highest } = latency.before;
     let nonzero_median = median.max(f64::MIN_POSITIVE);
+    // The spread of the earlier runs, relative to their median.
     let percent = 100.0 * (highest - lowest) / nonzero_median;
     if percent > MAX_SPREAD_PERCENT {
         return Some(Finding::note(format!(
@@ -247,11 +251,11 @@ fn compared_figures(merged: &MergedResult) -> Vec<Figure> {
         if kind != Kind::Trend || is_phase_of_request || has_tags {
             continue;
         }
-        // These two are only shown. `Worse::Neither` keeps them from failing the run.
+        // The median and p(99) are only shown. `Worse::Neither` keeps them from failing the run.
         for statistic in ["med", "p(99)"] {
             figures.push(Figure { metric: metric.to_owned(), statistic, worse: Worse::Neither });
         }
-        // Longer times are worse. Other higher values may be better, such as more items sold.
+        // Only for times is higher known to be worse. In another Trend, such as items sold, higher may be better.
         let is_time = merged.unit(metric) == Unit::Time;
         figures.push(Figure {
             metric: metric.to_owned(),
@@ -286,11 +290,12 @@ impl Difference {
             Worse::Lower => now < lowest,
             Worse::Neither => false,
         };
-        let is_too_much = match allowed_change {
+        let exceeds_allowed_change = match allowed_change {
             Some(allowed_change) => change.abs() > allowed_change,
             None => false,
         };
         let is_in_range = lowest <= now && now <= highest;
+        // A single earlier run has no range to be outside of.
         let is_outside = before.len() > 1 && !is_in_range;
         let is_negligible = change.abs() < SMALLEST_CHANGE;
         let stands_out = is_outside && !is_negligible;
@@ -308,7 +313,7 @@ impl Difference {
             points: None,
             is_outside,
             meaning,
-            fails: is_worse_than_all && is_too_much,
+            fails: is_worse_than_all && exceeds_allowed_change,
         }
     }
 }

@@ -27,7 +27,7 @@ pub fn compare_limit(
     if before.is_empty() {
         return None;
     }
-    // With few earlier searches, a lower load may be noise.
+    // With few earlier searches, a lower load may be noise. It then fails this search only if the user chose them.
     let can_fail = can_be_judged_by(&baselines_with_limit);
     let enforced_change = if can_fail { allowed_change } else { None };
     // The maximum load is compared like a metric. It has no statistic such as `p(95)`, so that field holds its unit.

@@ -15,6 +15,7 @@ pub struct Group {
     pub name: String,
     /// How many of these runners started.
     pub started: usize,
+    /// What these runners measured together.
     pub merged: MergedResult,
 }
 
@@ -28,8 +29,10 @@ pub fn groups_by_cluster(runners: &[RunnerRow], results: &[RunnerResult]) -> Vec
     groups(runners, results, |runner| runner.cluster.as_deref())
 }
 
-/// Groups the runners by `group_name_of`, and merges the results of each group. A runner's script or cluster is None if
-/// the test has only one, and there are then no groups.
+/// Groups the runners, and merges the results of each group.
+///
+/// `group_name_of`: returns a runner's script or cluster. If the test has only one, it returns None, and there are no
+/// groups.
 fn groups(
     runners: &[RunnerRow],
     results: &[RunnerResult],

@@ -45,8 +45,8 @@ fn unit_by_name(metric: &str) -> Unit {
     }
     // All of k6's own Trends are times. These patterns also match a few other metrics, such as `http_req_failed`. That
     // is harmless, because only a Trend is ever formatted as a time.
-    let is_trend_of_k6 = metric.starts_with("http_req_")
+    let is_builtin_trend = metric.starts_with("http_req_")
         || metric.starts_with("ws_")
         || metric.ends_with("duration");
-    if is_trend_of_k6 { Unit::Time } else { Unit::Plain }
+    if is_builtin_trend { Unit::Time } else { Unit::Plain }
 }

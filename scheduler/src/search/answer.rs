@@ -29,9 +29,9 @@ pub enum Ending {
 pub struct Answer {
     /// The highest load that holds.
     pub holds: Option<Bound>,
-    /// The lowest load above it that does not hold.
+    /// The lowest load above `holds` that was too much for the target, or for the runners.
     pub fails: Option<Bound>,
-    /// A load that held at first, but no longer does.
+    /// The highest load that held at first, but was ruled out by a later failure.
     pub held_before: Option<Bound>,
     /// The script's full load, extrapolated from `holds`. `None` if no load holds.
     pub whole_load: Option<f64>,
@@ -67,6 +67,7 @@ impl Search {
         let mut whole_load = None;
         let mut runners_needed = None;
         if let Some(best) = best_trial {
+            // For example, 0.25 if the trial generated a quarter of the script's load.
             let share_of_whole_load = best.part.share();
             whole_load = Some(self.load(best) / share_of_whole_load);
             if failed_trial.is_some_and(would_more_runners_help) {
@@ -109,9 +110,11 @@ impl Search {
             Some(Ending::Complete) => self.reason_of_complete_search(),
             Some(Ending::Interrupted) => ExitReason::Aborted,
             Some(Ending::TrialFailed(reason, _)) => *reason,
-            Some(Ending::NoTrialsLeft(_) | Ending::NoTimeLeft | Ending::NotRecovered) | None => {
+            Some(Ending::NoTrialsLeft(_) | Ending::NoTimeLeft | Ending::NotRecovered) => {
                 ExitReason::Incomplete
             }
+            // The search is still running.
+            None => ExitReason::Incomplete,
         }
     }
 

@@ -1,5 +1,5 @@
 //! Decides what a trial shows about the target. A *trial* is one of the tests that `--find-limit` runs, each with part
-//! of the script's load.
+//! of the script's load. A load *holds* if the target sustains it.
 
 use super::bounds::lightest_that_holds;
 use super::failures::usual_failures;
@@ -35,19 +35,21 @@ fn judge(
     light: Option<&Measurements>,
     usual_failures: &FailedShares,
 ) -> Verdict {
+    // Part of the load was missing, so the trial shows nothing about the target.
     if let Some(missing_runner) = &measured.missing_runner {
         return Verdict::RunnersTooWeak(Weakness::Loss(missing_runner.clone()));
     }
     let has_dropped_iterations = measured.left_out_share > MAX_DROPPED_SHARE;
     let has_finished_no_iteration = measured.iterations == 0.0;
     if has_finished_no_iteration && !has_dropped_iterations {
-        let light_load_had_iterations = light.is_some_and(|light| light.iterations > 0.0);
+        let light_load_had_iterations = light.is_some_and(|trial| trial.iterations > 0.0);
         let has_vus = measured.users > 0.0;
         if light_load_had_iterations && has_vus {
             // Iterations finished under a light load, so the VUs must now be waiting for responses.
             return Verdict::Fails(Failure::Hangs);
         }
-        // A script that fails the test in its first iteration, as with `exec.test.abort()`, did run.
+        // A script may fail the test before its first iteration ends, as with `exec.test.abort()`. That shows that it
+        // ran, so it counts as load even without requests.
         let has_runner_failed_test = matches!(measured.failed_test, Some(Failure::Runners(_)));
         let has_generated_load = measured.has_requests || has_runner_failed_test;
         if !has_generated_load {
@@ -61,7 +63,7 @@ fn judge(
         None => measured.failed.failure_due_to_load(usual_failures),
     };
     if failure.is_none() && !has_dropped_iterations {
-        // This is true even if the runners were short of resources, which only makes the target look worse than it is.
+        // The load holds even if the runners were short of resources, because that only makes the target look worse.
         return Verdict::Holds;
     }
     // Check for a shortage before blaming the target, because it may be the cause of any failure.
@@ -86,10 +88,10 @@ fn is_slower(measured: &Measurements, light: &Measurements) -> bool {
     has_latency_risen(measured.median, light.median) || has_latency_risen(measured.p95, light.p95)
 }
 
-/// Compares two latencies. Each is `None` if there were no responses.
-fn has_latency_risen(now: Option<f64>, before: Option<f64>) -> bool {
-    match (now, before) {
-        (Some(now), Some(before)) => now > SLOW_FACTOR * before,
+/// Compares a trial's latency with the latency under a light load. Each is `None` if there were no responses.
+fn has_latency_risen(in_trial: Option<f64>, under_light_load: Option<f64>) -> bool {
+    match (in_trial, under_light_load) {
+        (Some(latency), Some(light_latency)) => latency > SLOW_FACTOR * light_latency,
         // All VUs are still waiting for their first response.
         (None, _) => true,
         // The light load had no responses to compare with.

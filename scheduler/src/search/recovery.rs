@@ -10,7 +10,7 @@ use crate::runner::Runner;
 
 /// The target has recovered if its median latency under a light load is at most this many times what it was before.
 const MAX_SLOWDOWN: f64 = 1.5;
-/// This many ms are added to the goal, because very short latencies vary by more than the factor `MAX_SLOWDOWN`.
+/// The median may be this many ms higher still, because very short latencies vary by more than `MAX_SLOWDOWN`.
 const NOISE_MS: f64 = 5.0;
 /// `is_reached_now` evaluates the requests of this many seconds.
 const RECENT_SECONDS: usize = 2;
@@ -30,6 +30,7 @@ impl RecoveryGoal {
         let failed_share_before = light.failed.requests;
         Some(Self {
             max_median: MAX_SLOWDOWN * median_before + NOISE_MS,
+            // The search tolerates the same rise in failures when it evaluates a trial.
             max_failed_share: failed_share_before + SMALL_SHARE,
         })
     }
@@ -47,12 +48,14 @@ impl RecoveryGoal {
             let Some(report) = &runner.report else {
                 return false;
             };
-            if report.phase != Phase::Running || report.recent.len() < RECENT_SECONDS {
+            // `recent` contains one `Interval` of metrics for each of the last few seconds.
+            let has_enough_seconds = report.recent.len() >= RECENT_SECONDS;
+            if report.phase != Phase::Running || !has_enough_seconds {
                 return false;
             }
-            // `recent` contains one `Interval` of metrics for each of the last few seconds.
             let newest_first = report.recent.values().rev();
             for interval in newest_first.take(RECENT_SECONDS) {
+                // This also adds up the VUs of one runner's seconds, which is harmless because they are not used here.
                 sum.add_other_runner(interval);
             }
         }

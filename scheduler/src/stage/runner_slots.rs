@@ -19,16 +19,17 @@ impl RunnerSlots {
                 self.taken_by.retain(|name| *name != runner.name);
                 continue;
             }
-            let has_place = self.taken_by.contains(&runner.name);
-            let needs_place = runner.reported_start().is_some() && !has_place;
-            if !needs_place {
+            let has_slot = self.taken_by.contains(&runner.name);
+            let needs_slot = runner.reported_start().is_some() && !has_slot;
+            if !needs_slot {
                 continue;
             }
             if self.taken_by.len() < wanted {
                 self.taken_by.push(runner.name.clone());
             } else {
                 // Discard the runner's report, so that its metrics do not count.
-                *runner = Runner::new(&runner.name, None, Status::Unexpected);
+                let no_report = None;
+                *runner = Runner::new(&runner.name, no_report, Status::Unexpected);
             }
         }
     }

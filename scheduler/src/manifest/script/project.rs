@@ -47,7 +47,7 @@ pub struct Project {
     real_folder: PathBuf,
     /// The script's directory, without links in its path.
     script_folder: PathBuf,
-    /// The files that the user specified in an option, and so wants in the cluster.
+    /// The files that the user explicitly allowed in the cluster, for example with `--allow-file`.
     pub named_by_user: BTreeSet<PathBuf>,
     /// The kubeconfig in use, and the files that it names. Their paths have no links.
     kubeconfig_files: BTreeSet<PathBuf>,
@@ -99,7 +99,7 @@ impl Project {
     /// Why a file in the project must not be copied to the cluster. `None` if it is allowed.
     fn refusal_inside(&self, real_file: &Path) -> Option<Refusal> {
         // A pipeline may have put a secret file into the repository, and its path into a variable such as `KEY_FILE`.
-        for variable in variables_that_name(real_file) {
+        for variable in variables_pointing_to(real_file) {
             if sounds_secret(&variable) {
                 return Some(Refusal::NamedByVariable(variable));
             }
@@ -118,7 +118,7 @@ impl Project {
     /// `file`: the path by which the script reads the file. `real_file`: the same path without links.
     fn refusal_outside(&self, file: &Path, real_file: &Path) -> Option<Refusal> {
         // Pipelines put secret files outside the repository, and their paths into variables with any name.
-        if let Some(variable) = variables_that_name(real_file).into_iter().next() {
+        if let Some(variable) = variables_pointing_to(real_file).into_iter().next() {
             return Some(Refusal::NamedByVariable(variable));
         }
         let project = self.folder.clone();
@@ -161,11 +161,14 @@ impl Project {
 fn is_in_mounted_secret(file: &Path) -> bool {
     // Each line starts with the device, the directory and the type, such as `tmpfs /etc/keys tmpfs`.
     let mounts = fs::read_to_string("/proc/self/mounts").unwrap_or_default();
-    file.ancestors().any(|folder| {
+    for folder in file.ancestors() {
         let is_in_memory = mounts.contains(&format!(" {} tmpfs ", folder.display()));
         // The volumes of both ConfigMaps and Secrets contain the link `..data`, but only Secrets are kept in memory.
-        is_in_memory && folder.join("..data").exists()
-    })
+        if is_in_memory && folder.join("..data").exists() {
+            return true;
+        }
+    }
+    false
 }
 
 fn is_in_git_folder(file: &Path) -> bool {
@@ -180,10 +183,10 @@ fn is_repository(folder: &Path) -> bool {
 }
 
 fn sounds_secret(variable: &str) -> bool {
-    let variable = variable.to_uppercase();
+    let uppercase_name = variable.to_uppercase();
     WORDS_IN_SECRET_VARIABLES
         .iter()
-        .any(|word| variable.contains(word))
+        .any(|word| uppercase_name.contains(word))
 }
 
 /// The absolute path without links. If the file does not exist, the path as it is.
@@ -197,8 +200,8 @@ pub fn real_path(path: &Path) -> PathBuf {
     // Drop the directory `..2026_…` from the path, to get back to the link in the ConfigMap.
     let mut path_of_link = PathBuf::new();
     for name in &real_path {
-        let is_folder_of_config_map = name.as_encoded_bytes().starts_with(b"..");
-        if !is_folder_of_config_map {
+        let is_timestamp_folder = name.as_encoded_bytes().starts_with(b"..");
+        if !is_timestamp_folder {
             path_of_link.push(name);
         }
     }
@@ -228,13 +231,13 @@ fn files_of_kubeconfig() -> BTreeSet<PathBuf> {
 }
 
 /// This program's environment variables that contain the path of this file.
-fn variables_that_name(real_file: &Path) -> Vec<String> {
+fn variables_pointing_to(real_file: &Path) -> Vec<String> {
     let mut variables = Vec::new();
     for (name, value) in env::vars_os() {
         let path = PathBuf::from(value);
         let variable = name.to_string_lossy().into_owned();
-        // A relative path counts only if the variable's name sounds secret, because it is usually test data, such as
-        // `USERS=../users.csv`.
+        // A relative path usually names test data, as in `USERS=../users.csv`, so it counts only if the variable's name
+        // sounds secret.
         let may_be_secret = path.is_absolute() || sounds_secret(&variable);
         if may_be_secret && real_path(&path) == real_file {
             variables.push(variable);

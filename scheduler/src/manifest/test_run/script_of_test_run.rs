@@ -10,7 +10,7 @@ const DEFAULT_FOLDER: &str = "/test";
 const DEFAULT_FILE: &str = "test.js";
 /// k6-operator's name for the volume with the script. The mounts of a TestRun may refer to it.
 const VOLUME: &str = "k6-test-volume";
-/// Characters that a shell interprets. Without them, splitting a text at spaces gives the same words as a shell.
+/// Characters that a shell interprets. Arguments without them need no shell, and can simply be split at spaces.
 const SPECIAL_IN_SHELL: &str = "\"'\\$`*?[]{}~#&|;<>()!";
 
 /// The script of a TestRun.
@@ -26,11 +26,11 @@ impl TestRunScript {
     pub fn new(script: &Script) -> Result<Self, Error> {
         let Script { volume_claim: claim, config_map, local_file } = script;
         if !claim.name.is_empty() {
-            let file = non_empty(&claim.file).unwrap_or(DEFAULT_FILE);
+            let path = non_empty(&claim.file).unwrap_or(DEFAULT_FILE);
             // As in k6-operator, `/data/load.js` mounts the volume at `/data`. A relative path uses the default.
-            let (folder, file) = match file.rsplit_once('/') {
+            let (folder, file) = match path.rsplit_once('/') {
                 Some((folder, name)) if folder.starts_with('/') => (folder, name),
-                _ => (DEFAULT_FOLDER, file),
+                _ => (DEFAULT_FOLDER, path),
             };
             let source = json!({"persistentVolumeClaim": {"claimName": claim.name}});
             return Ok(Self::in_volume(&source, folder, file, claim.read_only));
@@ -47,6 +47,7 @@ impl TestRunScript {
         Ok(Self { path: local_file.clone(), volume_and_mount: None })
     }
 
+    /// `source`: the volume without its name, such as `{"configMap": …}`. `folder`: where containers mount it.
     fn in_volume(source: &Value, folder: &str, file: &str, is_read_only: bool) -> Self {
         let mut volume = source.clone();
         volume["name"] = json!(VOLUME);
@@ -61,6 +62,7 @@ impl TestRunScript {
     ///
     /// `spec`: the TestRun's spec.
     pub fn command(&self, spec: &Spec) -> Value {
+        // A TestRun has k6's arguments as a list in `args`, or as one text in `arguments`. The list takes precedence.
         let text = &spec.arguments;
         let is_script_in_image = self.volume_and_mount.is_none();
         let mut arguments = vec!["run"];

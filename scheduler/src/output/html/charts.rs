@@ -19,9 +19,9 @@ const INTERVAL_TOLERANCE: f64 = 0.1;
 enum Placement {
     /// The threshold belongs in another chart, if any.
     Elsewhere,
-    /// It is about the line with this colour.
+    /// The threshold applies to one of the chart's lines, and is drawn in that line's colour.
     WithLine(usize),
-    /// It belongs in this chart, but is about a percentile that has no line.
+    /// The threshold belongs in this chart, but is about a percentile that has no line.
     WithoutLine,
 }
 
@@ -43,8 +43,9 @@ pub fn all_charts(summary: &Summary) -> Markup {
 fn charts_over_time(summary: &Summary, timeline: &Timeline) -> Markup {
     let no_target = TargetActivity::default();
     let target = summary.target.as_ref().unwrap_or(&no_target);
-    let latency = latency(summary, timeline, marks(target));
-    let by_script = by_script(summary, timeline.step);
+    let target_event_marks = marks(target);
+    let latency = latency_chart(summary, timeline, target_event_marks);
+    let by_script = charts_by_script(summary, timeline.step);
     let by_request = latency_by_request(summary, timeline);
     let load = html! { (requests(timeline)) (vus(timeline)) };
     html! {
@@ -66,8 +67,10 @@ fn charts_over_time(summary: &Summary, timeline: &Timeline) -> Markup {
 fn complete_intervals(summary: &Summary, merged: &MergedResult) -> Timeline {
     let mut timeline = merged.live_figures.timeline.clone();
     if summary.state == State::Ended && summary.has_results() {
-        let intervals = merged.load_seconds / timeline.step as f64;
+        let seconds_per_interval = timeline.step as f64;
+        let intervals = merged.load_seconds / seconds_per_interval;
         let complete = (intervals + INTERVAL_TOLERANCE).floor() as usize;
+        // Keep one interval even if the test was shorter, so that there is something to draw.
         timeline.intervals.truncate(complete.max(1));
     }
     timeline
@@ -86,7 +89,7 @@ fn line(
     Line { name: name.to_owned(), colour, values }
 }
 
-fn latency(summary: &Summary, timeline: &Timeline, marks: Vec<Mark>) -> Markup {
+fn latency_chart(summary: &Summary, timeline: &Timeline, marks: Vec<Mark>) -> Markup {
     let percentiles = [
         ("median", BLUE, 50.0),
         ("95th percentile", YELLOW, 95.0),
@@ -97,6 +100,7 @@ fn latency(summary: &Summary, timeline: &Timeline, marks: Vec<Mark>) -> Markup {
         lines.push(line(name, colour, timeline, |interval| interval.latency.percentile(percent)));
     }
     let limits = limit_lines(summary, None, timeline, |figure| {
+        // `request: None` means that the threshold covers all requests, not only those with a certain name.
         let Figure::Latency { percent, request: None } = figure else {
             return Placement::Elsewhere;
         };
@@ -116,18 +120,21 @@ fn latency(summary: &Summary, timeline: &Timeline, marks: Vec<Mark>) -> Markup {
     chart.draw()
 }
 
-/// Shows each script's latency and requests, if there are several.
+/// Shows each script's latency and requests, if there are several scripts.
 ///
-/// `seconds_per_value`: the same for all scripts, even if one of them takes longer than the others.
-fn by_script(summary: &Summary, seconds_per_value: usize) -> Markup {
-    let mut latency = Vec::new();
-    let mut requests = Vec::new();
+/// `seconds_per_value`: the interval length of the whole test's timeline. All scripts' timelines are converted to it,
+/// because a script that ran for less time can have shorter intervals.
+fn charts_by_script(summary: &Summary, seconds_per_value: usize) -> Markup {
+    let mut latency_lines = Vec::new();
+    let mut request_lines = Vec::new();
     let mut limits_of_scripts = Vec::new();
+    // A colour is a number below `COLOURS`, so a chart has room for only that many scripts.
     for (colour, script) in summary.scripts.iter().take(COLOURS).enumerate() {
         let name = &script.name;
         let timeline = &complete_intervals(summary, &script.merged).with_step(seconds_per_value);
-        latency.push(line(name, colour, timeline, |interval| interval.latency.percentile(95.0)));
-        requests.push(line(name, colour, timeline, |interval| {
+        latency_lines
+            .push(line(name, colour, timeline, |interval| interval.latency.percentile(95.0)));
+        request_lines.push(line(name, colour, timeline, |interval| {
             Some(interval.requests as f64 / seconds_per_value as f64)
         }));
         let limits = limit_lines(summary, Some(name), timeline, |figure| match figure {
@@ -140,18 +147,18 @@ fn by_script(summary: &Summary, seconds_per_value: usize) -> Markup {
     let title = "95th percentile by script";
     let latency = Chart {
         limits: limits_of_scripts,
-        ..Chart::new(title, seconds_per_value, latency, duration_text)
+        ..Chart::new(title, seconds_per_value, latency_lines, duration_text)
     };
     let title = "Finished requests per second by script";
-    let requests = Chart::new(title, seconds_per_value, requests, number_text);
+    let requests = Chart::new(title, seconds_per_value, request_lines, number_text);
     html! { (latency.draw()) (requests.draw()) }
 }
 
 fn latency_by_request(summary: &Summary, timeline: &Timeline) -> Markup {
     // If all requests have the same name, this chart would only repeat the first one. Above `FEW_NAMES` names, the
     // runners do not report the latency of each.
-    let names = summary.merged.live_figures.requests.len();
-    if !(2..=FEW_NAMES).contains(&names) {
+    let name_count = summary.merged.live_figures.requests.len();
+    if !(2..=FEW_NAMES).contains(&name_count) {
         return Markup::default();
     }
     let mut lines = Vec::new();
@@ -166,6 +173,7 @@ fn latency_by_request(summary: &Summary, timeline: &Timeline) -> Markup {
         let Figure::Latency { percent: 95.0, request: Some(name) } = figure else {
             return Placement::Elsewhere;
         };
+        // A line's name includes the method, as in `GET /orders`, but the threshold only names `/orders`.
         match lines.iter().find(|line| is_named(&line.name, name)) {
             Some(line) => Placement::WithLine(line.colour),
             None => Placement::Elsewhere,
@@ -179,7 +187,7 @@ fn latency_by_request(summary: &Summary, timeline: &Timeline) -> Markup {
 /// The horizontal lines for the thresholds that belong in a chart.
 ///
 /// - `script`: whose thresholds to show. None for those that apply to all runners.
-/// - `placement`: decides from what a threshold measures whether and how this chart draws it.
+/// - `placement`: gets what a threshold measures, and returns whether and how this chart draws that threshold.
 fn limit_lines(
     summary: &Summary,
     script: Option<&str>,
@@ -259,6 +267,10 @@ fn waits_for_cpu(summary: &Summary) -> Markup {
         }
     }
     let title = "Share of the time that runners had to wait for a CPU";
-    Chart::new(title, seconds_per_value, lines, |percent| format!("{}%", number_text(percent)))
-        .draw()
+    // `draw` draws nothing if there are no lines, which means that no runner was short of CPU time.
+    Chart::new(title, seconds_per_value, lines, percent_text).draw()
+}
+
+fn percent_text(percent: f64) -> String {
+    format!("{}%", number_text(percent))
 }

@@ -39,8 +39,8 @@ pub async fn run(plugin: &ExecConfig) -> Result<Credentials, Error> {
         ))
     };
 
-    let may_ask = plugin.interactive_mode != Some(ExecInteractiveMode::Never);
-    let is_interactive = may_ask && stdin().is_terminal();
+    let may_prompt_user = plugin.interactive_mode != Some(ExecInteractiveMode::Never);
+    let is_interactive = may_prompt_user && stdin().is_terminal();
     let mut spec = json!({"interactive": is_interactive});
     if plugin.provide_cluster_info {
         spec["cluster"] = json!(plugin.cluster);
@@ -58,6 +58,7 @@ pub async fn run(plugin: &ExecConfig) -> Result<Credentials, Error> {
     }
     command.env("KUBERNETES_EXEC_INFO", exec_info.to_string());
     command.stdin(if is_interactive { Stdio::inherit() } else { Stdio::null() });
+    // Let the user see the plugin's prompts and errors. Its standard output contains the credentials.
     command.stderr(Stdio::inherit());
     command.kill_on_drop(true);
 

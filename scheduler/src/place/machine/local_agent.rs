@@ -21,12 +21,12 @@ const PROGRAM: &str = "tminus-agent";
 
 pub struct Agent {
     pub runner: RunnerName,
-    /// The name of its script. `None` if all runners have the same one.
+    /// The name of the runner's script. `None` if all runners have the same one.
     pub script: Option<String>,
     pub process: Child,
     /// The path of the runner's log, which contains the output of the agent and its k6.
     pub log: PathBuf,
-    /// Writes that log.
+    /// Copies the process's output to `log`.
     pub output: RunnerOutput,
     /// Whether the log contains output of k6 or the script that the terminal has not shown.
     pub log_has_unshown_text: bool,
@@ -75,6 +75,7 @@ impl Agent {
     pub fn failure_after_k6(&self) -> Option<RunnerEnd> {
         let mut end = self.end.clone()?;
         let termination_log = fs::read_to_string(&self.termination_log).unwrap_or_default();
+        // An agent runs only one test. If the command starts k6 again, the agent refuses with this message.
         let was_second_test_refused = termination_log.contains(exit::DOES_NOT_REPEAT);
         if was_second_test_refused {
             let reason = "the command starts k6 more than once, and only its first test ran: run `tminus local` once for \
@@ -116,8 +117,8 @@ impl Agent {
         if let Some(reason) = termination_log.lines().next() {
             return reason.to_owned();
         }
-        let log = fs::read(&self.log).unwrap_or_default();
-        let log = String::from_utf8_lossy(&log);
+        let log_bytes = fs::read(&self.log).unwrap_or_default();
+        let log = String::from_utf8_lossy(&log_bytes);
         // If the command bypasses the agent by starting k6 with a path, the agent makes k6 fail with this message.
         // Search the whole log, because the command may have logged its own failure afterwards.
         if log.contains(NEEDS_PLAIN_NAME) {
@@ -132,6 +133,7 @@ impl Agent {
 
 /// Sends a signal to a process and to all its descendants.
 pub fn signal_with_children(process: Pid, signal: Signal) {
+    // List the children first, because a process that the signal kills no longer lists them.
     let children = child_processes(process);
     // An error means that it has already exited.
     let _ = kill(process, signal);

@@ -32,7 +32,8 @@ pub fn refused_pod_status(message: &str, number: usize) -> Status {
         ));
     }
     // Search the whole message here, because `without_pod_name` may have removed the word `forbidden`.
-    if is_refusal(message) && !is_temporary(why) {
+    let is_refused_for_good = is_refusal(message) && !is_temporary(why);
+    if is_refused_for_good {
         needs_change(why.to_owned())
     } else {
         waiting_because(why.to_owned())
@@ -60,7 +61,7 @@ fn is_refusal(message: &str) -> bool {
     refusals.iter().any(|refusal| message.contains(refusal))
 }
 
-/// Whether a retry may succeed without any change.
+/// Whether a retry may succeed without any change, even if the message looks like a refusal.
 fn is_temporary(why: &str) -> bool {
     // The API server has only just learned of the quota, and does not know yet how much of it is used.
     let is_quota_new = why.contains("status unknown for quota");
@@ -103,10 +104,10 @@ fn amounts_after<'a>(message: &'a str, label: &str) -> BTreeMap<&'a str, f64> {
     // The amounts are separated by commas only. The next label comes after a comma and a space.
     let list = after.split(", ").next().unwrap_or_default();
     for amount in list.split(',') {
-        if let Some((name, quantity)) = amount.split_once('=')
-            && let Some(quantity) = parse_quantity(quantity)
+        if let Some((resource, quantity_text)) = amount.split_once('=')
+            && let Some(quantity) = parse_quantity(quantity_text)
         {
-            amounts.insert(name, quantity);
+            amounts.insert(resource, quantity);
         }
     }
     amounts
