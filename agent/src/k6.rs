@@ -80,7 +80,7 @@ impl Group {
 pub struct K6Exit {
     /// The exit code, or 128 + n if signal n killed k6, as in a shell.
     pub code: u8,
-    /// The last errors in k6's log, a line each, the newest first.
+    /// The last errors in k6's log, one per line, newest first.
     pub errors: String,
     /// Whether k6's log says that a threshold with abortOnFail stopped it.
     pub ended_by_threshold: bool,
@@ -127,13 +127,15 @@ pub fn start(start: Start, standard_input: Stdio) -> io::Result<(Process, Api)> 
     // The agent's `--out` flag comes before the user's flags. k6 closes its outputs in order, and the agent should not
     // have to wait for a slow one to get its last samples.
     let out_flag = format!("--out={}", start.output_for_agent);
-    let left_out_flags = "";
+    let no_flags_to_drop = "";
+    // For instance, `csv=rows.csv` becomes `csv=rows.runner-1.csv`. `None` keeps a flag's value as it is.
     let add_runner_to_file_names = |flag: &str, value: &str| {
         let runner = start.name_in_files?;
         value_with_name(flag, value, runner)
     };
+    // Rebuild the user's command, with the agent's flag right after `run`.
     let mut words =
-        command.with_action("run", &[&out_flag], left_out_flags, add_runner_to_file_names);
+        command.with_action("run", &[&out_flag], no_flags_to_drop, add_runner_to_file_names);
     words.push("--paused".into());
     words.push(format!("--address={api_address}").into());
     words.extend(start.added_arguments);
@@ -151,6 +153,7 @@ pub fn start(start: Start, standard_input: Stdio) -> io::Result<(Process, Api)> 
         .stderr(Stdio::piped());
     let mut terminal = None;
     if start.has_terminal {
+        // Replace both pipes with a pseudo-terminal: k6 writes to one end, and the agent reads from the other.
         let (own_end, k6_end) = k6_terminal::open()?;
         k6.stdout(k6_end.try_clone()?).stderr(k6_end);
         terminal = Some(own_end);
@@ -172,6 +175,7 @@ pub fn start(start: Start, standard_input: Stdio) -> io::Result<(Process, Api)> 
             let notify_k6 = || group.signal(Signal::SIGWINCH);
             tokio::select! {
                 logged = stdout_reader.copy(terminal.output) => logged,
+                // `follow` never returns. The empty `match` tells the compiler so.
                 never = terminal.size.follow(notify_k6) => match never {},
             }
         })
@@ -214,7 +218,7 @@ impl Process {
         self.group.signal(Signal::SIGKILL);
         let logged = match timeout(OUTPUT_ENDS_WITHIN, &mut self.output_task).await {
             Ok(Ok(logged)) => logged,
-            // Another process keeps the output open, so k6's errors are unknown.
+            // Another process keeps the output open, or the task failed, so k6's errors are unknown.
             _ => LoggedErrors::default(),
         };
         let code = exit::code_of(status);

@@ -39,7 +39,7 @@ fn pod_of_token(token: &str) -> Result<String> {
 pub fn open_store(run: &str) -> Result<kubernetes::Store> {
     // Avoid `Config::infer`, because it prefers a kubeconfig, which an image may contain by accident.
     let client = kubernetes::client(kube::Config::incluster()?)?;
-    // A runner does not know its Job. The store copies the Job's metadata from the ConfigMap instead.
+    // A runner knows only its Job's UID. The store copies the Job's other metadata from the ConfigMap instead.
     let job = None;
     Ok(kubernetes::Store::new(client, run, job))
 }

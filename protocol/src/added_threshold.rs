@@ -3,7 +3,7 @@
 use std::fmt;
 use std::str::FromStr;
 
-/// `http_req_duration{name:login}: p(95)<500`
+/// The value of `--threshold`, such as `http_req_duration{name:login}: p(95)<500`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct AddedThreshold {
     /// `http_req_duration{name:login}`
@@ -22,7 +22,9 @@ impl FromStr for AddedThreshold {
         let metric = metric.trim();
         let expression = expression.trim();
         // If the user forgot the expression, as in `http_reqs{name:a}`, the metric is now `http_reqs{name`.
-        let has_unmatched_brace = metric.contains('{') != metric.ends_with('}');
+        let opens_tags = metric.contains('{');
+        let closes_tags = metric.ends_with('}');
+        let has_unmatched_brace = opens_tags != closes_tags;
         if metric.is_empty() || expression.is_empty() || has_unmatched_brace {
             return Err(usage);
         }

@@ -14,7 +14,7 @@ pub use log_commands::without_commands;
 const LONGEST_TEXT: usize = 2000;
 /// Larger counts are replaced by this one, so that the sum over 10,000 runners still fits into a `u64`.
 const LARGEST_COUNT: u64 = 1 << 50;
-/// Larger numbers are replaced by this one. Even the product of two such numbers can be added up over all runners.
+/// Larger numbers are replaced by this one, so that multiplying two and summing over all runners cannot overflow.
 const LARGEST_NUMBER: f64 = 1e100;
 
 /// Makes a text safe to show: it has a single line, no control characters, and at most [`LONGEST_TEXT`] characters. All
@@ -60,6 +60,7 @@ fn is_harmful(char: char) -> bool {
 
 /// Whether [`clean_text`] would change nothing. Checking this first saves copying millions of texts that are clean.
 fn is_clean(text: &str) -> bool {
+    // `len` counts bytes, and a text never has more characters than bytes.
     let is_short = text.len() <= LONGEST_TEXT;
     let needs_cleaning = |char| is_line_break_or_tab(char) || is_harmful(char);
     is_short && !text.chars().any(needs_cleaning)
@@ -127,7 +128,9 @@ fn is_percentile(name: &str) -> bool {
 
 /// Cleans a map's keys with [`clean_text`], and its values with `clean_value`.
 pub fn clean_map<V>(map: &mut BTreeMap<String, V>, clean_value: impl Fn(&mut V)) {
-    if !map.keys().all(|name| is_clean(name)) {
+    // `clean_names` rebuilds the whole map, so call it only if needed.
+    let are_keys_clean = map.keys().all(|name| is_clean(name));
+    if !are_keys_clean {
         clean_names(map, clean_text);
     }
     map.values_mut().for_each(clean_value);

@@ -16,7 +16,7 @@ const BUCKETS_PER_DOUBLING: f64 = 8.0;
 pub struct LatencyHistogram(pub BTreeMap<i16, u64>);
 
 impl LatencyHistogram {
-    /// The bucket for requests that took no time, such as those without a connection.
+    /// The bucket for requests with a duration of 0, such as those that failed to connect.
     pub const NO_TIME: i16 = i16::MIN;
 
     /// The bucket for a request that took this long, in ms.
@@ -30,8 +30,10 @@ impl LatencyHistogram {
 
     /// The latency in ms at a point in a bucket. `fraction` is 0 for the bucket's lower end, and 1 for its upper end.
     fn latency_in(bucket: i16, fraction: f64) -> f64 {
+        // This is the inverse of `bucket_of`. That rounds up, so bucket n reaches from n - 1 to n.
         let lower_end = f64::from(bucket) - 1.0;
-        let seconds = ((lower_end + fraction) / BUCKETS_PER_DOUBLING).exp2();
+        let doublings = (lower_end + fraction) / BUCKETS_PER_DOUBLING;
+        let seconds = doublings.exp2();
         1000.0 * seconds
     }
 
@@ -75,6 +77,7 @@ impl LatencyHistogram {
     /// For example, if the slowest 10 of 100 requests are in bucket 0 (917 ms to 1 s), the 95th percentile is in the
     /// middle of that bucket, at 958 ms.
     pub fn percentile(&self, percent: f64) -> Option<f64> {
+        // The position of the wanted request if all requests were sorted from the fastest to the slowest.
         let wanted_rank = percent / 100.0 * self.count() as f64;
         let mut in_lower_buckets = 0.0;
         for (bucket, count) in &self.0 {

@@ -34,6 +34,7 @@ impl LoadPart {
         for denominator in 1..LARGEST_DENOMINATOR {
             let lowest_numerator = lowest_share * denominator as f64;
             let highest_numerator = highest_share * denominator as f64;
+            // This denominator fits if a positive whole number lies between the two.
             let whole_numerator = lowest_numerator.ceil().max(1.0);
             if whole_numerator <= highest_numerator {
                 // The fraction must not exceed 1, even if `share` does.
@@ -58,9 +59,9 @@ impl FromStr for LoadPart {
     fn from_str(text: &str) -> Result<Self, Self::Err> {
         let usage = "write a fraction up to 1, such as 3/16";
         // A plain `1` is read as `1/1`.
-        let (numerator, denominator) = text.split_once('/').unwrap_or((text, "1"));
-        let numerator: u64 = numerator.trim().parse().map_err(|_error| usage)?;
-        let denominator: u64 = denominator.trim().parse().map_err(|_error| usage)?;
+        let (before_slash, after_slash) = text.split_once('/').unwrap_or((text, "1"));
+        let numerator: u64 = before_slash.trim().parse().map_err(|_error| usage)?;
+        let denominator: u64 = after_slash.trim().parse().map_err(|_error| usage)?;
         let is_in_range = 0 < numerator && numerator <= denominator;
         if is_in_range && denominator <= LARGEST_DENOMINATOR {
             Ok(Self { numerator, denominator })

@@ -5,7 +5,7 @@ use std::fmt;
 use clap::ValueEnum;
 
 /// A runner reports a shortage as a sentence for the user, such as `was short of memory: raise its limit`.
-// `ValueEnum` provides the list of all variants.
+// clap's `ValueEnum` is derived to get `value_variants()`, the list of all variants.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum Shortage {
     /// The runner used all the CPU time that it could get.
@@ -13,7 +13,7 @@ pub enum Shortage {
     /// The runner had to wait for a CPU, because other programs used it, or because the runner had reached its limit.
     WaitedForCpu,
     Memory,
-    /// The runner had no port left to connect to the target from.
+    /// The runner ran out of local ports for its connections to the target.
     Ports,
     /// The runner could not open more connections, because each needs an open file.
     OpenFiles,

@@ -14,6 +14,7 @@ use crate::stage::Observer;
 
 struct LivePage {
     directory: OutputFolder,
+    /// What the system under test does during the test (`--observe`).
     target: Observation,
     /// `None` until the page is first written.
     written_at: Option<Instant>,
@@ -45,8 +46,8 @@ impl LivePage {
     fn write(&mut self, outcome: &Outcome, progress: &str) {
         let results = results_so_far(&outcome.reported, &outcome.runners);
         let mut summary = summarize_so_far(outcome, progress, &results);
-        if let Some(test) = summary.time_of_test() {
-            summary.target = Some(TargetActivity::new(&self.target.recording(), &test));
+        if let Some(test_period) = summary.time_of_test() {
+            summary.target = Some(TargetActivity::new(&self.target.recording(), &test_period));
         }
         output::write_live(&summary, &self.directory);
         self.written_at = Some(Instant::now());
@@ -56,19 +57,7 @@ impl LivePage {
 /// Each runner's metrics over time. They are cut off after the last second that all running runners have reported,
 /// because later seconds would show only part of the load.
 fn results_so_far(reported: &ReportedFigures, runners: &[Runner]) -> Vec<RunnerResult> {
-    let mut complete_seconds = u32::MAX;
-    for runner in runners {
-        if runner.status != Status::Running {
-            continue;
-        }
-        if let Some(figures) = reported.of_runner(&runner.name) {
-            // An agent of 0.2 reports no seconds at all, so do not wait for them.
-            let is_agent_of_0_2 = figures.seconds == 0;
-            if !is_agent_of_0_2 {
-                complete_seconds = complete_seconds.min(figures.seconds);
-            }
-        }
-    }
+    let complete_seconds = seconds_reported_by_all(reported, runners);
     let mut results = Vec::new();
     for (runner, figures) in reported.of_all() {
         let mut timeline = match reported.results.get(runner) {
@@ -86,6 +75,24 @@ fn results_so_far(reported: &ReportedFigures, runners: &[Runner]) -> Vec<RunnerR
         });
     }
     results
+}
+
+/// How many seconds of the test all running runners have reported. `u32::MAX` if there is no runner to wait for.
+fn seconds_reported_by_all(reported: &ReportedFigures, runners: &[Runner]) -> u32 {
+    let mut fewest_seconds = u32::MAX;
+    for runner in runners {
+        if runner.status != Status::Running {
+            continue;
+        }
+        if let Some(figures) = reported.of_runner(&runner.name) {
+            // Agents of version 0.2 never report metrics per second, so do not wait for them.
+            let reports_seconds = figures.seconds > 0;
+            if reports_seconds {
+                fewest_seconds = fewest_seconds.min(figures.seconds);
+            }
+        }
+    }
+    fewest_seconds
 }
 
 #[cfg(test)]

@@ -67,10 +67,11 @@ pub fn keep_in_history(history: &mut History, summary: impl FnOnce() -> Value) {
     let Some(folder) = history.folder.clone() else {
         return;
     };
-    let kept = history
-        .add(summary(), &folder)
-        .and_then(|()| result_files::write_history(&history.runs, &folder));
-    match kept {
+    let written_page = match history.add(summary(), &folder) {
+        Ok(()) => result_files::write_history(&history.runs, &folder),
+        Err(error) => Err(error),
+    };
+    match written_page {
         Ok(page) => print_error_line(format_args!("history: {}", page.display())),
         Err(error) => {
             warn!("the result cannot be saved in {}: {error}", folder.path().display());

@@ -17,10 +17,11 @@ const REMOVE_LINE: &str = "\r\x1b[K";
 /// The maximum length of a line, which may quote long messages from runners.
 const LONGEST_LINE: usize = 2000;
 
+/// A *sign of life* is a line that shows the user that `tminus` is still waiting.
 const FIRST_SIGN_OF_LIFE_AFTER: Duration = Duration::from_secs(5);
 const SIGN_OF_LIFE_EVERY: Duration = Duration::from_secs(60);
 
-/// Writes a runner's output to standard error. The progress line disappears until its next update, within a second.
+/// Writes a runner's output to standard error, in place of the progress line. That line returns with its next update.
 pub fn write_error_text(text: &[u8]) {
     if !text.is_empty() {
         remove_line();
@@ -74,6 +75,7 @@ impl ProgressLine {
     /// Shows a line that the next one replaces. In a log, where lines stay, it is skipped if it repeats the last one or
     /// comes within `log_every` of it.
     pub fn show(&mut self, line: &str, log_every: Duration) {
+        // The line may quote a runner, so remove control characters and commands for build servers.
         let line = shortened(harmless(line));
         let is_terminal = supports_escape_codes(&stderr());
         if let Some(last) = &self.last {
@@ -95,7 +97,7 @@ impl ProgressLine {
         self.last = Some(LastLine { text: line, written_at: Instant::now() });
     }
 
-    /// Writes a line that stays.
+    /// Writes a permanent line, which the next progress line does not replace.
     pub fn say(&mut self, line: &str) {
         let line = harmless(line);
         self.clear();
@@ -103,7 +105,7 @@ impl ProgressLine {
         self.last = Some(LastLine { text: line, written_at: Instant::now() });
     }
 
-    /// Removes the last line from the terminal if the next one would replace it.
+    /// Removes the progress line from the terminal. Lines in a log, and those from `say`, are kept.
     pub fn clear(&mut self) {
         if self.is_replaceable {
             let _ = write!(stderr(), "{REMOVE_LINE}");

@@ -113,13 +113,14 @@ impl Runner {
         }
     }
 
+    /// The start of the test according to the runner's last report. `None` if it has not reported one.
     pub fn reported_start(&self) -> Option<Start> {
         self.report.as_ref()?.start
     }
 
     /// Whether the runner started the test.
     ///
-    /// `plan`: contains the start time. `None` if `tminus` has not published one.
+    /// `plan`: the start plan, which contains the start time. `None` if `tminus` has not published one.
     pub fn has_started(&self, plan: Option<&Plan>) -> bool {
         if self.reported_start().is_some() {
             return true;
@@ -143,10 +144,10 @@ impl Runner {
         let Some(ended_at) = end.at else {
             return false;
         };
-        let was_waiting = report.phase == Phase::Armed;
+        let was_waiting_for_start_time = report.phase == Phase::Armed;
         // Some exit codes rule out that the test began, such as the one for a runner that came too late.
         let may_have_made_load = end.meaning().can_follow_a_load();
-        was_waiting && may_have_made_load && ended_at > plan.start_at
+        was_waiting_for_start_time && may_have_made_load && ended_at > plan.start_at
     }
 
     /// Whether a threshold with abortOnFail stopped the runner's k6 early.
@@ -179,13 +180,16 @@ impl Runner {
         }
     }
 
+    /// The order of the checks matters: an end that the agent reported takes precedence over the end of the pod or
+    /// process, and a runner that has ended never counts as lost for its old report.
     fn add_report(&mut self, report_cutoff: Option<DateTime<Utc>>) {
         let Some(report) = &self.report else {
             if let Status::Ended(end) = &self.status
                 && end.meaning() == ExitMeaning::Passed
             {
-                // The container exited with 0 but never reported. If its termination log contains a reason, the agent
-                // failed and a shell hid that, as in `k6 run a.js; echo done`. Otherwise there was no agent.
+                // The container exited with 0 but never reported. If it has a reason, the agent failed and wrote that
+                // to the termination log, but a shell hid its exit code, as in `k6 run a.js; echo done`. Without a
+                // reason, there was no agent.
                 let why = end.reason.as_deref().unwrap_or(WITHOUT_AGENT);
                 self.status = Status::Stuck(Stuck::NeedsChange(why.to_owned()));
             }
@@ -278,7 +282,7 @@ impl Status {
     }
 }
 
-/// The text fits one runner or several: `load-3: finished`, `12 runners: finished`.
+/// The text must read well after one runner's name and after a count: `load-3: finished`, `12 runners: finished`.
 impl fmt::Display for Status {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {

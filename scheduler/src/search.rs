@@ -105,22 +105,25 @@ pub struct Trial {
 }
 
 impl Search {
-    /// A trial's load, in the search's unit. For a trial that does not hold, this is the intended load, because an
-    /// overloaded target slows the runners down.
+    /// A trial's load, in the search's unit. For a trial that does not hold, this is the intended load. The measured
+    /// one would be too low, because an overloaded target slows the runners down.
     pub fn load(&self, trial: &Trial) -> f64 {
-        let measured_load = |trial: &Trial| match self.unit {
-            LoadUnit::Users => trial.measured.users,
-            LoadUnit::RequestsPerSecond | LoadUnit::IterationsPerSecond => trial.measured.rate,
-        };
         // Unlike a rate, the number of users does not drop when the target is slow.
         let has_all_users = self.unit == LoadUnit::Users && trial.measured.missing_runner.is_none();
         if trial.verdict == Verdict::Holds || has_all_users {
-            return measured_load(trial);
+            return self.measured_load(trial);
         }
-        // Extrapolate from the largest trial that holds.
-        match largest_that_holds(&self.trials) {
-            Some(largest) => measured_load(largest) * trial.part.share() / largest.part.share(),
-            None => measured_load(trial),
+        let Some(largest) = largest_that_holds(&self.trials) else {
+            return self.measured_load(trial);
+        };
+        // Extrapolate: if 1/4 of the script's load held at 100 requests/s, then 1/2 is meant to be 200 requests/s.
+        self.measured_load(largest) * trial.part.share() / largest.part.share()
+    }
+
+    fn measured_load(&self, trial: &Trial) -> f64 {
+        match self.unit {
+            LoadUnit::Users => trial.measured.users,
+            LoadUnit::RequestsPerSecond | LoadUnit::IterationsPerSecond => trial.measured.rate,
         }
     }
 }

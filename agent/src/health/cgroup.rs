@@ -28,12 +28,12 @@ impl Cgroup {
 
     /// The CPU limit in thousandths of a CPU, which Kubernetes writes as `m`. None if there is no limit.
     pub fn cpu_limit(&self) -> Option<u64> {
+        // The container may use `quota` µs of CPU time in every `period` µs.
         let (quota, period) = self.cpu_quota_v2().or_else(|| self.cpu_quota_v1())?;
         (1000 * quota).checked_div(period)
     }
 
-    /// The quota and the period in cgroups v2, in µs. In each period, the container may use as much CPU time as the
-    /// quota allows. For two CPUs, the file contains `200000 100000`.
+    /// The quota and the period in cgroups v2, in µs. For two CPUs, the file contains `200000 100000`.
     ///
     /// None if there is no limit: the file then contains `max` instead of the quota, which is not a number.
     fn cpu_quota_v2(&self) -> Option<(u64, u64)> {
@@ -62,8 +62,8 @@ impl Cgroup {
 
     /// How much CPU time the container has used since it was created. Zero if the kernel does not report it.
     pub fn cpu_time_used(&self) -> Duration {
-        if let Some(microseconds) = self.read_field("cpu.stat", "usage_usec") {
-            return Duration::from_micros(microseconds);
+        if let Some(microseconds_v2) = self.read_field("cpu.stat", "usage_usec") {
+            return Duration::from_micros(microseconds_v2);
         }
         let nanoseconds_v1 = self.read_number("cpuacct/cpuacct.usage");
         Duration::from_nanos(nanoseconds_v1.unwrap_or(0))

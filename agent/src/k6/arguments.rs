@@ -79,7 +79,7 @@ pub struct AddedArguments<'a> {
     pub setup: Setup,
     /// Whether the agent evaluates the thresholds instead of k6.
     pub judges_thresholds: bool,
-    /// Whether k6 writes no summary.
+    /// Whether to turn off k6's end-of-test summary.
     pub has_no_summary: bool,
     /// Such as `2.2.0`. Empty if it is unknown.
     pub k6_version: &'a str,
@@ -88,8 +88,8 @@ pub struct AddedArguments<'a> {
     pub name_in_files: Option<&'a str>,
 }
 
-/// Returns a command whose script can read the agent's `variables`. They usually reach it through the environment, and
-/// are added as `--env` flags only if the user has hidden the environment from the script.
+/// Returns a command whose script can read the agent's `variables`. They usually reach it through the environment. If
+/// the user hides that with `--include-system-env-vars=false`, they are added as `--env` flags.
 pub fn with_variables(k6: &K6Command, variables: &Variables) -> K6Command {
     let sees_environment = k6.switch("include-system-env-vars") != Some(false);
     if sees_environment {
@@ -112,6 +112,7 @@ impl AddedArguments<'_> {
             if let Some(runner) = self.name_in_files
                 && let Some(renamed) = value_with_name("out", &output, runner)
             {
+                // For instance, `csv=rows.csv` becomes `csv=rows.runner-1.csv`.
                 output = renamed;
             }
             arguments.push(format!("--out={output}").into());
@@ -138,21 +139,23 @@ impl AddedArguments<'_> {
         }
         if let Some(part) = self.part {
             arguments.extend(segment_flags(part));
-            arguments.extend(self.request_limit_flag(part));
+            arguments.extend(self.rps_flag(part));
         }
         arguments
     }
 
     /// Adds the tags `runner` and `script` to all samples that k6 sends to the user's outputs.
     fn tag_flags(&self) -> Vec<OsString> {
-        let runner = if self.is_alone { None } else { Some(self.runner) };
+        // Never override a tag that the user set, because thresholds or queries may rely on it.
+        let is_set_by_user = |name: &str| !self.options["tags"][name].is_null();
         let mut new_tags = Vec::new();
-        for (name, value) in [("script", self.script), ("runner", runner)] {
-            // Never override a tag that the user set, because thresholds or queries may rely on it.
-            let is_set_by_user = !self.options["tags"][name].is_null();
-            if !is_set_by_user && let Some(value) = value {
-                new_tags.push((name, value));
-            }
+        if let Some(script) = self.script
+            && !is_set_by_user("script")
+        {
+            new_tags.push(("script", script));
+        }
+        if !self.is_alone && !is_set_by_user("runner") {
+            new_tags.push(("runner", self.runner));
         }
         if new_tags.is_empty() {
             return Vec::new();
@@ -183,7 +186,7 @@ impl AddedArguments<'_> {
     ///
     /// Of 10 requests per second, three runners get 3, 3 and 4, which add up to 10. If they generate half of the load
     /// together, they get 1, 2 and 2.
-    fn request_limit_flag(&self, part: Part) -> Option<OsString> {
+    fn rps_flag(&self, part: Part) -> Option<OsString> {
         let limit = self.options["rps"].as_u64()?;
         if limit == 0 {
             // For k6, 0 means no maximum.
@@ -203,6 +206,7 @@ impl AddedArguments<'_> {
 /// Makes k6 generate a part of the load. For the first of three runners, that is the segment `0/3:1/3` of the sequence
 /// `0/3,1/3,2/3,3/3`.
 fn segment_flags(part: Part) -> Vec<OsString> {
+    // There is one more boundary than runners: the last one is where the last runner's segment ends.
     let mut boundaries = Vec::new();
     for index in 0..=part.runners {
         let (numerator, denominator) = part.segment_start(index);

@@ -16,7 +16,8 @@ use serde_json::{Deserializer, Value, json};
 
 use super::archive::{Archive, command_for_module};
 
-/// A JavaScript module that imports the script, and reports its metrics' types by throwing an error that k6 logs.
+/// A JavaScript module that imports the script, and finds a metric's type by declaring it again with each type: k6
+/// accepts only the same one. It reports the types by throwing an error that k6 logs.
 const KINDS_MODULE: &str = include_str!("metric_kinds.js");
 /// In k6's log, the module's answer follows this text.
 const ANSWER_PREFIX: &str = "tminus: ";
@@ -25,7 +26,7 @@ const FLAGS_FOR_KINDS: [&str; 4] =
     ["compatibility-mode", "env", "include-system-env-vars", "secret-source"];
 
 /// k6's built-in metrics. Each row lists a type, a value for [`MetricInfo::contains`], and names separated by spaces.
-const METRICS_OF_K6: [(Kind, &str, &str); 5] = [
+const BUILT_IN_METRICS: [(Kind, &str, &str); 5] = [
     (Kind::Gauge, "default", "vus vus_max"),
     (Kind::Rate, "default", "checks http_req_failed browser_http_req_failed"),
     (
@@ -73,7 +74,7 @@ pub struct KnownMetrics(pub BTreeMap<String, MetricInfo>);
 impl Default for KnownMetrics {
     fn default() -> Self {
         let mut metrics = BTreeMap::new();
-        for (kind, contains, names) in METRICS_OF_K6 {
+        for (kind, contains, names) in BUILT_IN_METRICS {
             for name in names.split_whitespace() {
                 metrics.insert(name.to_owned(), MetricInfo { kind, contains: contains.to_owned() });
             }
@@ -130,18 +131,21 @@ pub fn command_for_kinds(
     k6: &K6Command,
     archive: &Archive,
 ) -> io::Result<Command> {
+    // The module's source contains the text `'METRICS'` where the list of names belongs.
     let placeholders = [("'METRICS'", json!(names).to_string())];
-    let module = archive.with_module(KINDS_MODULE, &placeholders)?;
+    let archive_with_module = archive.with_module(KINDS_MODULE, &placeholders)?;
     // `k6 archive` runs the init code without starting a test. The archive that it writes is not needed.
     let discard_archive = ["--archive-out", "/dev/null"];
     let words = command_for_module(k6, "archive", &FLAGS_FOR_KINDS, &discard_archive);
-    let module_as_stdin = module.or_nothing()?;
+    // k6 reads the archive from its standard input. `or_nothing` only converts it to a `Stdio` here.
+    let archive_as_stdin = archive_with_module.or_nothing()?;
     let mut command = Command::new(&words[0]);
+    // Make k6 log plain messages to standard error, so that `kinds_in_log` finds the answer's JSON unescaped.
     command
         .args(&words[1..])
         .env("K6_LOG_FORMAT", "raw")
         .env("K6_LOG_OUTPUT", "stderr")
-        .stdin(module_as_stdin);
+        .stdin(archive_as_stdin);
     signals::end_with_parent(&mut command, Signal::SIGKILL);
     Ok(command)
 }
@@ -151,6 +155,7 @@ pub fn command_for_kinds(
 pub fn kinds_in_log(log: &[u8]) -> io::Result<Value> {
     let log = String::from_utf8_lossy(log);
     let Some((_, answer)) = log.split_once(ANSWER_PREFIX) else {
+        // k6 failed before the module could answer, and its log says why.
         return Err(io::Error::other(log.trim()));
     };
     // Parse only the first value, because a stack trace follows it.

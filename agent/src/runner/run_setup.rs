@@ -35,9 +35,11 @@ enum SetupTask {
 
 /// Whether a runner may run setup() now. It runs as late as possible, because its data, such as a token, may expire.
 fn may_set_up(notices: &Published) -> bool {
-    // Every scheduler publishes `max_wait` when it begins to wait for runners. Since version 0.6, it also announces
-    // that it will say when to run setup(). An older one expects runners to run it right away.
-    let is_older_scheduler = notices.max_wait.is_some() && !notices.setup_follows;
+    // Every scheduler publishes `max_wait` when it begins to wait for runners.
+    let is_scheduler_waiting = notices.max_wait.is_some();
+    // Since version 0.6, it also publishes `setup_follows`, a promise to send `set_up_now` later. An older scheduler
+    // expects runners to run setup() right away.
+    let is_older_scheduler = is_scheduler_waiting && !notices.setup_follows;
     // Once the start time is set, there is no point in waiting any longer.
     let has_start_time = notices.plan.is_some();
     notices.set_up_now || has_start_time || is_older_scheduler
@@ -50,7 +52,9 @@ impl Runner<'_> {
             // k6 runs setup() itself when it is resumed.
             Setup::K6 => Ok(()),
             Setup::Early => {
+                // Each runner runs its own setup(). Tell the scheduler that this one is ready for it.
                 self.reporter.change(|report| report.awaits_setup = true);
+                // The wait ends as soon as the closure returns `Some`.
                 self.wait_for_scheduler(|notices| may_set_up(notices).then_some(()))
                     .await?;
                 self.reporter.set_reason("running setup()");
@@ -75,6 +79,7 @@ impl Runner<'_> {
         let began = Instant::now();
         let data = self.k6.api.set_up().await?;
         self.setup_took.set(began.elapsed());
+        // Keep a copy, because the script's handleSummary() gets this data too.
         self.setup_data.replace(data.clone());
         Ok(data)
     }
@@ -90,6 +95,7 @@ impl Runner<'_> {
                 .wait_for_notice(|notices| self.next_setup_task(notices))
                 .await;
             match task {
+                // Keep looping afterwards, until the scheduler announces whose data the runners use.
                 SetupTask::Run => self.run_setup_for_all().await?,
                 SetupTask::TakeData(shared) => return self.take_data(shared).await,
                 SetupTask::Done => return Ok(()),
@@ -173,6 +179,7 @@ impl Runner<'_> {
             report.reason = end_by_threshold.and_then(|end| end.explanation());
         });
 
+        // The scheduler sets `tear_down` when all other runners have finished the test.
         let end_of_others = self.wait_until(|notices| notices.tear_down);
         let limit = self.longest_time_left() + EXTRA_WAIT;
         if timeout(limit, end_of_others).await.is_err() {

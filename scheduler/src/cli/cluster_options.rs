@@ -87,9 +87,10 @@ impl RunnerCounts {
             }
             Self::ByName(counts) => counts,
         };
-        if let Some(by_script) = look_up_counts(counts, scripts) {
+        // The names are either scripts or contexts. If they match both, they count as scripts.
+        if let Some(count_per_script) = look_up_counts(counts, scripts) {
             let mut rows = Vec::new();
-            for count in by_script {
+            for count in count_per_script {
                 rows.push(vec![count; clusters.len()]);
             }
             return Ok(rows);
@@ -98,8 +99,9 @@ impl RunnerCounts {
         for cluster in clusters {
             contexts.push(cluster.context.as_deref().unwrap_or_default());
         }
-        if let Some(by_cluster) = look_up_counts(counts, &contexts) {
-            return Ok(vec![by_cluster; scripts.len()]);
+        if let Some(count_per_cluster) = look_up_counts(counts, &contexts) {
+            // Each script gets the same row.
+            return Ok(vec![count_per_cluster; scripts.len()]);
         }
         let mistake = if scripts.len() > 1 {
             format!(
@@ -135,19 +137,19 @@ impl FromStr for RunnerCounts {
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
         if !text.contains('=') {
-            return Ok(Self::Same(read_count(text)?));
+            return Ok(Self::Same(parse_count(text)?));
         }
         let mut counts = Vec::new();
         for part in text.split(',') {
             // Split at the last `=`, because a context's name may contain one too.
             let (name, count) = part.rsplit_once('=').ok_or(WRONG_COUNTS)?;
-            counts.push((name.to_owned(), read_count(count)?));
+            counts.push((name.to_owned(), parse_count(count)?));
         }
         Ok(Self::ByName(counts))
     }
 }
 
-fn read_count(text: &str) -> Result<usize, &'static str> {
+fn parse_count(text: &str) -> Result<usize, &'static str> {
     // Parse as `u32`, so that the sum of all counts cannot overflow a `usize`.
     match text.parse::<u32>() {
         Ok(count) if count > 0 => Ok(count as usize),

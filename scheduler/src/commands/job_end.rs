@@ -36,8 +36,8 @@ pub async fn end_job(member: &Member) -> ExitReason {
             return ExitReason::Passed;
         };
         let waited = began.elapsed();
-        let left_of_job = remainder(&job, &pods, waited);
-        match left_of_job {
+        let what_is_left = remainder(&job, &pods, waited);
+        match what_is_left {
             // The pods may still finish on their own. `remainder` stops returning this after `CONTAINERS_END_WITHIN`.
             Remainder::MayEnd => {
                 if waited > ANNOUNCE_WAIT_AFTER && !has_announced_wait {
@@ -50,10 +50,11 @@ pub async fn end_job(member: &Member) -> ExitReason {
                 sleep(POLL_INTERVAL).await;
                 continue;
             }
+            // The Job has ended on its own.
             Remainder::Nothing => {}
             // Pods are still waiting to start, or the Job would create more.
             Remainder::Waits => end_job_at_once(member).await,
-            // Leave the Job running, because ending it would delete these containers' pods and their logs.
+            // These containers are still running. Keep the Job, because ending it would delete their pods and logs.
             Remainder::Runs(containers) => {
                 let containers = Vec::from_iter(containers).join(", ");
                 print_error_line(format_args!(
@@ -85,6 +86,7 @@ pub async fn end_job_at_once(member: &Member) {
 fn command_to_delete(member: &Member) -> String {
     let job = &member.cluster.job;
     let name = job.name_any();
+    // Such as ` -n load-test --context eu`, with a leading space.
     let namespace_and_context = options_to_find(job, &member.address.cluster);
     format!("kubectl delete job {name}{namespace_and_context}")
 }

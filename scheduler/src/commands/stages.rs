@@ -33,11 +33,11 @@ pub fn prepare_results(options: &StageOptions, stages: &[StageName]) -> Result<(
         return Ok(());
     };
     results.create().map_err(on_file(results.path()))?;
-    let mut stages = stages.to_vec();
-    if stages.is_empty() {
-        stages.push(StageName::main());
+    let mut expected_stages = stages.to_vec();
+    if expected_stages.is_empty() {
+        expected_stages.push(StageName::main());
     }
-    for stage in &stages {
+    for stage in &expected_stages {
         let directory = results.join(stage.to_string());
         output::remove_old(&directory).map_err(on_file(directory.path()))?;
     }
@@ -63,6 +63,8 @@ impl RunEnd {
 /// `stages_of_runners`: all stages that the runners have. The user may want to start only some of them.
 ///
 /// `wait`: whether to follow the last stage's runners to their end. Those of earlier stages are always followed.
+///
+/// `target`: records what the system under test does, for `--observe` and `--prometheus`.
 pub async fn start_stages(
     run: &mut Run<impl Place>,
     stages: &[StageName],
@@ -89,7 +91,7 @@ pub async fn start_stages(
         } else {
             WaitFor::AllStarted
         };
-        // The runners' last stage is the main test, which the user may not want to start now.
+        // The main test is the runners' last stage. `stages` may end earlier, if the user starts only a warm-up.
         let is_warm_up = Some(stage) != stages_of_runners.last();
         let summary = start_stage(run, stage, is_warm_up, wait_for, target).await;
         let reason = summary.reason;
@@ -108,8 +110,8 @@ pub async fn start_stages(
             // One runner was lost or failed, and all others were told to stop.
             break;
         }
-        // Skip the remaining stages if a threshold failed even in a warm-up. Other failures of single runners do not
-        // end the run, because the next stage can start with the remaining runners.
+        // A failed threshold in a warm-up ends the run. Other failures of single runners do not, because the next
+        // stage can start with the remaining runners.
         let goes_on_after_failure = run.options.on_failure == Some(Others::Continue);
         if has_failed_threshold && !is_last_to_start && !goes_on_after_failure {
             abort_after_warm_up(run, stage).await;
@@ -142,6 +144,7 @@ async fn start_stage(
     target: &Observation,
 ) -> Summary {
     let directory = results_directory(run, stage);
+    // This keeps the HTML report up to date while the stage runs.
     let page_writer = live_page::observer(directory.clone(), target.clone());
     run.start_and_follow(stage, is_warm_up, wait_for, page_writer)
         .await;
@@ -161,13 +164,12 @@ async fn start_stage(
     if summary.has_results() {
         output::keep_in_history(&mut history, || output::json::render(&summary));
     }
-    let format = run.options.output;
     call_handle_summaries(run, &summary, directory.as_ref()).await;
     // Runners on this machine have logs of what k6 and the script printed. The terminal may show only part of it.
     if let Some(logs) = run.place.finish_output() {
         print_error_line(format_args!("full output of k6 and the script: {logs}"));
     }
-    output::print_result(&summary, format);
+    output::print_result(&summary, run.options.output);
     summary
 }
 
@@ -177,20 +179,21 @@ async fn add_target_activity(
     summary: &mut Summary,
     target: &Observation,
 ) {
-    let Some(test) = summary.time_of_test() else {
+    let Some(test_period) = summary.time_of_test() else {
+        // No runner started.
         return;
     };
-    // Do not delay the main test for the last seconds of a warm-up.
+    // metrics-server lags behind. After a warm-up, waiting for it would delay the main test.
     let waits_for_last_metrics = !run.outcome.is_warm_up;
-    let completing = async {
+    let fetch_last_metrics = async {
         if waits_for_last_metrics {
-            target.wait_for_last_metrics(&test).await;
+            target.wait_for_last_metrics(&test_period).await;
         }
-        target.query_prometheus(&test).await;
+        target.query_prometheus(&test_period).await;
     };
-    run.wait_unless_stopped("waiting for the target's last metrics", completing)
+    run.wait_unless_stopped("waiting for the target's last metrics", fetch_last_metrics)
         .await;
-    let activity = TargetActivity::new(&target.recording(), &test);
+    let activity = TargetActivity::new(&target.recording(), &test_period);
     summary
         .findings
         .extend(activity.notes.iter().map(Finding::note));
@@ -214,6 +217,7 @@ async fn call_handle_summaries(
     }
     for (script, merged) in results {
         let figures = || figures_for_script(merged, &summary.thresholds_of(script));
+        // This returns `None` if no runner is waiting to call handleSummary() for this script.
         if let Some(returned) = run.call_handle_summary(script, figures).await {
             output::show_script_summary(&returned, script, run.options.output, directory);
         }
@@ -237,6 +241,7 @@ fn summarize(run: &mut Run<impl Place>, history: &History, wait_for: WaitFor) ->
         vus: vus_to_compare(&assessment),
         failed_share: assessment.merged.value("http_req_failed", "rate"),
     };
+    // Find the earlier runs to compare this one with.
     let baselines = history.baselines(options, &outcome.test_name, &outcome.stage, &load);
     let mut context =
         Context { baselines, pipeline: Pipeline::of_environment(), ..Context::default() };
@@ -249,8 +254,8 @@ fn summarize(run: &mut Run<impl Place>, history: &History, wait_for: WaitFor) ->
     judge(outcome, assessment, &context)
 }
 
-/// The total number of VUs. If a script plans no number of iterations, its run is compared only with earlier runs that
-/// had about as many VUs.
+/// The total number of VUs. If a script does not plan a fixed number of iterations, its run is compared only with
+/// earlier runs that had about as many VUs.
 ///
 /// `None` if a runner has an agent from version 0.3, which never reports planned iterations. Its script may then use
 /// an arrival rate, where the number of VUs depends on the target's speed and does not identify the load.
@@ -278,12 +283,14 @@ fn write_missing_result(run: &Run<impl Place>, stage: &StageName, reason: ExitRe
         return;
     };
     let mut outcome = outcome_before_start(&run.place, stage.clone(), run.outcome.wanted);
-    outcome.error = Some(Error::EarlierStage(run.outcome.stage.clone()));
+    let failed_stage = run.outcome.stage.clone();
+    outcome.error = Some(Error::EarlierStage(failed_stage));
     let no_results = Results::default();
     // The stage will never start, so there is nothing left to wait for.
     let were_followed_to_end = true;
     let assessment = assess_runners(&outcome, no_results, were_followed_to_end);
-    let summary = Summary { reason, ..judge(&outcome, assessment, &Context::default()) };
+    let mut summary = judge(&outcome, assessment, &Context::default());
+    summary.reason = reason;
     output::write_result(&summary, Some(&directory));
 }
 
@@ -309,9 +316,14 @@ pub fn folder_of_stage(
 
 /// Tells runners that are waiting for a start time that they will not get one, because of this error.
 async fn abort_waiting_runners(run: &Run<impl Place>, error: &Error) {
-    if let Error::Aborted(_) | Error::NotStopped | Error::JobDeleted | Error::Silent(_) = error {
-        // After these errors, the runners already know, are gone, or are still running the test.
-        return;
+    match error {
+        // The runners were already told to stop.
+        Error::Aborted(_) | Error::NotStopped => return,
+        // The runners are gone.
+        Error::JobDeleted => return,
+        // No reports arrive, but the runners may still be running the test, and the user can follow it again.
+        Error::Silent(_) => return,
+        _ => {}
     }
     let notice = RunNotice::Abort(error.to_string());
     // If this fails, the runners exit by themselves later.

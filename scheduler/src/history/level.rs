@@ -28,7 +28,7 @@ pub struct Level {
     /// The indexes of these runs.
     pub runs: Range<usize>,
     pub median: f64,
-    /// The lowest and the highest value, excluding unusual runs.
+    /// The lowest and the highest value, excluding unusual runs. Unlike in other ranges, `end` is included.
     pub usual: Range<f64>,
     /// How far a typical run is from the median.
     typical_distance: f64,
@@ -68,6 +68,7 @@ pub fn levels(values: &[f64]) -> Vec<Level> {
     // `best[n]` is the cheapest way to divide the first `n` runs.
     let mut best = vec![Division { cost: 0.0, last_level: 0..0 }];
     for end in 1..=values.len() {
+        // The cost stays infinite if there are too few runs for a level, so no later division builds on this one.
         let mut best_until_end = Division { cost: f64::INFINITY, last_level: 0..end };
         // Try each start for the last level. The best division of the runs before that start is already known.
         for start in 0..end {
@@ -107,12 +108,13 @@ fn penalty_per_level(values: &[f64]) -> f64 {
         differences.push((pair[1] - pair[0]).abs());
     }
     let noise = median(&differences);
-    // With hardly any noise, even a tiny change would get its own level. So the penalty is at least the cost that the
-    // shortest level saves if its runs differ from the others by `MIN_CHANGE`.
+    // With hardly any noise, even a tiny change would get its own level. To prevent that, the penalty is at least what
+    // the smallest change in the fewest runs would cost without a level of its own.
     let smallest_penalty = MIN_RUNS_PER_LEVEL as f64 * MIN_CHANGE * median(values).abs();
     f64::max(PENALTY_FACTOR * noise, smallest_penalty)
 }
 
+/// Adds up each value's distance from the median of the values.
 fn sum_of_distances(values: &[f64]) -> f64 {
     let middle = median(values);
     values.iter().map(|value| (value - middle).abs()).sum()

@@ -63,6 +63,7 @@ impl PastRun {
         Some(Self { start_at, test_name, stage, exit_code, summary })
     }
 
+    /// Whether this is a run of the given test and stage.
     pub fn is_of(&self, test_name: &str, stage: &str) -> bool {
         self.test_name == test_name && self.stage == stage
     }
@@ -82,9 +83,9 @@ impl PastRun {
 
     /// Whether a later run with this load can be compared with this one.
     pub fn is_comparable(&self, load: &LoadToCompare) -> bool {
-        if let Some(before) = self.number("/metrics/http_req_failed/value")
-            && let Some(now) = load.failed_share
-            && before > now + MAX_EXTRA_FAILED_SHARE
+        if let Some(failed_share_before) = self.number("/metrics/http_req_failed/value")
+            && let Some(failed_share_now) = load.failed_share
+            && failed_share_before > failed_share_now + MAX_EXTRA_FAILED_SHARE
         {
             return false;
         }
@@ -93,17 +94,13 @@ impl PastRun {
 
     /// Whether both runs had about the same load. True if one of the loads is unknown.
     fn has_same_load(&self, load: &LoadToCompare) -> bool {
-        let mut before = self.number("/tminus/load/planned");
-        let mut now = load.planned_iterations;
-        if before.is_none() && now.is_none() {
-            // Neither run planned a number of iterations, so compare their numbers of VUs instead.
-            before = self.number("/metrics/vus_max/max");
-            now = load.vus;
+        let iterations_before = self.number("/tminus/load/planned");
+        if iterations_before.is_some() || load.planned_iterations.is_some() {
+            return is_similar_or_unknown(iterations_before, load.planned_iterations);
         }
-        match (before, now) {
-            (Some(before), Some(now)) => (now - before).abs() <= MAX_LOAD_DIFFERENCE * before,
-            _ => true,
-        }
+        // Neither run planned a number of iterations, so compare their numbers of VUs instead.
+        let vus_before = self.number("/metrics/vus_max/max");
+        is_similar_or_unknown(vus_before, load.vus)
     }
 
     pub fn fate(&self) -> Fate {
@@ -118,6 +115,13 @@ impl PastRun {
             Ok(protocol::exit::THRESHOLDS) => Fate::ThresholdFailed,
             _ => Fate::Incomplete,
         }
+    }
+}
+
+fn is_similar_or_unknown(load_before: Option<f64>, load_now: Option<f64>) -> bool {
+    match (load_before, load_now) {
+        (Some(before), Some(now)) => (now - before).abs() <= MAX_LOAD_DIFFERENCE * before,
+        _ => true,
     }
 }
 

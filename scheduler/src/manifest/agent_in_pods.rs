@@ -60,7 +60,7 @@ mv "$agent" /tminus/k6 && rm -r /tminus/package /tminus/agents && /tminus/k6 -- 
 pub fn replace_k6_by_agent(container: &PodContainer, json: &mut Value) -> Result<(), Error> {
     check_shell(container)?;
 
-    // The init container stores the agent as the file `k6` in this volume.
+    // `add_unpacking` adds the volume `tminus`, in which its init container stores the agent as the file `k6`.
     let agent =
         json!({"name": "tminus", "mountPath": AGENT_MOUNT, "subPath": "k6", "readOnly": true});
     let all_files = json!({"name": "tminus", "mountPath": POD_FOLDER, "readOnly": true});
@@ -70,10 +70,12 @@ pub fn replace_k6_by_agent(container: &PodContainer, json: &mut Value) -> Result
     // The agent cannot take k6's place if k6 is started by a path or another name. So `nice /opt/my-k6 run` becomes
     // `nice AGENT -- /opt/my-k6 run`.
     let command = container.command();
-    let program = &command.words[command.program];
-    if runs_k6_itself(&command) && program != "k6" {
+    let program_position = command.program;
+    let program = &command.words[program_position];
+    let starts_k6_directly = runs_k6_itself(&command);
+    if starts_k6_directly && program != "k6" {
         // The field is `command` or `args`, whichever contains the program.
-        let (field, position) = container.place_of_word(command.program);
+        let (field, position) = container.place_of_word(program_position);
         insert(&mut json[field], position, [json!(AGENT_MOUNT), json!("--")]);
     }
     Ok(())
@@ -129,6 +131,7 @@ pub fn add_unpacking(pod: &mut Value, first_container: &PodContainer, package: &
     }
     insert(&mut pod["initContainers"], 0, [unpacking]);
 
+    // A projected volume shows the files of all the parts' ConfigMaps in one directory.
     let mut sources = Vec::new();
     for (name, _content) in parts {
         // The parts are deleted after the run. With `optional`, a pod that starts later does not wait for them forever.

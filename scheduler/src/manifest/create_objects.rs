@@ -33,10 +33,10 @@ impl Manifest {
     /// Fails if an object names a different namespace than `-n`, like `kubectl apply`. Cluster-scoped objects are
     /// exempt, and only the API server knows which kinds those are.
     ///
-    /// `by_user`: the namespace from `-n`.
-    pub async fn check_namespaces(&self, client: &Client, by_user: &str) -> Result<(), Error> {
+    /// `namespace`: the value of `-n`.
+    pub async fn check_namespaces(&self, client: &Client, namespace: &str) -> Result<(), Error> {
         for object in &self.other_objects {
-            let Err(mistake) = check_namespace(object, by_user) else {
+            let Err(mistake) = check_namespace(object, namespace) else {
                 continue;
             };
             match find_resource(client, &read_object(object)?).await {
@@ -52,12 +52,12 @@ impl Manifest {
 
     /// Creates the Job and everything that it needs.
     ///
-    /// - `place`: the cluster, as the user named it.
+    /// - `cluster`: the user's `--context` and `-n`, which error messages repeat in the commands that they suggest.
     /// - `package`: brings the agent into the pods. `None` if the Job's images contain one.
     pub async fn create(
         &self,
         client: &Client,
-        place: &ClusterOptions,
+        cluster: &ClusterOptions,
         package: Option<&Package>,
     ) -> Result<(), Error> {
         // Create the Job last, because its pods may need the other objects, such as a service account or a ConfigMap.
@@ -71,18 +71,21 @@ impl Manifest {
                 Ok(()) => {}
             }
         }
+        // Create the permissions of the runners' service account, if they are missing.
         self.grant_rights(client).await?;
         let mut job = self.job.clone();
+        // The runners use their own service account, so they would lack the pull secrets of the account `default`.
         add_pull_secrets(client, &mut job).await;
         let Some(package) = package else {
-            return self.create_job(client, place, &job).await;
+            return self.create_job(client, cluster, &job).await;
         };
 
         if is_started_by_others(&self.typed_job()?) {
             let created = self
-                .create_after_package(client, place, &job, package)
+                .create_after_package(client, cluster, &job, package)
                 .await;
             if created.is_err() {
+                // No Job owns the package, so Kubernetes would never delete it.
                 package.delete(client).await;
             }
             return created;
@@ -91,7 +94,7 @@ impl Manifest {
         // Create the Job first, because the package's ConfigMaps need its UID to name it as their owner. Keep it
         // suspended until they exist, so that no pod starts without them.
         job["spec"]["suspend"] = json!(true);
-        self.create_job(client, place, &job).await?;
+        self.create_job(client, cluster, &job).await?;
         if let Err(error) = self.resume_with_package(client, package).await {
             self.delete_job(client).await;
             return Err(error.into());
@@ -99,11 +102,11 @@ impl Manifest {
         Ok(())
     }
 
-    /// `job`: the Job as it will be in this cluster.
+    /// `job`: `self.job` with the changes for this cluster, such as its pull secrets.
     async fn create_job(
         &self,
         client: &Client,
-        place: &ClusterOptions,
+        cluster: &ClusterOptions,
         job: &Value,
     ) -> Result<(), Error> {
         let Err(error) = apply(client, job).await else {
@@ -112,11 +115,12 @@ impl Manifest {
         // `run` has already deleted any old Job with this name. If there is one now, a concurrent `run` created it, and
         // the API server rejected this Job as an invalid change to that one.
         let jobs = Api::<Job>::default_namespaced(client.clone());
+        // `apply` returns `Error::Usage` for an invalid object.
         let is_rejected_as_invalid = matches!(error, Error::Usage(_));
         if is_rejected_as_invalid
             && let Ok(Some(job_of_other_run)) = retry_while_busy(|| jobs.get_opt(self.name())).await
         {
-            return Err(still_runs(&job_of_other_run, place));
+            return Err(still_runs(&job_of_other_run, cluster));
         }
         Err(error)
     }
@@ -126,12 +130,12 @@ impl Manifest {
     async fn create_after_package(
         &self,
         client: &Client,
-        place: &ClusterOptions,
+        cluster: &ClusterOptions,
         job: &Value,
         package: &Package,
     ) -> Result<(), Error> {
         package.store(client, &self.typed_job()?).await?;
-        self.create_job(client, place, job).await?;
+        self.create_job(client, cluster, job).await?;
 
         // Make the Job the owner of the package, so that Kubernetes cleans up if this program is killed. Errors are
         // ignored, because this program normally deletes the package itself at the end of the run.
@@ -141,10 +145,10 @@ impl Manifest {
         };
         let owner = created_job.owner_ref(&());
         let change = Patch::Merge(json!({"metadata": {"ownerReferences": [owner]}}));
-        let maps = Api::<ConfigMap>::default_namespaced(client.clone());
+        let config_maps = Api::<ConfigMap>::default_namespaced(client.clone());
         let options = PatchParams::default();
         for (name, _content) in package.parts() {
-            let _ = retry_while_busy(|| maps.patch(&name, &options, &change)).await;
+            let _ = retry_while_busy(|| config_maps.patch(&name, &options, &change)).await;
         }
         Ok(())
     }
@@ -183,16 +187,17 @@ fn is_started_by_others(job: &Job) -> bool {
 pub(super) async fn apply(client: &Client, object: &Value) -> Result<(), Error> {
     let mut object = read_object(object)?;
     let (resource, scope) = find_resource(client, &object).await?;
+    // An empty namespace counts as none.
     let own_namespace = object.namespace().filter(|name| !name.is_empty());
     let namespace = own_namespace
         .as_deref()
         .unwrap_or(client.default_namespace());
-    let objects: Api<DynamicObject> = match scope {
+    let api: Api<DynamicObject> = match scope {
         Scope::Cluster => Api::all_with(client.clone(), &resource),
         Scope::Namespaced => Api::namespaced_with(client.clone(), namespace, &resource),
     };
     // Without this step, fields from an earlier `kubectl apply` would stay even if the manifest no longer has them.
-    take_over_fields(&objects, &mut object).await?;
+    take_over_fields(&api, &mut object).await?;
 
     // `OWNER` is the field manager's name. With `force`, the API server also changes fields that another manager set.
     let mut options = PatchParams::apply(OWNER).force();
@@ -200,7 +205,7 @@ pub(super) async fn apply(client: &Client, object: &Value) -> Result<(), Error> 
     options.field_validation = Some(ValidationDirective::Strict);
     let name = object.name_any();
     let patch = Patch::Apply(&object);
-    match retry_while_busy(|| objects.patch(&name, &options, &patch)).await {
+    match retry_while_busy(|| api.patch(&name, &options, &patch)).await {
         Ok(_) => Ok(()),
         Err(kube::Error::Api(status)) if status.code == 403 => Err(Error::Refused(status.message)),
         // The API server considers the object invalid.

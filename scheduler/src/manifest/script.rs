@@ -33,9 +33,9 @@ use paths_in_code::{absolute_without_dots, folder_of};
 pub const K6_IMAGE: &str =
     "grafana/k6:2.2.0@sha256:9bd01d6941fca969cb61bb57d2da5ee9b385fe2aa8881df3798c196564d6ace6";
 
-/// How many seconds after its end the Job is deleted, with its logs and its runners' results. Nothing else cleans up
-/// after a script.
-const DELETED_AFTER: u32 = 24 * 60 * 60;
+/// How long after its end Kubernetes deletes the Job, with its logs and its runners' results. Without this, finished
+/// Jobs would stay until the user deletes them.
+const DELETED_AFTER_SECONDS: u32 = 24 * 60 * 60;
 /// The only directory that the containers can write to, because many clusters forbid changes to the image's files.
 const WRITABLE_FOLDER: &str = "/tmp";
 
@@ -84,12 +84,14 @@ async fn make_manifest(
     let mut arguments = Vec::new();
     // Skip the first word, `k6`, because the image starts k6 by itself.
     for word in &k6_in_pod.words[1..] {
+        // Escape each `$`, because Kubernetes would replace `$(NAME)` with an environment variable.
         arguments.push(escape(&word.to_string_lossy()));
     }
 
     Ok(Manifest {
         job: make_job(name, &arguments, options),
         other_objects: Vec::new(),
+        // `set_runners` fills this in later.
         runners_in_clusters: Vec::new(),
         script_files,
     })
@@ -135,7 +137,7 @@ fn make_job(name: &str, arguments: &[String], options: &RunOptions) -> Value {
         "kind": "Job",
         "metadata": {"name": name},
         "spec": {
-            "ttlSecondsAfterFinished": DELETED_AFTER,
+            "ttlSecondsAfterFinished": DELETED_AFTER_SECONDS,
             "template": {"metadata": {"annotations": annotations}, "spec": pod},
         },
     })
@@ -148,13 +150,15 @@ fn make_job(name: &str, arguments: &[String], options: &RunOptions) -> Value {
 fn place_in_one_folder(script: &Path, mut files: BTreeSet<PathBuf>) -> Vec<ScriptFile> {
     // Take the script out of the set, so that it can be put first below.
     files.remove(script);
-    // The nearest directory that contains all files. The last one to try is `/`.
+    // Go up from the script's directory to the first one that contains all files. At the latest, `/` does.
     let has_all_files = |folder: &&Path| files.iter().all(|file| file.starts_with(folder));
     let common_folder = folder_of(script).ancestors().find(has_all_files);
     let common_folder = common_folder.expect("all paths are absolute");
 
+    let mut script_then_others = vec![script.to_owned()];
+    script_then_others.extend(files);
     let mut script_files = Vec::new();
-    for path in [script.to_owned()].into_iter().chain(files) {
+    for path in script_then_others {
         let path_below = path
             .strip_prefix(common_folder)
             .expect("this folder has all files");

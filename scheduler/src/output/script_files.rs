@@ -41,24 +41,14 @@ pub fn show_script_summary(
     let mut files_without_directory = 0;
     for (path, content) in files {
         if path == "stdout" || path == "stderr" {
-            let bytes = content.bytes().unwrap_or_default();
-            let colored = with_colors_only(&String::from_utf8_lossy(&bytes));
-            // Build servers run commands that they find in a log, such as `::error::`. A script must not send any.
-            let text = without_commands(&colored);
-            // If a program reads standard output, it expects only the result, so the text goes to standard error.
-            let goes_to_stdout = path == "stdout" && output == Output::Text;
-            if goes_to_stdout {
-                print(&text);
-            } else {
-                progress_line::write_error_text(text.as_bytes());
-            }
+            print_to_stream(path, content, output);
         } else if let Some(directory) = directory {
             let mut folder = directory.join(FOLDER);
             if let Some(script) = script {
                 folder = folder.join(script);
             }
             match write(&folder, path, content) {
-                Ok(path) => written.push(path.display().to_string()),
+                Ok(full_path) => written.push(full_path.display().to_string()),
                 Err(error) => warn!("{path} from handleSummary() cannot be written: {error:#}"),
             }
         } else {
@@ -74,13 +64,28 @@ pub fn show_script_summary(
     }
 }
 
+/// Prints what handleSummary() returned for a `stream`, which is `stdout` or `stderr`.
+fn print_to_stream(stream: &str, content: &Content, output: Output) {
+    let bytes = content.bytes().unwrap_or_default();
+    let colored = with_colors_only(&String::from_utf8_lossy(&bytes));
+    // Build servers run commands that they find in a log, such as `::error::`. A script must not send any.
+    let text = without_commands(&colored);
+    // If a program reads standard output, it expects only the result, so the text goes to standard error.
+    let goes_to_stdout = stream == "stdout" && output == Output::Text;
+    if goes_to_stdout {
+        print(&text);
+    } else {
+        progress_line::write_error_text(text.as_bytes());
+    }
+}
+
 /// Writes a file into a directory. Returns its path.
 fn write(folder: &OutputFolder, path: &str, content: &Content) -> Result<PathBuf> {
-    let path = path_inside(path).context("this is not a file path")?;
-    let name = path.file_name().context("this is not a file path")?;
-    let folder = folder.join(path.parent().unwrap_or(Path::new("")));
-    folder.write(name, &content.bytes()?)?;
-    Ok(folder.path().join(name))
+    let safe_path = path_inside(path).context("this is not a file path")?;
+    let name = safe_path.file_name().context("this is not a file path")?;
+    let subfolder = folder.join(safe_path.parent().unwrap_or(Path::new("")));
+    subfolder.write(name, &content.bytes()?)?;
+    Ok(subfolder.path().join(name))
 }
 
 /// Removes `..` and a leading `/` from a path, so that a runner cannot make tminus write outside the directory.

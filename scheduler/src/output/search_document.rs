@@ -30,7 +30,7 @@ pub fn document(search: &Search, directory: &Path) -> Document {
         directory,
         "Failed requests and dropped iterations, in %",
         Scale::Linear,
-        |percent| format!("{}%", number_text((10.0 * percent).round() / 10.0)),
+        percent_text,
         percent_failed_or_dropped,
     );
     Document {
@@ -38,15 +38,22 @@ pub fn document(search: &Search, directory: &Path) -> Document {
         verdict: answer_text(search),
         mood: mood(search),
         lines: lines(search),
+        // There are no separate lines about the target, because each trial's row says what the target lacked.
         target: Vec::new(),
         facts: Vec::new(),
         parts: vec![
             Part::Figures(figures(search)),
             Part::Charts(latency.draw()),
             Part::Charts(failures.draw()),
-            Part::Table(trials(search, directory)),
+            Part::Table(table_of_trials(search, directory)),
         ],
     }
+}
+
+/// A percentage with at most one decimal, such as `2.5%`.
+fn percent_text(percent: f64) -> String {
+    let rounded = (10.0 * percent).round() / 10.0;
+    format!("{}%", number_text(rounded))
 }
 
 fn percent_failed_or_dropped(trial: &Trial) -> Option<f64> {
@@ -67,10 +74,11 @@ fn mood(search: &Search) -> Mood {
     }
 }
 
+/// The lines that accompany the answer: a caveat if there is one, and the number of trials.
 fn lines(search: &Search) -> Vec<Line> {
     let mut lines = Vec::new();
-    if let Some(note) = note(search) {
-        lines.push(Line { mark: NOTE, text: note.to_owned() });
+    if let Some(caveat) = note(search) {
+        lines.push(Line { mark: NOTE, text: caveat.to_owned() });
     }
     let mut text = format!(
         "A search for the highest sustained load, with {}",
@@ -86,31 +94,34 @@ fn lines(search: &Search) -> Vec<Line> {
 /// The key numbers of the search, as far as they are known.
 fn figures(search: &Search) -> Vec<Figure> {
     let answer = search.answer();
-    let load = |load| load_text(search.unit, load);
     let mut figures = Vec::new();
-    for (name, text) in [
-        ("Holds", answer.holds.map(|bound| load(bound.load))),
-        ("Does not hold", answer.fails.map(|bound| load(bound.load))),
-        ("The script's full load", answer.whole_load.map(load)),
-        (
-            "Runners needed for the full load",
-            answer
-                .runners_needed
-                .map(|runners| format!("about {runners}")),
-        ),
-    ] {
-        if let Some(text) = text {
-            figures.push(Figure { name, text, has_failed: false, is_in_k6: false });
-        }
+    if let Some(bound) = answer.holds {
+        figures.push(figure("Holds", load_text(search.unit, bound.load)));
+    }
+    if let Some(bound) = answer.fails {
+        figures.push(figure("Does not hold", load_text(search.unit, bound.load)));
+    }
+    if let Some(load) = answer.whole_load {
+        figures.push(figure("The script's full load", load_text(search.unit, load)));
+    }
+    if let Some(runners) = answer.runners_needed {
+        figures.push(figure("Runners needed for the full load", format!("about {runners}")));
     }
     figures
 }
 
-fn trials(search: &Search, directory: &Path) -> Table {
+/// A key number that has no threshold, and is not one of k6's own metrics.
+fn figure(name: &'static str, text: String) -> Figure {
+    Figure { name, text, has_failed: false, is_in_k6: false }
+}
+
+fn table_of_trials(search: &Search, directory: &Path) -> Table {
     let mut rows = Vec::new();
     for trial in &search.trials {
+        // Such as `, when cart had no CPU left`, or empty.
+        let target_shortages = target_text(trial);
         let cells = vec![
-            format!("Trial {}: {}{}", trial.number, trial_text(trial), target_text(trial)),
+            format!("Trial {}: {}{}", trial.number, trial_text(trial), target_shortages),
             share_text(trial.part.share()),
             amount_text(search.load(trial)),
             amount_text(trial.measured.rate),
@@ -120,9 +131,11 @@ fn trials(search: &Search, directory: &Path) -> Table {
         let mark = trial_mark(trial).symbol();
         rows.push(Row { mark, cells, link: page_of_trial(trial, directory) });
     }
+    // The first cell of each row is its name, which comes before these columns.
     let columns =
         ["part of the load", search.unit.name(), "measured requests/s", "median", "p(95)"];
-    Table::new("Trials", &columns, rows).with_rows_in_log(usize::MAX)
+    let all_rows = usize::MAX;
+    Table::new("Trials", &columns, rows).with_rows_in_log(all_rows)
 }
 
 /// A chart with a point for each trial, and the load on the x axis.
@@ -152,16 +165,12 @@ fn chart(
         }
     }
     let answer = search.answer();
-    let bounds = answer.holds.zip(answer.fails);
-    Chart {
-        title,
-        unit: search.unit.name(),
-        scale,
-        label,
-        points,
-        // The maximum load is between these two, so the chart shades this range.
-        gap: bounds.map(|(holds, fails)| (holds.load, fails.load)),
-    }
+    // The maximum load is between the one that holds and the one that fails, so the chart shades this range.
+    let gap = match (answer.holds, answer.fails) {
+        (Some(holds), Some(fails)) => Some((holds.load, fails.load)),
+        _ => None,
+    };
+    Chart { title, unit: search.unit.name(), scale, label, points, gap }
 }
 
 /// The path of a trial's page, relative to the search's page.

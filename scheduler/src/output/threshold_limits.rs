@@ -17,8 +17,8 @@ pub struct Limit<'a> {
 /// What a threshold is about.
 #[derive(Clone, Copy, PartialEq)]
 pub enum Figure<'a> {
-    /// A latency percentile. `request`: the name that the script gives to some requests. None if the threshold is about
-    /// all requests.
+    /// A latency percentile. `request`: the value of the threshold's tag `name`, such as `/orders`. None if the
+    /// threshold is about all requests.
     Latency { percent: f64, request: Option<&'a str> },
     /// The share of requests that failed.
     FailedShare,
@@ -56,7 +56,7 @@ impl Limit<'_> {
         self.condition.limit
     }
 
-    /// For each interval of the timeline, whether the threshold was missed.
+    /// For each interval of the timeline, whether the threshold was missed. All false if it passed for the whole test.
     pub fn missed(&self, timeline: &Timeline) -> Vec<bool> {
         let mut missed = Vec::new();
         for interval in &timeline.intervals {
@@ -91,7 +91,9 @@ impl Limit<'_> {
             return None;
         }
         let seconds_per_interval = timeline.step;
-        Some(longest.start * seconds_per_interval..longest.end * seconds_per_interval)
+        let start_second = longest.start * seconds_per_interval;
+        let end_second = longest.end * seconds_per_interval;
+        Some(start_second..end_second)
     }
 }
 

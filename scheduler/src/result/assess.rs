@@ -50,7 +50,7 @@ pub fn assess_runners(
     followed_to_end: bool,
 ) -> Assessment {
     let mut assessment = Assessment::default();
-    let mut without_result = Vec::new();
+    let mut runners_without_result = Vec::new();
     let have_enough_started = outcome.count_started() >= outcome.wanted;
     for runner in &outcome.runners {
         // `outcome.plan` is the start plan, which contains the start time that `tminus` published for the runners.
@@ -60,6 +60,7 @@ pub fn assess_runners(
             Some(result) => result,
             None => Err(why_without_result(runner)),
         };
+        // A runner gets at most one finding here: the first case that applies decides.
         let finding = if runner.status == Status::Unexpected {
             // This report does not come from any of the test's runners, so it may be forged.
             Some(Finding::about(&runner.name, ExitReason::Invented, runner.status.to_string()))
@@ -83,13 +84,14 @@ pub fn assess_runners(
             if let Ok(result) = result {
                 assessment.add_result(runner, result, outcome);
             } else if followed_to_end {
-                without_result.push(runner.name.clone());
+                runners_without_result.push(runner.name.clone());
             }
         }
         assessment.add_runner(runner, outcome, finding);
     }
     assessment.add_never_seen(outcome);
-    assessment.add_unfinished(&without_result, outcome);
+    assessment.add_unfinished(&runners_without_result, outcome);
+    // The remaining steps must come after `add_unfinished`, because it adds partial results.
     assessment.add_lateness_to_durations(outcome);
     assessment.add_made_load(outcome);
     let all_results: Vec<&RunnerResult> = assessment.results.iter().collect();
@@ -115,15 +117,15 @@ impl Assessment {
             // The stage's own failure explains more than the number of missing runners.
             return;
         }
-        let mut known = 0;
+        let mut appeared = 0;
         for runner in &outcome.runners {
             // `Unexpected` stands for a report that does not come from any of the test's runners.
             if runner.status != Status::Unexpected {
-                known += 1;
+                appeared += 1;
             }
         }
-        if known < outcome.wanted {
-            let text = format!("{} never appeared", counted(outcome.wanted - known, "runner"));
+        if appeared < outcome.wanted {
+            let text = format!("{} never appeared", counted(outcome.wanted - appeared, "runner"));
             self.findings
                 .push(Finding::about_all(ExitReason::Incomplete, text));
         }
@@ -136,9 +138,9 @@ impl Assessment {
             // For instance, that the runner was short of memory.
             remarks.extend(live_figures.remarks.clone());
         }
-        if let Some(left_out) = &result.left_out {
+        if let Some(remark_on_missing_parts) = &result.left_out {
             // The result was too large for a status report, so parts are missing.
-            remarks.push(left_out.clone());
+            remarks.push(remark_on_missing_parts.clone());
         }
         for remark in remarks {
             self.findings
@@ -148,7 +150,7 @@ impl Assessment {
         // that runner's k6 has all samples, and its own evaluation is enough.
         let runners_of_script = outcome.wanted_for(runner.script.as_deref());
         if runners_of_script > 1 {
-            for why in reasons_not_to_evaluate(&result) {
+            for why in why_thresholds_cannot_be_merged(&result) {
                 self.findings
                     .push(Finding::about(&runner.name, ExitReason::ThresholdFailed, why));
             }
@@ -186,7 +188,8 @@ impl Assessment {
                 continue;
             };
             if let Some(lateness) = too_late_by(runner, plan, outcome) {
-                // The field can be None for agents up to 0.4. The function then derives the duration from the metrics.
+                // Agents up to version 0.4 may not set `result.load_seconds`. For those, `load_seconds()` derives the
+                // duration from the metrics.
                 let seconds = load_seconds(&[result]);
                 result.load_seconds = Some(seconds + lateness.as_seconds_f64());
             }
@@ -230,7 +233,7 @@ fn has_stage_failed(outcome: &Outcome) -> bool {
 }
 
 /// Why thresholds cannot be evaluated over all runners. Empty if they can.
-fn reasons_not_to_evaluate(result: &RunnerResult) -> Vec<String> {
+fn why_thresholds_cannot_be_merged(result: &RunnerResult) -> Vec<String> {
     let mut reasons = Vec::new();
     if let Some(reason) = &result.thresholds_unknown {
         reasons.push(format!(
@@ -296,7 +299,7 @@ fn assess_end(
     }
     if let Status::Ended(end) = &runner.status
         && end.meaning() != ExitMeaning::Passed
-        && !has_only_missed_thresholds(end, result)
+        && !failed_only_by_thresholds(end, result)
     {
         let reason = ExitReason::of_runner(end.code);
         let finding = Finding::about(&runner.name, reason, end.to_string());
@@ -331,7 +334,7 @@ fn assess_end(
 /// Whether a runner ended with an error only because a threshold failed for it, and its result contains that threshold.
 ///
 /// The runner then has no problem: the threshold is evaluated over all runners, and may pass there.
-fn has_only_missed_thresholds(end: &RunnerEnd, result: &Result<RunnerResult, String>) -> bool {
+fn failed_only_by_thresholds(end: &RunnerEnd, result: &Result<RunnerResult, String>) -> bool {
     match result {
         Ok(result) => {
             end.meaning() == ExitMeaning::ThresholdFailed && confirms_failed_threshold(result)
@@ -378,7 +381,7 @@ fn early_end_text(result: &Result<RunnerResult, String>, shows_details: bool) ->
             thresholds.push(text);
         }
     }
-    // The threshold is unknown if the runner has no result, or if the threshold passes again with the last samples.
+    // The list is empty if the runner has no result, or if its last samples made the threshold pass again.
     if thresholds.is_empty() {
         return "ended early by a threshold with abortOnFail".to_owned();
     }
@@ -389,7 +392,8 @@ fn early_end_text(result: &Result<RunnerResult, String>, shows_details: bool) ->
 fn too_late_by(runner: &Runner, plan: &Plan, outcome: &Outcome) -> Option<TimeDelta> {
     let lateness = lateness(runner, plan)?;
     // A runner that is alone cannot fall behind any others.
-    let is_late = lateness > late_tolerance(plan) && outcome.count_started() > 1;
+    let has_other_runners = outcome.count_started() > 1;
+    let is_late = has_other_runners && lateness > late_tolerance(plan);
     is_late.then_some(lateness)
 }
 

@@ -33,15 +33,15 @@ impl MadeLoad {
         let mut runners_with_plan = 0;
         let mut has_unplanned_iterations = false;
         let mut made_by_runners_with_plan = 0.0;
-        // A killed runner reported no plan, but perhaps some iterations.
+        // A runner that was killed has not reported how many iterations it planned, but may have completed some.
         let mut made_by_runners_without_plan = 0.0;
         for runner in runners {
             let iterations = counter_value(&[runner], "iterations");
-            if let Some(load) = runner.planned {
-                reported_planned += load.iterations;
+            if let Some(plan) = runner.planned {
+                reported_planned += plan.iterations;
                 runners_with_plan += 1;
                 // The "other" scenarios are those that do not plan a number of iterations.
-                has_unplanned_iterations |= load.has_other_scenarios;
+                has_unplanned_iterations |= plan.has_other_scenarios;
                 made_by_runners_with_plan += iterations;
             } else {
                 made_by_runners_without_plan += iterations;
@@ -49,7 +49,7 @@ impl MadeLoad {
         }
         // All runners plan the same load, so extrapolate: if only 2 of 3 reported their plan, multiply the sum by 3/2.
         let planned = reported_planned * wanted as f64 / f64::from(runners_with_plan.max(1));
-        // A damaged result may have any number.
+        // The number is 0 if no runner plans any iterations, and can be anything if a result is damaged.
         let is_plan_valid = planned.is_finite() && planned >= 1.0;
         if !is_plan_valid {
             return None;
@@ -70,7 +70,7 @@ impl MadeLoad {
         Some(Self { planned, made: made.clamp(0.0, planned), required_share: None })
     }
 
-    /// Adds the iterations of another script.
+    /// Adds the iterations of another script, and keeps this `required_share`.
     pub fn plus(self, other: Self) -> Self {
         Self {
             planned: self.planned + other.planned,

@@ -16,7 +16,8 @@ use crate::units::{bytes_text, duration_text, number_text};
 pub const TREND_STATISTICS: [&str; 9] =
     ["count", "avg", "min", "med", "p(90)", "p(95)", "p(99)", "p(99.9)", "max"];
 
-/// Contains each value that is shown, so that the runners' own results, up to a gigabyte, need not be kept.
+/// The merged metrics of several runners. Every value that any output shows is calculated in advance, so that the
+/// runners' own results can be dropped. Those may take up a gigabyte.
 #[derive(Debug, Clone, Default)]
 pub struct MergedResult {
     /// How many runners have a result. Some of these results may be partial.
@@ -40,7 +41,7 @@ pub struct MergedResult {
 struct MergedMetric {
     kind: Kind,
     unit: Unit,
-    /// By statistic, such as `p(95)`.
+    /// The value of each statistic, such as `p(95)`.
     values: BTreeMap<String, f64>,
 }
 
@@ -64,7 +65,7 @@ impl MergedResult {
             chosen_statistics,
             time_unit: runners.iter().find_map(|runner| runner.time_unit.clone()),
             load_seconds: load_seconds(runners),
-            // The rates of Counters are calculated over this same time, which includes setup() and teardown().
+            // This is the time by which a Counter is divided to get its rate. It includes setup() and teardown().
             total_seconds: seconds_of_counters(runners),
             live_figures: merged_live_figures(runners),
             root_group: root_group(runners),
@@ -85,9 +86,10 @@ impl MergedResult {
 
     /// Whether a metric's values are times, sizes or plain numbers.
     pub fn unit(&self, metric: &str) -> Unit {
-        self.metrics
-            .get(metric)
-            .map_or(Unit::Plain, |metric| metric.unit)
+        match self.metrics.get(metric) {
+            Some(merged) => merged.unit,
+            None => Unit::Plain,
+        }
     }
 
     /// A statistic of a metric, such as `p(95)` of `http_req_duration`. None if no runner has it.

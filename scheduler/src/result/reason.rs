@@ -23,7 +23,7 @@ pub enum ExitReason {
     /// Runners are missing, were lost, or started late.
     Incomplete,
     ThresholdFailed,
-    /// A report came from none of the test's runners. It may be forged, so the result cannot be trusted.
+    /// A status report names a runner that the test does not have. It may be forged, so the result cannot be trusted.
     Invented,
     Aborted,
     /// A runner ended with this code, and so does the run.
@@ -72,7 +72,7 @@ impl ExitReason {
             Self::Aborted => 4,
             Self::Runner(code) => {
                 let was_killed = ExitMeaning::of(code) == ExitMeaning::Killed;
-                // If the runner was not killed, its k6 failed, which is as bad as the other errors.
+                // If the runner was not killed, its k6 failed, which ranks with errors such as `WrongUsage`.
                 if was_killed { 5 } else { 3 }
             }
         }
@@ -84,11 +84,10 @@ impl ExitReason {
             ExitMeaning::Passed => Self::Passed,
             ExitMeaning::ThresholdFailed => Self::ThresholdFailed,
             ExitMeaning::Aborted => Self::Aborted,
-            // This runner's load is missing, at least in part. `AlreadyStarted` means that its container was restarted
-            // during the test, and did not run the test a second time.
-            ExitMeaning::AlreadyStarted | ExitMeaning::NoLoad | ExitMeaning::Interrupted => {
-                Self::Incomplete
-            }
+            // The runner's container was restarted during the test, and did not run the test a second time.
+            ExitMeaning::AlreadyStarted => Self::Incomplete,
+            // This runner's load is missing, at least in part.
+            ExitMeaning::NoLoad | ExitMeaning::Interrupted => Self::Incomplete,
             ExitMeaning::Killed | ExitMeaning::FailedByScript | ExitMeaning::K6Failed => {
                 Self::Runner(code)
             }
@@ -100,24 +99,26 @@ impl ExitReason {
             // This only wraps another error, to name the cluster in which it happened.
             Error::InCluster { error, .. } => Self::of_error(error),
             Error::Usage(_) => Self::WrongUsage,
-            Error::Agent { error, .. } => {
-                let was_found = error.kind() != ErrorKind::NotFound;
+            Error::Agent { error: spawn_error, .. } => {
+                let was_found = spawn_error.kind() != ErrorKind::NotFound;
                 if was_found { Self::AgentCannotRun } else { Self::AgentNotFound }
             }
-            // The cluster is unreachable, or lacks or denies what is needed. `Store` means that messages to or from the
-            // runners could not be written or read, and `Silent` that no reports arrived for a long time.
+            // The cluster is unreachable, or lacks or denies what is needed.
             Error::Cluster(_)
             | Error::UnknownKind { .. }
             | Error::Refused(_)
-            | Error::NoRights { .. }
-            | Error::Store(_)
-            | Error::Silent(_) => Self::NoAccess,
-            // The test did not start. `Impossible` means that too many runners ended before the start, and `Stuck` that
-            // too many cannot become ready.
+            | Error::NoRights { .. } => Self::NoAccess,
+            // Messages to or from the runners could not be written or read.
+            Error::Store(_) => Self::NoAccess,
+            // No status reports arrived for a long time.
+            Error::Silent(_) => Self::NoAccess,
+            // Too many runners ended before the start.
+            Error::Impossible => Self::NoQuorum,
+            // Too many runners cannot become ready.
+            Error::Stuck => Self::NoQuorum,
+            // Any other reason why the test did not start gets the same exit code.
             Error::EarlierStage(_)
             | Error::TimedOut(_)
-            | Error::Impossible
-            | Error::Stuck
             | Error::DifferentClocks(_)
             | Error::JobDeleted
             | Error::TooSoon(..) => Self::NoQuorum,

@@ -28,13 +28,14 @@ pub struct Threshold {
     pub condition: String,
     /// The number in the expression.
     pub limit: f64,
+    /// The statistic over all runners, with a lower and an upper bound for its exact value.
     pub measured: Estimate,
-    /// The value that was compared with the limit. It is `measured.value`, except for a Gauge whose lowest value among
-    /// the runners fails the threshold. Then it is that lowest value.
+    /// The value that was compared with the limit, usually `measured.value`. For a Gauge, each runner has its own
+    /// value, and this is the lowest one if that fails the threshold.
     #[serde(skip)]
     pub judged_value: f64,
     pub verdict: ThresholdVerdict,
-    /// How many runners' own k6 failed the threshold. Each k6 knows only its runner's samples.
+    /// The number of runners in which k6 reported the threshold as failed, based on that runner's samples alone.
     #[serde(rename = "failed_alone")]
     pub failing_runners: usize,
 }
@@ -129,7 +130,8 @@ pub fn confirms_failed_threshold(result: &RunnerResult) -> bool {
     let mut has_failed_threshold = false;
     for threshold in judge_thresholds(&[result]) {
         let has_failed_in_k6 = threshold.failing_runners > 0;
-        if threshold.has_failed() {
+        let fails_with_reported_value = threshold.has_failed();
+        if fails_with_reported_value {
             has_failed_threshold = true;
         } else if has_failed_in_k6 {
             // k6 failed this threshold, but the value in the result passes it, so that value is wrong. For instance,
@@ -141,7 +143,8 @@ pub fn confirms_failed_threshold(result: &RunnerResult) -> bool {
     has_failed_threshold
 }
 
-/// The thresholds with abortOnFail that failed for this runner's samples alone.
+/// The thresholds with abortOnFail that failed for this runner's samples alone. Call this only for a runner that such a
+/// threshold stopped.
 pub fn failed_aborting_thresholds(result: &RunnerResult) -> Vec<Threshold> {
     let mut failed = Vec::new();
     for threshold in judge_thresholds(&[result]) {
@@ -191,16 +194,6 @@ pub fn judge_threshold(
         ThresholdVerdict::Failed
     };
 
-    let mut failing_runners = 0;
-    for runner in runners {
-        // In k6's summary, `true` means that a threshold failed. Runners without samples count too, because they can
-        // fail a threshold such as `count>5`.
-        if let Some(metric_of_runner) = runner.metrics.get(metric)
-            && metric_of_runner.thresholds.get(expression) == Some(&true)
-        {
-            failing_runners += 1;
-        }
-    }
     Some(Threshold {
         script: None,
         metric: metric.to_owned(),
@@ -211,8 +204,23 @@ pub fn judge_threshold(
         measured,
         judged_value,
         verdict,
-        failing_runners,
+        failing_runners: count_failing_runners(runners, metric, expression),
     })
+}
+
+/// Counts the runners in which k6 reported a threshold as failed. Runners without samples count too, because they can
+/// fail a threshold such as `count>5`.
+fn count_failing_runners(runners: &[&RunnerResult], metric: &str, expression: &str) -> usize {
+    let mut failing_runners = 0;
+    for runner in runners {
+        // In k6's summary, `true` means that a threshold failed.
+        if let Some(metric_of_runner) = runner.metrics.get(metric)
+            && metric_of_runner.thresholds.get(expression) == Some(&true)
+        {
+            failing_runners += 1;
+        }
+    }
+    failing_runners
 }
 
 #[cfg(test)]

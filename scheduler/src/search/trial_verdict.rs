@@ -24,6 +24,6 @@ pub enum Weakness {
     Shortage(Shortage),
     /// A runner was lost, or never started.
     Loss(MissingRunner),
-    /// The script has too few VUs: all of them were active, although the target was fast.
+    /// The script allows too few VUs for this load: all of them were busy, even though the target responded quickly.
     Vus,
 }

@@ -9,7 +9,7 @@ use serde_json::Value;
 use super::module::has_code;
 
 /// A file that contains one of these texts holds credentials.
-const SIGNS_OF_ACCESS: [&str; 5] = [
+const SIGNS_OF_CREDENTIALS: [&str; 5] = [
     "PRIVATE KEY-----",
     // In a kubeconfig
     "client-key-data",
@@ -44,7 +44,7 @@ pub fn secret_in_file(file: &Path) -> Option<String> {
     // If the file cannot be read, it cannot be copied either, and the user gets an error then.
     let content = fs::read(file).unwrap_or_default();
     let text = String::from_utf8_lossy(&content);
-    for sign in SIGNS_OF_ACCESS {
+    for sign in SIGNS_OF_CREDENTIALS {
         if text.contains(sign) {
             return Some(sign.to_owned());
         }
@@ -70,8 +70,8 @@ fn is_token_character(character: char) -> bool {
     character.is_ascii_alphanumeric() || "-._~+/".contains(character)
 }
 
-/// The name of a secret in an object and the objects inside it. Lists are skipped, because they usually contain the
-/// accounts of virtual users, not a program's settings.
+/// Searches an object and its nested objects for a secret, and returns its name. Lists are skipped, because they
+/// usually contain the accounts of virtual users, not a program's settings.
 fn secret_in_json(json: &Value) -> Option<String> {
     let Value::Object(fields) = json else {
         return None;
@@ -96,6 +96,7 @@ fn secret_in_line(line: &str) -> Option<String> {
         };
         // In `export DB_PASSWORD=…`, the name is the last word before the `=`.
         let name = before.split_whitespace().last().unwrap_or_default();
+        // A value such as `""` or `***` is not a secret.
         let is_set = value.contains(char::is_alphanumeric);
         // A line such as `/cart?token=…` is test data: a URL that the test requests.
         let is_url = name.contains('?');

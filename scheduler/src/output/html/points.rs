@@ -31,9 +31,10 @@ pub struct Point {
 pub fn draw(points: &[Point], levels: &[Level], label: impl Fn(f64) -> String) -> Markup {
     let cutoff = cutoff(points, levels);
     let scale = Scale { run_count: points.len(), axis_end: HEADROOM_FACTOR * cutoff };
-    let runs_per_date = points.len().div_ceil(MAX_DATES).max(1);
+    let runs_per_date_label = points.len().div_ceil(MAX_DATES).max(1);
     html! {
         svg viewBox=(format!("0 0 {WIDTH} {HEIGHT}")) role="img" {
+            // The horizontal grid lines, with their labels.
             @for value in ticks(scale.axis_end) {
                 (AXES.line(scale.y(value), &label(value)))
             }
@@ -48,7 +49,7 @@ pub fn draw(points: &[Point], levels: &[Level], label: impl Fn(f64) -> String) -
                 @if point.value > cutoff {
                     text x=(x + 8.0) y=(y + 4.0) { "↑ " (label(point.value)) }
                 }
-                @if index % runs_per_date == 0 {
+                @if index % runs_per_date_label == 0 {
                     text x=(x) y=(HEIGHT - 8.0) text-anchor="middle" { (point.date) }
                 }
             }
@@ -66,6 +67,7 @@ fn cutoff(points: &[Point], levels: &[Level]) -> f64 {
     if highest_usual_value > 0.0 {
         highest_value.min(CUTOFF_FACTOR * highest_usual_value)
     } else {
+        // A cutoff at 0 would leave the chart without a height.
         highest_value
     }
 }

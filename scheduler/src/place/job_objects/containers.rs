@@ -61,7 +61,7 @@ impl PodContainer<'_> {
         }
     }
 
-    /// Whether the container starts the agent. The sign is the environment variable TMINUS_RUN, which gives the agent
+    /// Whether the container starts the agent, judging by the environment variable TMINUS_RUN, which gives the agent
     /// the ID of its run.
     pub fn starts_agent(&self) -> bool {
         self.has_variable("TMINUS_RUN")
@@ -72,6 +72,7 @@ impl PodContainer<'_> {
         variables.any(|variable| variable.name == name)
     }
 
+    /// The value of an environment variable. `None` if the variable is missing, or is set with `valueFrom`.
     pub fn variable(&self, name: &str) -> Option<&str> {
         let mut variables = self.spec.env.iter().flatten();
         let variable = variables.find(|variable| variable.name == name)?;
@@ -101,7 +102,8 @@ impl PodContainer<'_> {
         let words_in_args = self.spec.args.as_ref().map_or(0, Vec::len);
         if words_in_command == 0 {
             // `command()` added `k6` as the first word, which is not in the manifest.
-            return ("args", position - 1);
+            let position_without_k6 = position - 1;
+            return ("args", position_without_k6);
         }
         // Without `args`, the position after the last word belongs to `command` too.
         if position < words_in_command || words_in_args == 0 {
@@ -126,10 +128,10 @@ impl PodContainer<'_> {
             return false;
         }
         let words = self.command().words;
-        let names_agent = words
+        let command_mentions_agent = words
             .iter()
             .any(|word| word.to_string_lossy().contains("tminus-agent"));
-        self.runs_k6() && !names_agent && !self.has_agent_as_k6()
+        self.runs_k6() && !command_mentions_agent && !self.has_agent_as_k6()
     }
 
     /// Whether `tminus run` mounted the agent in place of k6.

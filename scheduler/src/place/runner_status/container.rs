@@ -19,14 +19,15 @@ pub fn container_status(pod: &Pod, stage: &StageName, now: DateTime<Utc>) -> Sta
         return Status::Waiting(Waiting::ContainerNotStarted);
     };
     if let Some(why) = why_unscheduled(pod_status) {
+        // The runner is stuck if the pod needs a missing object, such as a volume claim. Otherwise it waits for a node.
         return waiting_or_stuck(why);
     }
 
-    let mut containers: Vec<&ContainerStatus> = Vec::new();
-    containers.extend(pod_status.init_container_statuses.iter().flatten());
-    containers.extend(pod_status.container_statuses.iter().flatten());
+    let mut statuses: Vec<&ContainerStatus> = Vec::new();
+    statuses.extend(pod_status.init_container_statuses.iter().flatten());
+    statuses.extend(pod_status.container_statuses.iter().flatten());
     let stage_container_name = container_name(pod, stage);
-    let container_of_stage = containers
+    let container_of_stage = statuses
         .iter()
         .find(|container| Some(&container.name) == stage_container_name);
     // Check the container before the pod, because its own exit code says more than the pod's failure.
@@ -36,12 +37,12 @@ pub fn container_status(pod: &Pod, stage: &StageName, now: DateTime<Utc>) -> Sta
         return Status::Ended(runner_end(end));
     }
     if pod_status.phase.as_deref() == Some("Failed") {
-        return failed_pod_status(pod_status, &containers);
+        return failed_pod_status(pod_status, &statuses);
     }
 
     // If any container cannot start, the whole pod waits for it.
-    for container in &containers {
-        if let Some(stuck) = why_not_started(container) {
+    for container in &statuses {
+        if let Some(stuck) = why_stuck(container) {
             return Status::Stuck(stuck);
         }
     }
@@ -74,7 +75,7 @@ fn container_name<'a>(pod: &'a Pod, stage: &StageName) -> Option<&'a String> {
     None
 }
 
-/// Why the pod fits on no node. `None` if it has one.
+/// Why the pod cannot be scheduled on any node. `None` if Kubernetes reports no such problem.
 fn why_unscheduled(pod_status: &PodStatus) -> Option<String> {
     for condition in pod_status.conditions.iter().flatten() {
         if condition.type_ == "PodScheduled" && condition.status == "False" {
@@ -131,16 +132,17 @@ fn runner_end(end: &ContainerStateTerminated) -> RunnerEnd {
 }
 
 /// Why a container cannot start. `None` if it has started, or may start on its own.
-fn why_not_started(container: &ContainerStatus) -> Option<Stuck> {
+fn why_stuck(container: &ContainerStatus) -> Option<Stuck> {
     let waiting = container.state.as_ref()?.waiting.as_ref()?;
     // A code such as `ErrImagePull` or `CreateContainerConfigError`.
     let reason = waiting.reason.as_deref()?;
     let message = waiting.message.as_deref().unwrap_or_default();
-    if reason.contains("Image") {
+    let is_about_image = reason.contains("Image");
+    if is_about_image {
         let why = format!("image {} cannot be pulled", container.image);
-        let is_refused = ["not found", "denied", "unauthorized"]
-            .iter()
-            .any(|words| message.contains(words));
+        let is_refused = message.contains("not found")
+            || message.contains("denied")
+            || message.contains("unauthorized");
         // Other reasons, such as `InvalidImageName`, arise before a registry is contacted, so retrying cannot help.
         let has_asked_registry = reason == "ErrImagePull" || reason == "ImagePullBackOff";
         // If the registry did not reject the image, it may only have been unreachable.
