@@ -35,6 +35,7 @@ pub struct Clock {
     source: TimeSource,
     /// The largest error with which a runner may start.
     pub max_error: Duration,
+    /// Whether a runner may start with an unknown clock error.
     error_bound: ErrorBound,
     /// The measurement in use, or why there is none.
     measurement: Arc<Mutex<Result<Measurement, ClockError>>>,
@@ -43,7 +44,7 @@ pub struct Clock {
 /// Whether a runner needs an upper bound for its clock's error.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum ErrorBound {
-    /// No runner may start without it.
+    /// No runner may start unless its clock's error is known.
     Required,
     /// If there is no measurement with a known and small error, use this machine's clock, whatever its error.
     Preferred,
@@ -90,14 +91,15 @@ impl Clock {
     async fn ask_source(&self) -> Result<Measurement, ClockError> {
         match &self.source {
             TimeSource::Servers(servers) => ntp::measure(servers).await,
+            // Ask the cloud provider's NTP server. Without one, ask the kernel how exact this machine's clock is.
             TimeSource::Auto => match ntp::measure_by_cloud().await {
                 Some(measurement) => Ok(measurement),
                 None => kernel::measure(),
             },
             TimeSource::None => {
                 let measurement = kernel::clock_as_it_is()?;
-                // The user combined `--ntp none` with `--require-ntp`.
                 if self.error_bound == ErrorBound::Required {
+                    // The user combined `--ntp none` with `--require-ntp`, but this reading's error is unknown.
                     return Err(ClockError::NotMeasured);
                 }
                 Ok(measurement)
@@ -119,7 +121,7 @@ impl Clock {
             (Ok(latest), Ok(previous)) => Ok(latest.combined_with(previous)),
             // Keep the previous measurement if no server answers this time.
             (Err(_), Ok(previous)) if previous.is_error_known => Ok(previous.clone()),
-            // There is no previous measurement to keep.
+            // There is no previous measurement, or its error is unknown, so it is not worth keeping.
             (latest, _) => latest,
         };
         // A runner refuses to start if its error exceeds `max_error`, and the error keeps growing after a measurement.
@@ -141,6 +143,7 @@ impl Clock {
         self.lock_measurement().clone()
     }
 
+    /// The earliest and the latest time that it can be now.
     pub fn now(&self) -> Result<Bounds, ClockError> {
         Ok(self.measurement()?.now())
     }

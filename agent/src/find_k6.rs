@@ -19,7 +19,7 @@ const HELP_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Parses a command line that runs k6 directly. None if it starts k6 only through another program, or not at all.
 ///
-/// `folder`: a directory for temporary symlinks.
+/// `folder`: where to put a link named `k6` that points to the agent. [`prints_help_of_k6`] needs it.
 pub async fn k6_command(words: &[OsString], folder: &Path) -> Option<K6Command> {
     // Look for a `k6` whose subcommand is `run`. It need not be the first word, as in `sudo -u load k6 run script.js`,
     // or even the first `k6`: in `gosu k6 k6 run script.js`, that is a user name.
@@ -44,7 +44,8 @@ pub fn is_other_command_of_k6(words: &[OsString]) -> bool {
     let is_k6 = Path::new(&words[0])
         .file_name()
         .is_some_and(|name| name == "k6");
-    let command = K6Command::with_program(words.to_vec(), 0);
+    let position_of_k6 = 0;
+    let command = K6Command::with_program(words.to_vec(), position_of_k6);
     is_k6 && command.action != Action::Run
 }
 
@@ -59,7 +60,7 @@ async fn prints_help_of_k6(program: &[OsString], folder: &Path) -> bool {
         .args(["run", "--help"])
         .stdin(Stdio::null())
         .kill_on_drop(true);
-    // Make the `k6` on the `PATH` print nothing, so that a wrapper script prints no help.
+    // Put a silent agent on the command's `PATH` under the name `k6`, so that a wrapper script prints no help.
     if prepare_question(help_command.as_std_mut(), folder).is_err() {
         return false;
     }

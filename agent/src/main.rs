@@ -71,6 +71,7 @@ async fn run(mut options: RunOptions) -> u8 {
             .exec();
         return end_without_k6(&cannot_run(error), &options);
     }
+    // The next two calls may put a link named `k6` into this directory, which points to the agent.
     let link_folder = options.folder_for_links();
     let Some(command) = k6_command(&command_line, &link_folder).await else {
         // The command is not k6, but may start it, as `npm run load` does. Run it with the agent on the `PATH` under
@@ -79,7 +80,7 @@ async fn run(mut options: RunOptions) -> u8 {
         return end_without_k6(&cannot_run(error), &options);
     };
 
-    // From here on, a signal no longer ends this process. The runner stops k6 first.
+    // From here on, a signal no longer ends this process at once, so that `runner::run` can stop k6 first.
     let signals = Signals::listen();
     if let Some(mistake) = mistake_in_options(&options) {
         return end_without_k6(&EndReason::Usage(mistake.to_owned()), &options);
@@ -93,7 +94,7 @@ async fn run(mut options: RunOptions) -> u8 {
     }
     match open_store(&options) {
         Ok(store) => runner::run(&options, command, store, signals).await,
-        Err(end) => end_without_k6(&end, &options),
+        Err(reason) => end_without_k6(&reason, &options),
     }
 }
 
@@ -112,7 +113,8 @@ fn mistake_in_command(command_line: &[OsString]) -> Option<String> {
 
 /// Returns what is wrong with the options, and how to correct it.
 fn mistake_in_options(options: &RunOptions) -> Option<&'static str> {
-    if options.run.is_empty() {
+    let run_id = &options.run;
+    if run_id.is_empty() {
         return Some(
             "TMINUS_RUN is not set: in a pod, set it to the Job's UID with a fieldRef to \
              metadata.labels['batch.kubernetes.io/controller-uid']",
@@ -123,6 +125,7 @@ fn mistake_in_options(options: &RunOptions) -> Option<&'static str> {
     if needs_name && options.runner.is_empty() {
         return Some("give this runner a name: --runner");
     }
+    // With `--split`, a runner's index selects its part of the load.
     if options.split && !has_valid_index(options) {
         return Some("--split needs an index lower than --runners: use an Indexed Job, or --index");
     }

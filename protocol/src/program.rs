@@ -22,9 +22,9 @@ const LOGGED_AFTER: Duration = Duration::from_secs(3);
 const GONE_AFTER: Duration = Duration::from_secs(15);
 
 /// How many different warnings are logged.
-const MOST_WARNINGS: usize = 1000;
+const MAX_WARNINGS: usize = 1000;
 /// How many different warnings that quote a runner are logged.
-const MOST_WARNINGS_OF_RUNNERS: usize = 10;
+const MAX_RUNNER_WARNINGS: usize = 10;
 
 /// How a program writes its result or its log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
@@ -47,7 +47,7 @@ pub fn options<O: CommandFactory + FromArgMatches>(
     hint: Option<&str>,
 ) -> O {
     let command = with_old_options(O::command(), old_options);
-    let command = with_variables(command);
+    let command = with_env_variables(command);
     let matches = match command.try_get_matches_from(arguments) {
         Ok(matches) => matches,
         Err(error) => show_and_exit(&error, hint),
@@ -99,14 +99,14 @@ fn show_and_exit(error: &clap::Error, hint: Option<&str>) -> ! {
 }
 
 /// Lets environment variables set the options of a command and of its subcommands.
-fn with_variables(command: Command) -> Command {
+fn with_env_variables(command: Command) -> Command {
     command
-        .mut_args(with_variable)
-        .mut_subcommands(with_variables)
+        .mut_args(with_env_variable)
+        .mut_subcommands(with_env_variables)
 }
 
 /// Lets an environment variable such as `TMINUS_MAX_WAIT` set an option such as `--max-wait`.
-fn with_variable(argument: Arg) -> Arg {
+fn with_env_variable(argument: Arg) -> Arg {
     let variable = match argument.get_long() {
         // An argument without a long name is not an option. `--help` and `--version` only show a text.
         None | Some("help" | "version") => return argument,
@@ -115,7 +115,8 @@ fn with_variable(argument: Arg) -> Arg {
     // clap needs a name that exists until the program exits.
     let variable: &'static str = variable.leak();
     let option = argument.env(variable).hide_env(true);
-    if !option.get_action().takes_values() {
+    let is_switch = !option.get_action().takes_values();
+    if is_switch {
         return option;
     }
     // The help of each option explains its values, so clap need not list them.
@@ -179,6 +180,7 @@ struct Problem {
 
 /// Notes that the problem with this message exists `now`. Returns whether it has lasted long enough to log it.
 fn has_lasted(problems: &mut BTreeMap<String, Problem>, message: &str, now: Instant) -> bool {
+    // Forget the problems that are over, so that their time starts again if they return.
     problems.retain(|_message, problem| now - problem.last_seen <= GONE_AFTER);
     let problem = problems
         .entry(message.to_owned())
@@ -190,23 +192,23 @@ fn has_lasted(problems: &mut BTreeMap<String, Problem>, message: &str, now: Inst
 /// Logs a warning, unless the same text has been logged before, so that a loop with retries does not fill the log.
 pub fn warn_once(message: impl ToString) {
     static LOGGED: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
-    warn_if_new(&LOGGED, MOST_WARNINGS, message.to_string());
+    warn_if_new(&LOGGED, MAX_WARNINGS, message.to_string());
 }
 
 /// Logs a warning as [`warn_once`] does, for a text from a runner. Such texts may all be different, so only the first
 /// few are logged.
 pub fn warn_of_runner(message: impl ToString) {
     static LOGGED: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
-    warn_if_new(&LOGGED, MOST_WARNINGS_OF_RUNNERS, message.to_string());
+    warn_if_new(&LOGGED, MAX_RUNNER_WARNINGS, message.to_string());
 }
 
 /// Logs a warning and adds it to `logged`, unless that set already contains it or is full.
-fn warn_if_new(logged: &Mutex<BTreeSet<String>>, most_warnings: usize, message: String) {
+fn warn_if_new(logged: &Mutex<BTreeSet<String>>, max_warnings: usize, message: String) {
     let mut logged = logged.lock().unwrap_or_else(PoisonError::into_inner);
-    if logged.len() < most_warnings && !logged.contains(&message) {
+    if logged.len() < max_warnings && !logged.contains(&message) {
         tracing::warn!("{message}");
         logged.insert(message);
-        if logged.len() == most_warnings {
+        if logged.len() == max_warnings {
             tracing::warn!("further warnings of this kind are suppressed");
         }
     }

@@ -8,7 +8,7 @@ use protocol::K6Command;
 use protocol::k6_command::{Action, first_argument};
 
 /// Characters that begin or end a command within a shell line.
-const ENDS_OF_COMMANDS: [char; 6] = [';', '|', '&', '(', ')', '`'];
+const COMMAND_SEPARATORS: [char; 6] = [';', '|', '&', '(', ')', '`'];
 
 /// Parses a container's command.
 pub fn read_command(words: Vec<OsString>) -> K6Command {
@@ -33,7 +33,7 @@ pub fn runs_k6_itself(command: &K6Command) -> bool {
 /// Whether a command is a shell that starts `k6 run`.
 pub fn starts_k6_in_shell(command: &K6Command) -> bool {
     if command.action == Action::Run {
-        // `run` is a word of the command itself, not part of a shell script.
+        // `run` is a separate word, as in `k6 run a.js`. A shell gets its whole script as a single word.
         return false;
     }
     // Any word may be the shell script, such as the last one in `sh -c "k6 run a.js"`.
@@ -68,7 +68,8 @@ fn find_k6_position(words: &[String]) -> Option<usize> {
             Some("run") => return Some(*position),
             // `k6 cloud run` generates its load elsewhere.
             Some("cloud") => return None,
-            // This word does not name the binary, as in `sudo -u k6 my-k6 run a.js`, or k6 does not run a test.
+            // Try the next word. This one may be a user name, as in `sudo -u k6 my-k6 run a.js`, or k6 may have another
+            // subcommand, as in `k6 version`.
             _ => {}
         }
     }
@@ -86,7 +87,7 @@ pub fn k6_in_shell(text: &str) -> Vec<String> {
     let text = text.replace("\\\n", " ");
     let mut programs = Vec::new();
     for line in text.lines() {
-        for command in without_comment(line).split(ENDS_OF_COMMANDS) {
+        for command in without_comment(line).split(COMMAND_SEPARATORS) {
             if let Some(program) = k6_in_single_command(command) {
                 programs.push(program);
             }
@@ -114,18 +115,19 @@ fn k6_in_single_command(command: &str) -> Option<String> {
 /// Removes a shell comment, which begins with a `#` at the start of a word outside quotes.
 fn without_comment(line: &str) -> &str {
     let mut open_quote = None;
+    // The start of the line counts as the start of a word.
     let mut previous = ' ';
-    for (position, char) in line.char_indices() {
-        if open_quote == Some(char) {
+    for (position, character) in line.char_indices() {
+        if open_quote == Some(character) {
             open_quote = None;
         } else if open_quote.is_none() {
-            match char {
+            match character {
                 '#' if previous.is_whitespace() => return &line[..position],
-                '"' | '\'' => open_quote = Some(char),
+                '"' | '\'' => open_quote = Some(character),
                 _ => {}
             }
         }
-        previous = char;
+        previous = character;
     }
     line
 }

@@ -10,12 +10,12 @@ use super::selection::Tags;
 pub struct FirstLoad {
     /// When k6 sent its first request.
     request_sent: Option<i64>,
-    /// When k6 got its first response. This is the latest time at which the load can have reached the target.
+    /// When k6 got its first response. By then, the load had certainly reached the target.
     answer_received: Option<i64>,
     iteration_began: Option<i64>,
 }
 
-/// What a sample measures the duration of. Together with the sample's time, that duration shows when it began.
+/// The activity whose duration a sample measures. The sample's time and that duration show when the activity began.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum LoadSample {
     Request,
@@ -27,7 +27,8 @@ pub enum LoadSample {
 impl LoadSample {
     /// Classifies a sample by its metric and tags. None if it cannot show when the load began.
     pub fn of(metric: &str, tags: &impl Tags) -> Option<Self> {
-        // setup() is not a part of the load, and may take a different time in each runner.
+        // k6 puts the samples of setup() into this group. They are not part of the load, and setup() may take a
+        // different time in each runner.
         if tags.get("group") == "::setup" {
             return None;
         }

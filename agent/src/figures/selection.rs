@@ -28,10 +28,8 @@ impl Selection {
             return Self { name: text.to_owned(), metric: text.to_owned(), tags: Vec::new() };
         };
         // Strip only one brace, because the last tag may end in a brace of its own, as in `{name:/orders/${}}`.
-        let tag_list = tags_and_brace
-            .strip_suffix('}')
-            .unwrap_or(tags_and_brace)
-            .trim();
+        let between_braces = tags_and_brace.strip_suffix('}').unwrap_or(tags_and_brace);
+        let tag_list = between_braces.trim();
         let mut tags = Vec::new();
         for tag in tag_list.split(',').filter(|tag| !tag.is_empty()) {
             // In k6, a tag without a value selects the samples that do not have this tag.

@@ -30,7 +30,7 @@ pub struct CpuMeter {
     container: Cgroup,
     last_read_at: Instant,
     next_read_at: Instant,
-    /// The times of the machine's CPUs at `last_read_at`.
+    /// The idle and total times of the machine's CPUs at `last_read_at`.
     last_machine_times: CpuTimes,
     /// How much CPU time the container had used at `last_read_at`.
     last_container_time: Duration,
@@ -93,7 +93,7 @@ fn is_used_up(limit_millicores: u64, used: Duration, passed: Duration) -> bool {
 struct CpuTimes {
     /// How long these CPUs were idle.
     idle: u64,
-    /// How long they have been running, idle or not.
+    /// Their idle time plus their busy time.
     total: u64,
 }
 
@@ -106,8 +106,10 @@ impl CpuTimes {
         Self::read(&stat, &status)
     }
 
-    /// `stat` contains each CPU's times, such as `cpu0 1000 50 300 …`. `status` lists the CPUs that this process may
-    /// use, such as `Cpus_allowed_list: 0-3,8`.
+    /// Adds up the times of the CPUs that this process may use.
+    ///
+    /// - `stat` contains each CPU's times, such as `cpu0 1000 50 300 …`.
+    /// - `status` lists the allowed CPUs, such as `Cpus_allowed_list: 0-3,8`.
     fn read(stat: &str, status: &str) -> Self {
         let mut sum = Self::default();
         let allowed_cpus = status
@@ -115,9 +117,9 @@ impl CpuTimes {
             .find_map(|line| line.strip_prefix("Cpus_allowed_list:"))
             .unwrap_or_default();
         for line in stat.lines() {
-            if let Some((cpu, times)) = split_cpu_line(line)
+            if let Some((cpu, numbers)) = split_cpu_line(line)
                 && is_in_list(cpu, allowed_cpus)
-                && let Some(times) = Self::of_one_cpu(times)
+                && let Some(times) = Self::of_one_cpu(numbers)
             {
                 sum.idle += times.idle;
                 sum.total += times.total;
@@ -142,6 +144,7 @@ impl CpuTimes {
         Some(Self { idle: free, total: free + busy })
     }
 
+    /// Whether the CPUs were idle for only a negligible share of the time since `earlier`.
     fn had_no_idle_cpu_since(self, earlier: Self) -> bool {
         let idle = self.idle.saturating_sub(earlier.idle);
         let total = self.total.saturating_sub(earlier.total);

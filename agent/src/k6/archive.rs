@@ -19,6 +19,7 @@ pub const MAIN_MODULE: &str = "data";
 /// The name of the agent's module in an archive.
 const AGENT_MODULE: &str = "tminus-module.js";
 /// The placeholder for the script's URL in a module's template.
+/// It includes the quotes, because its replacement has its own.
 const SCRIPT_PLACEHOLDER: &str = "'SCRIPT'";
 
 #[derive(Debug)]
@@ -50,6 +51,7 @@ impl Archive {
             module = module.replace(placeholder, content);
         }
         let mut original = &self.file;
+        // An earlier call may have read the file to its end.
         original.rewind()?;
         let empty_file = BufWriter::new(unnamed_file(&self.folder)?);
         let copy = copy_with_module(BufReader::new(original), &module, empty_file)?;
@@ -59,6 +61,7 @@ impl Archive {
 
 /// The command line that starts k6 with the agent's module, which k6 reads from its standard input.
 ///
+/// - `k6`: the user's command.
 /// - `action`: k6's subcommand, such as `run`.
 /// - `kept_flags`: the flags in the user's command that this k6 process also gets. The others are not needed, because
 ///   the archive contains the options that they set.
@@ -74,10 +77,11 @@ pub fn command_for_module(
             left_out_flags.push(flag);
         }
     }
-    let mut with_module = k6.clone();
-    with_module.set_script("-".into());
+    let mut command = k6.clone();
+    command.set_script("-".into());
+    // `with_action` rebuilds the command. Its callback can replace the values of flags, which is not needed here.
     let keep_value = |_flag: &str, _value: &str| None;
-    with_module.with_action(action, added_flags, &left_out_flags.join(" "), keep_value)
+    command.with_action(action, added_flags, &left_out_flags.join(" "), keep_value)
 }
 
 /// Quotes a text as a JavaScript string literal.

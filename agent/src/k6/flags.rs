@@ -13,12 +13,16 @@ pub fn with_script_found(command: K6Command) -> K6Command {
         return command;
     }
     let help_command = command.help_of_run();
-    let help = Command::new(&help_command[0])
+    let help_result = Command::new(&help_command[0])
         .args(&help_command[1..])
         .stdin(Stdio::null())
         .output();
-    match help {
-        Ok(help) => command.with_switches(switches(&String::from_utf8_lossy(&help.stdout))),
+    match help_result {
+        Ok(output) => {
+            let help_text = String::from_utf8_lossy(&output.stdout);
+            // This parses the command's words again, now with the installed k6's switches.
+            command.with_switches(switches(&help_text))
+        }
         // The caller will notice that k6 cannot be run.
         Err(_) => command,
     }
@@ -30,7 +34,7 @@ fn switches(help: &str) -> Vec<String> {
     for line in help.lines() {
         // A line that defines a flag begins with it, or with its short form: `-q, --quiet`. If more text comes before
         // the `--`, the line is a description that only mentions a flag.
-        let Some((before_flag, flag)) = line.split_once("--") else {
+        let Some((before_flag, definition)) = line.split_once("--") else {
             continue;
         };
         let is_description = before_flag.trim().len() > "-q,".len();
@@ -39,7 +43,7 @@ fn switches(help: &str) -> Vec<String> {
         }
         // If a flag takes a value, its type follows after a single space: `vus int   number of virtual users`. A switch
         // is followed by several spaces, so the split gives an empty type: `quiet   disable progress updates`.
-        let mut words = flag.split(' ');
+        let mut words = definition.split(' ');
         let name = words.next().unwrap_or_default();
         let type_of_value = words.next().unwrap_or_default();
         // A flag such as `http-debug string[="headers"]` counts as a switch, because it never consumes the next word.

@@ -24,15 +24,16 @@ pub fn variables(runners: u32) -> Variables {
     let mut variables = Vec::new();
     // Raise GOGC only together with a memory limit, because k6 could run out of memory otherwise.
     if let Some(memory) = container.memory_limit().or_else(free_memory) {
-        let bytes_per_k6 = memory / 100 * MEMORY_PERCENT_FOR_K6 / u64::from(runners.max(1));
+        let bytes_for_all_k6 = memory / 100 * MEMORY_PERCENT_FOR_K6;
+        let bytes_per_k6 = bytes_for_all_k6 / u64::from(runners.max(1));
         variables.push(("GOGC", HEAP_GROWTH_PERCENT.to_owned()));
         variables.push(("GOMEMLIMIT", bytes_per_k6.to_string()));
     }
     if let Some(cpu_limit) = container.cpu_limit()
         && let Ok(Some(online_cpus)) = sysconf(SysconfVar::_NPROCESSORS_ONLN)
     {
-        let threads = threads(cpu_limit, online_cpus.unsigned_abs());
-        variables.push(("GOMAXPROCS", threads.to_string()));
+        let thread_count = threads(cpu_limit, online_cpus.unsigned_abs());
+        variables.push(("GOMAXPROCS", thread_count.to_string()));
     }
     variables.retain(|(name, _value)| env::var_os(name).is_none());
     variables

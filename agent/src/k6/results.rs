@@ -20,6 +20,8 @@ const SHORTEST_TEST_SECONDS: f64 = 1e-3;
 
 /// Builds the runner's result after k6 exits.
 ///
+/// - `figures`: what the agent added up from k6's samples.
+/// - `known_metrics`: each metric's type and unit.
 /// - `options`: the test's options, as k6 combined them.
 /// - `load_took`: how long the test took.
 pub fn runner_result(
@@ -31,10 +33,10 @@ pub fn runner_result(
 ) -> RunnerResult {
     let load_seconds = load_took.as_secs_f64().max(SHORTEST_TEST_SECONDS);
     let chosen_stats = chosen_trend_stats(options);
-    let exact_percentiles = exact_percentiles(thresholds, chosen_stats.as_deref());
+    let exact_percentiles = percentiles_to_keep_exact(thresholds, chosen_stats.as_deref());
     let to_metric = |measured: &MetricTotals| {
         let kind = known_metrics.kind(&measured.selection.metric);
-        metric(measured, kind, load_seconds, &exact_percentiles)
+        reported_metric(measured, kind, load_seconds, &exact_percentiles)
     };
 
     let mut result = RunnerResult { load_seconds: Some(load_seconds), ..RunnerResult::default() };
@@ -70,7 +72,7 @@ pub fn runner_result(
     }
     result.trend_stats = chosen_stats;
     result.root_group = figures.groups.tree();
-    // The field is called `live` because most of this is also reported during the test.
+    // The field is called `live` because runners also report most of its contents while the test runs.
     result.live = Some(figures.take_requests_and_timeline());
     result
 }
@@ -91,8 +93,8 @@ fn add_thresholds(
             continue;
         }
         if let Some(metric) = result.metrics.get_mut(&name) {
-            let has_failed = has_failed(expression, metric);
-            metric.thresholds.insert(expression.clone(), has_failed);
+            let is_failed = has_failed(expression, metric);
+            metric.thresholds.insert(expression.clone(), is_failed);
         }
         let has_abort_on_fail = aborts_after.is_some();
         if has_abort_on_fail {
@@ -119,7 +121,7 @@ pub fn failed_thresholds<'a>(
         };
         let kind = known_metrics.kind(&selection.metric);
         let exact_percentile = percentile_in(expression);
-        let metric = metric(measured, kind, load_seconds, exact_percentile.as_slice());
+        let metric = reported_metric(measured, kind, load_seconds, exact_percentile.as_slice());
         if has_failed(expression, &metric) {
             failed.push(format!("{} {expression}", selection.name));
         }
@@ -135,7 +137,10 @@ fn percentile_in(expression: &str) -> Option<f64> {
 /// The percentiles that the result must contain without rounding.
 ///
 /// `chosen_stats`: the script's option `summaryTrendStats`, such as `avg` and `p(99)`.
-fn exact_percentiles(thresholds: &[Threshold], chosen_stats: Option<&[String]>) -> Vec<f64> {
+fn percentiles_to_keep_exact(
+    thresholds: &[Threshold],
+    chosen_stats: Option<&[String]>,
+) -> Vec<f64> {
     let mut exact = EXACT_PERCENTILES.to_vec();
     for threshold in thresholds {
         exact.extend(percentile_in(&threshold.expression));
@@ -147,7 +152,7 @@ fn exact_percentiles(thresholds: &[Threshold], chosen_stats: Option<&[String]>) 
 }
 
 /// A metric's numbers, as runners report them.
-fn metric(
+fn reported_metric(
     measured: &MetricTotals,
     kind: Kind,
     load_seconds: f64,

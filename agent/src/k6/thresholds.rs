@@ -16,7 +16,7 @@ pub struct Threshold {
     pub expression: String,
     /// With `abortOnFail`: how long the test must have run before this threshold can stop it. Otherwise None.
     pub aborts_after: Option<Duration>,
-    /// Whether the script sets such a delay (`delayAbortEval`).
+    /// Whether the script sets `delayAbortEval`. If it does not, the time in `aborts_after` is zero.
     has_delay: bool,
 }
 

@@ -11,7 +11,7 @@ pub const ADDED_FLAGS: &str = "TMINUS_K6_FLAGS";
 
 /// Adds the flags of the variable [`ADDED_FLAGS`] to a command that begins with `k6`, if it is a `k6 run`.
 ///
-/// `variable_value` is None if the variable is not set.
+/// `variable_value` is None if the variable is not set. A value that is not a JSON list of strings is ignored.
 pub fn add_flags_of_variable(words: &mut Vec<OsString>, variable_value: Option<&str>) {
     let position_of_k6 = 0;
     let command = K6Command::with_program(words.clone(), position_of_k6);
@@ -29,7 +29,7 @@ impl K6Command {
         self.end_of_flags.unwrap_or(self.words.len())
     }
 
-    /// The words of the command with more flags.
+    /// The command's words, with `flags` inserted at [`Self::position_for_flags`].
     pub fn words_with_flags(&self, flags: impl IntoIterator<Item = OsString>) -> Vec<OsString> {
         let (before, after) = self.words.split_at(self.position_for_flags());
         let mut words = before.to_vec();

@@ -38,6 +38,7 @@ pub fn planned_duration(options: &Value) -> Option<Duration> {
 /// When a scenario stops starting iterations, in seconds after the start of the test. None if it has no fixed duration.
 fn planned_end(scenario: &Value) -> Option<f64> {
     let start = seconds(&scenario["startTime"]).unwrap_or(0.0);
+    // Only the ramping executors have `stages`.
     if let Some(duration) = duration_of_stages(scenario) {
         return Some(start + duration);
     }
@@ -48,6 +49,7 @@ fn planned_end(scenario: &Value) -> Option<f64> {
             // With 0, it runs until a user stops it.
             if duration > 0.0 { Some(start + duration) } else { None }
         }
+        // The other executors end after a number of iterations.
         _ => None,
     }
 }
@@ -68,6 +70,7 @@ fn latest_end(scenario: &Value) -> Option<f64> {
                 .unwrap_or(DEFAULT_MAX_DURATION);
             Some(start + max_duration + graceful_stop)
         }
+        // The scenario runs until a user stops it, or its executor is unknown.
         _ => None,
     }
 }

@@ -3,7 +3,7 @@
 //! - [`retry_while_busy`] gives up after a minute. It is for single requests while a user waits.
 //! - [`retry_while_away`] retries for as long as the API server is unreachable. It is for requests that must succeed
 //!   for the load test to go on.
-//! - [`retry_unless_refused`] does so, too, but treats the first rejection as final.
+//! - [`retry_unless_refused`] is like [`retry_while_away`], but treats the first rejection as final.
 //! - [`retry`] lets the caller decide when to give up.
 
 use std::fmt::{self, Display};
@@ -15,12 +15,13 @@ use super::StoreError;
 use super::kubernetes::connection::in_short;
 use crate::warn_if_it_lasts;
 
+/// The pause between two attempts.
 pub(super) const RETRY_AFTER: Duration = Duration::from_millis(500);
 /// How long an API server may be busy while a user waits for a single request.
-const BUSY_FOR: Duration = Duration::from_secs(60);
+const LONGEST_WAIT_IF_BUSY: Duration = Duration::from_secs(60);
 /// How long to retry if the API server does not respond at all. This is shorter, so that a user with a wrong address
 /// finds out soon.
-const NO_ANSWER_FOR: Duration = Duration::from_secs(10);
+const LONGEST_WAIT_IF_SILENT: Duration = Duration::from_secs(10);
 
 /// Retries a request until it succeeds, or the API server has rejected it for some seconds.
 ///
@@ -47,6 +48,7 @@ where
     let mut was_unreachable = false;
     let attempt = async || request().await.map_err(StoreError::from);
     let is_final = |error: &StoreError| {
+        // `patience` must see every error, even if its answer is not used, because it times the rejections.
         let is_out_of_patience = patience.gives_up_after(error);
         if !is_refusal(error) {
             was_unreachable = true;
@@ -63,6 +65,7 @@ where
 
 /// Whether the request was rejected. Otherwise the API server is unreachable or busy, which is worth retrying forever.
 fn is_refusal(error: &StoreError) -> bool {
+    // `worth_retrying_for` returns `Duration::MAX` only for an unreachable or busy API server.
     error.worth_retrying_for() < Duration::MAX
 }
 
@@ -73,7 +76,7 @@ where
     F: Future<Output = Result<T, kube::Error>>,
 {
     let began = Instant::now();
-    // `retry` logs errors that persist, so wrap them to keep the log short.
+    // `retry` logs errors that persist. Wrap them in `BriefError`, because kube's own error texts are long.
     let attempt = async || request().await.map_err(|error| BriefError { error });
     let is_final = |brief: &BriefError| began.elapsed() >= longest_wait(&brief.error);
     retry(attempt, is_final).await.map_err(|brief| brief.error)
@@ -82,9 +85,12 @@ where
 /// How long to retry a request that fails with this error.
 fn longest_wait(error: &kube::Error) -> Duration {
     match error {
-        kube::Error::Api(status) if status.code == 429 || status.code >= 500 => BUSY_FOR,
+        // The API server gets too many requests (429), or has a problem of its own (5xx).
+        kube::Error::Api(status) if status.code == 429 || status.code >= 500 => {
+            LONGEST_WAIT_IF_BUSY
+        }
         // There was no connection, or it broke.
-        kube::Error::HyperError(_) | kube::Error::Service(_) => NO_ANSWER_FOR,
+        kube::Error::HyperError(_) | kube::Error::Service(_) => LONGEST_WAIT_IF_SILENT,
         // Another attempt would not help, for example if a response cannot be parsed.
         _ => Duration::ZERO,
     }
@@ -128,6 +134,7 @@ where
 /// One rejection is not enough, because an API server that has just started may reject everything for some seconds.
 #[derive(Debug, Default)]
 pub struct Patience {
+    /// When the current series of rejections began. `None` if the last request was not rejected.
     refused_since: Option<Instant>,
 }
 

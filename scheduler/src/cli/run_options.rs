@@ -98,6 +98,7 @@ impl RunOptions {
     ///
     /// `defaults`: each script's name, and its number of runners per cluster if `--runners` is not set.
     pub fn count_runners(&self, defaults: &[(&str, usize)]) -> Result<Vec<Vec<usize>>, Error> {
+        // There is one cluster for each `--context`, or else only the current one.
         let clusters = self.clusters.each()?;
         let Some(counts) = &self.runners else {
             let mut rows = Vec::new();
@@ -106,8 +107,8 @@ impl RunOptions {
             }
             return Ok(rows);
         };
-        let names: Vec<&str> = defaults.iter().map(|(name, _count)| *name).collect();
-        counts.by_script(&names, &clusters)
+        let script_names: Vec<&str> = defaults.iter().map(|(name, _count)| *name).collect();
+        counts.by_script(&script_names, &clusters)
     }
 }
 
@@ -127,12 +128,14 @@ pub(super) fn parse_resource(text: &str) -> Result<Resource, &'static str> {
     if name.is_empty() {
         return Err(USAGE_HINT);
     }
-    let amount = match amount {
-        "none" => None,
-        _ if parse_quantity(amount).is_some() => Some(amount.to_owned()),
-        _ => return Err(USAGE_HINT),
-    };
-    Ok(Resource { name: name.to_owned(), amount })
+    if amount == "none" {
+        return Ok(Resource { name: name.to_owned(), amount: None });
+    }
+    let is_valid_amount = parse_quantity(amount).is_some();
+    if !is_valid_amount {
+        return Err(USAGE_HINT);
+    }
+    Ok(Resource { name: name.to_owned(), amount: Some(amount.to_owned()) })
 }
 
 /// Reads `main=CONTAINER`.

@@ -37,6 +37,7 @@ pub fn remove_duplicates(object: &mut Value) {
             if list.field == field
                 && let Some(items) = value.as_array_mut()
             {
+                // Do this first, while the items that will be removed still exist.
                 if list.field == "hostAliases" {
                     join_host_names(items);
                 }
@@ -59,8 +60,9 @@ fn join_host_names(host_aliases: &mut [Value]) {
         if let Some(earlier) = same_address
             && item["ip"].is_string()
         {
-            let names = items(&earlier["hostnames"]).to_vec();
-            insert(&mut item["hostnames"], 0, names);
+            let earlier_names = items(&earlier["hostnames"]).to_vec();
+            let at_front = 0;
+            insert(&mut item["hostnames"], at_front, earlier_names);
         }
     }
 }
@@ -71,7 +73,8 @@ fn keep_last_of_each_key(items: &mut Vec<Value>, key: &[&str]) {
         let key_of_item = key_of(&items[position], key);
         let mut later_items = items[position + 1..].iter();
         let has_same_key = |later: &Value| key_of(later, key) == key_of_item;
-        if key_of_item.is_some() && later_items.any(has_same_key) {
+        let is_repeated_later = key_of_item.is_some() && later_items.any(has_same_key);
+        if is_repeated_later {
             items.remove(position);
         } else {
             position += 1;

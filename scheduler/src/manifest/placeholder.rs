@@ -24,11 +24,11 @@ pub fn find_in_text(text: &str) -> Option<&str> {
         let Some(start) = text.find(opening) else {
             continue;
         };
-        let Some(length) = text[start..].find(closing) else {
+        let Some(distance_to_closing) = text[start..].find(closing) else {
             continue;
         };
         if start < earliest_start {
-            let end = start + length + closing.len();
+            let end = start + distance_to_closing + closing.len();
             earliest_start = start;
             placeholder = Some(&text[start..end]);
         }
@@ -54,9 +54,10 @@ fn find_in_field<'a>(field: &'a str, value: &'a Value) -> Option<Placeholder<'a>
         if !is_name_or_image {
             return None;
         }
-        let text = find_in_text(text)?;
-        return Some(Placeholder { text, field });
+        let placeholder_text = find_in_text(text)?;
+        return Some(Placeholder { text: placeholder_text, field });
     }
+    // If the value is a list, its items count as values of the same field. Any other value has no items.
     for item in items(value) {
         if let Some(placeholder) = find_in_field(field, item) {
             return Some(placeholder);

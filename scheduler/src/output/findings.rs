@@ -2,13 +2,14 @@
 
 use crate::result::{Finding, StageProblem, Summary, lines_of};
 
-/// The problems, for people. An error of the whole stage is omitted if the runners' problems already explain it.
+/// The problems, as lines for people to read. An error of the whole stage is omitted if the runners' problems already
+/// explain it.
 pub fn problems(summary: &Summary) -> Vec<String> {
     let mut lines = lines_of(&summary.findings, Finding::is_problem);
     if let Some(problem) = &summary.stage_problem
         && !problem.is_explained_by_runners
     {
-        // `tminus local` does not show the stage's name, because it has only one stage.
+        // `shows_stage` is false for `tminus local`, which has only one stage and does not name it.
         let line = if summary.shows_stage {
             line_with_stage(summary, problem)
         } else if problem.had_start_time {

@@ -27,7 +27,7 @@ struct Case {
 pub fn render(summary: &Summary) -> Result<String, SerializeError> {
     let mut report = Report::new(valid_text(&summary.test_name));
     // The first suite also carries what applies to the whole load test: its duration and its key figures.
-    let mut runners_suite = suite(summary, "runners", runners_cases(summary));
+    let mut runners_suite = build_suite(summary, "runners", runners_cases(summary));
     add_time(&mut runners_suite, summary);
     for Figure { name, text, .. } in figures(summary) {
         runners_suite.add_property((name, valid_text(&text).as_str()));
@@ -38,7 +38,7 @@ pub fn render(summary: &Summary) -> Result<String, SerializeError> {
         ("checks", check_cases(summary)),
         ("compared with earlier runs", comparison_cases(summary)),
     ] {
-        report.add_test_suite(suite(summary, name, cases));
+        report.add_test_suite(build_suite(summary, name, cases));
     }
     report.to_string()
 }
@@ -58,13 +58,14 @@ fn add_time(suite: &mut TestSuite, summary: &Summary) {
 }
 
 /// Makes a suite of tests. `name`: what the tests are about, such as `thresholds`.
-fn suite(summary: &Summary, name: &str, cases: Vec<Case>) -> TestSuite {
+fn build_suite(summary: &Summary, name: &str, cases: Vec<Case>) -> TestSuite {
     // The full name starts with the stage, because a warm-up may have the same tests.
     let full_name = valid_text(&format!("{}.{name}", summary.stage));
     let mut suite = TestSuite::new(&full_name);
     suite.set_time(Duration::ZERO);
-    for Fact { name, text, .. } in facts(&summary.tested) {
-        suite.add_property((name, valid_text(&text).as_str()));
+    // Each suite lists what was tested and with what, such as the hosts and the versions of k6.
+    for Fact { name: fact_name, text, .. } in facts(&summary.tested) {
+        suite.add_property((fact_name, valid_text(&text).as_str()));
     }
     for case in cases {
         let text = valid_text(&case.text);
@@ -103,6 +104,7 @@ pub fn valid_text(text: &str) -> String {
 
 fn runners_cases(summary: &Summary) -> Vec<Case> {
     let mut cases = vec![problems_case(summary)];
+    // `made_load` compares the completed iterations with the planned ones, if the script plans a fixed number.
     if let Some(load) = summary.made_load {
         let misses_min_load = load.is_too_small();
         let status = if misses_min_load {
@@ -129,6 +131,7 @@ fn runners_cases(summary: &Summary) -> Vec<Case> {
     cases
 }
 
+/// The test that fails if any runner, or the stage as a whole, had a problem.
 fn problems_case(summary: &Summary) -> Case {
     let problems = complete_problems(summary);
     let name = "all runners ran".to_owned();
@@ -143,6 +146,7 @@ fn threshold_cases(summary: &Summary) -> Vec<Case> {
     let mut cases = Vec::new();
     for threshold in &summary.thresholds {
         let measured = measured_text(summary, threshold);
+        // If the merged value is not exact, `bounds` is the range that contains the exact one.
         let text = match measured.bounds {
             Some(bounds) => format!("{} ({bounds})", measured.value),
             None => measured.value,
@@ -195,6 +199,7 @@ fn comparison_cases(summary: &Summary) -> Vec<Case> {
         let statistic = &difference.statistic;
         let with_unit = |value| summary.merged.format(metric, statistic, value);
         let now = with_unit(difference.now);
+        // `before` describes one or more earlier runs.
         let before = with_unit(difference.before.median);
         let change = comparison_text(difference);
         let case = Case {

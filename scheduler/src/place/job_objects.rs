@@ -56,6 +56,7 @@ pub fn replaces_failed_pods(job: &Job) -> bool {
         }
     }
     let backoff_limit = spec.backoff_limit_per_index.or(spec.backoff_limit);
+    // Without a limit, Kubernetes retries by default.
     backoff_limit != Some(0)
 }
 
@@ -122,7 +123,7 @@ fn failure_condition(job: &Job) -> Option<&JobCondition> {
     true_condition(job, ["FailureTarget", "Failed"])
 }
 
-/// The failure that keeps the Job from creating any pods that it lacks. `None` if there is no such failure.
+/// Describes the failure that stops the Job from creating its missing pods. `None` if there is no such failure.
 pub fn failure_reason(job: &Job) -> Option<String> {
     if let Some(failure) = failure_condition(job) {
         let message = failure.message.clone();
@@ -139,8 +140,8 @@ pub fn failure_reason(job: &Job) -> Option<String> {
 /// The names of all stages, in the order in which a pod runs them. Fails if the Job's containers cannot take part in a
 /// load test.
 pub fn stages(job: &Job) -> Result<Vec<StageName>, Error> {
-    let containers = containers_of_job(job);
-    for container in &containers {
+    let job_containers = containers_of_job(job);
+    for container in &job_containers {
         if container.runs_k6_without_agent() {
             return Err(Error::Usage(format!(
                 "the container {} starts k6 without tminus-agent: create the Job with `tminus run -f`, which \
@@ -151,8 +152,9 @@ pub fn stages(job: &Job) -> Result<Vec<StageName>, Error> {
     }
 
     let mut stages = Vec::new();
-    for container in &containers {
+    for container in &job_containers {
         let Some(stage) = container.stage() else {
+            // Only a container with the variable TMINUS_RUN starts the agent, and so runs a stage.
             continue;
         };
         if !stage.is_valid() {
@@ -211,19 +213,19 @@ pub fn check_for_several_jobs(job: &Job, are_several_clusters: bool) -> Result<(
 }
 
 /// The options that kubectl and `tminus` need to find a Job, each with a space before it.
-pub fn options_to_find(job: &Job, place: &ClusterOptions) -> String {
+pub fn options_to_find(job: &Job, cluster: &ClusterOptions) -> String {
     let mut options = String::new();
     if let Some(namespace) = &job.metadata.namespace {
         options += &format!(" -n {namespace}");
     }
-    if let Some(context) = &place.context {
+    if let Some(context) = &cluster.context {
         options += &format!(" --context {context}");
     }
     options
 }
 
-/// Whether a stage cannot have this name. A stage's name is the ConfigMap key of its start time, and these two keys
-/// already tell all runners to stop.
+/// Whether a stage cannot have this name. The run's ConfigMap stores each stage's start time under the stage's name,
+/// and already uses the keys `abort` and `kill` to tell all runners to stop.
 pub fn is_reserved(stage: &str) -> bool {
     stage == "abort" || stage == "kill"
 }

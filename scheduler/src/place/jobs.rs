@@ -28,7 +28,7 @@ pub struct Jobs {
     members: Vec<Member>,
     /// Whether the Jobs have different scripts. Otherwise, they run the same one in several clusters.
     has_several_scripts: bool,
-    /// The position in `members` of each runner's Job.
+    /// The position in `members` of each runner's Job. `look` adds each runner that it sees.
     member_of_runner: HashMap<RunnerName, usize>,
 }
 
@@ -43,9 +43,10 @@ pub struct Member {
 impl Jobs {
     /// Fails if these Jobs cannot run one test together.
     ///
-    /// `members`: grouped by cluster.
+    /// `members` must be grouped by cluster, so that the test's name lists each cluster only once.
     pub fn new(mut members: Vec<Member>) -> Result<Self, Error> {
-        let test_name = test_name(&members);
+        // Build the name while the members are still grouped by cluster.
+        let test_name = display_name(&members);
         let scripts: BTreeSet<_> = members.iter().map(Member::script).collect();
         let has_several_scripts = scripts.len() > 1;
         // Sort by UID, because all `tminus` processes of a run must choose the same first Job. Cluster names may differ
@@ -111,10 +112,10 @@ impl Jobs {
         job_objects::stages(&self.members[0].cluster.job)
     }
 
-    /// This runner's Job, and the name of its pod.
+    /// This runner's Job, and the name of its pod. Panics unless `look` has returned this runner.
     fn job_and_pod_of(&self, runner: &RunnerName) -> (&Member, RunnerName) {
-        let position = self.member_of_runner.get(runner);
-        let position = position.expect("`look` has found each runner in one of the clusters");
+        let known_position = self.member_of_runner.get(runner);
+        let position = known_position.expect("`look` has found each runner in one of the clusters");
         let member = &self.members[*position];
         let pod = pod_name(member.cluster_name(), runner);
         (member, pod.expect("the runner is in this cluster"))
@@ -123,8 +124,8 @@ impl Jobs {
 
 /// The load test's display name: `Job checkout in load-test`, `Jobs checkout, search in load-test`, or with the
 /// clusters `eu` and `us`, `Job checkout in load-test of eu, us`.
-fn test_name(members: &[Member]) -> String {
-    // Each Job is named after its script.
+fn display_name(members: &[Member]) -> String {
+    // A script goes by the name of its Job, so these are the Jobs' names.
     let mut jobs = Vec::from_iter(members.iter().map(Member::script));
     jobs.sort();
     jobs.dedup();
@@ -197,7 +198,7 @@ impl Member {
             }
         };
         // Publishing does not replace a plan that this Job already had.
-        let start_here = published.plan.map(|plan| plan.start_at);
+        let start_here = published.plan.map(|plan_in_effect| plan_in_effect.start_at);
         if start_here != Some(plan.start_at) {
             let error = Error::Cluster("its runners already have another start time".to_owned());
             return Err(error.in_cluster(self.cluster_name()));
@@ -270,6 +271,7 @@ impl Place for Jobs {
         true
     }
 
+    /// Each script with its number of runners in all clusters. Empty if there is only one script.
     fn scripts(&self) -> Vec<Script> {
         if !self.has_several_scripts {
             return Vec::new();
@@ -286,6 +288,7 @@ impl Place for Jobs {
         scripts
     }
 
+    /// Combines the current state of a stage in all Jobs.
     async fn look(&mut self, stage: &StageName) -> Result<Snapshot, Error> {
         let mut runners = Vec::new();
         // The first Job's notices apply to all Jobs. The exception is an abort, which counts if any Job has one.
@@ -293,6 +296,7 @@ impl Place for Jobs {
         let mut abort = None;
         // Whether the reports from all clusters are up to date. They are not while an API server is unreachable.
         let mut is_current = true;
+        // Whether any Job is waiting in a Kueue queue.
         let mut is_queued = false;
         for (position, member) in self.members.iter_mut().enumerate() {
             let result = member.cluster.look(stage).await;
@@ -358,7 +362,7 @@ impl Place for Jobs {
             publishing.push(member.publish(stage, notice.clone()));
         }
         Box::pin(async move {
-            // If one cluster fails, the others still get the notice.
+            // `join_all` waits for all clusters, so if one fails, the others still get the notice.
             let mut published_in_each = Vec::new();
             for published in join_all(publishing).await {
                 published_in_each.push(published?);
@@ -379,7 +383,7 @@ impl Place for Jobs {
         for member in &self.members[1..] {
             copying.push(member.copy_plan(stage, plan, longest_wait));
         }
-        // If one cluster fails, the others still get the plan.
+        // `join_all` waits for all clusters, so if one fails, the others still get the plan.
         for copied in join_all(copying).await {
             copied?;
         }
@@ -398,7 +402,7 @@ impl Place for Jobs {
             });
         }
         Box::pin(async move {
-            // If one cluster fails, the others still get the notice.
+            // `join_all` waits for all clusters, so if one fails, the others still get the notice.
             for result in join_all(publishing).await {
                 result?;
             }
@@ -406,7 +410,9 @@ impl Place for Jobs {
         })
     }
 
-    /// `parts`: the number of parts in which the runner stored handleSummary()'s return value.
+    /// Reads what the script's handleSummary() returned in this runner.
+    ///
+    /// `parts`: the number of parts in which the runner stored it.
     async fn read_summary(
         &self,
         stage: &StageName,

@@ -35,6 +35,7 @@ pub struct Machine {
     test_name: String,
     /// The directory shared with the runners.
     store: directory::Store,
+    /// Reads and publishes the notices in that directory.
     notices: Notices,
     /// The agents that `tminus local` started, grouped by script. Empty for commands with `--store`, where the user
     /// starts the agents.
@@ -85,6 +86,7 @@ impl Machine {
     /// file. Call this after the agents have exited.
     pub fn failure_after_k6(&mut self, runners: &[Runner]) -> Option<(RunnerName, RunnerEnd)> {
         for agent in &mut self.agents {
+            // This records the process's exit code, which `Agent::failure_after_k6` reads.
             agent.check_for_exit();
             let runner = runners.iter().find(|runner| runner.name == agent.runner);
             let report = runner.and_then(|runner| runner.report.as_ref());
@@ -137,9 +139,10 @@ impl Machine {
             let NewLines { stdout, logged_by_k6 } = agent.output.copy_to_log();
             let is_first_runner_of_script = seen_scripts.insert(agent.script.clone());
             if self.shows_all_k6_output {
-                show(&stdout, self.result_format);
+                show_k6_stdout(&stdout, self.result_format);
                 progress_line::write_error_text(&logged_by_k6);
             } else if has_test_started {
+                // `finish_output` later points the user to this log.
                 agent.log_has_unshown_text |= !logged_by_k6.is_empty();
             } else if is_first_runner_of_script {
                 // Before the test, all runners of a script log the same warnings, so one runner's are enough.
@@ -150,7 +153,7 @@ impl Machine {
 }
 
 /// Shows what k6 wrote to its standard output.
-fn show(stdout: &[u8], result_format: Output) {
+fn show_k6_stdout(stdout: &[u8], result_format: Output) {
     match result_format {
         Output::Text => terminal::print(&String::from_utf8_lossy(stdout)),
         // Use standard error, because standard output must contain only the JSON result.
@@ -169,6 +172,7 @@ impl Place for Machine {
         self.agents.len() == 1
     }
 
+    /// Each script with its number of runners. Empty if there is only one script.
     fn scripts(&self) -> Vec<Script> {
         let mut scripts: Vec<Script> = Vec::new();
         for agent in &self.agents {
@@ -192,7 +196,7 @@ impl Place for Machine {
         if self.shows_all_k6_output
             && let [only_agent] = &mut self.agents[..]
         {
-            show(&only_agent.output.take_unfinished_line(), self.result_format);
+            show_k6_stdout(&only_agent.output.take_unfinished_line(), self.result_format);
         }
         let mut unshown_logs = Vec::new();
         for agent in &self.agents {
@@ -203,6 +207,7 @@ impl Place for Machine {
         if unshown_logs.is_empty() {
             return None;
         }
+        // An agent's script has a name only if there are several.
         let has_several_scripts = self.agents[0].script.is_some();
         // With several scripts, runners are named after their scripts, so their logs have no common prefix.
         let all_logs = if has_several_scripts { "*.log" } else { "runner-*.log" };
@@ -215,10 +220,12 @@ impl Place for Machine {
     }
 
     fn has_stages(&self) -> bool {
-        // `tminus local` runs only the main test. Agents that the user starts can run warm-ups too.
+        // `agents` is empty if the user starts the agents, which can then run warm-ups too. `tminus local` runs only
+        // the main test.
         self.agents.is_empty()
     }
 
+    /// Returns the current state of a stage. It also shows the runners' new output.
     async fn look(&mut self, stage: &StageName) -> Result<Snapshot, Error> {
         // Check the processes before reading the reports, because an agent writes its last report before it exits. This
         // way, the last report of each process that has exited is included.
@@ -242,7 +249,8 @@ impl Place for Machine {
             // This is only the status of the process. The caller refines it with what the report says.
             let process_status = match agent {
                 Some(agent) => agent.status(),
-                // The user started this agent, so its process is unknown. Assume the status of one that is running.
+                // The user started this agent, so its process is unknown. Use the status that `Agent::status` returns
+                // for any running process.
                 None => Status::Waiting(Waiting::NoReport),
             };
             runners.push(Runner::new(&name, Some(Arc::new(report)), process_status));
@@ -255,6 +263,7 @@ impl Place for Machine {
         runners.sort_by_cached_key(|runner| {
             (runner.script.clone(), runner.name.len(), runner.name.clone())
         });
+        // The reports are current because they were just read from files. Only a Job can wait in a queue.
         Ok(Snapshot { runners, published, is_current: true, is_queued: false })
     }
 

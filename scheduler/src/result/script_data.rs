@@ -25,12 +25,13 @@ pub fn figures_for_script(merged: &MergedResult, thresholds: &[&Threshold]) -> V
 }
 
 fn metric_json(merged: &MergedResult, thresholds: &[&Threshold], name: &str, kind: Kind) -> Value {
-    let chosen_statistics = merged.chosen_statistics.iter().map(String::as_str);
+    // For a Trend, k6 passes the statistics of `--summary-trend-stats`, or else its defaults.
+    let trend_statistics = merged.chosen_statistics.iter().map(String::as_str);
     let (type_name, statistics) = match kind {
         Kind::Counter => ("counter", vec!["count", "rate"]),
         Kind::Gauge => ("gauge", vec!["value", "min", "max"]),
         Kind::Rate => ("rate", vec!["rate", "passes", "fails"]),
-        Kind::Trend => ("trend", chosen_statistics.collect()),
+        Kind::Trend => ("trend", trend_statistics.collect()),
     };
     let mut values = Map::new();
     for statistic in statistics {

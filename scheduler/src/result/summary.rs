@@ -69,7 +69,7 @@ pub struct Summary {
     pub differences: Vec<Difference>,
     /// What was tested, and with what: the hosts, the versions of k6, and the pipeline.
     pub tested: Tested,
-    /// What the target did at the same time. `None` without `--observe` and `--prometheus`.
+    /// What the target did during the test. `None` without `--observe` and `--prometheus`.
     pub target: Option<TargetActivity>,
 }
 
@@ -108,7 +108,8 @@ impl Summary {
         let timeline = &self.merged.live_figures.timeline;
         let seconds = match self.state {
             State::Ended => self.merged.load_seconds.ceil() as u32,
-            // Runners report the duration of their test only at its end.
+            // Runners report their test's duration only at its end. Until then, add up the timeline's intervals, each
+            // of which is `step` seconds long.
             State::Gathering | State::Running => (timeline.intervals.len() * timeline.step) as u32,
         };
         Some(start..start + i64::from(seconds))
@@ -127,11 +128,13 @@ impl Summary {
     /// The metrics that a threshold applies to: those of its own script if it has one, otherwise those of all runners.
     pub fn merged_for(&self, threshold: &Threshold) -> &MergedResult {
         let mut scripts = self.scripts.iter();
-        let script = scripts.find(|script| Some(&script.name) == threshold.script.as_ref());
-        script.map_or(&self.merged, |script| &script.merged)
+        match scripts.find(|script| Some(&script.name) == threshold.script.as_ref()) {
+            Some(own_script) => &own_script.merged,
+            None => &self.merged,
+        }
     }
 
-    /// The thresholds of one of several scripts. Without a name, those that apply to all runners.
+    /// The thresholds of one of several scripts. If `script` is `None`, the thresholds that apply to all runners.
     pub fn thresholds_of(&self, script: Option<&str>) -> Vec<&Threshold> {
         let mut thresholds = Vec::from_iter(&self.thresholds);
         thresholds.retain(|threshold| threshold.script.as_deref() == script);
@@ -155,7 +158,7 @@ impl Summary {
 
     /// The line of a finding, with the names of all runners that it applies to.
     pub fn line_of(&self, finding: &Finding) -> String {
-        // Findings with the same text are merged into one line.
+        // `lines_of` merges findings with the same text, so their line is the first one.
         let mut lines = lines_of(&self.findings, |other| other.text == finding.text);
         lines.remove(0)
     }
@@ -193,13 +196,17 @@ pub struct Context<'a> {
 
 /// Evaluates a stage after `tminus` stopped following its runners.
 ///
-/// This includes the user's *demands*: the requirements set with `--threshold`, `--min-load` and `--baseline-fail`.
+/// `outcome` is how the stage and its runners ended, and `assessment` is what the runners measured and reported.
+///
+/// The evaluation includes the user's *demands*: the requirements set with `--threshold`, `--min-load` and
+/// `--baseline-fail`.
 pub fn judge(outcome: &Outcome, assessment: Assessment, context: &Context) -> Summary {
-    let mut thresholds = judge_scripts(outcome, &assessment, context.thresholds);
+    let mut thresholds = judge_thresholds_by_script(outcome, &assessment, context.thresholds);
     let mut reason = reason_without_demands(outcome, &assessment.findings, &thresholds);
 
-    let has_results = count_complete_results(&assessment.merged, &assessment.unfinished) > 0;
-    let demands = if has_results {
+    let has_complete_result =
+        count_complete_results(&assessment.merged, &assessment.unfinished) > 0;
+    let demands = if has_complete_result {
         judge_demands(outcome, &assessment, &thresholds, context)
     } else {
         Demands {
@@ -216,7 +223,8 @@ pub fn judge(outcome: &Outcome, assessment: Assessment, context: &Context) -> Su
     let mut findings = assessment.findings;
     findings.extend(demands.findings);
 
-    // With `tminus local`, localhost is a valid target. Only that command hides the name of the stage.
+    // In a cluster, failed requests to localhost suggest a wrong address. With `tminus local`, it is a valid target.
+    // Only that command hides the stage's name, so `shows_stage` identifies it.
     let is_local_run = !outcome.shows_stage;
     if !is_local_run && let Some(address) = unreachable_localhost(&assessment.merged.live_figures) {
         findings.push(Finding::note(format!(
@@ -251,11 +259,11 @@ pub fn judge(outcome: &Outcome, assessment: Assessment, context: &Context) -> Su
 
 /// Evaluates the thresholds that the runners reported, each over the runners with the same script.
 ///
-/// `added`: those of `--threshold`, which apply to all runners.
-fn judge_scripts(
+/// `added_thresholds`: those of `--threshold`, which apply to all runners.
+fn judge_thresholds_by_script(
     outcome: &Outcome,
     assessment: &Assessment,
-    added: &[AddedThreshold],
+    added_thresholds: &[AddedThreshold],
 ) -> Vec<Threshold> {
     if outcome.scripts.is_empty() {
         // All runners have the same script.
@@ -266,7 +274,9 @@ fn judge_scripts(
         for threshold in judge_thresholds(&assessment.results_of_script(name)) {
             // Agents also report the thresholds from `--threshold`. Skip them here: `judge_demands` evaluates them over
             // the runners of all scripts.
-            let is_added = added.iter().any(|added| threshold.is_same(added));
+            let is_added = added_thresholds
+                .iter()
+                .any(|added| threshold.is_same(added));
             if !is_added {
                 thresholds.push(Threshold { script: Some(name.clone()), ..threshold });
             }
@@ -369,7 +379,7 @@ fn unjudged_demands(reason: ExitReason, context: &Context) -> Vec<Finding> {
         // The run failed before it had results, which explains why the other demands were not evaluated.
         return findings;
     }
-    // The run passed without results, because without `--wait`, `tminus` does not wait for the test to end.
+    // A run passes without results only if `--wait` is not set, because `tminus` then exits before the test ends.
     if context.min_load.is_some() {
         findings.push(Finding::note("--min-load was not checked, because it needs --wait"));
     }
@@ -405,7 +415,7 @@ fn reason_without_demands(
         // With a single runner, use its exit code, even if it failed before the start.
         reason = reason.or_worse(ExitReason::of_runner(end.code));
     }
-    // If the run was aborted because of one runner, the others did not complete their load.
+    // `aborted_for` is set if one runner caused an abort. The others then did not complete their load.
     let is_load_missing = outcome.count_started() < outcome.wanted || outcome.aborted_for.is_some();
     if is_load_missing {
         reason = reason.or_worse(ExitReason::Incomplete);
@@ -415,7 +425,7 @@ fn reason_without_demands(
 
 fn stage_problem(outcome: &Outcome, findings: &[Finding]) -> Option<StageProblem> {
     let error = outcome.error.as_ref()?;
-    // These errors say only that too few runners are left or can become ready, not why.
+    // `Impossible` says that too few runners are left, and `Stuck` that too few can become ready. Neither says why.
     let says_only_that_runners_failed = matches!(error, Error::Impossible | Error::Stuck);
     let has_problems = findings.iter().any(Finding::is_problem);
     Some(StageProblem {
@@ -444,7 +454,7 @@ pub fn summarize_so_far(outcome: &Outcome, progress: &str, results: &[RunnerResu
     }
 }
 
-/// A summary of what is known at any time. All that needs the runners' results is still empty.
+/// A summary with only the fields that are known at any time. The fields that need the runners' results are empty.
 fn summary_without_results(outcome: &Outcome, state: State, runners: Vec<RunnerRow>) -> Summary {
     Summary {
         test_name: outcome.test_name.clone(),

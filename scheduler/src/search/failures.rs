@@ -6,14 +6,14 @@
 
 use super::Trial;
 
-/// How far the share of failures can rise above the usual one before the load counts as too much. If 10% fail under a
-/// light load, a heavier one is too much only if more than 15% fail.
+/// How far the share of failures can rise above the usual share before the load counts as too high. If 10% fail under a
+/// light load, a heavier load is too high only if more than 15% fail.
 pub const SMALL_SHARE: f64 = 0.05;
 /// A load is clearly larger than another if its rate is more than this many times higher.
 const CLEARLY_LARGER: f64 = 1.5;
 /// If a larger share than this fails, the target does not work at all, whatever the load.
 const NEARLY_ALL: f64 = 0.9;
-/// A share of failures below this, under a light load, is not worth showing.
+/// The result does not mention a usual share of failures that is below this.
 const NEARLY_NOTHING: f64 = 0.005;
 
 /// Why a load is too much for the target.
@@ -71,7 +71,8 @@ impl FailedShares {
 /// - `usual_share`: what fails under any load.
 fn failure_of_kind(kind: Failing, share: f64, usual_share: f64) -> Option<Failure> {
     let has_risen = share > usual_share + SMALL_SHARE;
-    if !has_risen && share <= NEARLY_ALL {
+    let is_share_acceptable = !has_risen && share <= NEARLY_ALL;
+    if is_share_acceptable {
         return None;
     }
     let is_usual_share_worth_showing = has_risen && usual_share >= NEARLY_NOTHING;
@@ -117,14 +118,15 @@ fn usual_share(trials: &[Trial], share_of: fn(&FailedShares) -> f64) -> f64 {
             return light_share;
         }
     }
+    // No trial shows that these failures are independent of the load, so none of them count as usual.
     0.0
 }
 
 /// The trial with the lightest load. If that load was tried several times, this is the trial with the fewest failures,
 /// because the others may have failed by chance.
 fn lightest_trial(trials: &[Trial], share_of: fn(&FailedShares) -> f64) -> Option<&Trial> {
-    let with_load = trials.iter().filter(|trial| trial.measured.rate > 0.0);
-    with_load.min_by(|a, b| {
+    let trials_with_load = trials.iter().filter(|trial| trial.measured.rate > 0.0);
+    trials_with_load.min_by(|a, b| {
         // `part` is the fraction of the script's load that a trial generates.
         let by_load = a.part.share().total_cmp(&b.part.share());
         let by_failures = share_of(&a.measured.failed).total_cmp(&share_of(&b.measured.failed));

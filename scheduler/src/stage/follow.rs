@@ -16,7 +16,7 @@ use crate::place::Place;
 use crate::runner::{Runner, Status};
 use crate::terminal;
 
-/// How often a log gets a new progress line.
+/// How often to print a new progress line if the output goes to a log instead of a terminal.
 const LOG_EVERY: Duration = Duration::from_secs(30);
 /// Stop waiting for a runner that still has not received the plan this long after the start time. Its pod may have no
 /// permission to read the ConfigMap with the plan.
@@ -32,6 +32,7 @@ impl<P: Place> Run<P> {
     pub(super) async fn follow(&mut self, wait_for: WaitFor) -> Result<(), Error> {
         self.say_start_time();
         let runners_at_start = self.runners_at_start();
+        // Each timer measures how long its condition has been true without interruption.
         let mut over_timer = ConditionTimer::default();
         let mut silence_timer = ConditionTimer::default();
         let mut report_times_before = Vec::new();
@@ -62,8 +63,8 @@ impl<P: Place> Run<P> {
                 }
             }
 
-            // Give up if no runner writes a new report. Compare all timestamps, because the highest one may come from a
-            // clock that is ahead, and then stays the same while other runners report.
+            // Give up if no runner writes a new report. Compare all timestamps, not only the latest: that one may come
+            // from a clock that is ahead, and would stay the same while other runners report.
             let report_times = Vec::from_iter(runners.iter().filter_map(report_time));
             let is_silent = report_times == report_times_before;
             report_times_before = report_times;
@@ -81,13 +82,14 @@ impl<P: Place> Run<P> {
             self.show_progress(&line, LOG_EVERY);
             self.abort_if_search_has_seen_enough();
             if only_teardown_is_left {
-                let is_published = self.published.tear_down;
-                if !is_published {
+                let is_notice_published = self.published.tear_down;
+                if !is_notice_published {
                     self.publish(Notice::TearDown).await?;
                 }
             } else {
                 self.abort_others_if_one_failed(&runners_at_start);
             }
+            // This pauses briefly. It also handles Ctrl-C, and fails if the runners do not stop in time after that.
             self.wait_for_next_look().await?;
         }
         if wait_for == WaitFor::AllEnded && self.outcome.plan.is_some() {
@@ -97,7 +99,7 @@ impl<P: Place> Run<P> {
         self.check_for_abort()
     }
 
-    /// `--find-limit` starts many runs as their `supervisor`, and can end each of them early.
+    /// Aborts this run if its `supervisor` asks for that. The supervisor is the `--find-limit` search that started it.
     fn abort_if_search_has_seen_enough(&self) {
         if let Some(supervisor) = &self.supervisor
             && let Some(reason) = supervisor.reason_to_stop(&self.outcome.runners)
@@ -151,7 +153,7 @@ impl<P: Place> Run<P> {
         wait_for: WaitFor,
     ) -> bool {
         match runner.status {
-            // The runner has not received the plan yet.
+            // The runner has not received the plan yet. Wait for it only until shortly after the start time.
             Status::Ready => match since_start {
                 Some(since_start) => since_start < PLAN_ARRIVES_WITHIN,
                 // Either the run was aborted and the runner is stopping, or the runners' time is not known yet.
@@ -166,6 +168,8 @@ impl<P: Place> Run<P> {
                 let was_aborted_before_start = self.outcome.plan.is_none();
                 was_aborted_before_start && runner.report.is_some()
             }
+            // `Stuck` will not become ready, and `Ended` and `Lost` do nothing more. `Unexpected` is a report from a
+            // runner that does not belong to this test.
             Status::Stuck(_) | Status::Ended(_) | Status::Lost(_) | Status::Unexpected => false,
         }
     }
@@ -186,6 +190,7 @@ impl<P: Place> Run<P> {
         if let Some(reason) = reason {
             self.say(&format!("aborting the others: {reason}"));
             self.notify_in_background(RunNotice::Abort(reason.clone()));
+            // This marks the abort as caused by a runner, so that `check_for_abort` does not treat it as an error.
             self.outcome.aborted_for = Some(reason);
         }
     }
@@ -233,7 +238,7 @@ impl<P: Place> Run<P> {
     }
 }
 
-/// Whether a runner that has ended will send no more reports.
+/// Whether a runner that has ended has also sent its last report.
 fn has_sent_last_report(runner: &Runner) -> bool {
     match &runner.report {
         Some(report) => report.phase == Phase::Finished,

@@ -23,7 +23,7 @@ pub fn client(mut config: Config) -> Result<Client, StoreError> {
     config.read_timeout = Some(SILENT_FOR);
     // Restart `read_timeout` with each write. Otherwise it could expire while a large request is still being sent.
     config.reset_reader_on_write = true;
-    // Turn off kube's own retries, which wait as long as the `Retry-After` header asks. That may be some minutes.
+    // Turn off kube's own retries, which wait as long as the `Retry-After` header asks. That may be several minutes.
     config.default_retry = false;
     Ok(Client::try_from(config)?)
 }
@@ -59,12 +59,12 @@ pub fn watch_config() -> watcher::Config {
 
 /// Waits for a moment after a watch error. The caller then continues to read from the watch, which kube restarts.
 ///
-/// Returns the error if the watch could not begin. None if it had begun, because interrupted watches are normal.
+/// Returns the error if the watch could not begin. Returns `None` if a running watch was interrupted, which is normal.
 pub async fn pause_after_watch_error(error: watcher::Error) -> Option<StoreError> {
     sleep(WATCH_AGAIN_AFTER).await;
     match error {
-        watcher::Error::InitialListFailed(error) | watcher::Error::WatchStartFailed(error) => {
-            Some(error.into())
+        watcher::Error::InitialListFailed(cause) | watcher::Error::WatchStartFailed(cause) => {
+            Some(cause.into())
         }
         watcher::Error::WatchError(_)
         | watcher::Error::WatchFailed(_)

@@ -7,7 +7,8 @@ use serde_json::{Value, json};
 
 use crate::cli::Destination;
 
-/// Lets pods reach these destinations, and what each runner needs: DNS, NTP servers and the API server.
+/// Returns the rules that let pods reach these destinations, and what each runner needs: DNS, NTP servers and the API
+/// server.
 ///
 /// `api_server_rule`: what [`find_api_server_rule`] returns.
 pub fn egress_rules(destinations: &[Destination], api_server_rule: Value) -> Value {
@@ -28,6 +29,7 @@ pub fn egress_rules(destinations: &[Destination], api_server_rule: Value) -> Val
     for (protocol, port) in [("UDP", 53), ("TCP", 53), ("UDP", 5353), ("TCP", 5353), ("UDP", 123)] {
         ports.push(json!({"protocol": protocol, "port": port}));
     }
+    // A rule without `to` allows its ports at any address.
     let dns_and_ntp_rule = json!({"ports": ports});
     let destinations_rule = json!({"to": peers});
     json!([dns_and_ntp_rule, api_server_rule, destinations_rule])
@@ -40,6 +42,7 @@ pub fn egress_rules(destinations: &[Destination], api_server_rule: Value) -> Val
 pub async fn find_api_server_rule(client: &Client) -> kube::Result<Value> {
     let services = Api::<Service>::namespaced(client.clone(), "default");
     let service = services.get("kubernetes").await?.spec.unwrap_or_default();
+    // The Service's EndpointSlice lists the API server's own addresses and ports.
     let slices = Api::<EndpointSlice>::namespaced(client.clone(), "default");
     let slice = slices.get("kubernetes").await?;
 

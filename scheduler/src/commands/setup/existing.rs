@@ -1,7 +1,8 @@
 //! Finds out what already exists in a cluster, so that `tminus setup` leaves it as it is.
 //!
 //! `tminus setup` creates two namespaces: one for the load tests, and one for the service account of the CI pipeline
-//! that starts them. Up to version 0.4, the pipeline had its account in the load tests' namespace: the "old account".
+//! that starts them. Up to version 0.4, that account was in the load tests' namespace. It is called the "old account"
+//! here.
 
 use std::fmt::Debug;
 use std::time::Duration;
@@ -33,8 +34,8 @@ pub struct Existing {
     /// Whether that namespace has the quota that limits the number of Leases, which hold the runners' status reports.
     pub has_quota: bool,
     pub has_pipeline_namespace: bool,
-    /// Whether the pipeline's namespace exists, and has no quota that forbids pods. A pod there could use the
-    /// pipeline's account.
+    /// Whether the pipeline's namespace exists, and has no quota that forbids pods. That is a risk, because a pod there
+    /// could use the pipeline's account.
     pub pipeline_may_have_pods: bool,
     /// Whether the runners have a Role that must not be replaced, because it may have been changed on purpose.
     pub keeps_agent_role: bool,
@@ -68,15 +69,16 @@ async fn look_up(client: &Client, namespace: &str) -> kube::Result<Existing> {
 
     let has_pipeline_namespace = exists(&namespaces, &pipeline_namespace).await?;
     let pipeline_forbids_pods = exists_with(&pipeline_quotas, QUOTA, forbids_pods).await?;
-    // Treat an unreadable Role as missing, so that the old account gets no permissions based on a guess.
+    // `OLD_PIPELINE` names the old account, its Role and its RoleBinding. Treat an unreadable Role as missing, so that
+    // the old account gets no permissions based on a guess.
     let old_role = roles.get_opt(OLD_PIPELINE).await.unwrap_or_default();
     let old_role_creates_jobs = old_role.as_ref().is_some_and(creates_jobs);
     // `tminus setup` gives the pipeline two RoleBindings: one to start load tests, and the "run binding" to create
     // Jobs. If only the first one exists, the run binding was deleted.
     let is_run_binding_deleted =
         exists(&bindings, PIPELINE_BINDING).await? && !exists(&bindings, RUN_BINDING).await?;
-    // The same check for the old account, whose RoleBindings are named after their Roles. If its own Role allows
-    // creating Jobs, it never had a run binding.
+    // The same check for the old account, whose run binding is named after its Role, `RUN_ROLE`. If the account's own
+    // Role allows creating Jobs, it never had a run binding.
     let is_old_run_binding_deleted = !old_role_creates_jobs
         && exists(&bindings, OLD_PIPELINE).await?
         && !exists(&bindings, RUN_ROLE).await?;
@@ -86,6 +88,7 @@ async fn look_up(client: &Client, namespace: &str) -> kube::Result<Existing> {
         has_quota: exists(&quotas, QUOTA).await?,
         has_pipeline_namespace,
         pipeline_may_have_pods: has_pipeline_namespace && !pipeline_forbids_pods,
+        // The runners' Role has the same name as their service account.
         keeps_agent_role: exists_with(&roles, AGENT_ACCOUNT, is_role_to_keep).await?,
         lacks_run_binding: is_run_binding_deleted || is_old_run_binding_deleted,
         old_role_creates_jobs,

@@ -41,10 +41,12 @@ pub async fn find_files(
         check(path.is_file(), mistake)?;
         files_named_by_user.insert(absolute_without_dots(path)?);
     }
+    // The project is the script's repository, or else its directory. It decides which files may be sent.
     let mut project = Project::of_script(&script);
     project.named_by_user = files_named_by_user.clone();
 
     let code = ScriptCode::new(&script, &project, k6);
+    // `k6 archive` runs the script's init code, which shows the files that it opens, by relative or absolute paths.
     let mut files = match packed_by_k6::read_files(k6, &script, runners).await {
         Ok(read_by_k6) => {
             for file in &read_by_k6.absolute {
@@ -77,18 +79,18 @@ pub async fn find_files(
     }
     files.extend(files_named_by_user);
 
-    let mut outside = Vec::new();
+    let mut outside_project = Vec::new();
     for file in &files {
         check_file(file, &project)?;
         if !project.contains(file) {
-            outside.push(file.display().to_string());
+            outside_project.push(file.display().to_string());
         }
     }
-    if !outside.is_empty() {
+    if !outside_project.is_empty() {
         warn_once(format!(
             "the script uses files from outside {}, and all runners can read them: {}",
             project.folder.display(),
-            outside.join(", ")
+            outside_project.join(", ")
         ));
     }
     Ok(files)
@@ -106,12 +108,13 @@ fn warn_of_extensions(extensions: &BTreeSet<String>) {
     }
 }
 
-/// Runs `work` on a thread with a large stack, because a search is recursive, and generated code may be deeply nested.
+/// Runs `work` on a thread with a large stack. Searching a script's code is recursive, and generated code may be deeply
+/// nested.
 fn with_large_stack<T: Send>(work: impl FnOnce() -> T + Send) -> T {
     thread::scope(|scope| {
         let builder = thread::Builder::new().stack_size(STACK_SIZE);
-        let thread = builder.spawn_scoped(scope, work).expect("there is memory");
-        thread.join().expect("the work does not panic")
+        let worker = builder.spawn_scoped(scope, work).expect("there is memory");
+        worker.join().expect("the work does not panic")
     })
 }
 

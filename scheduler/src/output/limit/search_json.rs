@@ -14,6 +14,7 @@ pub fn render(search: &Search) -> Value {
     let mut trials = Vec::new();
     for trial in &search.trials {
         trials.push(json!({
+            // The fraction of the script's load that this trial generated.
             "part": trial.part.share(),
             "load": search.load(trial),
             "measured": trial.measured.rate,
@@ -24,6 +25,7 @@ pub fn render(search: &Search) -> Value {
             "leftOut": trial.measured.left_out_share,
             "holds": trial.verdict == Verdict::Holds,
             "verdict": trial_text(trial),
+            // When the trial began, in seconds after the start of the search.
             "second": trial.began_after.round(),
             // What `--observe` saw of the target, copied from the trial's own JSON result.
             "target": trial.summary["tminus"]["target"]["lines"],
@@ -43,13 +45,17 @@ pub fn render(search: &Search) -> Value {
                 "unit": search.unit.name(),
                 "holds": answer.holds.as_ref().map(|bound| bound.load),
                 "fails": answer.fails.as_ref().map(|bound| bound.load),
+                // A load that the target sustained at first, but not later.
                 "heldBefore": answer.held_before.as_ref().map(|bound| bound.load),
+                // The script's full load, extrapolated from the highest sustained one.
                 "wholeLoad": answer.whole_load,
+                // How many runners the full load needs, if those of this search could not generate it.
                 "runnersNeeded": answer.runners_needed,
                 "answer": answer_text(search),
                 "note": note(search),
             },
             "trials": trials,
+            // The comparison with earlier searches.
             "baseline": search.difference,
             "exitCode": search.exit_reason().exit_code(),
         },

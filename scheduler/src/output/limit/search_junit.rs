@@ -12,36 +12,40 @@ const SUITE: &str = "limit";
 
 pub fn render(search: &Search) -> Result<String, SerializeError> {
     let answer = search.answer();
-    let sentence = answer_text(search);
+    let answer_sentence = answer_text(search);
     let mut suite = TestSuite::new(SUITE);
 
     let load_holds_case = match &answer.holds {
         Some(sustained) => {
-            case("a load holds", Mark::Good, &load_text(search.unit, sustained.load))
+            test_case("a load holds", Mark::Good, &load_text(search.unit, sustained.load))
         }
-        None => case("a load holds", Mark::Bad, &sentence),
+        None => test_case("a load holds", Mark::Bad, &answer_sentence),
     };
     suite.add_test_case(load_holds_case);
 
     let limit_known_mark = match answer_mark(search) {
         // An unknown maximum skips this test, so that it does not fail the build.
         Mark::Unsure => Mark::Unsure,
-        // A bad answer is known, too. It fails one of the other two tests instead.
+        // `Bad` means that no load was sustained, or less than in earlier searches. The other two tests report that.
         Mark::Good | Mark::Bad => Mark::Good,
     };
-    suite.add_test_case(case("the limit is known", limit_known_mark, &sentence));
+    suite.add_test_case(test_case("the limit is known", limit_known_mark, &answer_sentence));
 
     // There is a difference only if there are earlier searches to compare with.
     if let Some(difference) = &search.difference {
         let mark = if difference.fails { Mark::Bad } else { Mark::Good };
-        suite.add_test_case(case("the limit is not lower than before", mark, &sentence));
+        suite.add_test_case(test_case(
+            "the limit is not lower than before",
+            mark,
+            &answer_sentence,
+        ));
     }
     let mut report = Report::new(valid_text(&search.test_name));
     report.add_test_suite(suite);
     report.to_string()
 }
 
-fn case(name: &str, mark: Mark, text: &str) -> TestCase {
+fn test_case(name: &str, mark: Mark, text: &str) -> TestCase {
     let text = valid_text(text);
     let mut status = match mark {
         Mark::Good => TestCaseStatus::success(),

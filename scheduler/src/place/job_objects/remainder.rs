@@ -26,24 +26,26 @@ pub const UNPACKING: &str = "tminus-agent";
 /// What to do about a Job whose run is over.
 #[derive(Debug, PartialEq)]
 pub enum Remainder {
-    /// The Job has ended.
+    /// Do nothing: the Job has ended, or Kubernetes is about to mark it as finished.
     Nothing,
-    /// Its pods may still end on their own. Look again.
+    /// Check again soon: the Job and its pods may still end on their own.
     MayEnd,
-    /// Pods are waiting, or the Job would create more of them. End the Job, which deletes these pods.
+    /// End the Job, which deletes its unfinished pods: they are waiting to start, or the Job would create more.
     Waits,
-    /// Only these containers are still running. Keep their pods, because the user may need their logs or files.
+    /// Leave the Job as it is: these containers are still running, and the user may need their logs or files.
     Runs(BTreeSet<String>),
 }
 
 /// A pod's progress, which shows whether deleting the pod would lose any logs.
 enum PodState {
+    /// The pod has finished, or is already being deleted.
     Ended,
     /// None of the user's containers has run, so there are no logs.
     NeverStarted,
     /// A container has run, and the next one has not started yet.
     BetweenContainers,
-    Runs,
+    /// One of the user's containers is running.
+    Running,
 }
 
 /// Decides what to do about a Job whose run is over.
@@ -54,7 +56,7 @@ pub fn remainder(job: &Job, pods: &[Arc<Pod>], waited: Duration) -> Remainder {
         return Remainder::Nothing;
     }
     if is_suspended(job) && pods.is_empty() {
-        // If Kueue or a user resumed the Job later, it would create its pods.
+        // End the Job, because it would create its pods if Kueue or a user resumed it later.
         return Remainder::Waits;
     }
     let mut has_unstarted_pod = false;
@@ -65,7 +67,7 @@ pub fn remainder(job: &Job, pods: &[Arc<Pod>], waited: Duration) -> Remainder {
             PodState::Ended => {}
             PodState::NeverStarted => has_unstarted_pod = true,
             PodState::BetweenContainers => has_pod_between_containers = true,
-            PodState::Runs => running.extend(running_containers(pod)),
+            PodState::Running => running.extend(running_containers(pod)),
         }
     }
     let is_time_up = waited > CONTAINERS_END_WITHIN;
@@ -78,6 +80,7 @@ pub fn remainder(job: &Job, pods: &[Arc<Pod>], waited: Duration) -> Remainder {
         return Remainder::MayEnd;
     }
     if has_unstarted_pod || has_pod_between_containers {
+        // No container is running, so end the Job.
         return Remainder::Waits;
     }
 
@@ -87,6 +90,7 @@ pub fn remainder(job: &Job, pods: &[Arc<Pod>], waited: Duration) -> Remainder {
         return Remainder::Nothing;
     }
     if waited > JOB_ENDS_WITHIN {
+        // The Job is still not finished, so it is about to create more pods. End it.
         Remainder::Waits
     } else {
         Remainder::MayEnd
@@ -109,6 +113,7 @@ fn phase_of(pod: &Pod) -> Option<&str> {
 /// Whether the Job has created a pod for each runner, and replaces none of them.
 fn creates_no_more_pods(job: &Job, pods: &[Arc<Pod>]) -> bool {
     let has_all_pods = pods.len() >= pods_at_once(job);
+    // A Job replaces an evicted or deleted pod even if it does not replace failed ones.
     let replaces_removed_pod = pods.iter().any(|pod| is_evicted_or_deleted(pod));
     has_all_pods && !replaces_failed_pods(job) && !replaces_removed_pod
 }
@@ -119,7 +124,7 @@ fn state_of(pod: &Pod) -> PodState {
         return PodState::Ended;
     }
     if !running_containers(pod).is_empty() {
-        return PodState::Runs;
+        return PodState::Running;
     }
     if container_statuses(pod).into_iter().any(has_ever_exited) {
         PodState::BetweenContainers

@@ -32,7 +32,7 @@ async fn follow_ctrl_z(agents: Vec<Pid>) {
         for agent in &agents {
             signal_with_children(*agent, Signal::SIGSTOP);
         }
-        // This process stops here until the shell resumes it.
+        // Handling SIGTSTP keeps it from pausing this process. So pause here, until the shell resumes it with `fg`.
         let _ = raise(Signal::SIGSTOP);
         for agent in &agents {
             signal_with_children(*agent, Signal::SIGCONT);
@@ -55,6 +55,7 @@ async fn end_when_stderr_is_closed() {
 /// Fails at once if standard error cannot be watched, for example because it is a regular file.
 async fn wait_until_stderr_is_closed() -> io::Result<()> {
     let stderr = io::stderr().as_fd().try_clone_to_owned()?;
+    // Treat standard error as the writing end of a pipe, even if it is something else, such as a terminal.
     let pipe = Sender::from_owned_fd_unchecked(stderr)?;
     // The writing end of a pipe reports an error as soon as its reader is gone.
     pipe.ready(Interest::ERROR).await?;

@@ -36,10 +36,10 @@ impl Machine {
         log_directory: &OutputFolder,
         displayed_log_path: PathBuf,
     ) -> Result<Self, Error> {
-        let program = agent_program(options.agent.as_ref());
-        let agent_program = absolute(&program).map_err(on_file(&program))?;
+        let found_path = agent_program(options.agent.as_ref());
+        let agent_path = absolute(&found_path).map_err(on_file(&found_path))?;
         // If there is no such file, report that before creating anything.
-        fs::metadata(&agent_program).map_err(agent_error(&agent_program))?;
+        fs::metadata(&agent_path).map_err(agent_error(&agent_path))?;
 
         // If the results cannot be written, the user should know that before the test.
         check_writable(log_directory, "--dir")?;
@@ -56,12 +56,13 @@ impl Machine {
         machine.test_name = names.join(", ");
         machine.log_folder = displayed_log_path;
         let total_runners = scripts.iter().map(|script| script.runners).sum();
-        machine.shows_all_k6_output = total_runners == 1 && options.limit.find_limit.is_none();
+        let is_search = options.limit.find_limit.is_some();
+        machine.shows_all_k6_output = total_runners == 1 && !is_search;
         machine.result_format = options.stage.output;
         for script in scripts {
             let launcher = Launcher {
                 options,
-                agent_program: &agent_program,
+                agent_program: &agent_path,
                 standard_input: read_standard_input(&script.command, shared_directory.path())?,
                 script,
                 total_runners,
@@ -138,6 +139,7 @@ struct Launcher<'a> {
     script: &'a LocalScript,
     /// The number of runners of all scripts.
     total_runners: usize,
+    /// A copy of the script if k6 reads it from standard input, and otherwise empty.
     standard_input: StandardInput,
     log_directory: &'a OutputFolder,
     /// Contains the runners' status reports, and the messages from `tminus` to the runners.
@@ -146,7 +148,7 @@ struct Launcher<'a> {
 
 impl Launcher<'_> {
     fn start_agent(&self, index: usize) -> Result<Agent, Error> {
-        // A script has a name only if there are several: `checkout-1`, or otherwise `runner-1`.
+        // With several scripts, a runner is named after its script: `checkout-1`. With only one, it is `runner-1`.
         let prefix = self.script.name.as_deref().unwrap_or("runner");
         let runner = RunnerName::new(format!("{prefix}-{}", index + 1));
         let log_name = format!("{runner}.log");
@@ -155,9 +157,10 @@ impl Launcher<'_> {
             .log_directory
             .create_file(&log_name)
             .map_err(on_file(&log))?;
+        // The agent writes to the two temporary files in `streams`, and `output` copies their lines to the log.
         let (output, streams) =
             RunnerOutput::create(log_file, &self.log_directory.path()).map_err(on_file(&log))?;
-        // The agent writes its reason for exiting to this file, as it does in a container.
+        // The agent writes its reason for exiting to this file, as it does to /dev/termination-log in a pod.
         let termination_log = self.shared_directory.join(format!("{runner}.end"));
         let script_or_empty_input = self
             .standard_input
@@ -195,6 +198,7 @@ impl Launcher<'_> {
     /// Newer settings are passed as environment variables, because `--agent` can select an older agent, which would
     /// reject an unknown option.
     fn agent_command(&self, runner: &RunnerName, index: usize) -> Command {
+        // `--store dir:PATH` makes the agent communicate through this directory instead of an API server.
         let mut store = OsString::from("dir:");
         store.push(self.shared_directory);
         let runners = self.script.runners;

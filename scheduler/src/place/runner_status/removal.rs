@@ -9,9 +9,10 @@ use crate::place::job_objects::{disruption, failure_reason, is_suspended};
 /// Why a pod is being removed. `None` if it stays.
 pub fn removal_reason(pod: &Pod, job: &Job) -> Option<String> {
     let is_being_deleted = pod.metadata.deletion_timestamp.is_some();
-    // Check for a disruption first. It gives the more specific reason, and a disrupted pod is often being deleted too.
-    let reason = if let Some(disruption) = disruption(pod) {
-        reason_of_disruption(disruption)
+    // Check first for a disruption, such as an eviction. It gives the more specific reason, and a disrupted pod is
+    // often being deleted too.
+    let reason = if let Some(condition) = disruption(pod) {
+        reason_of_disruption(condition)
     } else if is_being_deleted {
         reason_of_deletion(job)
     } else {
