@@ -12,7 +12,7 @@ use protocol::store::directory;
 use protocol::{AddedThreshold, LatePolicy, LoadPart, Output, Plan, RunnerName, StageName};
 
 /// Starts k6 paused, and resumes it at the start time set by tminus
-// The subcommand `clock` takes none of a runner's options.
+// `args_conflicts_with_subcommands` keeps the subcommand `clock` from accepting a runner's options.
 #[derive(Debug, Parser)]
 #[command(name = "tminus-agent", version, args_conflicts_with_subcommands = true)]
 #[command(max_term_width = 100, after_help = AFTER_HELP)]
@@ -158,7 +158,7 @@ fn parse_store(text: &str) -> Result<StoreOption, &'static str> {
 }
 
 impl RunOptions {
-    /// The directory that the runners of `tminus local` share with it. None in a cluster.
+    /// The directory through which `tminus local` and its runners exchange messages. None in a cluster.
     pub fn directory(&self) -> Option<&Path> {
         match &self.store {
             Some(StoreOption::Directory(path)) => Some(path),
@@ -169,12 +169,13 @@ impl RunOptions {
     /// The directory for a link named `k6` that points to the agent. With this directory on the `PATH`, a command such
     /// as `npm run load` starts the agent instead of k6.
     pub fn folder_for_links(&self) -> PathBuf {
-        let folder = match self.directory() {
+        let parent = match self.directory() {
             Some(path) => path.join(&self.run),
             // Every container has this directory, and any user can write there.
             None => "/dev/shm".into(),
         };
-        folder.join(format!("tminus-bin-{}", &*self.runner))
+        let runner: &str = &self.runner;
+        parent.join(format!("tminus-bin-{runner}"))
     }
 
     /// Whether this runner runs without Kubernetes, as with `tminus local`.
@@ -193,12 +194,14 @@ impl RunOptions {
 
     /// Whether this is the only runner of `tminus local`, so there are no others to start together with.
     pub fn is_only_runner(&self) -> bool {
+        // Check `runners` too, because `runners_here` is also 1 if the number of runners is unknown.
         let is_alone_with_its_script = self.runners == Some(1);
         let is_alone_on_machine = self.runners_here() == 1;
         self.is_local() && is_alone_with_its_script && is_alone_on_machine
     }
 
-    /// Whether the user started `tminus local` on a terminal.
+    /// Whether the user started `tminus local` on a terminal. The agent's own output goes to a file, so `tminus local`
+    /// tells it in an environment variable.
     pub fn is_on_terminal(&self) -> bool {
         self.is_local() && env::var_os("TMINUS_IS_ON_TERMINAL").is_some()
     }
@@ -214,8 +217,8 @@ impl RunOptions {
         index_in_cluster.checked_add(self.first_index)
     }
 
-    /// Applies this runner's `--late` and `--late-tolerance` to the start plan, in which `tminus` sets the start time
-    /// and what late runners do.
+    /// Returns the start plan from `tminus`, with its rules for late runners overridden by this runner's `--late` and
+    /// `--late-tolerance`.
     pub fn own_plan(&self, mut plan: Plan) -> Plan {
         if let Some(late) = self.late {
             plan.late = late;
@@ -291,6 +294,7 @@ impl FromStr for TimeSource {
 
 /// Adds the NTP port to a server's name or address, unless it has a port.
 fn with_port(server: &str) -> String {
+    // Check for a bare IPv6 address first, because its last group could be mistaken for a port.
     if server.parse::<Ipv6Addr>().is_ok() {
         return format!("[{server}]:123");
     }

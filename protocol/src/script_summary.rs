@@ -11,7 +11,7 @@ use serde::{Deserialize, Deserializer, Serialize};
 
 use crate::clean::clean_text;
 
-/// The maximum number of files. All known scripts have fewer than ten.
+/// How many files handleSummary() can return. All known scripts return fewer than ten.
 const MOST_FILES: usize = 1000;
 /// How many bytes of the summary's `stdout` or `stderr` are printed. More would flood a terminal or a pipeline's log.
 const MOST_SHOWN: usize = 200_000;
@@ -21,7 +21,7 @@ const MOST_SHOWN: usize = 200_000;
 pub enum ScriptSummary {
     /// Each file's path and content, as the script returned them. As in k6, `stdout` and `stderr` are printed.
     Files(#[serde(deserialize_with = "read_files")] BTreeMap<String, Content>),
-    /// Why handleSummary() returned nothing.
+    /// handleSummary() failed, or its result could not be read. Contains the reason.
     Failed(String),
 }
 
@@ -54,7 +54,8 @@ impl ScriptSummary {
     }
 }
 
-/// Reads the files, and fails as soon as there are too many. Otherwise, a small document could fill the memory.
+/// Reads the files, and fails as soon as there are too many. Each file takes far more memory than its JSON does, so a
+/// document with countless tiny files could otherwise fill the memory.
 fn read_files<'de, D: Deserializer<'de>>(
     deserializer: D,
 ) -> Result<BTreeMap<String, Content>, D::Error> {
@@ -87,6 +88,7 @@ fn read_files<'de, D: Deserializer<'de>>(
 impl Content {
     /// Cuts off what is too long to be shown.
     fn shorten(&mut self) {
+        // Invalid Base64 counts as empty, and so stays unchanged.
         let bytes = self.bytes().unwrap_or_default();
         if bytes.len() > MOST_SHOWN {
             let text = String::from_utf8_lossy(&bytes[..MOST_SHOWN]);
@@ -94,6 +96,7 @@ impl Content {
         }
     }
 
+    /// The decoded content. Fails on invalid Base64.
     pub fn bytes(&self) -> Result<Cow<'_, [u8]>> {
         Ok(match self {
             Self::Text(text) => text.as_bytes().into(),

@@ -27,13 +27,14 @@ use crate::{Report, RunnerName, StageName, VERSION};
 
 /// How long a runner that knows its start time waits after an error before it reads notices again.
 const READ_AGAIN_AFTER: Duration = Duration::from_secs(2);
-/// The longest text that is written into one Lease. All of a Lease's annotations together can be up to 256 KiB.
+/// In a cluster, runners write their reports and data into the annotations of Lease objects. This is the longest text
+/// for one Lease, in bytes. Kubernetes allows 256 KiB for all of an object's annotations together.
 pub const LEASE_CAPACITY: usize = 240_000;
 /// Large data, such as what setup() returned, is split into parts, each in its own Lease. 60 parts are enough for a
 /// setup() that returns 10,000 login tokens.
 pub(crate) const MOST_PARTS: usize = 60;
 
-/// The script functions whose data a runner can store for others.
+/// Which of the script's functions returned the data that a runner stores for others.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum DataOf {
     /// With `--setup once`, the other runners need what setup() returned.
@@ -70,8 +71,10 @@ pub enum StoreError {
     MayNotWrite(String),
     #[error("{}: {error}", path.display())]
     Directory { path: PathBuf, error: io::Error },
+    /// Contains the version of the tminus that wrote the data.
     #[error("tminus {0} wrote data that {VERSION} cannot read: use the same version everywhere")]
     OtherVersion(String),
+    /// Data from setup() or handleSummary() is too large or damaged. Contains the reason.
     #[error("a runner's data cannot be shared: {0}")]
     Data(String),
     #[error("this run's shared data is corrupt, so start a new run: {0}")]
@@ -79,8 +82,8 @@ pub enum StoreError {
 }
 
 impl StoreError {
-    /// How long to retry a request that fails with this error. `Duration::MAX` means that the API server is unreachable
-    /// or busy, so callers must set their own timeout.
+    /// How long to retry a request that fails with this error. If the API server is unreachable or busy, this is
+    /// `Duration::MAX`, so callers must set their own timeout.
     pub fn worth_retrying_for(&self) -> Duration {
         match self {
             // Retry even a refusal briefly, because a freshly started API server rejects everything until it has loaded
@@ -106,6 +109,7 @@ fn is_refusal(status: u16) -> bool {
     matches!(status, 400..=403 | 422)
 }
 
+/// The place where one run's notices and reports are kept.
 #[derive(Clone)]
 pub enum Store {
     Kubernetes(Box<kubernetes::Store>),
@@ -124,6 +128,7 @@ impl Store {
     ) -> StoreError {
         let reader = NoticeReader { stage, published };
         loop {
+            // These calls keep passing notices to the reader, and return only if they fail.
             let error = match self {
                 Self::Kubernetes(store) => store.follow(&reader).await,
                 Self::Directory(store) => store.follow(&reader).await,
@@ -180,15 +185,16 @@ impl Store {
         data: &[u8],
     ) -> Result<usize, StoreError> {
         let packed = deflate(data).map_err(|error| StoreError::Data(error.to_string()))?;
-        // The packed text is Base64, so cutting it at any byte never splits a character.
+        // The packed text is Base64, so cutting it at any byte never splits a character, and nothing is lost.
         let parts: Vec<_> = packed
             .as_bytes()
             .chunks(LEASE_CAPACITY)
             .map(String::from_utf8_lossy)
             .collect();
         if parts.len() > MOST_PARTS {
-            let size = packed.len() / 1_000_000;
-            let limit = LEASE_CAPACITY * MOST_PARTS / 1_000_000;
+            let bytes_per_megabyte = 1_000_000;
+            let size = packed.len() / bytes_per_megabyte;
+            let limit = LEASE_CAPACITY * MOST_PARTS / bytes_per_megabyte;
             return Err(StoreError::Data(format!(
                 "it takes up {size} MB compressed, but the maximum is {limit} MB"
             )));
@@ -215,9 +221,8 @@ impl Store {
         parts: usize,
     ) -> Result<Vec<u8>, StoreError> {
         let mut packed = String::new();
-        // A damaged document may claim more parts than there can be.
-        let parts = parts.min(MOST_PARTS);
-        for number in 0..parts {
+        // `parts` comes from a report or notice, which may be damaged and claim more parts than there can be.
+        for number in 0..parts.min(MOST_PARTS) {
             let part = match self {
                 Self::Kubernetes(store) => store.read_part(data_of, stage, runner, number).await?,
                 Self::Directory(store) => store.read_part(data_of, stage, runner, number)?,
@@ -283,7 +288,7 @@ impl NoticeReader<'_> {
     }
 }
 
-/// Parses a document. If another version wrote one that this version cannot read, the error says so.
+/// Parses a JSON document, such as a report. If that fails and another version of tminus wrote it, the error says so.
 ///
 /// An error may quote the document, which is untrusted. So its text is made safe to print.
 pub(crate) fn decode<T: DeserializeOwned>(json: &str) -> Result<T, StoreError> {

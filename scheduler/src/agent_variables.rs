@@ -1,5 +1,5 @@
-//! Settings that agents get in environment variables, because agents before 0.4 reject unknown options but ignore
-//! unknown variables.
+//! Settings that `tminus` passes to tminus-agent in environment variables instead of options. An image may contain an
+//! agent older than 0.4, which would reject these options, but ignores unknown variables.
 
 use crate::cli::StageOptions;
 
@@ -9,7 +9,7 @@ pub const THRESHOLD_VARIABLE: &str = "TMINUS_THRESHOLD";
 /// The variable with the name of the runner's script, if a load test has several.
 pub const SCRIPT_VARIABLE: &str = "TMINUS_SCRIPT";
 
-/// The names and values of the variables that pass these options to an agent.
+/// The names and values of the variables that pass an agent its part of the load and the extra thresholds, if any.
 pub fn agent_variables(options: &StageOptions) -> Vec<(&'static str, String)> {
     let mut variables = Vec::new();
     // Each trial of `--find-limit` generates only part of the script's load, such as `3/16`.

@@ -39,10 +39,12 @@ enum IfMissing {
 }
 
 impl OutputFolder {
+    /// A directory from the command line. It becomes the root, so its own path may contain links.
     pub fn named_by_user(path: PathBuf) -> Self {
         Self { root: path, below_root: PathBuf::new() }
     }
 
+    /// The same directory, with a path that does not depend on the working directory.
     pub fn absolute(&self) -> io::Result<Self> {
         Ok(Self { root: absolute(&self.root)?, below_root: self.below_root.clone() })
     }
@@ -103,6 +105,7 @@ impl OutputFolder {
         let name = name.as_ref();
         let mut temporary_name = name.to_owned();
         temporary_name.push(".new");
+        // Write under a temporary name first, because renaming is atomic and writing is not.
         let written = create_file(&folder, &temporary_name)?.write_all(content);
         if let Err(error) = written {
             // The disk may be full, and half a file would only waste space.
@@ -136,13 +139,14 @@ impl OutputFolder {
         for name in &self.below_root {
             path_for_message.push(name);
             if if_missing == IfMissing::Create {
+                // The umask reduces these permissions, as with `mkdir`.
                 match mkdirat(&folder, name, Mode::from_bits_truncate(0o777)) {
                     Ok(()) | Err(Errno::EEXIST) => {}
                     Err(error) => return Err(error.into()),
                 }
             }
             folder = match openat(&folder, name, FOLDER_BUT_NO_LINK, Mode::empty()) {
-                Ok(folder) => folder,
+                Ok(subfolder) => subfolder,
                 // `name` is a file or a link.
                 Err(Errno::ENOTDIR | Errno::ELOOP) => {
                     let path = path_for_message.display();
@@ -166,6 +170,7 @@ fn create_file(folder: &OwnedFd, name: &OsStr) -> io::Result<File> {
     }
     // If a new link has appeared by now, O_EXCL makes `openat` fail instead of following it.
     let flags = OFlag::O_WRONLY | OFlag::O_CREAT | OFlag::O_EXCL | OFlag::O_CLOEXEC;
+    // The umask reduces these permissions, as with `File::create`.
     let file = openat(folder, name, flags, Mode::from_bits_truncate(0o666))?;
     Ok(file.into())
 }
@@ -174,7 +179,8 @@ fn create_file(folder: &OwnedFd, name: &OsStr) -> io::Result<File> {
 fn remove_from(parent: impl AsFd, name: &CStr) -> nix::Result<()> {
     match unlinkat(&parent, name, UnlinkatFlags::NoRemoveDir) {
         Ok(()) | Err(Errno::ENOENT) => return Ok(()),
-        // `name` is probably a directory, so go on to remove it as one. The error for that differs between systems.
+        // `name` is probably a directory, so go on to remove it as one. Accept any error here, because systems differ
+        // in which one they return for a directory.
         Err(_) => {}
     }
     let mut folder = Dir::openat(&parent, name, FOLDER_BUT_NO_LINK, Mode::empty())?;

@@ -18,6 +18,7 @@ const MOST_NAMES: usize = 2000;
 /// What the runners of a warm-up or of the main test have reported so far.
 #[derive(Debug, Default)]
 pub struct ReportedFigures {
+    /// The key metrics from each runner's status reports.
     by_runner: BTreeMap<RunnerName, FiguresOfRunner>,
     pub results: Results,
     names: Names,
@@ -64,13 +65,14 @@ impl ReportedFigures {
                 continue;
             };
             if self.results.contains_key(&runner.name) {
-                // The result is large, and was already read.
+                // Each poll returns the same report again. Do not unpack its large result a second time.
                 continue;
             }
-            let memory_limit = MEMORY_FOR_RESULTS / runners.len();
-            let result = read_result(&runner.name, packed_result, memory_limit, &mut self.names);
-            if let Ok(result) = &result {
-                figures.add_result(result);
+            let memory_per_runner = MEMORY_FOR_RESULTS / runners.len();
+            let result =
+                read_result(&runner.name, packed_result, memory_per_runner, &mut self.names);
+            if let Ok(usable_result) = &result {
+                figures.add_result(usable_result);
             }
             self.results.insert(runner.name.clone(), result);
         }
@@ -81,6 +83,7 @@ impl ReportedFigures {
         self.by_runner.get(runner)
     }
 
+    /// The metrics of each runner that has reported anything.
     pub fn of_all(&self) -> impl Iterator<Item = (&RunnerName, &FiguresOfRunner)> {
         self.by_runner.iter()
     }
@@ -165,8 +168,8 @@ fn read_result(
 }
 
 /// A number in a runner's result. 0 if k6 did not measure it.
-fn count(result: &RunnerResult, metric: &str, field: &str) -> u64 {
-    match result.metrics.get(metric) {
+fn count(result: &RunnerResult, metric_name: &str, field: &str) -> u64 {
+    match result.metrics.get(metric_name) {
         Some(metric) => metric.get(field).unwrap_or_default() as u64,
         None => 0,
     }

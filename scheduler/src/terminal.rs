@@ -15,7 +15,7 @@ use tracing::warn;
 
 use crate::units::counted;
 
-/// Writes a text to standard output unchanged.
+/// Writes a text to standard output unchanged. For text that may quote runners, use [`print_text`].
 pub fn print(text: &str) {
     if let Err(error) = io::stdout().write_all(text.as_bytes()) {
         warn!("standard output cannot be written: {error}");
@@ -29,8 +29,8 @@ pub fn print_text(text: &str) {
 
 /// Writes a line of JSON to standard output.
 pub fn print_json(value: &Value) {
-    // Escape `##`, because a build server may execute what follows it. The JSON stays valid, because `#` can only
-    // appear inside a string.
+    // Escape `##`, because a build server may execute what follows it. `\u0023` is JSON's escape for `#`.
+    // It is valid wherever `#` appears, because that can only be inside a string.
     let json = value.to_string().replace("##", "\\u0023\\u0023");
     print(&format!("{json}\n"));
 }
@@ -46,7 +46,7 @@ pub fn harmless(text: &str) -> String {
     without_commands(&printable(text)).into_owned()
 }
 
-/// Removes all control characters except line breaks.
+/// Removes all control characters except line breaks. This disables escape codes, which begin with such a character.
 pub fn printable(text: &str) -> String {
     text.chars()
         .filter(|char| !char.is_control() || *char == '\n')

@@ -1,4 +1,4 @@
-//! Formats numbers, durations and sizes as k6 does, and counts of things.
+//! Formats numbers, durations and sizes as k6 does. Also formats counts, such as `6 runners`.
 
 /// A second and a minute in milliseconds.
 const SECOND: f64 = 1e3;
@@ -6,6 +6,7 @@ const MINUTE: f64 = 60.0 * SECOND;
 
 /// `8.41ms`, `1.2s` or `2m5s`
 pub fn duration_text(milliseconds: f64) -> String {
+    // The first range that matches applies, so they go from the shortest duration to the longest.
     match milliseconds.abs() {
         0.0 => "0s".to_owned(),
         ..1.0 => format!("{}µs", number_text(1e3 * milliseconds)),
@@ -51,6 +52,7 @@ pub fn number_text(value: f64) -> String {
         _ => 0,
     };
     let text = format!("{value:.decimals$}");
+    // Trim only zeros that are decimals, or `1200` would become `12`.
     if text.contains('.') {
         text.trim_end_matches('0').trim_end_matches('.').to_owned()
     } else {

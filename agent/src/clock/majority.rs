@@ -5,21 +5,24 @@ use super::measurement::ZeroTime;
 /// Takes one range of possible times per server, and finds the range that a majority of them covers. For 1–4, 2–5 and
 /// 8–9, that is 2–4. None if no majority agrees.
 ///
-/// The true time is in that range as long as fewer than half of the servers are wrong. This is Marzullo's algorithm.
-/// NTP's own variant (RFC 5905) is not used, because it can fail to find a majority even if all servers are right.
+/// A [`ZeroTime`] is the range of UTC times at which this machine's raw clock may have been at zero. That moment is
+/// fixed, so answers that arrived at different times can be compared.
+///
+/// The true time is in the common range as long as fewer than half of the servers are wrong. This is Marzullo's
+/// algorithm. NTP's variant (RFC 5905) is not used, because it may miss a majority even if all servers are right.
 pub fn majority(ranges: &[ZeroTime]) -> Option<ZeroTime> {
     // The common range begins and ends where one of the given ranges does, so only these times are checked.
-    let mut agreed = Vec::new();
+    let mut times_with_majority = Vec::new();
     for range in ranges {
         for time in [range.start(), range.end()] {
             let votes = ranges.iter().filter(|other| other.contains(time)).count();
             if votes > ranges.len() / 2 {
-                agreed.push(*time);
+                times_with_majority.push(*time);
             }
         }
     }
-    let earliest = agreed.iter().min()?;
-    let latest = agreed.iter().max()?;
+    let earliest = times_with_majority.iter().min()?;
+    let latest = times_with_majority.iter().max()?;
     Some(*earliest..=*latest)
 }
 

@@ -32,14 +32,15 @@ impl Default for Groups {
 }
 
 impl Groups {
+    /// Adds the group with this path, such as `::shop::pay`, unless it is already known.
     pub fn add_group(&mut self, path: &str) {
         if !self.groups.iter().any(|known| known == path) {
             self.groups.push(path.to_owned());
         }
     }
 
-    /// The position of a check, which is added if it is missing. With the position, the caller can count the check's
-    /// results without looking up its path again.
+    /// Adds a check unless it is already known, and returns its position for [`Self::count_check`]. That saves looking
+    /// up the check's path for each of its results.
     pub fn find_or_add_check(&mut self, group: &str, name: &str) -> usize {
         let path = format!("{group}::{name}");
         if let Some(position) = self.positions_of_checks.get(&path) {
@@ -98,7 +99,7 @@ impl Groups {
 fn find_or_add_group<'a>(root: &'a mut Value, path: &str) -> &'a mut Value {
     let mut group = root;
     let mut path_so_far = String::new();
-    // A path begins with `::`, so the text before its first name is empty.
+    // Skip the empty text before the `::` with which every path begins.
     for name in path.split("::").skip(1) {
         path_so_far += &format!("::{name}");
         let subgroup = &mut group["groups"][name];

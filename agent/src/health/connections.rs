@@ -2,7 +2,7 @@
 
 use protocol::Shortage;
 
-/// The operating system's errors when a program cannot open more connections, as Go words them.
+/// The operating system's errors when a program cannot open more connections, in the wording that k6 uses.
 const ERRORS: [(&str, Shortage); 4] = [
     ("cannot assign requested address", Shortage::Ports),
     // With k6's option `--local-ips`.
@@ -31,6 +31,7 @@ pub struct MissingConnections {
 }
 
 impl MissingConnections {
+    /// Counts one request that failed because of this shortage.
     pub fn count(&mut self, shortage: Shortage) {
         self.requests += 1;
         self.shortage = Some(shortage);
@@ -46,7 +47,7 @@ impl MissingConnections {
         if !explains_half_of_failures {
             return None;
         }
-        // The sentence begins with "reached its limit of open files", or with "ran out of ports".
+        // `shortage` is displayed as "reached its limit of open files", or as "ran out of ports".
         let advice = if shortage == Shortage::OpenFiles {
             "Raise it (ulimit -n)"
         } else {

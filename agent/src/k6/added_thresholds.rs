@@ -6,7 +6,7 @@
 use protocol::AddedThreshold;
 use serde_json::{Value, json};
 
-/// Adds thresholds to a test's options.
+/// Adds thresholds to k6's options, which list them by metric: `{"thresholds": {"checks": ["rate>0.9"]}}`.
 pub fn add_thresholds(options: &mut Value, added: &[AddedThreshold]) {
     for AddedThreshold { metric, expression } in added {
         let thresholds = &mut options["thresholds"];

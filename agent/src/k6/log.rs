@@ -14,14 +14,22 @@ use tokio::io::{AsyncBufReadExt, AsyncRead, AsyncWrite, AsyncWriteExt, BufReader
 
 use crate::clock::ResumedAt;
 
-/// Each line with an error contains one of these. The first is in a text log, the second on a terminal, and the third
-/// in a JSON log. Go writes the last two when k6 crashes.
-const ERROR_MARKS: [&str; 5] =
-    ["level=error", "ERRO[", r#""level":"error""#, "panic: ", "fatal error: "];
+/// Each line with an error contains one of these.
+const ERROR_MARKS: [&str; 5] = [
+    // In a text log.
+    "level=error",
+    // On a terminal.
+    "ERRO[",
+    // In a JSON log.
+    r#""level":"error""#,
+    // Go writes these two when k6 crashes.
+    "panic: ",
+    "fatal error: ",
+];
 /// The first line of each entry in k6's log contains one of these: as text, as JSON, or on a terminal.
 const LOG_MARKS: [&str; 6] = [" level=", r#""level":"#, "DEBU[", "INFO[", "WARN[", "ERRO["];
-/// Each error that ended an iteration contains one of these, as text or as JSON. Errors that the script logs with
-/// `console.error` do not name an executor.
+/// Each error that ended an iteration contains one of these, as text or as JSON. That sets it apart from errors
+/// that the script logs with `console.error`, which do not name an executor.
 const EXCEPTION_MARKS: [&str; 2] = [" executor=", r#""executor":"#];
 /// The fields that can follow a message. On a terminal, k6 does not quote the message, so they mark its end.
 const FIELDS_AFTER_MESSAGE: [&str; 5] =
@@ -50,15 +58,16 @@ pub struct LoggedErrors {
 }
 
 impl LoggedErrors {
+    /// Counts the next line of k6's output if it shows an exception, and keeps it if it may explain a failure.
     fn read_line(&mut self, line: &str) {
         let contains_any = |marks: &[&str]| marks.iter().any(|mark| line.contains(mark));
-        let is_log = contains_any(&LOG_MARKS);
+        let has_log_level = contains_any(&LOG_MARKS);
         let is_abort_on_fail = line.contains(ABORT_ON_FAIL);
         if is_abort_on_fail {
             self.mentions_abort_on_fail = true;
         }
         let is_error = is_abort_on_fail || contains_any(&ERROR_MARKS);
-        let begins_entry = is_log || is_error;
+        let begins_entry = has_log_level || is_error;
         if begins_entry {
             self.may_be_exception = is_error;
         }
@@ -70,7 +79,7 @@ impl LoggedErrors {
         let is_empty = line.trim().is_empty();
         if is_error {
             keep_newest(&mut self.errors, line);
-        } else if !is_log && !is_empty {
+        } else if !has_log_level && !is_empty {
             self.keep_other_line(line);
         }
     }
@@ -78,8 +87,8 @@ impl LoggedErrors {
     /// Keeps a line that does not look like k6's log, for example with `--log-format=raw`.
     fn keep_other_line(&mut self, line: &str) {
         // The lines of a stack trace begin with a tab, and belong to the message before them.
-        let is_continued = line.starts_with('\t');
-        if is_continued && let Some(newest) = self.other_lines.first_mut() {
+        let is_stack_trace_line = line.starts_with('\t');
+        if is_stack_trace_line && let Some(newest) = self.other_lines.first_mut() {
             // `logged_message` collapses the whitespace, and limits the length.
             *newest = logged_message(&format!("{newest} {line}"));
         } else {
@@ -112,8 +121,8 @@ impl StdoutReader {
         }
     }
 
-    /// Copies the output to its end. The output only contains errors if it goes to a terminal, or if the user sends
-    /// k6's log there.
+    /// Copies the output to its end, and returns the errors in it. It contains k6's log only on a terminal, or if the
+    /// user sends the log to standard output.
     pub async fn copy(mut self, stdout: impl AsyncRead + Unpin) -> LoggedErrors {
         copy_lines(stdout, tokio::io::stdout(), |line| self.read_line(line)).await;
         self.logged
@@ -123,6 +132,7 @@ impl StdoutReader {
     fn read_line(&mut self, line: &mut Vec<u8>) {
         // A line that is not UTF-8 counts as empty text, so nothing below matches its content.
         let text = plain_text(str::from_utf8(line).unwrap_or_default());
+        // Check the raw line, because only an escape sequence at its end marks it as progress.
         let is_progress_on_terminal = is_progress(line);
         if !is_progress_on_terminal {
             self.logged.read_line(&text);
@@ -153,7 +163,7 @@ impl StdoutReader {
 /// Whether a line shows the progress of a paused k6 that has no terminal. Each second, it prints `Run … paused`, then a
 /// line such as `default [ 0% ]` for each scenario, and an empty line.
 ///
-/// `last_was_progress`: whether the line before this one shows the progress, too.
+/// `last_was_progress`: whether the previous line showed such progress.
 fn is_progress_while_paused(line: &str, last_was_progress: bool) -> bool {
     let is_beginning = line.starts_with("Run ") && line.ends_with("paused\n");
     let is_scenario = line.contains("% ]");
@@ -209,8 +219,8 @@ pub fn logged_message(line: &str) -> String {
         None => line.to_owned(),
     };
     // Make it one plain line: remove the colours that a script can log, and the line breaks of a stack trace.
-    let text = without_terminal_commands(&text);
-    let words: Vec<&str> = text.split_whitespace().collect();
+    let colourless = without_terminal_commands(&text);
+    let words: Vec<&str> = colourless.split_whitespace().collect();
     words.join(" ").chars().take(LONGEST_ERROR).collect()
 }
 
@@ -241,6 +251,7 @@ fn read_text(line: &str) -> Option<Entry> {
 fn read_text_on_terminal(line: &str) -> Option<Entry> {
     let (_, seconds_and_message) = line.split_once("ERRO[")?;
     let (_seconds, message_and_fields) = seconds_and_message.split_once("] ")?;
+    // The message is not quoted, so it ends where the first known field begins.
     let mut end_of_message = message_and_fields.len();
     for field in FIELDS_AFTER_MESSAGE {
         if let Some(start_of_field) = message_and_fields.find(field) {
@@ -286,7 +297,11 @@ fn unquote(text: &str) -> (String, &str) {
     while let Some(char) = chars.next() {
         match char {
             '"' => break,
-            '\\' => unquoted.extend(read_escaped(&mut chars)),
+            '\\' => {
+                if let Some(decoded) = read_escaped(&mut chars) {
+                    unquoted.push(decoded);
+                }
+            }
             _ => unquoted.push(char),
         }
     }
@@ -306,7 +321,8 @@ fn read_escaped(chars: &mut Chars) -> Option<char> {
         quote_or_backslash => return Some(quote_or_backslash),
     };
     let digits: String = chars.take(hex_digit_count).collect();
-    char::from_u32(u32::from_str_radix(&digits, 16).ok()?)
+    let code_point = u32::from_str_radix(&digits, 16).ok()?;
+    char::from_u32(code_point)
 }
 
 #[cfg(test)]

@@ -30,21 +30,22 @@ use crate::figures::{Figures, SampleTime, Series, Tags};
 /// Each row begins with the metric's name, the time and the value.
 const COLUMNS_BEFORE_TAGS: usize = 3;
 /// The column with the script's tags, such as `page=cart&kind=a`.
-const TAGS_OF_SCRIPT: &str = "extra_tags";
+const CUSTOM_TAGS_COLUMN: &str = "extra_tags";
 /// The column with values that differ from sample to sample, such as the iteration number. Thresholds cannot use it.
-const METADATA: &str = "metadata";
+const METADATA_COLUMN: &str = "metadata";
 
-/// The size of the cache that saves parsing the same tags again. It holds one [`Series`] for each combination of metric
-/// and tags. It needs a maximum, because a script may use a different URL for every request.
+/// A [`Series`] lists the totals that samples with one metric and one set of tags count towards. It is cached, so that
+/// the same tags are not parsed again. The cache needs a maximum, because every request may have a different URL.
 const MOST_CACHED_SERIES: usize = 10_000;
 /// How much to read from the pipe at a time, in bytes. This is also the pipe's capacity.
 const BUFFER_SIZE: usize = 64 << 10;
 /// k6 before 0.44 writes times in seconds since 1970, and later versions in nanoseconds. Today's times are below this
 /// number in seconds, and above it in nanoseconds.
-const LOWEST_NANOSECONDS: i64 = 100_000_000_000;
+const LOWEST_TIMESTAMP_IN_NANOSECONDS: i64 = 100_000_000_000;
 
 /// The samples of one k6 process.
 pub struct Samples {
+    /// The totals of all samples so far. The reader thread adds to them.
     figures: Arc<Mutex<Figures>>,
     pipe: PathBuf,
     /// A write end that the agent holds until k6 has opened its own. A pipe without any writer reads as end of file.
@@ -54,12 +55,12 @@ pub struct Samples {
 }
 
 impl Samples {
-    /// Creates a pipe for k6, and begins to read from it. `pipe`: its path.
+    /// Creates a named pipe for k6 at the path `pipe`, and starts a thread that adds its samples to `figures`.
     pub fn receive(pipe: PathBuf, figures: Figures) -> io::Result<Self> {
         // An earlier process of this runner may have left one behind.
         let _ = fs::remove_file(&pipe);
         mkfifo(&pipe, Mode::S_IRUSR | Mode::S_IWUSR)?;
-        // The new pipe belongs to the agent's user.
+        // The agent has just created the pipe, so the pipe's owner shows which user the agent runs as.
         let agent_is_root = fs::metadata(&pipe)?.uid() == 0;
         if agent_is_root {
             // Let any user write to it, because a command such as `sudo -u load k6 run` starts k6 as another user.
@@ -89,9 +90,10 @@ impl Samples {
 
     /// The value of k6's `--out` flag that makes k6 write its samples to the pipe.
     ///
-    /// `k6_version`: such as `2.2.0`. If it is unknown, it is empty, and treated as a new one.
+    /// `k6_version`: such as `2.2.0`. An empty one is unknown, and counts as a recent version.
     pub fn value_of_out_flag(&self, k6_version: &str) -> String {
         let mut pipe = self.pipe.display().to_string();
+        // `write_end` is still open here, because k6 has not started yet.
         if let Some(write_end) = &*self.write_end.borrow()
             && pipe.contains(',')
         {
@@ -166,13 +168,14 @@ fn read_all(pipe: impl Read, figures: &Mutex<Figures>) -> io::Result<()> {
         metric_and_tags.push(b',');
         metric_and_tags.extend_from_slice(row.tags);
 
-        let mut figures = lock(figures);
+        let mut totals = lock(figures);
         if let Some(series) = series_cache.get(&metric_and_tags) {
-            figures.add(series, row.time, row.value);
+            totals.add(series, row.time, row.value);
             continue;
         }
-        let series = figures.series(text(row.metric), &columns.tags(row.tags));
-        figures.add(&series, row.time, row.value);
+        let tags = columns.tags(row.tags);
+        let series = totals.series(text(row.metric), &tags);
+        totals.add(&series, row.time, row.value);
         if series_cache.len() == MOST_CACHED_SERIES {
             series_cache.clear();
         }
@@ -222,18 +225,19 @@ impl Columns {
     fn new(header: &[u8]) -> Self {
         let names = text(header).split(',').map(str::to_owned);
         let mut tags: Vec<String> = names.skip(COLUMNS_BEFORE_TAGS).collect();
-        let has_metadata = tags.last().is_some_and(|name| name == METADATA);
+        let has_metadata = tags.last().is_some_and(|name| name == METADATA_COLUMN);
         if has_metadata {
             tags.pop();
         }
         Self { tags, has_metadata }
     }
 
-    /// None if the row is damaged.
+    /// Splits a row into its metric, time, value and unparsed tags. None if the row is damaged.
     fn split<'a>(&self, line: &'a [u8]) -> Option<Row<'a>> {
         let mut columns = line.splitn(COLUMNS_BEFORE_TAGS + 1, |byte| *byte == b',');
         let metric = columns.next()?;
-        let time = sample_time(text(columns.next()?).parse().ok()?);
+        let timestamp: i64 = text(columns.next()?).parse().ok()?;
+        let time = sample_time(timestamp);
         let value = text(columns.next()?).parse().ok()?;
         let mut tags = columns.next()?;
         if self.has_metadata {
@@ -257,7 +261,7 @@ impl Columns {
 
 /// Converts k6's timestamp, which is in either seconds or nanoseconds since 1970.
 fn sample_time(timestamp: i64) -> SampleTime {
-    let is_precise = timestamp >= LOWEST_NANOSECONDS;
+    let is_precise = timestamp >= LOWEST_TIMESTAMP_IN_NANOSECONDS;
     let nanoseconds_since_1970 = if is_precise {
         timestamp
     } else {
@@ -278,12 +282,14 @@ struct RowTags<'a> {
 }
 
 impl Tags for RowTags<'_> {
+    /// The value in the column with this name. Empty if there is no such column.
     fn get(&self, name: &str) -> &str {
-        let column = self.columns.iter().position(|column| column == name);
-        let value = column.and_then(|column| self.values.get(column));
+        let position = self.columns.iter().position(|column| column == name);
+        let value = position.and_then(|index| self.values.get(index));
         text(value.unwrap_or_default())
     }
 
+    /// Whether the sample has a tag with this value, either in a column of its own or among the script's tags.
     fn has(&self, name: &str, value: &str) -> bool {
         let has_column = self.columns.iter().any(|column| column == name);
         if has_column {
@@ -291,7 +297,7 @@ impl Tags for RowTags<'_> {
         }
         // The script's tags share one column, as in `page=cart&kind=a`. Search it instead of splitting it, because a
         // value may contain `&` too. The added `&` at both ends lets the first and the last tag match like any other.
-        let tags_of_script = format!("&{}&", self.get(TAGS_OF_SCRIPT));
+        let tags_of_script = format!("&{}&", self.get(CUSTOM_TAGS_COLUMN));
         if value.is_empty() {
             // A threshold on `orders{kind:}` applies to the samples without this tag.
             return !tags_of_script.contains(&format!("&{name}="));

@@ -29,6 +29,7 @@ impl Runner<'_> {
     /// Whether this runner should call handleSummary() for the whole test: the scheduler chose it, and the script has
     /// such a function. Call this after k6 exits.
     pub(super) fn is_chosen_for_summary(&self) -> bool {
+        // `notices` holds the scheduler's messages. The plan is the one with the start time and the runners' tasks.
         let is_chosen = match &self.notices.borrow().plan {
             Some(plan) => {
                 let runner = &self.options.runner;
@@ -65,6 +66,7 @@ impl Runner<'_> {
 
     /// Waits for the scheduler to publish the merged metrics, which are compressed. None if they do not arrive in time.
     async fn wait_for_merged_metrics(&self) -> Option<String> {
+        // First wait for the other runners to finish. The scheduler cannot merge their metrics before that.
         let run_ended = self.wait_until(|notices| {
             let has_metrics = self.merged_metrics(notices).is_some();
             notices.is_over || notices.abort.is_some() || has_metrics
@@ -72,6 +74,7 @@ impl Runner<'_> {
         let time_for_others = self.longest_time_left() + OTHERS_FINISH_TIMEOUT;
         timeout(time_for_others, run_ended).await.ok()?;
 
+        // Then give the scheduler time to merge the metrics. This returns at once if they have already arrived.
         let metrics = self.wait_for_notice(|notices| self.merged_metrics(notices));
         timeout(METRICS_TIMEOUT, metrics).await.ok()
     }
@@ -85,10 +88,13 @@ impl Runner<'_> {
         }
     }
 
+    /// Starts k6 again, only to call the script's handleSummary() with these metrics.
     async fn call_handle_summary(&self, compressed_metrics: &str) -> Result<ScriptSummary> {
-        let metrics_json = String::from_utf8(inflate(compressed_metrics, MAX_METRICS_BYTES)?)?;
+        let metrics_bytes = inflate(compressed_metrics, MAX_METRICS_BYTES)?;
+        let metrics_json = String::from_utf8(metrics_bytes)?;
+        // What setup() returned, as JSON.
         let setup_data = String::from_utf8(self.setup_data.borrow().clone())?;
-        let whole_test = WholeTest {
+        let input = WholeTest {
             figures_of_all: &metrics_json,
             // The script's groups and checks, in the order in which it reached them.
             paths_in_order: self.samples.figures().groups.paths_in_order(),
@@ -106,10 +112,11 @@ impl Runner<'_> {
         let Some(archive) = &self.test.script.archive else {
             bail!("there was not enough disk space for the test's archive");
         };
+        // This adds the variables as `--env` flags if the user has hidden the environment from the script.
         let k6 = with_variables(&self.test.command, &variables);
-        let folder = self.test.folder();
+        let scratch_folder = self.test.folder();
         let time_limit = self.longest_summary();
-        whole_test::summarize(whole_test, &k6, archive, variables, folder, time_limit).await
+        whole_test::summarize(input, &k6, archive, variables, scratch_folder, time_limit).await
     }
 
     async fn publish_summary(&self, summary: &ScriptSummary) -> Result<()> {
@@ -120,8 +127,10 @@ impl Runner<'_> {
             .write_data(DataOf::Summary, &options.stage, &options.runner, &json)
             .await?;
         // The summary is stored in parts. Repeat the last status report with their number, so the scheduler reads them.
-        let add_parts = |report: &mut Report| report.summary_parts = Some(parts);
-        self.reporter.publish_end(add_parts, REPORT_TIMEOUT).await;
+        let add_part_count = |report: &mut Report| report.summary_parts = Some(parts);
+        self.reporter
+            .publish_end(add_part_count, REPORT_TIMEOUT)
+            .await;
         Ok(())
     }
 }

@@ -1,6 +1,6 @@
 //! Build servers execute some lines in a program's output: GitHub executes `::error::TEXT` at the beginning of a line,
-//! and others `##vso[task.setvariable …]`, `##teamcity[…]` or `##[error]` anywhere. Names from runners must not contain
-//! such commands.
+//! and others `##vso[task.setvariable …]`, `##teamcity[…]` or `##[error]` anywhere. This module disables such commands,
+//! because `tminus` prints text that a script controls, such as the names of checks.
 
 use std::borrow::Cow;
 
@@ -11,7 +11,8 @@ pub fn without_commands(text: &str) -> Cow<'_, str> {
     }
     let mut harmless = String::new();
     for line in text.split_inclusive('\n') {
-        harmless += &with_hashes_split(&with_leading_colons_split(line));
+        let line_with_colons_split = with_leading_colons_split(line);
+        harmless += &with_hashes_split(&line_with_colons_split);
     }
     Cow::Owned(harmless)
 }

@@ -14,8 +14,8 @@ use crate::{Interval, LiveFigures, Timeline};
 
 /// The maximum size of a result in JSON, before it is compressed. Most are about 20 kB. Without a maximum, a small text
 /// in an annotation could fill the memory of `tminus` when it is unpacked.
-const MOST_BYTES: u64 = 1 << 20;
-/// How many checks keep their names in a result that would be too large.
+const MOST_JSON_BYTES: u64 = 1 << 20;
+/// If a result is too large, only this many checks keep their names. The others are merged into one.
 const MOST_CHECKS: usize = 200;
 /// A timeline with at most this many intervals is not made any coarser, even if the result is too large.
 const FEW_INTERVALS: usize = 60;
@@ -23,7 +23,7 @@ const FEW_INTERVALS: usize = 60;
 impl RunnerResult {
     /// Turns the result into a text for an annotation. Omits details if the result is too large for that.
     pub fn pack(mut self) -> anyhow::Result<String> {
-        // tminus 0.2 cannot read the timeline in `live`, and expects the request counts in a field of their own.
+        // `live` holds the metrics over time. tminus 0.2 cannot read it, and expects the request counts in `requests`.
         if let Some(live) = &self.live {
             self.requests = RequestCounts::from(&live.timeline);
         }
@@ -33,7 +33,7 @@ impl RunnerResult {
             let json = serde_json::to_vec(&self)?;
             let packed = deflate(&json)?;
             let is_small_enough =
-                packed.len() <= LEASE_CAPACITY && (json.len() as u64) < MOST_BYTES;
+                packed.len() <= LEASE_CAPACITY && (json.len() as u64) < MOST_JSON_BYTES;
             if is_small_enough {
                 return Ok(packed);
             }
@@ -61,7 +61,7 @@ impl RunnerResult {
         true
     }
 
-    /// Omits what is least important, and notes that in `left_out`.
+    /// Omits what is least important, and describes the omissions to the user in `left_out`.
     pub(super) fn leave_out_details(&mut self) {
         let mut left_out = vec!["most percentiles".to_owned()];
         for metric in self.metrics.values_mut() {
@@ -81,6 +81,7 @@ impl RunnerResult {
             }
         }
 
+        // Keep the checks that failed most often, and merge the rest into one.
         let unnamed_checks = keep_worst_checks(&mut self.root_group, MOST_CHECKS);
         if unnamed_checks > 0 {
             left_out.push(format!("the names of {unnamed_checks} checks"));
@@ -91,7 +92,8 @@ impl RunnerResult {
 
     /// Reads the output of [`pack`](Self::pack), perhaps from an older version.
     pub fn unpack(packed: &str) -> anyhow::Result<Self> {
-        let mut result: Self = serde_json::from_slice(&inflate(packed, MOST_BYTES)?)?;
+        let json = inflate(packed, MOST_JSON_BYTES)?;
+        let mut result: Self = serde_json::from_slice(&json)?;
         // A result from version 0.2 has no `live`, so build a timeline from its request counts.
         let requests = mem::take(&mut result.requests);
         if result.live.is_none() && !requests.counts.is_empty() {
@@ -104,6 +106,7 @@ impl RunnerResult {
             None => true,
         };
         ensure!(are_metrics_sound && is_timeline_sound, "it was not written by this version");
+        // Runners are not trusted, so make the texts safe to show and the numbers safe to calculate with.
         result.clean();
         Ok(result)
     }
@@ -112,6 +115,7 @@ impl RunnerResult {
 impl Metric {
     /// Omits all percentiles except the [`COARSE_PERCENTILES`].
     fn leave_out_percentiles(&mut self) {
+        // A distribution lists the minimum, the value at each percentile, and the maximum.
         let [min, percentile_values @ .., max] = &self.distribution[..] else {
             // Only a Trend has a distribution.
             return;

@@ -8,10 +8,10 @@ use super::Metric;
 /// The Trend statistics that k6 shows by default.
 pub const USUAL_STATS: &str = "avg,min,med,max,p(90),p(95)";
 
-/// The percentiles that are kept in a result that would be too large with all of them.
+/// If a runner's result is too large with all [`percentiles`], it keeps only these.
 pub(super) const COARSE_PERCENTILES: [f64; 8] = [10.0, 25.0, 50.0, 75.0, 90.0, 95.0, 99.0, 99.9];
 
-/// The percentiles that k6's REST API returns. Versions up to 0.4 fall back to that API for some Trends.
+/// The percentiles that k6's REST API returns. Agents up to 0.4 fall back to that API for some Trends.
 const API_PERCENTILES: [f64; 3] = [50.0, 90.0, 95.0];
 
 /// The percentiles that a runner reports: 0.5, 1, 1.5, … up to 99.99. The steps get smaller towards the top, because
@@ -26,11 +26,11 @@ pub fn percentiles() -> impl Iterator<Item = f64> {
         .chain(up_to_99)
         .chain(up_to_99_9)
         .chain(up_to_99_99);
-    hundredths.map(|percentile| f64::from(percentile) / 100.0)
+    hundredths.map(|count| f64::from(count) / 100.0)
 }
 
-/// Returns which quantile each value in a Trend's `distribution` is: 0 for the minimum, 0.5 for the median, and 1 for
-/// the maximum.
+/// A Trend's `distribution` is a sorted list: its minimum, its percentiles and its maximum. This returns the quantile
+/// of each of these values: 0 for the minimum, 0.5 for the median, and 1 for the maximum.
 ///
 /// A runner reports one of three fixed lists, each of a different length. So the number of values shows which list it
 /// is. For any other number, this returns no quantiles.
@@ -83,7 +83,8 @@ impl Metric {
         let mut previous = min;
         for percent in percentiles() {
             // Rounding may move a value below the previous one or above the maximum, but the list must stay sorted.
-            let value = rounded(percentile(percent)).max(previous).min(max);
+            let rounded_value = rounded(percentile(percent));
+            let value = rounded_value.max(previous).min(max);
             distribution.push(value);
             previous = value;
         }

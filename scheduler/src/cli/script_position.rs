@@ -16,7 +16,8 @@ pub fn with_script_before_baseline(arguments: impl Iterator<Item = OsString>) ->
     arguments
 }
 
-/// The hint to show if a subcommand gets an unknown option. For `local` and `run`, that is usually a k6 flag.
+/// The hint to show if the subcommand `command` gets an unknown option. Only `local` and `run` have one, because their
+/// unknown options are usually k6 flags.
 pub fn hint_for_flags_of_k6(command: &OsString) -> Option<&'static str> {
     let takes_k6_flags = command == "local" || command == "run";
     takes_k6_flags
@@ -32,7 +33,7 @@ struct Positions {
 /// Finds `--baseline`, and a script among the words that clap would treat as its files.
 fn find_script_after_baseline(arguments: &[OsString]) -> Option<Positions> {
     let baseline = arguments.iter().position(|word| word == "--baseline")?;
-    // The words after `--` are for k6.
+    // Ignore a `--baseline` that comes after `--`, because those words are for k6.
     let is_for_k6 = arguments[..baseline].iter().any(|word| word == "--");
     if is_for_k6 {
         return None;

@@ -60,7 +60,7 @@ struct Trials<RunTest> {
 ///
 /// `run_test`: runs the whole test once, as without `--find-limit`. Its arguments are
 /// - the options of this trial,
-/// - a supervisor: hooks that the run calls, so that the search can reject its runners or stop it early,
+/// - a supervisor: hooks through which the search can reject the run's runners or stop the run early,
 /// - the name of a directory for this trial's logs and results.
 pub async fn find_limit(
     options: SearchOptions,
@@ -71,7 +71,7 @@ pub async fn find_limit(
         // too, and reports why.
         let _error = output::remove_old(directory);
     }
-    // The first trial fills in the name, the runners and the unit.
+    // The name, the number of runners and the unit are placeholders until the first trial has run.
     let search = Search {
         test_name: String::new(),
         runners: 0,
@@ -108,8 +108,9 @@ where
                 Step::Try(part) | Step::TryAgain(part) => part,
                 Step::Stop => return Ok(Ending::Complete),
             };
-            if self.search.trials.len() >= self.options.limit.trials as usize {
-                return Ok(Ending::NoTrialsLeft(self.options.limit.trials));
+            let max_trials = self.options.limit.trials;
+            if self.search.trials.len() >= max_trials as usize {
+                return Ok(Ending::NoTrialsLeft(max_trials));
             }
             // A load that failed is tried again, in case the failure was a fluke. First let the target recover from the
             // overload, which could otherwise fail the second trial too.
@@ -122,7 +123,7 @@ where
             if !self.has_time_for_trial() {
                 return Ok(Ending::NoTimeLeft);
             }
-            if let Some(ending) = self.run_one(part).await? {
+            if let Some(ending) = self.run_and_record_trial(part).await? {
                 return Ok(ending);
             }
         }
@@ -133,15 +134,15 @@ where
         self.began.elapsed() + self.longest_trial <= self.options.limit.search_time
     }
 
-    /// Runs a trial with this part of the load, and adds it to the search. Returns why the search ends, if the trial
-    /// has no result.
-    async fn run_one(&mut self, part: LoadPart) -> Result<Option<Ending>, Error> {
+    /// Runs a trial with this part of the load, and adds it to the search. Returns `None` if the search can continue,
+    /// or the reason to end it if the trial has no result.
+    async fn run_and_record_trial(&mut self, part: LoadPart) -> Result<Option<Ending>, Error> {
         let number = self.search.trials.len() + 1;
         let began = Instant::now();
         // The run gets this as its supervisor, and records in it what the runners report about the script.
         let trial = Rc::new(TrialRun::new(part));
         let name = format!("trial-{number:02}");
-        let end = match self.run_trial(&trial, &name).await {
+        let end = match self.run_test_once(&trial, &name).await {
             Ok(end) => end,
             // If the first trial cannot run, the search has nothing to show but the error.
             Err(error) if self.search.trials.is_empty() => return Err(error),
@@ -165,7 +166,7 @@ where
             directory: folder.map(|folder| folder.path()),
             summary: output::json::render(summary),
         });
-        // The load is measured per second if the script sets an arrival rate, and otherwise in users.
+        // The unit of the load is a rate per second if the script sets an arrival rate, and otherwise VUs.
         self.search.unit = LoadUnit::of(trial.has_arrival_rate.get(), &self.search.trials);
         // Evaluate the earlier trials again too, because this one may show what share of failures is normal.
         judge_all(&mut self.search.trials);
@@ -194,7 +195,7 @@ where
             }
             let trial = Rc::new(TrialRun::until_recovered(part, goal));
             let name = format!("trial-{failed_trial:02}-recovery-{attempt}");
-            let end = match self.run_trial(&trial, &name).await {
+            let end = match self.run_test_once(&trial, &name).await {
                 Ok(end) => end,
                 Err(error) => return Err(self.ending_of_error(&error)),
             };
@@ -216,10 +217,10 @@ where
         Err(Ending::NotRecovered)
     }
 
-    /// Runs the test as a trial, and writes the HTML reports of its stages.
-    async fn run_trial(&mut self, trial: &Rc<TrialRun>, name: &str) -> Result<RunEnd, Error> {
+    /// Runs the test for a trial or a recovery check, and writes an HTML report for each warm-up and the main test.
+    async fn run_test_once(&mut self, trial: &Rc<TrialRun>, name: &str) -> Result<RunEnd, Error> {
         let mut options = self.options.stage.clone();
-        // These options are for the result of the whole search.
+        // Turn off the options that apply to the result of the whole search, not to a single trial.
         options.baselines.clear();
         options.baseline_fail = None;
         options.min_load = None;
@@ -228,10 +229,11 @@ where
             *results = results.join(name);
         }
         options.part_of_load = Some(trial.part);
-        let ended = (self.run_test)(options, trial.clone(), name).await;
+        let supervisor = trial.clone();
+        let end_or_error = (self.run_test)(options, supervisor, name).await;
         // `--at` sets only the first trial's start time.
         self.options.stage.at = None;
-        let end = ended?;
+        let end = end_or_error?;
         for summary in &end.results {
             // The search's report needs the name and the number of runners, even if this trial failed.
             self.search.test_name.clone_from(&summary.test_name);
@@ -269,6 +271,7 @@ where
         if self.was_interrupted() {
             return Err(Ending::Interrupted);
         }
+        // There is one result per stage, and the main test comes after any warm-ups.
         let Some(main_test) = end.results.last() else {
             let why = format!("exit code {}", end.reason.exit_code());
             return Err(ending_of_failure(end.reason, why));
@@ -297,6 +300,7 @@ where
         // A search has no single load, so earlier searches are not filtered by load.
         let load = LoadToCompare::default();
         let baselines = history.baselines(options, &self.search.test_name, stage, &load);
+        // Compare before writing the files and the history, because both contain the difference.
         self.search.difference = self.compare(&baselines, options.baseline_fail);
         self.write_files();
         // The name is unknown if the search was stopped before its first trial had runners.
@@ -322,9 +326,11 @@ where
     }
 
     /// Compares the maximum load with that of earlier searches. `None` if it was not found, or if there are none.
+    ///
+    /// `allowed_change`: the share by which the load can drop before the search fails. `None` allows any drop.
     fn compare(&self, baselines: &[Baseline], allowed_change: Option<f64>) -> Option<Difference> {
-        let limit = self.search.limit()?;
-        compare_limit(limit, self.search.unit.name(), baselines, allowed_change)
+        let max_load = self.search.limit()?;
+        compare_limit(max_load, self.search.unit.name(), baselines, allowed_change)
     }
 
     /// Writes the HTML report and the other files with the results so far.

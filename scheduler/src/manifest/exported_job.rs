@@ -9,10 +9,11 @@ use super::token::TOKEN_VOLUME;
 use crate::error::{Error, check};
 use crate::place::job_objects::{AGENT_MOUNT, UNPACKING};
 
-/// The volumes that `run` adds if it ships the agent.
+/// The volumes that `tminus run` adds to bring tminus-agent into pods whose image does not contain it.
 const AGENT_VOLUMES: [&str; 2] = ["tminus", "tminus-parts"];
-/// Environment variables that must not carry over to the next run. With `TMINUS_RUN`, the image would seem to contain
-/// the agent. With `TMINUS_LOAD`, from a `--find-limit` trial, the runners would generate only part of the load.
+/// Environment variables that must not carry over to the next run:
+/// - `TMINUS_RUN` marks a container that already starts the agent, so the next run would not add one.
+/// - `TMINUS_LOAD`, from a `--find-limit` trial, would make the runners generate only part of the load.
 const STALE_VARIABLES: [&str; 2] = ["TMINUS_RUN", "TMINUS_LOAD"];
 
 /// Removes the agent and the token volume that `run` added.
@@ -23,20 +24,21 @@ pub fn undo_changes_of_run(job: &mut Value) -> Result<(), Error> {
         // The code that reads the Job next reports what is wrong with it.
         return Ok(());
     };
-    let removed_count = remove_items(pod, "initContainers", |init| init["name"] == UNPACKING);
+    let unpacks_agent = |container: &Value| container["name"] == UNPACKING;
+    let removed_count = remove_items(pod, "initContainers", unpacks_agent);
     // If no init container unpacked the agent, it is part of the image, and stays.
-    let shipped_agent = removed_count > 0;
+    let was_agent_added = removed_count > 0;
     // This works for both volumes and mounts, because a mount has its volume's name.
-    let is_added = |volume_or_mount: &Value| {
+    let is_added_by_run = |volume_or_mount: &Value| {
         let name = &volume_or_mount["name"];
         let is_for_agent = AGENT_VOLUMES.iter().any(|volume| name == volume);
-        name == TOKEN_VOLUME || (shipped_agent && is_for_agent)
+        name == TOKEN_VOLUME || (was_agent_added && is_for_agent)
     };
-    remove_items(pod, "volumes", is_added);
+    remove_items(pod, "volumes", is_added_by_run);
     for list in ["initContainers", "containers"] {
         for container in items_mut(pod, list) {
-            remove_items(container, "volumeMounts", is_added);
-            if shipped_agent {
+            remove_items(container, "volumeMounts", is_added_by_run);
+            if was_agent_added {
                 remove_agent(container)?;
             }
         }
@@ -44,7 +46,7 @@ pub fn undo_changes_of_run(job: &mut Value) -> Result<(), Error> {
     Ok(())
 }
 
-/// Makes a container start k6 itself again.
+/// Makes a container start k6 directly again, without the agent. Fails if it needs files that `run` had uploaded.
 fn remove_agent(container: &mut Value) -> Result<(), Error> {
     for word in items(&container["args"]) {
         let names_shipped_file = word.as_str().unwrap_or_default().contains(FILES_FOLDER);
@@ -54,10 +56,10 @@ fn remove_agent(container: &mut Value) -> Result<(), Error> {
              manifest that contains them with `tminus run SCRIPT --dry-run`",
         )?;
     }
-    remove_items(container, "env", |variable| {
-        STALE_VARIABLES.iter().any(|name| variable["name"] == *name)
-    });
-    // `run` changed `/opt/k6 run` to `AGENT -- /opt/k6 run`. Remove these two words: the agent's path and `--`.
+    for name in STALE_VARIABLES {
+        remove_items(container, "env", |variable| variable["name"] == name);
+    }
+    // `run` changed `/opt/k6 run` to `AGENT_MOUNT -- /opt/k6 run`. Remove two words: the agent's path and `--`.
     for field in ["command", "args"] {
         if let Some(words) = container.get_mut(field).and_then(Value::as_array_mut)
             && let Some(position) = words.iter().position(|word| word == AGENT_MOUNT)

@@ -1,8 +1,8 @@
 //! The secrets with which the pods pull private images.
 //!
 //! Kubernetes gives each pod its service account's secrets. If a manifest names no account, `kubectl apply` uses the
-//! account `default`, and so its secrets. But `run` uses the account `tminus-agent`, because runners need its
-//! permissions. So `run` has to add the secrets of `default`.
+//! account `default`, and so its secrets. But `tminus run` uses the account `tminus-agent`, because runners need its
+//! permissions. So it has to add the secrets of `default`.
 
 use k8s_openapi::api::core::v1::{LocalObjectReference, ServiceAccount};
 use kube::{Api, Client};
@@ -42,7 +42,7 @@ pub async fn pull_secrets_of(
     account: &str,
 ) -> Vec<LocalObjectReference> {
     match retry_while_busy(|| accounts.get_opt(account)).await {
-        Ok(Some(account)) => account.image_pull_secrets.unwrap_or_default(),
+        Ok(Some(found)) => found.image_pull_secrets.unwrap_or_default(),
         Ok(None) | Err(_) => Vec::new(),
     }
 }

@@ -6,11 +6,12 @@ use super::lists::{append, items};
 
 /// Where Kubernetes itself puts the token, and where programs look for it.
 const TOKEN_FOLDER: &str = "/var/run/secrets/kubernetes.io/serviceaccount";
+/// The name of the volume that `mount_token` adds to the pod.
 pub const TOKEN_VOLUME: &str = "tminus-token";
 
 /// Mounts the token into these containers. Others, such as sidecars, get one only if the manifest requests it.
 ///
-/// - `pod`: the pod's spec, with the service account that the manifest names, if any.
+/// - `pod`: the pod's spec, before `tminus run` sets its own service account in it.
 /// - `containers`: JSON pointers to the containers in `pod`.
 pub fn mount_token(pod: &mut Value, containers: &[String]) {
     for pointer in containers {
@@ -39,9 +40,11 @@ pub fn mount_token(pod: &mut Value, containers: &[String]) {
     );
 
     // Stop Kubernetes from mounting the token into all other containers too. But keep that default if the manifest
-    // names its own service account, because those containers may need its token.
+    // names its own service account, because those containers may need its token. `serviceAccount` is the deprecated
+    // name of `serviceAccountName`.
     let names_account = !pod["serviceAccountName"].is_null() || !pod["serviceAccount"].is_null();
-    if !names_account && pod["automountServiceAccountToken"].is_null() {
+    let sets_automount = !pod["automountServiceAccountToken"].is_null();
+    if !names_account && !sets_automount {
         pod["automountServiceAccountToken"] = json!(false);
     }
 }

@@ -1,5 +1,5 @@
-//! Uploads the [`Package`], the archive with tminus-agent and the script's files, as one ConfigMap per part. Deletes
-//! these ConfigMaps at the end of the run.
+//! Uploads the [`Package`], the archive with tminus-agent and the script's files, in ConfigMaps. It is split into
+//! parts, because a ConfigMap holds at most 1 MiB. These ConfigMaps are deleted at the end of the run.
 
 use std::collections::BTreeMap;
 
@@ -52,6 +52,7 @@ impl Package {
                 let _ = retry_while_busy(|| maps.delete(&name, &options)).await;
             }
         };
+        // Give up if the API server is unreachable, so that this program can exit.
         let _ = timeout(DELETED_WITHIN, delete_all).await;
     }
 }

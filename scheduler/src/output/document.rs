@@ -10,10 +10,10 @@ use super::marks::{FAILED, PASSED, UNDECIDED};
 pub struct Document {
     /// The name of the test.
     pub name: String,
-    /// The verdict on the run, or the answer of the search.
+    /// A sentence that says whether the run passed, or which maximum load the search found.
     pub verdict: String,
     pub mood: Mood,
-    /// Problems come first, then notes, and then lines without a mark.
+    /// Remarks on the result. Problems come first, then notes, and then lines without a symbol such as ✗.
     pub lines: Vec<Line>,
     /// What `--observe` saw of the system under test: a line for each notable workload.
     pub target: Vec<String>,
@@ -46,7 +46,7 @@ pub enum Part {
     /// Key numbers, such as the request rate.
     Figures(Vec<Figure>),
     Table(Table),
-    /// For the HTML report only.
+    /// Charts as ready-made HTML, which only the HTML report shows.
     Charts(Markup),
 }
 
@@ -79,7 +79,7 @@ impl Mood {
 }
 
 impl Table {
-    /// A table for the HTML report only.
+    /// Creates a table that only the HTML report shows, unless [`Self::with_rows_in_log`] is called.
     pub fn new(title: &str, columns: &[&'static str], rows: Vec<Row>) -> Self {
         Self {
             title: title.to_owned(),

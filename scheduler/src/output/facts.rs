@@ -1,4 +1,4 @@
-//! Lists the circumstances of a test for people: the hosts, the version of k6, the commit, and so on.
+//! Lists the circumstances of a test for its reports: the hosts, the version of k6, the commit, and so on.
 
 use std::collections::BTreeSet;
 
@@ -43,11 +43,11 @@ fn add_if_known(facts: &mut Vec<Fact>, name: &'static str, text: String) {
 }
 
 fn joined(texts: &BTreeSet<String>) -> String {
-    let texts: Vec<&str> = texts.iter().map(String::as_str).collect();
-    texts.join(", ")
+    let list: Vec<&str> = texts.iter().map(String::as_str).collect();
+    list.join(", ")
 }
 
-/// Each runner's limits, such as `0.5 CPUs, 512 MB`.
+/// Each runner's CPU and memory limits, such as `0.5 CPUs, 512 MB`.
 fn limits(tested: &Tested) -> String {
     let mut limits = Vec::new();
     if let Some(millicores) = tested.cpu_limit {

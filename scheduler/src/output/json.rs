@@ -11,7 +11,8 @@ use crate::result::{Group, MergedResult, Summary, TREND_STATISTICS, Threshold};
 
 pub fn render(summary: &Summary) -> Value {
     // If there are several scripts, their own thresholds are listed under `tminus.scripts` instead.
-    let thresholds_of_all_runners = summary.thresholds_of(None);
+    let no_script = None;
+    let thresholds_of_all_runners = summary.thresholds_of(no_script);
     json!({
         "root_group": summary.merged.root_group,
         "metrics": metrics(&summary.merged, &thresholds_of_all_runners),
@@ -19,6 +20,7 @@ pub fn render(summary: &Summary) -> Value {
     })
 }
 
+/// An object with the statistics and thresholds of each metric, by the metric's name.
 fn metrics(merged: &MergedResult, thresholds: &[&Threshold]) -> Value {
     let mut metrics = Map::new();
     for (name, kind) in merged.metrics() {
@@ -40,7 +42,7 @@ fn metric_fields(
         Kind::Gauge => vec!["value", "min", "max"],
     };
     if kind == Kind::Trend {
-        // Add those from k6's `--summary-trend-stats`.
+        // Add the statistics that the user chose with k6's `--summary-trend-stats`.
         statistics.extend(merged.chosen_statistics.iter().map(String::as_str));
     }
     let mut fields = Map::new();
@@ -71,11 +73,12 @@ fn number(value: f64) -> Value {
 /// The fields under `tminus`.
 fn tminus_fields(summary: &Summary) -> Value {
     let timeline = &summary.merged.live_figures.timeline;
-    let requests: Vec<u64> = timeline
+    let requests_per_interval: Vec<u64> = timeline
         .intervals
         .iter()
         .map(|interval| interval.requests)
         .collect();
+    // The key metrics that the reports show, such as the request rate, as formatted text.
     let mut key_figures = Map::new();
     for Figure { name, text, .. } in figures(summary) {
         key_figures.insert(name.to_owned(), text.into());
@@ -84,26 +87,31 @@ fn tminus_fields(summary: &Summary) -> Value {
         "subject": summary.test_name,
         "stage": summary.stage,
         "startAt": summary.start_at,
+        // How many runners should have started, and how many did.
         "wanted": summary.wanted,
         "started": summary.started,
         "runners": summary.runners,
+        // How far apart the runners started.
         "spread": summary.spread,
         "problems": complete_problems(summary),
         "notes": notes(summary),
+        // The runners that ended without reporting a result.
         "unfinished": summary.unfinished,
         "exitCode": summary.reason.exit_code(),
         "thresholds": summary.thresholds,
         "baseline": summary.differences,
         "tested": summary.tested,
+        // How many iterations the script planned, and how many completed.
         "load": summary.made_load,
         "figures": key_figures,
         "iterationsThatThrew": summary.iterations_that_threw,
         // These numbers are also in `overTime`, but programs written for version 0.2 look for them here.
-        "requests": {"step": timeline.step, "counts": requests},
+        "requests": {"step": timeline.step, "counts": requests_per_interval},
         "overTime": over_time(timeline),
         "byRequest": by_request(summary),
         "failures": summary.merged.live_figures.failures,
     });
+    // What `--observe` measured in the system under test.
     if let Some(target) = &summary.target {
         fields["target"] = target_fields(summary, target);
     }
@@ -117,22 +125,22 @@ fn tminus_fields(summary: &Summary) -> Value {
     if !summary.scripts.is_empty() {
         let mut scripts = Vec::new();
         for script in &summary.scripts {
-            let mut fields = group_fields("script", script);
+            let mut script_fields = group_fields("script", script);
             let thresholds = summary.thresholds_of(Some(&script.name));
-            fields["metrics"] = metrics(&script.merged, &thresholds);
-            fields["overTime"] = over_time(&script.merged.live_figures.timeline);
-            scripts.push(fields);
+            script_fields["metrics"] = metrics(&script.merged, &thresholds);
+            script_fields["overTime"] = over_time(&script.merged.live_figures.timeline);
+            scripts.push(script_fields);
         }
         fields["scripts"] = scripts.into();
     }
     fields
 }
 
-/// What the runners of a cluster or a script measured. `kind`: the key for its name, "cluster" or "script".
-fn group_fields(kind: &str, group: &Group) -> Value {
+/// What the runners of a cluster or a script measured. `name_key`: "cluster" or "script".
+fn group_fields(name_key: &str, group: &Group) -> Value {
     let Group { name, started, merged } = group;
     json!({
-        kind: name,
+        name_key: name,
         "started": started,
         "requests": merged.value("http_reqs", "count").map(number),
         "failed": merged.value("http_req_failed", "rate"),
@@ -160,8 +168,9 @@ fn by_request(summary: &Summary) -> Value {
 
 fn over_time(timeline: &Timeline) -> Value {
     let mut over_time = Vec::new();
-    for (number, interval) in timeline.intervals.iter().enumerate() {
-        over_time.push(interval_fields(number * timeline.step, interval));
+    let seconds_per_interval = timeline.step;
+    for (index, interval) in timeline.intervals.iter().enumerate() {
+        over_time.push(interval_fields(index * seconds_per_interval, interval));
     }
     over_time.into()
 }

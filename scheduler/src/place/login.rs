@@ -30,7 +30,7 @@ const MIN_TIME_BETWEEN_LOGINS: Duration = Duration::from_secs(5);
 /// How long requests wait for a new login.
 const RENEWAL_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// The connections that this program has opened so far, by the context that the user chose.
+/// The connections that this program has opened so far, by kubeconfig context. `None` is the current context.
 static CONNECTIONS: tokio::sync::Mutex<BTreeMap<Option<String>, Arc<Connection>>> =
     tokio::sync::Mutex::const_new(BTreeMap::new());
 
@@ -40,12 +40,12 @@ static CONNECTIONS: tokio::sync::Mutex<BTreeMap<Option<String>, Arc<Connection>>
 /// - `namespace`: `None` for the context's namespace.
 pub async fn client(context: Option<&str>, namespace: Option<&str>) -> Result<Client, Error> {
     let mut connections = CONNECTIONS.lock().await;
-    let context = context.map(str::to_owned);
-    let connection = match connections.get(&context) {
+    let key = context.map(str::to_owned);
+    let connection = match connections.get(&key) {
         Some(connection) => connection.clone(),
         None => {
-            let connection = Arc::new(Connection::open(context.as_deref()).await?);
-            connections.insert(context, connection.clone());
+            let connection = Arc::new(Connection::open(context).await?);
+            connections.insert(key, connection.clone());
             connection
         }
     };
@@ -87,6 +87,7 @@ impl Connection {
 
     /// Sends a request. If the API server rejects the login, renews the login and sends the request once more.
     async fn send(self: Arc<Self>, request: Request<Body>) -> kube::Result<Response<Body>> {
+        // A body can be read only once, so keep its bytes for a second attempt.
         let (head, body) = request.into_parts();
         let body = body.collect_bytes().await?;
         let copy_of_request = || Request::from_parts(head.clone(), Body::from(body.clone()));
@@ -125,6 +126,7 @@ impl Connection {
         match self.log_in_again().await {
             Ok(new_login) => *self.login() = new_login,
             Err(error) => {
+                // Keep the old login. A later request tries again, after `MIN_TIME_BETWEEN_LOGINS`.
                 warn_if_it_lasts(error);
                 self.login().tried_at = Instant::now();
             }
@@ -149,6 +151,7 @@ impl Connection {
 
     async fn log_in_again(&self) -> Result<Login, Error> {
         let mut config = self.access.config.clone();
+        // There is no context if this program runs in a pod and uses the pod's own credentials.
         if let Some(context) = &self.access.context {
             // The kubeconfig may contain new credentials by now, for example from `oc login`. Use nothing else from it,
             // because the load test must stay in its cluster, even if the context names another one now.
@@ -164,10 +167,11 @@ async fn log_in(mut config: Config) -> Result<Login, Error> {
     let user = &mut config.auth_info;
     let mut expires_at = None;
     if let Some(file) = user.token_file.take() {
-        let token = fs::read_to_string(&file);
-        let token = token.map_err(|error| Error::Cluster(format!("{file}: {error}")))?;
+        let token = fs::read_to_string(&file)
+            .map_err(|error| Error::Cluster(format!("{file}: {error}")))?;
         user.token = Some(token.trim().into());
     }
+    // `exec` is the kubeconfig's credential plugin: a command that prints a token or a certificate.
     if user.token.is_none()
         && let Some(plugin) = user.exec.take()
     {

@@ -24,12 +24,15 @@ pub struct Spread {
 /// `share_a_clock`: whether all runners are on one machine. The spread is then exact, even if the clock is wrong.
 pub fn spread(runners: &[RunnerRow], share_a_clock: bool) -> Option<Spread> {
     let mut reported_starts = Range::default();
+    // The same starts, each widened by its runner's clock error.
     let mut possible_starts = Range::default();
+    // From the earliest possible start to the latest possible first response.
     let mut until_answered = Range::default();
     let mut are_clock_errors_known = true;
     let mut have_all_answers = true;
     for runner in runners {
-        // `lateness` and `first_answer` are in milliseconds since the common start time.
+        // `lateness` is when the runner started, and `first_answer` when it got its first response. Both are in
+        // milliseconds since the common start time.
         let Some(start) = runner.lateness else {
             continue;
         };
@@ -56,7 +59,7 @@ pub fn spread(runners: &[RunnerRow], share_a_clock: bool) -> Option<Spread> {
     })
 }
 
-/// The range of some values.
+/// The smallest range that contains all values included so far.
 #[derive(Default)]
 struct Range {
     /// The lowest and the highest value. None until there is a value.

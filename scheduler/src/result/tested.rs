@@ -1,4 +1,4 @@
-//! What was tested, and with what, for anyone who finds or compares the result later.
+//! Records the circumstances of a test, such as the hosts, the k6 version and the commit, for later comparisons.
 
 use std::collections::BTreeSet;
 use std::env;
@@ -74,7 +74,7 @@ impl BuildServer {
 #[derive(Debug, Clone, Default, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Tested {
-    /// The hosts that got requests, as far as the names of the requests show them.
+    /// The hosts that got requests. A host is missing if the script gave all requests to it a name other than the URL.
     pub hosts: Vec<String>,
     /// The versions of k6. Runners may have different ones.
     pub k6_versions: BTreeSet<String>,
@@ -99,6 +99,7 @@ pub struct Pipeline {
 }
 
 impl Tested {
+    /// `live_figures`: the merged metrics of all runners, which list the requests by name.
     pub fn new(runners: &[RunnerResult], live_figures: &LiveFigures, pipeline: Pipeline) -> Self {
         // A runner's `made_with` describes its environment: its k6 version, its variables, and its resource limits.
         let environments: Vec<&MadeWith> = runners
@@ -146,7 +147,7 @@ fn host_of_request(name: &str) -> Option<String> {
     Some(host.to_owned())
 }
 
-/// Finds requests to the runner's own machine that all failed. Returns their host, such as `localhost:3000`.
+/// Finds a URL on the runner's own machine for which every request failed. Returns its host, such as `localhost:3000`.
 pub fn unreachable_localhost(live_figures: &LiveFigures) -> Option<String> {
     for (name, counts) in &live_figures.requests {
         let Some(host) = host_of_request(name) else {
@@ -185,6 +186,7 @@ fn common_limit(
 }
 
 impl Pipeline {
+    /// Reads the pipeline from this process's environment variables. Empty outside a known build server.
     pub fn of_environment() -> Self {
         Self::of_variables(|name| env::var(name).ok())
     }

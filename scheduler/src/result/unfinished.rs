@@ -15,7 +15,7 @@ use crate::reported_figures::{FiguresOfRunner, ReportedFigures};
 pub struct UnfinishedRunner {
     #[serde(rename = "runner")]
     pub name: RunnerName,
-    /// Whether there is a partial result of this runner. It is then part of the merged result.
+    /// Whether this runner has a partial result, which the merged result then includes.
     #[serde(rename = "isKnownInPart")]
     pub has_partial_result: bool,
     /// The names of the metrics in the partial result.
@@ -34,6 +34,7 @@ pub fn add_partial_results(
     names: &[RunnerName],
     reported: &ReportedFigures,
 ) -> Vec<UnfinishedRunner> {
+    // Only complete results show whether the test uses gRPC, so judge by the other runners.
     let are_requests_http = !have_grpc_requests(results);
     let mut unfinished = Vec::new();
     for name in names {
@@ -81,6 +82,7 @@ fn partial_result(
         metrics.insert("http_reqs".to_owned(), counter(figures.requests, seconds));
         let failed = rate(figures.failed_requests, figures.requests);
         metrics.insert("http_req_failed".to_owned(), failed);
+        // Merge the latencies of all intervals into one histogram for the whole test.
         let mut latency = LatencyHistogram::default();
         for interval in &figures.timeline.intervals {
             latency.add(&interval.latency);
@@ -117,6 +119,7 @@ fn rate(passes: u64, all: u64) -> Metric {
 fn trend(latency: &LatencyHistogram) -> Option<Metric> {
     let min = latency.percentile(0.0)?;
     let max = latency.percentile(100.0)?;
+    // A distribution lists the minimum, the value at each percentile, and the maximum.
     let mut distribution = vec![min];
     for percent in percentiles() {
         distribution.push(latency.percentile(percent)?);
@@ -132,6 +135,7 @@ fn trend(latency: &LatencyHistogram) -> Option<Metric> {
     Some(Metric { distribution, ..metric(&fields) })
 }
 
+/// A metric with these statistics, such as `("count", 12.0)`, and without thresholds or percentiles.
 fn metric(fields: &[(&str, f64)]) -> Metric {
     let mut fields_by_name = BTreeMap::new();
     for (name, value) in fields {

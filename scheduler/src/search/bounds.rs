@@ -10,20 +10,23 @@ use std::cmp::Ordering;
 
 use super::{Trial, Verdict};
 
-/// If the target answers less than this share of the requests, the load was far too much. No hiccup delays that many.
-const FAR_TOO_FEW: f64 = 0.75;
+/// If the target answers less than this share of the requests, the load was far too much. A hiccup would not
+/// leave so many unanswered.
+const MIN_ANSWERED_SHARE: f64 = 0.75;
 
+/// The trials on either side of the limit. A field is `None` if there is no such trial yet.
 #[derive(Debug, Default)]
 pub struct Bounds<'a> {
     /// The largest load that holds, or that was too small to give a VU anything to do.
     pub low: Option<&'a Trial>,
-    /// The smallest load above it that failed, or for which the runners were too weak.
+    /// The smallest load above `low` that failed, or that the runners could not generate.
     pub high: Option<&'a Trial>,
     /// The largest load that held at first, but was ruled out by a later failure. It is always above `low`.
     pub held_before: Option<&'a Trial>,
 }
 
 impl<'a> Bounds<'a> {
+    /// `trials`: in the order in which they ran. A later trial overrules earlier ones that contradict it.
     pub fn of(trials: &'a [Trial]) -> Self {
         let mut low_trials: Vec<&Trial> = Vec::new();
         let mut high_trials: Vec<&Trial> = Vec::new();
@@ -39,10 +42,11 @@ impl<'a> Bounds<'a> {
                 low_trials.retain(|low| low.part.share() < share);
                 high_trials.push(trial);
             }
+            // Any other trial failed only once, perhaps by chance, so it sets no bound.
         }
         let low = low_trials.into_iter().max_by(compare_loads);
         let high = high_trials.into_iter().min_by(compare_loads);
-        let low_share = low.map_or(0.0, |low| low.part.share());
+        let low_share = low.map_or(0.0, |trial| trial.part.share());
         let held_before = largest_that_holds(trials).filter(|held| held.part.share() > low_share);
         Self { low, high, held_before }
     }
@@ -69,9 +73,9 @@ fn was_far_too_much(trials: &[Trial]) -> bool {
     };
     // `good_rate()` is the number of successful requests per second. k6 counts only requests that were answered, so
     // estimate how many it sent by scaling up the rate of a load that holds.
-    let sent_rate = held.measured.good_rate() * last.part.share() / held.part.share();
+    let estimated_sent_rate = held.measured.good_rate() * last.part.share() / held.part.share();
     let answered_rate = last.measured.good_rate();
-    is_due_to_target(last) && answered_rate < FAR_TOO_FEW * sent_rate
+    is_due_to_target(last) && answered_rate < MIN_ANSWERED_SHARE * estimated_sent_rate
 }
 
 /// Whether the last trial repeats an earlier failure of the same load, with the same cause: the target or the runners.
@@ -99,7 +103,7 @@ fn is_due_to_target(trial: &Trial) -> bool {
 }
 
 /// The trial with the largest load that holds. It is the best basis for estimating the rates of other trials, because
-/// k6 rounds low rates up.
+/// k6's rounding distorts a small load more than a large one.
 pub fn largest_that_holds(trials: &[Trial]) -> Option<&Trial> {
     trials.iter().filter(holds).max_by(compare_loads)
 }

@@ -21,16 +21,16 @@ use crate::place::{Place, Publishing};
 use crate::runner::{Runner, Status, Stuck};
 
 /// The progress line appears only after this time, because it is not needed if all runners are ready at once.
-const SHOW_AFTER: Duration = Duration::from_secs(1);
+const SHOW_PROGRESS_AFTER: Duration = Duration::from_secs(1);
 /// After this time, the progress line also shows how much longer the wait can take.
 const SHOW_TIME_LEFT_AFTER: Duration = Duration::from_secs(10);
-/// How often a log gets a new progress line.
+/// How often the progress line is printed if the output is a log. On a terminal, it is redrawn in place.
 const LOG_EVERY: Duration = Duration::from_secs(10);
 /// The start time is at least this far ahead. Runners receive it within milliseconds, and then measure their clocks
 /// again.
 const LEAST_LEAD: Duration = Duration::from_secs(1);
 /// The maximum time for copying the plan from the first cluster to the others.
-const SHARED_WITHIN: Duration = Duration::from_secs(30);
+const SHARE_PLAN_TIMEOUT: Duration = Duration::from_secs(30);
 
 // If too few runners can become ready, the scheduler gives up after one of these times.
 
@@ -43,7 +43,7 @@ const GIVE_UP_REPLACEABLE_AFTER: Duration = Duration::from_secs(55);
 /// Too many runners are stuck, but Kubernetes retries. In this time, it tries three times to pull an image.
 const GIVE_UP_STUCK_AFTER: Duration = Duration::from_secs(45);
 /// A runner is stuck because something is missing, such as a ConfigMap that is created right after the Job.
-const GIVE_UP_MISSING_AFTER: Duration = Duration::from_secs(10);
+const GIVE_UP_MISSING_OBJECT_AFTER: Duration = Duration::from_secs(10);
 
 /// State that is kept between looks at the runners. Each timer measures how long a condition has been true without
 /// interruption.
@@ -55,7 +55,7 @@ struct Gathering {
     /// How long Kueue has kept the Job suspended in its queue.
     queue_timer: ConditionTimer,
     /// How long the minimum number of runners (`--min-runners`) has been ready.
-    enough_timer: ConditionTimer,
+    minimum_ready_timer: ConditionTimer,
     /// How long it has looked as if there will never be enough runners.
     hopeless_timer: ConditionTimer,
     /// The last decision on whether to start, wait or give up. It is kept so that only changes are logged.
@@ -77,29 +77,31 @@ impl<P: Place> Run<P> {
         // The start time depends on the runners' clocks, and only a fresh report shows what time it is there. Look once
         // now, so that later looks can tell fresh reports from old ones.
         self.update_runners_and_notices().await?;
-        // Each runner answers the notice `MaxWait` with a fresh report. The loop keeps resending the notice, in case
-        // the ConfigMap that contains it is deleted.
+        // The notice `MaxWait` tells the runners how long this scheduler waits, and each answers with a fresh report.
+        // The `select!` below sends it, and keeps resending it in case the ConfigMap that contains it is deleted.
         let mut sending_max_wait = self.send_max_wait_after(Duration::ZERO);
         let mut gathering = Gathering {
             waiting_timer: ConditionTimer::default(),
             waited: Duration::ZERO,
             queue_timer: ConditionTimer::default(),
-            enough_timer: ConditionTimer::default(),
+            minimum_ready_timer: ConditionTimer::default(),
             hopeless_timer: ConditionTimer::default(),
             last_verdict: Verdict::Wait,
             shown_obstacles: HashSet::new(),
         };
         loop {
             self.update_runners_and_notices().await?;
+            // Another scheduler, or an earlier attempt of this loop, may have published a plan.
             if let Some(plan) = self.published.plan.clone() {
                 return Ok(plan);
             }
             if let Some(reason) = self.published.abort.clone() {
                 return Err(Error::Aborted(reason));
             }
+            // `update` returns how long its condition has been true. `is_queued` means that Kueue holds the Job back.
             gathering.waited = gathering.waiting_timer.update(!self.is_queued);
             let queued_for = gathering.queue_timer.update(self.is_queued);
-            if gathering.waited > SHOW_AFTER || self.is_queued {
+            if gathering.waited > SHOW_PROGRESS_AFTER || self.is_queued {
                 self.show_waiting_progress(&mut gathering, queued_for);
             }
             let has_enough_runners = self.decide_on_start(&mut gathering)?;
@@ -116,7 +118,7 @@ impl<P: Place> Run<P> {
             } else if has_enough_runners {
                 self.start_setup().await?;
             }
-            // Check this last, so that the stage still starts if the minimum of runners is ready when the time is up.
+            // Check this last, so that the stage still starts if `--min-runners` are ready when the time is up.
             if gathering.waited > self.options.max_wait {
                 return Err(Error::TimedOut(self.options.max_wait));
             }
@@ -137,8 +139,8 @@ impl<P: Place> Run<P> {
         // Ask as if the wait for the last runners had just begun, so that `Wait` means that more may become ready.
         let minimum_ready_for = Duration::ZERO;
         let may_become_ready = self.quorum.verdict(runners, minimum_ready_for) == Verdict::Wait;
-        // The next two additions change every minute, which gives a log a new line. Some build servers end a job that
-        // prints nothing for ten minutes.
+        // A log gets a new line only if the text has changed, so add a time that changes every minute. Some build
+        // servers end a job that prints nothing for ten minutes.
         if gathering.waited > SHOW_TIME_LEFT_AFTER && may_become_ready {
             let left = self.options.max_wait.saturating_sub(gathering.waited);
             line += &format!("; waiting {}", progress::time_left(left));
@@ -174,7 +176,7 @@ impl<P: Place> Run<P> {
         })
     }
 
-    /// Whether the runners have finished setup(). Once `--max-wait` is over, it is enough that the minimum has.
+    /// Whether the runners have finished setup(). Once `--max-wait` is over, `--min-runners` of them are enough.
     fn have_run_setup(&self, gathering: &Gathering) -> bool {
         let runners = &self.outcome.runners;
         let is_time_up = gathering.waited > self.options.max_wait;
@@ -190,6 +192,7 @@ impl<P: Place> Run<P> {
             self.publish(Notice::SetUpNow).await?;
         }
         let runners = &self.outcome.runners;
+        // With `--setup once`, announce which runner runs setup(), and later where the others find its data.
         if let Some(notice) = setup_turns::next_notice_for_setup_once(runners, &self.published) {
             info!(?notice);
             self.publish(notice).await?;
@@ -201,13 +204,15 @@ impl<P: Place> Run<P> {
     fn decide_on_start(&self, gathering: &mut Gathering) -> Result<bool, Error> {
         let runners = &self.outcome.runners;
         let ready = count_ready(runners) + count_awaiting_setup(runners);
-        let mut enough_for = gathering.enough_timer.update(ready >= self.quorum.minimum);
+        let mut minimum_ready_for = gathering
+            .minimum_ready_timer
+            .update(ready >= self.quorum.minimum);
         let is_time_up = gathering.waited > self.options.max_wait;
         if is_time_up {
             // Start with the runners that are ready, as if the wait for the others were over.
-            enough_for = Duration::MAX;
+            minimum_ready_for = Duration::MAX;
         }
-        let verdict = self.quorum.verdict(runners, enough_for);
+        let verdict = self.quorum.verdict(runners, minimum_ready_for);
         if verdict != gathering.last_verdict {
             info!(?verdict, ready, wanted = self.quorum.wanted, "quorum");
             gathering.last_verdict = verdict;
@@ -220,6 +225,7 @@ impl<P: Place> Run<P> {
         let (gives_up_after, error) = match verdict {
             Verdict::Start => return Ok(true),
             Verdict::Wait => return Ok(false),
+            // Too many runners have ended for the minimum to be reached.
             Verdict::Impossible => (self.give_up_ended_after(), Error::Impossible),
             Verdict::Stuck => (give_up_stuck_after(runners), Error::Stuck),
         };
@@ -261,6 +267,7 @@ impl<P: Place> Run<P> {
         let Some(now) = self.now_for_runners() else {
             return Ok(None);
         };
+        // The lead is the time from now until the start.
         let lead = self.options.lead.max(LEAST_LEAD);
         let start_at = self.choose_start_time(now, lead)?;
         let plan = self.make_plan(start_at, scheduler_judges_thresholds);
@@ -319,7 +326,8 @@ impl<P: Place> Run<P> {
         let mut runner_for_summary = None;
         let mut runners_for_script_summaries = Vec::new();
         if self.wants_merged_summary(scheduler_judges_thresholds) {
-            // If all runners have the same script, it has no name, and `outcome.scripts` is empty.
+            // Only one of these two finds runners. If all runners have the same script, it has no name, and
+            // `outcome.scripts` is empty. With several scripts, each has a name.
             let unnamed_script = None;
             runner_for_summary = choose_runner_for_summary(runners, unnamed_script);
             for script in &self.outcome.scripts {
@@ -345,7 +353,7 @@ impl<P: Place> Run<P> {
 
     /// Whether a runner should call the script's handleSummary() after the test, with the metrics of all runners.
     fn wants_merged_summary(&self, waits_for_results: bool) -> bool {
-        // `--find-limit` does not show custom summaries.
+        // Only the runs of `--find-limit` have a supervisor, and they do not show custom summaries.
         let is_part_of_search = self.supervisor.is_some();
         // A single runner's own summary already covers the whole test.
         let is_single_local_runner = P::IS_ONE_MACHINE && self.outcome.runners.len() == 1;
@@ -361,9 +369,10 @@ impl<P: Place> Run<P> {
         let until_start = (plan.start_at - runners_now).to_std().unwrap_or_default();
         let has_started = until_start.is_zero();
         let longest_wait = if has_started {
-            SHARED_WITHIN
+            SHARE_PLAN_TIMEOUT
         } else {
-            SHARED_WITHIN.min(until_start / 2)
+            // Leave the other half of the time for aborting the runners that already have the plan.
+            SHARE_PLAN_TIMEOUT.min(until_start / 2)
         };
         let shared = self
             .place
@@ -399,14 +408,14 @@ fn has_ended_without_report(runner: &Runner) -> bool {
 impl Gathering {
     /// Records why runners have ended or are stuck. Returns whether any of these reasons is new.
     fn note_obstacles(&mut self, runners: &[Runner]) -> bool {
-        let mut has_news = false;
+        let mut has_new_obstacle = false;
         for runner in runners {
             if let Status::Ended(_) | Status::Stuck(_) = runner.status {
                 let is_new = self.shown_obstacles.insert(runner.status.to_string());
-                has_news |= is_new;
+                has_new_obstacle |= is_new;
             }
         }
-        has_news
+        has_new_obstacle
     }
 }
 
@@ -414,7 +423,7 @@ impl Gathering {
 fn give_up_stuck_after(runners: &[Runner]) -> Duration {
     for runner in runners {
         if let Status::Stuck(Stuck::NeedsChange(_)) = runner.status {
-            return GIVE_UP_MISSING_AFTER;
+            return GIVE_UP_MISSING_OBJECT_AFTER;
         }
     }
     GIVE_UP_STUCK_AFTER

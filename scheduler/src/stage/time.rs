@@ -21,7 +21,8 @@ use protocol::RunnerName;
 
 use crate::runner::Runner;
 
-/// A runner does not start if its clock differs from the others by more than this.
+/// A runner does not start if its clock differs from the median by more than this. `compare_clocks` adds an allowance
+/// for delayed reports.
 const BASE_TOLERANCE: TimeDelta = TimeDelta::seconds(1);
 /// The longest time that the API server needs per report. Even a busy one stores a hundred per second.
 pub const LONGEST_WRITE: TimeDelta = TimeDelta::milliseconds(10);
@@ -32,8 +33,10 @@ const SUSPENDED_AFTER: TimeDelta = TimeDelta::seconds(5);
 /// What is known about the runners' clocks.
 #[derive(Debug, Default)]
 pub struct RunnersTime {
+    /// When the reports were last polled, by this machine's clock.
     last_look_at: Option<DateTime<Utc>>,
     last_reports: HashMap<RunnerName, LastReport>,
+    /// Contains only the runners that have written a new report between two looks.
     clocks: HashMap<RunnerName, RunnerClock>,
     /// The offset of the median clock. `None` until a runner has written a new report.
     median: Option<ClockOffset>,
@@ -100,14 +103,16 @@ impl RunnersTime {
             if let Some(last_look_at) = last_look_at
                 && now - last_look_at < SUSPENDED_AFTER
             {
-                let offset =
-                    ClockOffset { at_least: written_at - now, at_most: written_at - last_look_at };
-                self.add_offset(&runner.name, offset);
+                // The offset is smallest if the report was written just now, and largest if right after the last look.
+                let at_least = written_at - now;
+                let at_most = written_at - last_look_at;
+                self.add_offset(&runner.name, ClockOffset { at_least, at_most });
             }
         }
         self.compare_clocks();
     }
 
+    /// Records the offset from a runner's new report, and forgets all older ones except the previous one.
     fn add_offset(&mut self, runner: &RunnerName, offset: ClockOffset) {
         let by_report_before = match self.clocks.get(runner) {
             Some(clock) => clock.by_last_report,
@@ -155,7 +160,9 @@ impl RunnersTime {
         Some(now + median.at_most)
     }
 
-    /// The current time on a runner's clock, to calculate how old its last report is.
+    /// The current time on a runner's clock, to calculate how old its last report is. `None` if it is unknown.
+    ///
+    /// `now`: the time on this machine's clock.
     pub fn now_by_clock_of(
         &self,
         runner: &RunnerName,
@@ -166,7 +173,7 @@ impl RunnersTime {
         if !is_clock_known && let Some(runners_now) = self.runners_now(now) {
             return Some(runners_now);
         }
-        // Count on from the time in its last report. Even a wrong clock runs at the right speed.
+        // Add the time that has passed here since its last report. Even a wrong clock runs at the right speed.
         let last_report = self.last_reports.get(runner)?;
         let since_found = now - last_report.found_at;
         Some(last_report.written_at + since_found)
@@ -176,6 +183,7 @@ impl RunnersTime {
     pub fn contradiction(&self, runner: &RunnerName) -> Option<String> {
         let median = self.median?;
         let clock = self.clocks.get(runner)?.offset();
+        // Both offsets are ranges. Compare their nearest ends, so that only a certain difference counts.
         if clock.at_least > median.at_most + self.tolerance {
             let difference = in_whole_seconds(clock.at_least - median.at_most);
             Some(format!("its clock is {difference} ahead of the others"))
@@ -202,8 +210,8 @@ impl RunnersTime {
             {
                 // Keep the latest time in each cluster, because delayed reports make a clock seem to be behind.
                 let time = now + clock.offset().at_most;
-                let latest = times.entry(cluster).or_insert(time);
-                *latest = time.max(*latest);
+                let latest_in_cluster = times.entry(cluster).or_insert(time);
+                *latest_in_cluster = time.max(*latest_in_cluster);
             }
         }
         let earliest = *times.values().min()?;

@@ -18,6 +18,7 @@ pub struct CodePath<'a> {
 }
 
 impl<'a> CodePath<'a> {
+    /// A path without unknown parts, such as a string literal.
     pub fn known(path: &str, module_folder: &'a Path) -> Self {
         Self { texts: vec![path.to_owned()], module_folder }
     }
@@ -58,7 +59,7 @@ pub fn matching_files(folder: &Path, path: &CodePath) -> Vec<PathBuf> {
         return Vec::new();
     }
     let candidates = if path.has_unknown_part() {
-        paths_that_fit(folder, path)
+        expand_unknown_parts(folder, path)
     } else {
         vec![folder.join(start)]
     };
@@ -74,7 +75,7 @@ pub fn matching_files(folder: &Path, path: &CodePath) -> Vec<PathBuf> {
 }
 
 /// The existing paths that match a path with unknown parts.
-fn paths_that_fit(folder: &Path, path: &CodePath) -> Vec<PathBuf> {
+fn expand_unknown_parts(folder: &Path, path: &CodePath) -> Vec<PathBuf> {
     let mut pattern = Pattern::escape(&folder.to_string_lossy()) + "/";
     for (position, text) in path.texts.iter().enumerate() {
         // Put a `*` for the unknown part before each text except the first. Never put two in a row, because `**` would
@@ -90,6 +91,7 @@ fn paths_that_fit(folder: &Path, path: &CodePath) -> Vec<PathBuf> {
     }
     let options = MatchOptions { require_literal_leading_dot: true, ..MatchOptions::new() };
     match glob_with(&pattern, options) {
+        // Skip the entries that cannot be read.
         Ok(paths) => paths.flatten().collect(),
         Err(_not_a_pattern) => Vec::new(),
     }
@@ -105,7 +107,8 @@ pub fn folder_of(file: &Path) -> &Path {
 pub fn absolute_without_dots(path: &Path) -> Result<PathBuf, Error> {
     let mut plain = PathBuf::new();
     // `absolute` removes each `.`, but leaves `..` in the path.
-    for part in absolute(path).map_err(on_file(path))?.components() {
+    let absolute_path = absolute(path).map_err(on_file(path))?;
+    for part in absolute_path.components() {
         if part == Component::ParentDir {
             plain.pop();
         } else {

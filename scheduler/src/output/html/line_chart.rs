@@ -14,7 +14,7 @@ const AXES: Axes = Axes { left: 60.0, right: 500.0, top: 14.0, bottom: 220.0 };
 
 /// A threshold is drawn if it is at most this many times as high as the highest value. A higher one would flatten all
 /// lines.
-const HIGHEST_DRAWN_LIMIT: f64 = 2.5;
+const MAX_THRESHOLD_TO_PEAK_RATIO: f64 = 2.5;
 
 /// How many colours there are for the lines of a chart: the classes `.c0` to `.c5` in report.css. No chart has more
 /// lines.
@@ -53,7 +53,7 @@ pub struct LimitLine {
     /// The colour of the metric's line. None if the chart has no line for this percentile.
     pub colour: Option<usize>,
     pub value: f64,
-    /// For each interval on the time axis, whether the threshold was missed.
+    /// For each interval on the time axis, whether the metric violated the threshold in it.
     pub missed: Vec<bool>,
 }
 
@@ -113,14 +113,20 @@ impl Chart {
             return html! {};
         }
 
-        let (drawn_limits, limits_above_chart): (Vec<_>, Vec<_>) = self
-            .limits
-            .iter()
-            .partition(|limit| limit.value <= HIGHEST_DRAWN_LIMIT * peak);
-        for limit in &drawn_limits {
-            peak = peak.max(limit.value);
+        let highest_drawn_value = MAX_THRESHOLD_TO_PEAK_RATIO * peak;
+        let mut drawn_limits = Vec::new();
+        let mut limits_above_chart = Vec::new();
+        for limit in &self.limits {
+            if limit.value <= highest_drawn_value {
+                drawn_limits.push(limit);
+                // Extend the vertical axis up to this threshold.
+                peak = peak.max(limit.value);
+            } else {
+                limits_above_chart.push(limit);
+            }
         }
-        let scale = Scale { seconds: (number_of_values * self.seconds_per_value) as f64, peak };
+        let seconds = (number_of_values * self.seconds_per_value) as f64;
+        let scale = Scale { seconds, peak };
         html! {
             section.chart {
                 h2 {
@@ -138,6 +144,7 @@ impl Chart {
                 svg viewBox=(format!("0 0 {WIDTH} {HEIGHT}")) role="img" {
                     // Later elements of the drawing cover earlier ones.
                     @for index in 0..number_of_values {
+                        // Shade the times at which a threshold was violated.
                         @if self.is_missed(index) {
                             @let no_title = html! {};
                             (self.column("missed", index, &scale, no_title))
@@ -145,7 +152,8 @@ impl Chart {
                     }
                     @for value in ticks(peak) {
                         // A horizontal grid line, with its label.
-                        (AXES.line(scale.y(value), &(self.label)(value)))
+                        @let label = (self.label)(value);
+                        (AXES.line(scale.y(value), &label))
                     }
                     (time_axis(&scale))
                     @for limit in drawn_limits { (draw_limit(limit, &scale)) }
@@ -160,7 +168,7 @@ impl Chart {
     }
 
     /// The path of a line in SVG syntax: `M` moves to a point without drawing, `L` draws a line to a point, and `H`
-    /// draws a horizontal line.
+    /// draws a horizontal line. Each value is a flat step across its interval.
     fn path(&self, line: &Line, scale: &Scale) -> String {
         let mut path = String::new();
         let mut is_after_gap = true;
@@ -191,7 +199,7 @@ impl Chart {
         limits.any(|limit| limit.missed.get(index) == Some(&true))
     }
 
-    /// A rectangle of the chart's full height that covers the time of one value.
+    /// A rectangle of the chart's full height that covers the time of one value. `class`: its class in report.css.
     fn column(&self, class: &str, index: usize, scale: &Scale, content: Markup) -> Markup {
         let (left, right) = self.x_range(index, scale);
         let Axes { top, bottom, .. } = AXES;
@@ -223,6 +231,7 @@ fn draw_limit(limit: &LimitLine, scale: &Scale) -> Markup {
     let y = scale.y(limit.value);
     let colour = match limit.colour {
         Some(number) => format!("c{number}"),
+        // report.css gives this class a muted colour.
         None => "other".to_owned(),
     };
     html! {
@@ -262,7 +271,7 @@ impl Scale {
     }
 
     fn y(&self, value: f64) -> f64 {
-        // The axis begins at 0, but a `--query` can have negative values.
+        // Draw negative values at 0, where the axis begins. A metric of the target from `--query` can have them.
         AXES.y(value.max(0.0), self.peak)
     }
 

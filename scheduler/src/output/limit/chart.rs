@@ -8,6 +8,7 @@ use crate::output::axes::{Axes, ticks};
 
 const WIDTH: f64 = 1080.0;
 const HEIGHT: f64 = 280.0;
+/// The edges of the plot area within the drawing.
 const AXES: Axes = Axes { left: 70.0, right: 1050.0, top: 14.0, bottom: 236.0 };
 /// The horizontal axis is this many times as long as needed, to leave some room to the right of the last point.
 const MARGIN_FACTOR: f64 = 1.05;
@@ -26,7 +27,7 @@ pub struct Chart {
     /// The unit of the loads, such as `requests/s`.
     pub unit: &'static str,
     pub scale: Scale,
-    /// Formats a height for the axis.
+    /// Formats a measured value as a label on the vertical axis.
     pub label: fn(f64) -> String,
     pub points: Vec<Point>,
     /// The load that the target sustained, and the load at which it failed. The area between them is shaded, because
@@ -36,6 +37,7 @@ pub struct Chart {
 
 pub struct Point {
     pub load: f64,
+    /// The measured value, such as a latency. It is not a length in the drawing.
     pub height: f64,
     /// Whether the target sustained the load. This determines the point's colour.
     pub mark: Mark,
@@ -54,6 +56,7 @@ impl Chart {
             max_height = f64::max(max_height, point.height);
             max_load = f64::max(max_load, point.load);
         }
+        // Positions are divided by these two, so neither must be 0.
         if max_height <= f64::MIN_POSITIVE || max_load <= f64::MIN_POSITIVE {
             return html! {};
         }
@@ -78,15 +81,19 @@ impl Chart {
                             title { "The limit is here." }
                         }
                     }
+                    // The horizontal grid lines, with their labels.
                     @for &height in &grid_heights {
                         @let label = (self.label)(height);
                         (AXES.line(y(height), &label))
                     }
+                    // The labels of the horizontal axis, at round numbers.
                     @for load in ticks(load_axis_end) {
                         (AXES.label_below(x(load), &amount_text(load)))
                     }
-                    (AXES.title_below(HEIGHT - 6.0, self.unit))
+                    @let baseline_of_title = HEIGHT - 6.0;
+                    (AXES.title_below(baseline_of_title, self.unit))
                     @for point in &self.points {
+                        // The brackets make maud omit `href` if there is no link.
                         a href=[&point.link] {
                             circle.(colour_class(point.mark)) cx=(x(point.load)) cy=(y(point.height)) r="6"
                                 fill="currentColor" {
@@ -129,12 +136,18 @@ impl Chart {
         {
             // A height of 0 is drawn at the start of the axis.
             let height_on_axis = height.max(axis_start);
+            // A decade is a factor of ten.
             let decades_below_point = (height_on_axis / axis_start).log10();
             let decades_of_axis = (axis_end / axis_start).log10();
-            return AXES.y(decades_below_point / decades_of_axis, 1.0);
+            return y_of_share(decades_below_point / decades_of_axis);
         }
-        AXES.y(height / max_height, 1.0)
+        y_of_share(height / max_height)
     }
+}
+
+/// The position at this share of the vertical axis: 0 is the bottom, and 1 is the top.
+fn y_of_share(share: f64) -> f64 {
+    AXES.y(share, 1.0)
 }
 
 /// A sample of a colour, followed by what it means. `report.css` draws the empty `i` element as the sample.

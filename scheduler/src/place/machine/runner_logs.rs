@@ -1,4 +1,4 @@
-//! The output of the runners of `tminus local`. Each runner has a log with all of it.
+//! The output of the runners of `tminus local`. Each runner's complete output goes to its own log file.
 //!
 //! A runner is an agent (a tminus-agent process) with the k6 that it started. The agent's two output streams go to
 //! temporary files, and this module merges them into the log:
@@ -20,6 +20,7 @@ use serde_json::Value;
 /// Starts each terminal control sequence.
 const ESCAPE: u8 = 0x1b;
 
+/// Reads one runner's two temporary files, and writes its log.
 pub struct RunnerOutput {
     /// The log file that the user reads.
     log: File,
@@ -44,7 +45,7 @@ pub struct Streams {
 }
 
 impl RunnerOutput {
-    /// Creates the two unnamed temporary files that a runner's agent writes to.
+    /// Creates two unnamed temporary files. Returns their reader, and the files for the runner's agent to write to.
     ///
     /// - `log`: the runner's empty log.
     /// - `folder`: the directory with the logs. The temporary files go there too, because they need as much room.
@@ -86,7 +87,7 @@ impl RunnerOutput {
         NewLines { stdout, logged_by_k6 }
     }
 
-    /// The end of k6's standard output if it does not end with a line break. Call this after k6 exits.
+    /// Logs and returns the text after the last line break in k6's standard output. Call this after k6 exits.
     pub fn take_unfinished_line(&mut self) -> Vec<u8> {
         let line = mem::take(&mut self.stdout.unfinished_line);
         // If the disk is full, the user still sees the line on the terminal.
@@ -103,7 +104,8 @@ fn without_terminal_effects(stdout: &[u8]) -> Vec<u8> {
             continue;
         }
         if line.contains(&ESCAPE) {
-            text.extend(plain_text(&String::from_utf8_lossy(line)).bytes());
+            let plain_line = plain_text(&String::from_utf8_lossy(line));
+            text.extend(plain_line.bytes());
         } else {
             text.extend(line);
         }
@@ -167,8 +169,8 @@ impl AgentLine {
 
     /// The line in readable form: `2026-12-21T06:53:27.189123Z  INFO ready`
     fn text(mut self) -> String {
-        let message = self.fields.remove("message").unwrap_or_default();
-        let message = message.as_str().unwrap_or_default();
+        let message_field = self.fields.remove("message").unwrap_or_default();
+        let message = message_field.as_str().unwrap_or_default();
         let mut text = format!("{} {:>5} {message}", self.timestamp, self.level);
         for (name, value) in self.fields {
             text += &format!(" {name}={value}");
