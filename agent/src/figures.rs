@@ -23,9 +23,9 @@ use crate::health::{MissingConnections, shortage_of_error};
 /// The one submetric that k6's summary shows even if no threshold uses it.
 const EXPECTED_RESPONSES: &str = "http_req_duration{expected_response:true}";
 /// How many request names and how many failure reasons are kept. All others are added up under the name [`OTHERS`].
-const MOST_NAMES: usize = 100;
+const MAX_NAMES: usize = 100;
 /// How many characters of a request's name are kept.
-const LONGEST_NAME: usize = 200;
+const MAX_NAME_LENGTH: usize = 200;
 
 /// What k6 has measured so far.
 pub struct Figures {
@@ -33,6 +33,7 @@ pub struct Figures {
     metrics: Vec<MetricTotals>,
     /// The submetrics to measure. Each is added to `metrics` when its first sample arrives.
     submetrics: Vec<Selection>,
+    /// The script's groups, with the results of their checks.
     pub groups: Groups,
     /// The totals for each request name, such as `GET /orders`. Here, an `Interval` spans the whole test.
     requests: Vec<(String, Interval)>,
@@ -40,6 +41,7 @@ pub struct Figures {
     failures: Vec<(String, u64)>,
     /// Counts the requests that failed because the runner itself could not open a connection.
     missing_connections: MissingConnections,
+    /// The totals for each second of the test.
     pub over_time: OverTime,
     /// When k6 sent its first request, and when it got its first response.
     pub first_load: FirstLoad,
@@ -187,11 +189,11 @@ impl Figures {
 
     /// Returns the position in `self.metrics`.
     fn find_or_add_metric(&mut self, selection: Selection) -> usize {
-        let known = self
+        let known_position = self
             .metrics
             .iter()
             .position(|metric| metric.selection == selection);
-        if let Some(position) = known {
+        if let Some(position) = known_position {
             return position;
         }
         self.metrics.push(MetricTotals::new(selection));
@@ -211,7 +213,8 @@ impl Figures {
         }
     }
 
-    /// Adds a sample that k6 measured at this time.
+    /// Adds a sample that k6 measured at this time. A sample from before the start time, as in setup(), belongs to no
+    /// second of the test, so it is left out of `over_time`.
     pub fn add(&mut self, series: &Series, time: SampleTime, value: f64) {
         // Whole seconds are too coarse to show when the load began.
         if let Some(load_sample) = series.load_sample
@@ -225,7 +228,7 @@ impl Figures {
             self.over_time
                 .set_vus(milliseconds_since_1970, value as u64);
             if self.is_vus_outside_test(series, value) {
-                // Skip this sample. It would make the lowest or the last value of `vus` 0, unlike in k6 without tminus.
+                // Skip this zero. Without tminus, k6 would not report it as the minimum or last value of `vus`.
                 return;
             }
         }
@@ -270,8 +273,9 @@ impl Figures {
     /// Whether a sample of `vus` is one of the zeros that k6 reports while it waits before or after the test.
     fn is_vus_outside_test(&self, series: &Series, vus: f64) -> bool {
         let whole_metric = &self.metrics[series.metric_positions[0]];
-        let has_test_begun = whole_metric.max > 0.0;
-        vus == 0.0 && (!has_test_begun || self.waits_after_load)
+        let has_had_active_vus = whole_metric.max > 0.0;
+        let may_be_waiting = !has_had_active_vus || self.waits_after_load;
+        vus == 0.0 && may_be_waiting
     }
 
     fn count_failure(&mut self, failure: &Failure, milliseconds_since_1970: i64) {
@@ -288,7 +292,10 @@ impl Figures {
         }
     }
 
-    /// `position`: the position of the request's name in `self.requests`.
+    /// Counts a request in the totals of its name and of its second.
+    ///
+    /// - `position`: the position of the request's name in `self.requests`.
+    /// - `latency`: in milliseconds.
     fn add_request(&mut self, position: usize, milliseconds_since_1970: i64, latency: f64) {
         let bucket = LatencyHistogram::bucket_of(latency);
         // Each second also keeps its latencies by request name, but only while there are few names, because the
@@ -328,8 +335,8 @@ impl Figures {
         let timeline = self.over_time.take();
         // Sentences for the user about what the runner ran short of: CPU, memory or connections.
         let mut remarks = Vec::new();
-        if let Some(watch) = &self.over_time.resource_watch {
-            remarks = watch.shortages(&timeline);
+        if let Some(cpu_and_memory) = &self.over_time.resource_watch {
+            remarks = cpu_and_memory.shortages(&timeline);
         }
         let (_requests, failed_requests) = self.request_counts();
         if let Some(remark) = self.missing_connections.shortage(failed_requests) {
@@ -376,7 +383,7 @@ fn find_or_add<T: Default>(entries: &mut Vec<(String, T)>, name: &str) -> usize 
     if let Some(position) = position_of(entries, name) {
         return position;
     }
-    if entries.len() < MOST_NAMES {
+    if entries.len() < MAX_NAMES {
         entries.push((name.to_owned(), T::default()));
         return entries.len() - 1;
     }
@@ -395,7 +402,7 @@ fn position_of<T>(entries: &[(String, T)], name: &str) -> Option<usize> {
 fn request_name(tags: &impl Tags) -> String {
     let name = format!("{} {}", tags.get("method"), tags.get("name"));
     // The script's option `systemTags` can omit the method or the name, so a space may be left over.
-    name.trim().chars().take(LONGEST_NAME).collect()
+    name.trim().chars().take(MAX_NAME_LENGTH).collect()
 }
 
 /// Why a request failed, such as `GET /orders: status 503`.

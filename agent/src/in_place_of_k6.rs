@@ -29,7 +29,7 @@ pub const CONTAINER_PROGRAMS: [&str; 3] = ["docker", "nerdctl", "podman"];
 /// The agent uses this environment variable to stop a k6 that bypasses it, for example as `/opt/k6`, from running the
 /// test without tminus. It sets the variable to the error message [`NEEDS_PLAIN_NAME`]. k6 accepts only `true` or
 /// `false` there, so it refuses to start, and prints the message.
-const PAUSED: &str = "K6_PAUSED";
+const K6_PAUSED: &str = "K6_PAUSED";
 
 /// Returns this program's command line as the agent understands it.
 ///
@@ -37,7 +37,7 @@ const PAUSED: &str = "K6_PAUSED";
 /// `k6 -- /usr/bin/k6 run script.js`, which makes the agent start the real k6.
 pub fn agent_arguments() -> Vec<OsString> {
     let mut words: Vec<OsString> = env::args_os().collect();
-    let Some(name) = replaced_program(&words) else {
+    let Some(name) = program_posed_as(&words) else {
         return words;
     };
     if env::var_os(IS_PROBE).is_some() {
@@ -49,8 +49,8 @@ pub fn agent_arguments() -> Vec<OsString> {
     unsafe {
         // The real program must not get the variables that are only for this one.
         env::remove_var(AGENT_OPTIONS);
-        if env::var(PAUSED).is_ok_and(|value| value == NEEDS_PLAIN_NAME) {
-            env::remove_var(PAUSED);
+        if env::var(K6_PAUSED).is_ok_and(|value| value == NEEDS_PLAIN_NAME) {
+            env::remove_var(K6_PAUSED);
         }
     }
     let is_k6 = name == "k6";
@@ -61,14 +61,15 @@ pub fn agent_arguments() -> Vec<OsString> {
     }
     let fallback = Path::new(FALLBACK_DIRECTORY).join(&name);
     let program = find_real_program(&name).unwrap_or(fallback);
-    // An agent that passes on its options wants this one to take over. One that does not mistook this one for the real
-    // k6, which happens if the image contains an agent under that name.
+    // If another agent started this one, there are two cases. Either it passed on its options, so that this one takes
+    // over. Or it passed on none, because it meant to start the real k6, but the image has an agent under that name.
     let is_mistaken_for_k6 = is_started_by_an_agent() && inherited_options.is_none();
     if is_mistaken_for_k6 {
         // Replace this process with the real k6. If that fails, carry on: the agent tries again, and reports the error.
         let _ = Command::new(&program).args(&words[1..]).exec();
     }
 
+    // Build the agent's command line: `k6 [AGENT'S OPTIONS] -- REAL_PROGRAM [ARGUMENTS]`.
     let mut agent_words = vec![words[0].clone()];
     if let Some(json) = inherited_options {
         // A program such as npm started this agent. Ask the kernel for a signal if that program dies, so that the agent
@@ -93,16 +94,16 @@ pub fn start_with_agent_as_k6(command: &[OsString], folder: &Path) -> io::Error 
     for word in env::args_os().skip(1).take_while(|word| word != "--") {
         options.push(word.to_string_lossy().into_owned());
     }
-    let mut process = Command::new(&command[0]);
-    process
+    let mut users_command = Command::new(&command[0]);
+    users_command
         .args(&command[1..])
         .env(AGENT_OPTIONS, serde_json::json!(options).to_string())
-        .env(PAUSED, NEEDS_PLAIN_NAME);
-    // An error can be ignored here: `PAUSED` then keeps the real k6 from starting, and other commands still work.
+        .env(K6_PAUSED, NEEDS_PLAIN_NAME);
+    // An error can be ignored here: `K6_PAUSED` then keeps the real k6 from starting, and other commands still work.
     if let Ok(path) = path_with_agent_as_k6(folder) {
-        process.env("PATH", path);
+        users_command.env("PATH", path);
     }
-    process.exec()
+    users_command.exec()
 }
 
 /// Turns a command into a probe: if it starts the `k6` on the `PATH`, it gets an agent that exits without any output.
@@ -112,7 +113,7 @@ pub fn prepare_question(command: &mut Command, folder: &Path) -> io::Result<()> 
     command
         .env("PATH", path_with_agent_as_k6(folder)?)
         .env(IS_PROBE, "true")
-        .env(PAUSED, NEEDS_PLAIN_NAME);
+        .env(K6_PAUSED, NEEDS_PLAIN_NAME);
     Ok(())
 }
 
@@ -143,9 +144,9 @@ fn path_with_agent_as_k6(folder: &Path) -> io::Result<OsString> {
 
 /// The program that the agent poses as: `k6` for `k6 run script.js`. None if the command line is meant for the agent.
 ///
-/// That includes `k6 -- /opt/my-k6 run script.js`, which `tminus run` writes into a manifest that starts k6 by its
-/// path.
-fn replaced_program(words: &[OsString]) -> Option<String> {
+/// A command line such as `k6 -- /opt/my-k6 run script.js` is meant for the agent too. `tminus run` writes it into a
+/// manifest that starts k6 by its path.
+fn program_posed_as(words: &[OsString]) -> Option<String> {
     let name = Path::new(words.first()?).file_name()?.to_str()?;
     let is_replaced = name == "k6" || CONTAINER_PROGRAMS.contains(&name);
     let is_meant_for_agent = words.get(1).is_some_and(|word| word == "--");

@@ -33,7 +33,8 @@ pub struct Reporter {
     pub resumed_at: ResumedAt,
     /// What k6 measures while it runs.
     samples: Rc<Samples>,
-    /// The report without the time and the latest metrics, which are added each time that the report is published.
+    /// The report without its timestamp and the latest metrics, which `publish` adds. It is kept in a channel, so that
+    /// each change wakes up `keep_publishing`.
     report: watch::Sender<Report>,
 }
 
@@ -78,11 +79,11 @@ impl Reporter {
     ///
     /// `published`: the scheduler's messages to the runners.
     pub async fn keep_publishing(&self, mut published: watch::Receiver<Published>) -> StoreError {
-        let mut reports = self.report.subscribe();
+        let mut report_changes = self.report.subscribe();
         // Tracks how long the store has rejected the reports, not counting an unreachable or busy API server.
         let mut patience = Patience::default();
         loop {
-            let report = reports.borrow_and_update().clone();
+            let report = report_changes.borrow_and_update().clone();
             let phase = report.phase;
             // Schedulers since version 0.5 announce in the start plan that they can read compressed metrics.
             let reads_packed_figures = match &published.borrow().plan {
@@ -91,13 +92,14 @@ impl Reporter {
             };
             let next_report_in = match self.publish(report, reads_packed_figures).await {
                 Ok(()) => {
+                    // Forget any earlier rejections.
                     patience.renew();
                     time_to_next_report(phase, &published.borrow())
                 }
                 Err(error) => {
-                    let is_refused = patience.gives_up_after(&error);
+                    let is_rejected_for_good = patience.gives_up_after(&error);
                     let waits_for_start_time = matches!(phase, Phase::Starting | Phase::Ready);
-                    if is_refused && waits_for_start_time {
+                    if is_rejected_for_good && waits_for_start_time {
                         return error;
                     }
                     warn_once(error);
@@ -105,7 +107,7 @@ impl Reporter {
                 }
             };
             tokio::select! {
-                _ = reports.changed() => {}
+                _ = report_changes.changed() => {}
                 // A new message may come from a scheduler that has just started. It needs a fresh report from each
                 // runner, because it derives the current time from the reports' timestamps.
                 _ = published.changed() => {}
@@ -158,8 +160,8 @@ impl Reporter {
             };
             warn_once(&error);
             // This is false while the API server is unreachable or busy. The loop then runs until the caller stops it.
-            let is_refused = patience.gives_up_after(&error);
-            if is_refused {
+            let is_rejected_for_good = patience.gives_up_after(&error);
+            if is_rejected_for_good {
                 let has_result = self.report.borrow().result.is_some();
                 if !has_result {
                     return false;
@@ -204,6 +206,7 @@ impl Reporter {
     /// When k6 was resumed, sent its first request, and got its first response. None until it is resumed.
     fn start(&self) -> Option<Start> {
         let resumed_at = self.resumed_at.get()?;
+        // `resumed_at` has both the corrected time (`best_guess`) and what this machine's clock showed at that moment.
         let at = resumed_at.best_guess();
         // k6 stamps its samples with this machine's clock, which may be off. Shift them by the offset at the start.
         let clock_offset = at - resumed_at.machine_time;
@@ -213,7 +216,8 @@ impl Reporter {
 
         // The error must hold for all three times, so add how far the clock can have drifted until the last one.
         let last_time = answered_at.or(load_began_at).unwrap_or(at);
-        let drift = largest_drift(last_time - at).to_std().unwrap_or_default();
+        let since_resume = last_time - at;
+        let drift = largest_drift(since_resume).to_std().unwrap_or_default();
         let clock_error = resumed_at.error().map(|error| error + drift);
         Some(Start { at, clock_error, load_began_at, answered_at })
     }

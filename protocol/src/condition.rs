@@ -19,11 +19,11 @@ const OPERATORS: [(&str, Compare); 7] = [
 
 /// The parts of an expression such as `p(95) < 500`.
 pub struct Condition<'a> {
-    /// `p(95)`
+    /// What is compared with the limit, such as `p(95)` or `avg`.
     pub statistic: &'a str,
-    /// `<`
+    /// The function for the operator, such as `<`.
     compare: Compare,
-    /// `500`
+    /// The number after the operator, such as `500`.
     pub limit: f64,
     /// The operator and the limit as the user wrote them: `< 500`
     pub text: &'a str,

@@ -9,13 +9,13 @@ use serde::{Deserialize, Serialize};
 use crate::clean::clean_text;
 
 /// The maximum length of an object's name in Kubernetes.
-const LONGEST_NAME: usize = 253;
+const MAX_NAME_LENGTH: usize = 253;
 
 /// Whether a name is safe to use in a file name, and safe to print.
 fn is_valid_name(name: &str) -> bool {
     let is_hidden_or_parent_folder = name.starts_with('.');
     !name.is_empty()
-        && name.len() <= LONGEST_NAME
+        && name.len() <= MAX_NAME_LENGTH
         && !is_hidden_or_parent_folder
         && !name.contains('/')
         && is_safe_to_print(name)

@@ -17,6 +17,7 @@ pub struct Plan {
     pub start_at: DateTime<Utc>,
     /// How many runners were ready when the start plan was published.
     pub runners: usize,
+    /// What a runner does if it misses `start_at` by more than `late_tolerance`.
     pub late: LatePolicy,
     /// How long after `start_at` a runner may start without being late.
     pub late_tolerance: Duration,
@@ -29,7 +30,7 @@ pub struct Plan {
     /// The runner that runs teardown() for all. None without `--setup once`.
     #[serde(rename = "tearsDown", default, skip_serializing_if = "Option::is_none")]
     pub runner_for_teardown: Option<RunnerName>,
-    /// The runner that calls the script's handleSummary() once more after the test, with the metrics of all runners.
+    /// The runner that calls the script's handleSummary() an extra time, with the merged metrics of all runners.
     /// None if the scheduler does not wait for results.
     #[serde(
         rename = "summarizes",

@@ -17,7 +17,7 @@ pub struct StandardInput {
 impl StandardInput {
     /// Reads the standard input of this process to its end.
     ///
-    /// `folder`: where the copy can be stored.
+    /// `folder`: where to store the copy if the system's temporary directory cannot be used.
     pub fn read(folder: &Path) -> io::Result<Self> {
         let mut copy = unnamed_file(folder)?;
         io::copy(&mut io::stdin(), &mut copy)?;

@@ -14,9 +14,9 @@ pub const FEW_NAMES: usize = 20;
 
 /// A timeline has at most 240 intervals. Each is 1 s long. If the test takes more than 4 minutes, each becomes 2 s
 /// long, after 8 minutes 4 s, and so on.
-const MOST_INTERVALS: usize = 240;
+const MAX_INTERVALS: usize = 240;
 /// How many intervals a received timeline may have. Runners of version 0.2 send up to this many.
-const MOST_RECEIVED_INTERVALS: usize = 1000;
+const MAX_RECEIVED_INTERVALS: usize = 1000;
 /// An interval length of about 12 days, in seconds. No real test gets intervals this long.
 const IMPOSSIBLE_STEP: usize = 1 << 20;
 
@@ -36,6 +36,7 @@ pub struct Interval {
     pub by_name: BTreeMap<String, LatencyHistogram>,
     /// How many of the requests failed.
     pub failed: u64,
+    /// How many VUs were active.
     pub vus: u64,
     /// How many iterations finished. 0 for runners of version 0.3, which do not count them.
     #[serde(skip_serializing_if = "is_zero")]
@@ -110,8 +111,8 @@ impl Default for Timeline {
 impl Timeline {
     /// Adds what the runner did in one second. The first second after the start has the number 0.
     pub fn add(&mut self, second: usize, interval: &Interval) {
-        // Double the length of the intervals until this second falls within the first `MOST_INTERVALS` of them.
-        while second / self.step >= MOST_INTERVALS {
+        // Double the length of the intervals until this second falls within the first `MAX_INTERVALS` of them.
+        while second / self.step >= MAX_INTERVALS {
             *self = self.with_step(2 * self.step);
         }
         let index = second / self.step;
@@ -156,7 +157,7 @@ impl Timeline {
     pub fn is_sound(&self) -> bool {
         self.step.is_power_of_two()
             && self.step < IMPOSSIBLE_STEP
-            && self.intervals.len() <= MOST_RECEIVED_INTERVALS
+            && self.intervals.len() <= MAX_RECEIVED_INTERVALS
     }
 
     /// Adds empty intervals until there are at least this many.

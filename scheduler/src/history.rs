@@ -29,7 +29,7 @@ pub struct History {
 }
 
 impl History {
-    /// Reads the results in the `--history` directory.
+    /// Reads the results in the `--history` directory. If that fails, warns and continues without a history.
     pub fn of_options(options: &StageOptions) -> Self {
         let Some(path) = &options.history else {
             return Self::default();
@@ -59,10 +59,11 @@ impl History {
             return options.baselines.clone();
         }
         let mut baselines = Vec::new();
-        for run in self.runs.iter().rev() {
+        let newest_first = self.runs.iter().rev();
+        for run in newest_first {
             let is_same_test = run.is_of(test_name, stage);
-            let is_good = run.fate() == Fate::Passed && run.is_comparable(load);
-            if is_same_test && is_good && baselines.len() < RUNS_IN_BASELINE {
+            let passed_with_similar_load = run.fate() == Fate::Passed && run.is_comparable(load);
+            if is_same_test && passed_with_similar_load && baselines.len() < RUNS_IN_BASELINE {
                 baselines.push(Baseline::from_history(run.summary.clone()));
             }
         }

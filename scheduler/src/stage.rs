@@ -92,8 +92,8 @@ pub struct Run<P> {
     published: Published,
     /// Whether a Job queue such as Kueue is holding the runners back, perhaps for hours.
     is_queued: bool,
-    /// Whether an abort was noticed, and is being passed on to the runners of all clusters.
-    passes_on_abort: bool,
+    /// Whether an abort was already forwarded to the runners of all clusters, which is needed only once.
+    has_forwarded_abort: bool,
     /// The time on the runners' clocks.
     time: RunnersTime,
     /// Limits how many runners are accepted on one machine.
@@ -116,7 +116,7 @@ impl<P: Place> Run<P> {
             observer: Box::new(|_outcome, _line| {}),
             published: Published::default(),
             is_queued: false,
-            passes_on_abort: false,
+            has_forwarded_abort: false,
             time: RunnersTime::default(),
             slots: RunnerSlots::default(),
         }
@@ -144,13 +144,14 @@ impl<P: Place> Run<P> {
 
         // The scheduler needs results to evaluate the thresholds, and only runners that have ended have one.
         let scheduler_judges_thresholds = wait_for == WaitFor::AllEnded;
-        let gathered = match self.gather_runners(scheduler_judges_thresholds).await {
+        // Wait until enough runners are ready and publish the start plan. Then send it to all other clusters.
+        let plan_or_error = match self.gather_runners(scheduler_judges_thresholds).await {
             Ok(plan) => self.share_plan(plan).await,
             Err(error) => Err(error),
         };
         // `--at` applies to the first stage only.
         self.options.at = None;
-        let followed = match gathered {
+        let stage_result = match plan_or_error {
             Ok(plan) => {
                 self.outcome.plan = Some(plan);
                 self.follow(wait_for).await
@@ -164,7 +165,7 @@ impl<P: Place> Run<P> {
             }
             Err(error) => Err(error),
         };
-        self.outcome.error = followed.err();
+        self.outcome.error = stage_result.err();
         self.progress.clear();
     }
 
@@ -176,8 +177,9 @@ impl<P: Place> Run<P> {
             return;
         }
         if !self.hides_progress() {
-            self.progress
-                .show(&self.outcome.with_stage(line), Duration::ZERO);
+            let line_of_stage = self.outcome.with_stage(line);
+            let log_every = Duration::ZERO;
+            self.progress.show(&line_of_stage, log_every);
         }
         tokio::select! {
             () = waiting => {}
@@ -204,7 +206,7 @@ impl<P: Place> Run<P> {
         is_trial_in_log || self.outcome.shows_k6
     }
 
-    /// Prints a line that stays on the terminal.
+    /// Prints a line that stays on the terminal, unless the terminal shows the output of a single local runner's k6.
     fn say(&mut self, line: &str) {
         if self.outcome.shows_k6 {
             return;
@@ -216,23 +218,27 @@ impl<P: Place> Run<P> {
     async fn update_runners_and_notices(&mut self) -> Result<(), Error> {
         let snapshot = self.place.look(&self.outcome.stage).await?;
         let mut runners = snapshot.runners;
+        // Learn from the timestamps of new reports what time it is on the runners' clocks.
         self.time.observe(&runners, machine_now());
 
         // A runner is lost if it stops renewing its report. Allow extra time for each renewal, because a busy API
         // server writes the reports of all runners one after another.
-        let longest_delay = LONGEST_WRITE * runners.len() as i32 * RENEWALS_UNTIL_LOST as i32;
+        let delay_per_renewal = LONGEST_WRITE * runners.len() as i32;
+        let longest_delay = delay_per_renewal * RENEWALS_UNTIL_LOST as i32;
         let now = machine_now();
         for runner in &mut runners {
             // While the API server is unreachable, no runner can renew its report, so none counts as lost.
             let mut lost_if_older_than = None;
-            if snapshot.is_current {
-                let runner_now = self.time.now_by_clock_of(&runner.name, now);
-                lost_if_older_than = runner_now.map(|now| now - LOST_AFTER - longest_delay);
+            if snapshot.is_current
+                && let Some(runner_now) = self.time.now_by_clock_of(&runner.name, now)
+            {
+                lost_if_older_than = Some(runner_now - LOST_AFTER - longest_delay);
             }
             runner.update_status(lost_if_older_than);
             self.correct_status(runner);
         }
         if P::IS_ONE_MACHINE {
+            // Mark any runners beyond the wanted number as `Unexpected`. A forged report file could pose as one.
             self.slots.assign(&mut runners, self.quorum.wanted);
         }
         if let [only_runner] = &runners[..]
@@ -243,15 +249,16 @@ impl<P: Place> Run<P> {
             // A single local runner does not wait for the planned start time, so record when it really started.
             plan.start_at = start.at;
         }
+        // Add the metrics that are new in the runners' reports.
         self.outcome.reported.collect(&runners);
         self.outcome.runners = runners;
         self.published = snapshot.published;
         self.is_queued = snapshot.is_queued;
         if let Some(reason) = &self.published.abort
-            && !self.passes_on_abort
+            && !self.has_forwarded_abort
         {
             // Publish the abort everywhere, because it may have reached only one of several clusters.
-            self.passes_on_abort = true;
+            self.has_forwarded_abort = true;
             self.notify_in_background(RunNotice::Abort(reason.clone()));
         }
         Ok(())
@@ -277,8 +284,8 @@ impl<P: Place> Run<P> {
                 runner.status,
                 Status::Waiting(Waiting::ContainerNotStarted | Waiting::Because(_))
             );
-        if pod_only_waits && let Some(stuck @ Status::Stuck(_)) = status_before {
-            runner.status = stuck.clone();
+        if pod_only_waits && let Some(Status::Stuck(reason)) = status_before {
+            runner.status = Status::Stuck(reason.clone());
         }
         if status_before != Some(&runner.status) {
             info!(stage = %self.outcome.stage, runner = %runner.name, status = %runner.status);
@@ -298,7 +305,7 @@ impl<P: Place> Run<P> {
             () = sleep(LOOK_EVERY) => {
                 let was_suspended = began.elapsed() > SUSPENDED_AFTER;
                 if was_suspended {
-                    // The current reports are old, and their runners would look lost.
+                    // Wait for fresh reports. The current ones are old, so their runners would look lost.
                     sleep(CAUGHT_UP_WITHIN).await;
                 }
             }

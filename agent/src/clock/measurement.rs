@@ -61,8 +61,8 @@ pub struct Bounds {
 impl Bounds {
     /// The time that this runner uses for its start.
     pub fn best_guess(&self) -> DateTime<Utc> {
-        let is_machine_possible = (self.earliest..=self.latest).contains(&self.machine_time);
-        if self.is_machine_exact && is_machine_possible {
+        let is_machine_within_bounds = (self.earliest..=self.latest).contains(&self.machine_time);
+        if self.is_machine_exact && is_machine_within_bounds {
             return self.machine_time;
         }
         self.earliest + (self.latest - self.earliest) / 2
@@ -103,6 +103,7 @@ pub struct Measurement {
 }
 
 impl Measurement {
+    /// The current time according to this measurement.
     pub fn now(&self) -> Bounds {
         let (raw, machine_time) = read_both_clocks();
         let zero_time = self.zero_time_at(raw);
@@ -115,11 +116,13 @@ impl Measurement {
         }
     }
 
-    /// `zero_time` with the error that it has when the raw clock shows `raw`. The error grows after the measurement,
-    /// because the raw clock may run too fast or too slowly.
+    /// `zero_time`, widened by how far the raw clock can have drifted between the measurement and the moment when it
+    /// shows `raw`.
     fn zero_time_at(&self, raw: TimeDelta) -> ZeroTime {
         let drift = largest_drift(raw - self.made_at);
-        *self.zero_time.start() - drift..=*self.zero_time.end() + drift
+        let earliest = *self.zero_time.start() - drift;
+        let latest = *self.zero_time.end() + drift;
+        earliest..=latest
     }
 
     /// Combines this measurement with an earlier one. The result is at least as exact as either of them.
@@ -127,7 +130,8 @@ impl Measurement {
         if !self.is_error_known || !earlier.is_error_known {
             return self;
         }
-        // Compare both at the later of their times. That can be `earlier`'s, because measurements can run concurrently.
+        // Compare both ranges as of the more recent measurement. Despite its name, that can be `earlier`, because
+        // measurements can run concurrently.
         let made_at = self.made_at.max(earlier.made_at);
         let this = self.zero_time_at(made_at);
         let other = earlier.zero_time_at(made_at);

@@ -7,18 +7,20 @@ use std::path::PathBuf;
 use protocol::K6Command;
 use serde_json::Value;
 
-/// Reads the user's config file. Null if there is none.
+/// Reads the user's config file. Null if there is none, or if it is not valid JSON.
 fn read_config(k6: &K6Command) -> Value {
     // k6 v1 falls back to the path that k6 used before 2025.
     let old_file = config_folder().join("loadimpact/k6/config.json");
-    let Ok(json) = fs::read(users_file(k6)).or_else(|_no_file| fs::read(old_file)) else {
+    let content = fs::read(config_file(k6)).or_else(|_no_file| fs::read(old_file));
+    let Ok(json) = content else {
         return Value::Null;
     };
     serde_json::from_slice(&json).unwrap_or_default()
 }
 
 /// The path of the user's config file, which may not exist.
-fn users_file(k6: &K6Command) -> PathBuf {
+fn config_file(k6: &K6Command) -> PathBuf {
+    // This reads the flag `--config`, or else the environment variable `K6_CONFIG`.
     match k6.setting("config") {
         Some(path) => path.into(),
         None => config_folder().join("k6/config.json"),

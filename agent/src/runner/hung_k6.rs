@@ -26,13 +26,13 @@ const SETUP_TIMEOUT: TimeoutOption =
     TimeoutOption { name: "setupTimeout", default: Duration::from_secs(60) };
 const TEARDOWN_TIMEOUT: TimeoutOption =
     TimeoutOption { name: "teardownTimeout", default: Duration::from_secs(60) };
-/// k6 before 2.2 does not have this option, and always uses this time.
+/// k6 before 2.2 does not have this option, and always uses the default.
 const HANDLE_SUMMARY_TIMEOUT: TimeoutOption =
     TimeoutOption { name: "handleSummaryTimeout", default: Duration::from_secs(120) };
 
 impl Runner<'_> {
-    /// Waits until the test and teardown() would have finished if k6 did not hang. Call this when the test begins. If
-    /// the test ends earlier, the caller stops waiting.
+    /// A timer that expires when the test and teardown() are overdue, which means that k6 is hung. Start it when the
+    /// test begins, and drop it when the test ends.
     pub(super) async fn wait_for_hung_load(&self) -> EndReason {
         let Some(longest_load) = self.max_duration() else {
             // The test may take any amount of time.
@@ -48,7 +48,7 @@ impl Runner<'_> {
         EndReason::Hung(limit)
     }
 
-    /// Waits until k6 would have written its summary if it did not hang. Call this after the test.
+    /// A timer that expires when k6's summary is overdue, which means that k6 is hung. Start it after the test.
     pub(super) async fn wait_for_hung_summary(&self) -> EndReason {
         if self.options.is_only_runner() {
             // No timeout: no other runner is waiting, and a k6 with a web dashboard runs until the user closes it.

@@ -1,6 +1,6 @@
-//! A single runner on this machine has no others to start together with. So it waits for its start time before it
-//! starts k6, and resumes k6 as soon as that is ready. Then the script's clocks, `setup()` and thresholds behave as
-//! they do without tminus.
+//! The start of a test that has only one runner, on this machine. Other runners keep a paused k6 waiting for the start
+//! time. This one waits first, then starts k6, and resumes it as soon as it is ready. That way, the script's clocks,
+//! `setup()` and thresholds behave as they do without tminus.
 
 use std::time::Duration;
 
@@ -35,6 +35,7 @@ pub async fn wait_for_start_time(
 
 async fn sleep_until_start_time(notices: &watch::Receiver<Published>) -> Result<(), EndReason> {
     let start_at = published_start_time(notices.clone()).await?;
+    // `to_std` fails if the start time has already passed.
     let time_left = (start_at - Utc::now()).to_std().unwrap_or(Duration::ZERO);
     sleep(time_left).await;
     Ok(())
@@ -64,9 +65,11 @@ impl Runner<'_> {
     /// The start plan that resumes k6 immediately.
     pub(super) fn plan_for_now(&self) -> Result<Plan, EndReason> {
         let published_plan = self.notices.borrow().plan.clone();
-        // `wait_for_start_time` has already received the plan. It could only be missing if its file was deleted since.
-        let time_waited = Duration::ZERO;
-        let plan = published_plan.ok_or(EndReason::NoPlan(time_waited))?;
+        let Some(plan) = published_plan else {
+            // `wait_for_start_time` already received the plan, so it is missing only if its file was deleted since.
+            let time_waited = Duration::ZERO;
+            return Err(EndReason::NoPlan(time_waited));
+        };
         Ok(Plan {
             start_at: self.clock.now()?.best_guess(),
             // With no other runners, this one can never be too late.

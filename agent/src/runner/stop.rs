@@ -14,8 +14,8 @@ use crate::k6::api::is_load_over;
 use crate::k6::{K6Exit, Process};
 
 impl Runner<'_> {
-    /// Stops k6 gracefully. Kills it if that takes longer than `--grace`, or if the scheduler publishes that it must
-    /// exit immediately.
+    /// Stops k6 gracefully. Kills it if that takes longer than `--grace`, or if the scheduler tells the runners to
+    /// kill k6.
     ///
     /// `end`: why the runner ends.
     pub(super) async fn stop_k6(
@@ -51,6 +51,7 @@ impl Runner<'_> {
             self.remove_setup_data().await;
         }
 
+        // Leave k6 alone if it was already told to finish, because another signal would cut its summary short.
         let is_writing_summary = self.k6.is_finishing.get();
         if !is_writing_summary {
             match end {
@@ -85,10 +86,11 @@ impl Runner<'_> {
             // Without the flag `--linger`, k6 exits by itself after the test.
             _ = process.wait_for_end() => return,
         }
+        // The last quarter of the grace period is left for the summary.
+        let time_for_teardown = self.options.grace * 3 / 4;
         tokio::select! {
             () = self.run_teardown_for_all_if_chosen() => {}
-            // The last quarter of the grace period is left for the summary.
-            () = sleep(self.options.grace * 3 / 4) => {}
+            () = sleep(time_for_teardown) => {}
             // Keep reporting to the scheduler that this runner waits for the others. This returns only after an error.
             _ = self.reporter.keep_publishing(self.notices.clone()) => {}
             // A user who sends a signal now does not want to wait for teardown().
@@ -101,8 +103,8 @@ impl Runner<'_> {
     /// Whether the agent must request teardown(): setup() ran here, and no test follows after which k6 would run
     /// teardown().
     fn needs_teardown_without_load(&self, end: &EndReason) -> bool {
-        let has_only_run_setup = self.has_run_setup.get() && !self.has_started();
-        if !has_only_run_setup || !self.test.wants_teardown() {
+        let ran_setup_but_no_test = self.has_run_setup.get() && !self.has_started();
+        if !ran_setup_but_no_test || !self.test.wants_teardown() {
             return false;
         }
         // If the other runners have setup()'s data, they can run the test without this one, and one of them then runs

@@ -1,4 +1,5 @@
-//! Sorts the words after k6's program into flags and arguments, in the same way as k6 does.
+//! Sorts the words of a k6 command line into flags and arguments, in the same way as k6 does. The *program* is the word
+//! that names the binary, such as `k6` or `/usr/bin/k6`.
 
 /// The flags of k6 v1 and v2.2 that need no value, such as `--quiet`. They can have one only after a `=`, as in
 /// `--quiet=false`. Every other flag without a `=` uses the next word as its value.
@@ -127,13 +128,13 @@ fn flags_in(word: &str) -> Vec<Flag> {
 /// The flags in a word such as `-qd10s`. `letters` is the word without its `-`.
 fn flags_of_letters(letters: &str) -> Vec<Flag> {
     let mut flags = Vec::new();
-    let mut letters = letters.chars();
-    while let Some(letter) = letters.next() {
+    let mut remaining_letters = letters.chars();
+    while let Some(letter) = remaining_letters.next() {
         let name = long_name(letter);
-        let rest = letters.as_str();
-        let value = if let Some(value) = rest.strip_prefix('=') {
+        let rest = remaining_letters.as_str();
+        let value = if let Some(after_equals_sign) = rest.strip_prefix('=') {
             // `-e=A=1`
-            Some(value)
+            Some(after_equals_sign)
         } else if SWITCHES.contains(&name.as_str()) || rest.is_empty() {
             // `-q`, or `-e` with its value in the next word
             None
@@ -150,7 +151,7 @@ fn flags_of_letters(letters: &str) -> Vec<Flag> {
     flags
 }
 
-/// `env` for `e`.
+/// The long name of a one-letter flag: `env` for `e`.
 fn long_name(letter: char) -> String {
     for (known, name) in LETTERS {
         if known == letter {

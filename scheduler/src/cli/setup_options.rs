@@ -1,4 +1,4 @@
-//! The options of the command `setup`.
+//! The options of `tminus setup`, which prints the manifests that prepare a namespace for load tests.
 
 use std::net::IpAddr;
 

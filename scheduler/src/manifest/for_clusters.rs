@@ -10,8 +10,8 @@ use crate::place::job_objects::{self, FIRST_INDEX};
 impl Manifest {
     /// Returns a manifest for each cluster, in the order of the clusters' names. Call `turn_pods_into_runners` first.
     ///
-    /// `brings_agent`: whether `run` ships the agent. Only then are the runners numbered across all clusters, because
-    /// an agent in the user's images may be too old for that.
+    /// `brings_agent`: whether `tminus run` ships the agent. Only then are the runners numbered across all clusters,
+    /// because an agent in the user's images may be too old for that.
     pub fn for_clusters(&self, brings_agent: bool) -> Result<Vec<Self>, Error> {
         if self.is_for_one_cluster() {
             return Ok(vec![self.clone()]);
@@ -41,6 +41,7 @@ impl Manifest {
     /// Numbers this cluster's runners from `first_index` on. The clusters before this one have the lower numbers.
     fn number_runners_from(&mut self, first_index: usize) -> Result<(), Error> {
         let variable = json!({"name": FIRST_INDEX, "value": first_index.to_string()});
+        // Find the containers in a typed copy of the Job, and change them in the Job's JSON.
         let job = self.typed_job()?;
         let pod = &mut self.job["spec"]["template"]["spec"];
         for container in job_objects::containers_of_job(&job) {

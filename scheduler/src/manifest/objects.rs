@@ -17,6 +17,7 @@ const KUSTOMIZATIONS: [&str; 3] = ["kustomization.yaml", "kustomization.yml", "K
 /// Reads all objects in a file, in a directory's files, or, for the path `-`, on standard input.
 pub fn read_objects(path: &Path) -> Result<Vec<Value>, Error> {
     refuse_kustomization(path)?;
+    // The user may have passed a k6 script to `-f` by mistake.
     refuse_script(path)?;
     if path.is_dir() {
         let mut objects = Vec::new();
@@ -101,7 +102,8 @@ fn find_manifests(folder: &Path) -> Result<Vec<PathBuf>, Error> {
 fn syntax_error(path: &Path, text: &str, error: &serde_saphyr::Error) -> Error {
     let mut message = format!("{}: {error}", path.display());
     let line_number = error.location().map_or(1, |location| location.line());
-    let wrong_line = text.lines().nth(line_number as usize - 1);
+    let line_index = line_number as usize - 1;
+    let wrong_line = text.lines().nth(line_index);
     // A placeholder such as `{{NAME}}` is often the cause, because a brace starts a map in YAML.
     if let Some(placeholder) = placeholder::find_in_text(wrong_line.unwrap_or_default()) {
         message += &format!("\nFill in the placeholder {placeholder} first");
@@ -117,8 +119,9 @@ fn decode(content: Vec<u8>) -> Option<String> {
         [0xfe, 0xff, ..] => u16::from_be_bytes,
         _ => return String::from_utf8(content).ok(),
     };
+    let after_byte_order_mark = &content[2..];
     let mut code_units = Vec::new();
-    for bytes in content[2..].chunks_exact(2) {
+    for bytes in after_byte_order_mark.chunks_exact(2) {
         code_units.push(code_unit_from_bytes([bytes[0], bytes[1]]));
     }
     String::from_utf16(&code_units).ok()

@@ -17,7 +17,7 @@ use crate::progress_line::with_signs_of_life;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// How long Kubernetes may take to mark a Job as complete after its last pod finished.
-const COMPLETE_WITHIN: Duration = Duration::from_secs(5);
+const MARKED_COMPLETE_WITHIN: Duration = Duration::from_secs(5);
 /// How long a deleted Job may take to disappear. It stays until its pods have stopped.
 const GONE_WITHIN: Duration = Duration::from_secs(120);
 
@@ -33,14 +33,14 @@ impl Manifest {
         replace: bool,
     ) -> Result<(), Error> {
         let name = self.name();
-        let deletion = self.try_to_delete_old_job(client, place, replace);
-        // This line is printed now and then if the deletion takes long.
+        let deletion = self.delete_and_wait_until_gone(client, place, replace);
+        // `with_signs_of_life` awaits the deletion, and prints this line now and then if that takes long.
         let progress_line =
             || format!("still waiting for the pods of the old Job {name} to finish");
         with_signs_of_life(deletion, progress_line).await
     }
 
-    async fn try_to_delete_old_job(
+    async fn delete_and_wait_until_gone(
         &self,
         client: &Client,
         place: &ClusterOptions,
@@ -63,8 +63,8 @@ impl Manifest {
                     replace || job_objects::is_over(&job) || is_run_over(&job, client).await?;
                 if may_be_deleted {
                     delete(&job, &jobs).await?;
-                } else if found_at.elapsed() > COMPLETE_WITHIN {
-                    // If the Job had only just finished, Kubernetes would have marked it as complete by now.
+                } else if found_at.elapsed() > MARKED_COMPLETE_WITHIN {
+                    // The Job really is running. Had it only just finished, it would be marked as complete by now.
                     return Err(still_runs(&job, place));
                 }
             }

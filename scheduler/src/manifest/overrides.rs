@@ -17,6 +17,7 @@ impl Manifest {
     /// Applies options such as `--image`, `-e` and k6's flags to each test stage: the warm-ups and the main test.
     pub(super) fn add_user_options(&mut self, options: &RunOptions) -> Result<(), Error> {
         let variables = variables_from_options(options);
+        // Find the containers that run k6 in a typed copy of the Job, and change them in the Job's JSON.
         let job = self.typed_job()?;
         let stages = find_stages(job_objects::containers_of_job(&job), &options.stages)?;
         let pod = &mut self.job["spec"]["template"]["spec"];
@@ -39,6 +40,7 @@ impl Manifest {
                 change_resources(&mut container["resources"], options);
             }
             let mut flags = Vec::new();
+            // The values of `-e` become flags for k6, not environment variables of the container.
             for variable in &options.env {
                 flags.push(format!("--env={variable}"));
             }
@@ -86,7 +88,8 @@ fn add_flags_for_k6(container: &PodContainer, json: &mut Value, flags: Vec<Strin
     }
     // The field is `command` or `args`, whichever contains k6's last flag.
     let (field, position) = container.place_of_word(command.position_for_flags());
-    insert(&mut json[field], position, flags.iter().map(|flag| json!(escape(flag))));
+    let escaped_flags = flags.iter().map(|flag| json!(escape(flag)));
+    insert(&mut json[field], position, escaped_flags);
 }
 
 /// Escapes a text for a container's arguments and variables, where Kubernetes replaces `$(NAME)` with a variable, and

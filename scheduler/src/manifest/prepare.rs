@@ -35,6 +35,7 @@ impl Manifest {
         let mut default_variables = default_variables();
         let mut fixed_variables =
             vec![json!({"name": "TMINUS_RUNNERS", "value": runners.to_string()})];
+        // These pass on the user's additional thresholds, and the part of the load for a trial of `--find-limit`.
         for (name, value) in agent_variables(&options.stage) {
             fixed_variables.push(json!({"name": name, "value": value}));
         }
@@ -48,6 +49,7 @@ impl Manifest {
         let job = self.typed_job()?;
         // Each of these containers is a test stage: a warm-up in an init container, or the main test, which comes last.
         let stages = find_stages(job_objects::containers_of_job(&job), &options.stages)?;
+        // Any other container that runs k6 will not be a runner, which the user may not expect.
         warn_of_other_tests(&job, &stages);
         let longest_wait = longest_wait(&options.stage, stages.len());
         // Waiting for the start must not count towards the Job's deadline, so extend it. The agent enforces the
@@ -76,7 +78,8 @@ impl Manifest {
                 }
                 override_variable(container, variable);
             }
-            if package.is_some() {
+            let ships_agent = package.is_some();
+            if ships_agent {
                 replace_k6_by_agent(&stage.container, container)?;
             } else if stage.container.has_variable(ADDED_FLAGS) {
                 // The user's flags for k6 were put into this variable, for the agent to add them. But this agent comes
@@ -92,10 +95,12 @@ impl Manifest {
         for stage in &stages {
             container_pointers.push(stage.container.json_pointer());
         }
-        // Do this before the service account is set below, because it checks whether the manifest names one.
+        // Give the agents the service account's token. This must happen before the account is set below, because
+        // `mount_token` checks whether the manifest itself names one.
         mount_token(pod, &container_pointers);
         if let Some(package) = package {
-            // Add this init container last, because it shifts the positions that the JSON pointers refer to.
+            // Add the init container that unpacks the agent. Do this last, because it goes in front of the other init
+            // containers, and so shifts the positions that the JSON pointers refer to.
             add_unpacking(pod, &stages[0].container, package);
         }
 
@@ -159,8 +164,8 @@ fn run_each_pod_once(job_spec: &mut Value, runners: usize) {
     job_spec["template"]["spec"]["restartPolicy"] = json!("Never");
 }
 
-/// Makes Kubernetes keep a finished Job until this program has read the results. Otherwise, Kubernetes may delete them
-/// with the Job at once.
+/// Makes Kubernetes keep a finished Job for at least a minute, so that this program can read the results. They are
+/// deleted together with the Job.
 fn keep_job_for_results(job_spec: &mut Value) {
     const MIN_SECONDS: u64 = 60;
     if let Some(seconds) = job_spec["ttlSecondsAfterFinished"].as_u64() {
@@ -194,7 +199,7 @@ fn prolong_deadlines(job_spec: &mut Value, longest_wait: Duration) -> Option<u64
 }
 
 /// How long a runner may wait for the starts of all its stages together.
-fn longest_wait(options: &StageOptions, stages: usize) -> Duration {
+fn longest_wait(options: &StageOptions, stage_count: usize) -> Duration {
     // `--lead` is the time between the decision to start and the start.
     let before_each_stage = options.max_wait + options.lead;
     // `--at` sets a fixed start time. If that time has passed, `to_std` fails, and there is nothing to wait for.
@@ -202,7 +207,7 @@ fn longest_wait(options: &StageOptions, stages: usize) -> Duration {
         Some(at) => (at - Utc::now()).to_std().unwrap_or_default(),
         None => Duration::ZERO,
     };
-    before_each_stage * stages as u32 + until_fixed_start
+    before_each_stage * stage_count as u32 + until_fixed_start
 }
 
 /// Adds a variable to a container, unless the manifest sets it.

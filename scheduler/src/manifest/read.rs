@@ -34,10 +34,12 @@ pub fn read_manifests(options: &RunOptions) -> Result<Vec<Manifest>, Error> {
         names_of_files.push(path.display().to_string());
     }
     let files = names_of_files.join(", ");
+    // This moves the load tests, such as Jobs, out of `objects`. `options.jobs` selects them by name (`--job`).
     let tests = take_tests(&mut objects, &options.jobs, &files)?;
     refuse_placeholders(&tests, &objects, &files)?;
     for object in &mut objects {
         remove_fields_of_api_server(object);
+        // Server-side apply rejects duplicates in lists, such as a variable that a container sets twice.
         remove_duplicates(object);
     }
     let mut manifests = Vec::new();
@@ -46,11 +48,13 @@ pub fn read_manifests(options: &RunOptions) -> Result<Vec<Manifest>, Error> {
         remove_empty_accounts(&mut job);
         remove_fields_of_api_server(&mut job);
         remove_duplicates(&mut job);
+        // The Job may have been exported from an earlier `tminus run`, whose changes must not be made twice.
         undo_changes_of_run(&mut job)?;
         manifests.push(Manifest {
             job,
-            // The first manifest takes all of them, so that they are created only once.
+            // The first manifest takes all other objects and leaves none behind, so that they are created only once.
             other_objects: mem::take(&mut objects),
+            // `set_runners` fills this in later.
             runners_in_clusters: Vec::new(),
             script_files: Vec::new(),
         });
@@ -89,7 +93,8 @@ fn make_job(test: &Value, options: &RunOptions) -> Result<Value, Error> {
     let name = job_name(&metadata)?;
     let spec = if is_test_run(test) {
         let name_of_test = test["metadata"]["name"].as_str().unwrap_or(&name);
-        job_spec_from_test_run(test, name_of_test, options.runners.is_some())?
+        let has_runners_option = options.runners.is_some();
+        job_spec_from_test_run(test, name_of_test, has_runners_option)?
     } else if test["kind"] == "CronJob" {
         let template = &test["spec"]["jobTemplate"];
         // Copy the template's labels and annotations to the Job, because queues such as Kueue rely on them.
@@ -147,12 +152,12 @@ fn remove_fields_of_api_server(object: &mut Value) {
     };
     fields.remove("status");
     for pointer in ["/metadata", "/spec/template/metadata"] {
-        let metadata = object.pointer_mut(pointer).and_then(Value::as_object_mut);
-        if let Some(metadata) = metadata {
-            metadata.retain(|name, _| !SET_BY_API_SERVER.contains(&name.as_str()));
-            if let Some(labels) = metadata.get_mut("labels").and_then(Value::as_object_mut) {
-                labels.retain(|name, _| !is_label_of_job_controller(name));
-            }
+        let Some(Value::Object(metadata)) = object.pointer_mut(pointer) else {
+            continue;
+        };
+        metadata.retain(|name, _| !SET_BY_API_SERVER.contains(&name.as_str()));
+        if let Some(Value::Object(labels)) = metadata.get_mut("labels") {
+            labels.retain(|name, _| !is_label_of_job_controller(name));
         }
     }
     // An exported Job's selector contains its old UID. Kubernetes generates a new selector if there is none.

@@ -6,7 +6,7 @@ use crate::units::{counted, duration_text};
 /// Returns a text such as `4 of 4 runners for 30.2s, first requests within 2.9ms, answered within 4.1ms`.
 pub fn runners_line(summary: &Summary) -> String {
     let mut line = format!("{} of {}", summary.started, counted(summary.wanted, "runner"));
-    // Results of runners that are still running do not show how long the test takes.
+    // The test's duration is known only after the runners have ended and reported their results.
     if summary.state == State::Ended && summary.has_results() {
         let milliseconds = 1e3 * summary.merged.load_seconds;
         line += &format!(" for {}", duration_text(milliseconds));
@@ -15,7 +15,7 @@ pub fn runners_line(summary: &Summary) -> String {
         && let Some(spread) = summary.spread
     {
         // `answered` is the time until each runner had its first response. It is missing if the test sends no requests,
-        // or if an old agent (up to 0.5.0) does not report them. The text then does not mention requests.
+        // or if an agent is too old (up to 0.5.0) to report that time. The text then does not mention requests.
         let are_requests_known = spread.answered.is_some();
         let event = if are_requests_known { "first requests" } else { "started" };
         line += &format!(", {event} within {}", duration_text(spread.measured));

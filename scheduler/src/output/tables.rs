@@ -1,5 +1,8 @@
 //! The tables in a run's report. The HTML report shows all rows. The log and the Markdown summary show only as many as
 //! `with_rows_in_log` sets, and none by default.
+//!
+//! A row consists of a mark such as ✗, which can be empty, and its cells. The first cell is the row's name and has no
+//! column heading, so each row has one more cell than its table has `columns`.
 
 use std::cmp::Reverse;
 use std::ops::Range;
@@ -8,7 +11,7 @@ use protocol::{Kind, checks};
 
 use super::document::{Row, Table};
 use super::marks::{FAILED, PASSED, difference_mark, threshold_mark};
-use super::threshold_limits::limit;
+use super::threshold_limits;
 use super::values::{comparison_text, measured_text, missing_runners_text};
 use crate::result::{Group, RunnerRow, Summary, Threshold};
 use crate::units::{duration_text, number_text};
@@ -19,9 +22,9 @@ const TREND_STATISTICS: [&str; 8] =
     ["avg", "min", "med", "p(90)", "p(95)", "p(99)", "p(99.9)", "max"];
 
 // How many rows of these tables the log and the Markdown summary show.
-const MOST_CHECKS: usize = 8;
-const MOST_REQUESTS: usize = 3;
-const MOST_FAILURES: usize = 5;
+const CHECKS_IN_LOG: usize = 8;
+const REQUESTS_IN_LOG: usize = 3;
+const FAILURES_IN_LOG: usize = 5;
 
 /// All tables except the thresholds, which come first.
 pub fn all_others(summary: &Summary) -> impl Iterator<Item = Table> {
@@ -44,8 +47,8 @@ pub fn all_others(summary: &Summary) -> impl Iterator<Item = Table> {
 /// A row for each script or cluster. `groups` is empty if the test has only one.
 fn groups(title: &str, groups: &[Group]) -> Table {
     let mut rows = Vec::new();
-    for Group { name, started, merged } in groups {
-        let mut cells = vec![name.clone(), started.to_string()];
+    for Group { name, started: started_runners, merged } in groups {
+        let mut cells = vec![name.clone(), started_runners.to_string()];
         for (metric, statistic) in [
             ("http_reqs", "count"),
             ("http_req_failed", "rate"),
@@ -75,7 +78,7 @@ fn requests(summary: &Summary) -> Table {
     }
     let columns = ["count", "failed", "median", "p(95)", "p(99)"];
     // With only one request name, the table would repeat the totals.
-    let rows_in_log = if rows.len() > 1 { MOST_REQUESTS } else { 0 };
+    let rows_in_log = if rows.len() > 1 { REQUESTS_IN_LOG } else { 0 };
     Table::new("Requests, slowest first", &columns, rows).with_rows_in_log(rows_in_log)
 }
 
@@ -92,9 +95,10 @@ fn failures(summary: &Summary) -> Table {
     for (reason, count) in summary.merged.live_figures.failures() {
         rows.push(Row::new(FAILED, vec![reason.clone(), count.to_string()]));
     }
-    Table::new("Why requests failed", &["times"], rows).with_rows_in_log(MOST_FAILURES)
+    Table::new("Why requests failed", &["times"], rows).with_rows_in_log(FAILURES_IN_LOG)
 }
 
+/// This run's metrics next to those of earlier runs.
 pub fn comparison(summary: &Summary) -> Table {
     let mut rows = Vec::new();
     for difference in &summary.differences {
@@ -120,8 +124,12 @@ pub fn thresholds(summary: &Summary) -> Table {
     let mut thresholds = Vec::new();
     for threshold in &summary.thresholds {
         let timeline = &summary.merged_for(threshold).live_figures.timeline;
-        // `limit` is `None` if the threshold's metric is not recorded over time.
-        let missed = limit(threshold).and_then(|limit| limit.longest_miss(timeline));
+        // When the threshold was missed for the longest time, in seconds after the start.
+        let missed = match threshold_limits::limit(threshold) {
+            Some(limit) => limit.longest_miss(timeline),
+            // Only the latency and the failures of requests can be checked over time.
+            None => None,
+        };
         thresholds.push((threshold, missed));
     }
     thresholds.sort_by_key(|(threshold, missed)| {
@@ -153,6 +161,7 @@ pub fn thresholds(summary: &Summary) -> Table {
 
 /// When or where a threshold was missed, such as `missed from 20s to 34s`. Empty if there is nothing to add.
 fn missed_text(summary: &Summary, threshold: &Threshold, missed: Option<Range<usize>>) -> String {
+    // In these runners, k6 failed the threshold on that runner's samples alone.
     let failing = threshold.failing_runners;
     let merged = summary.merged_for(threshold);
     let runners = merged.runners;
@@ -160,7 +169,8 @@ fn missed_text(summary: &Summary, threshold: &Threshold, missed: Option<Range<us
         let text = |seconds| duration_text(1e3 * seconds as f64);
         let timeline = &merged.live_figures.timeline;
         // The last interval may extend beyond the end of the test.
-        let is_until_end = time.end >= timeline.intervals.len() * timeline.step;
+        let timeline_seconds = timeline.intervals.len() * timeline.step;
+        let is_until_end = time.end >= timeline_seconds;
         let end = if is_until_end { "the end".to_owned() } else { text(time.end) };
         format!("missed from {} to {end}", text(time.start))
     } else if failing > 0 && failing < runners {
@@ -199,7 +209,7 @@ fn checks_table(summary: &Summary) -> Table {
         };
         rows.push(Row::new(mark, cells));
     }
-    let rows_in_log = if has_failed_check { MOST_CHECKS } else { 0 };
+    let rows_in_log = if has_failed_check { CHECKS_IN_LOG } else { 0 };
     let columns = ["succeeded", "failed", "of"];
     Table::new("Checks", &columns, rows).with_rows_in_log(rows_in_log)
 }
@@ -208,7 +218,7 @@ fn checks_table(summary: &Summary) -> Table {
 /// the highest first: if only one runner measured high latencies, the cause may be that runner, not the target.
 fn runners(summary: &Summary) -> Table {
     let mut runners = Vec::from_iter(&summary.runners);
-    runners.sort_by(|one, other| latency(other).total_cmp(&latency(one)));
+    runners.sort_by(|one, other| p95_latency(other).total_cmp(&p95_latency(one)));
     // Move those with a problem to the front. The sort is stable, so both groups stay sorted by latency.
     runners.sort_by_key(|runner| !runner.has_problem);
 
@@ -244,7 +254,7 @@ fn runners(summary: &Summary) -> Table {
 }
 
 /// The 95th percentile of a runner's requests. 0 if it made none.
-fn latency(runner: &RunnerRow) -> f64 {
+fn p95_latency(runner: &RunnerRow) -> f64 {
     let measured = runner.measured.as_ref();
     measured.and_then(|measured| measured.p95).unwrap_or(0.0)
 }

@@ -21,8 +21,8 @@ pub struct Access {
 /// `chosen_context`: the context that the user chose. `None` for the current one.
 pub async fn find_access(chosen_context: Option<&str>) -> Result<Access, Error> {
     let kubeconfig = read().map_err(|error| no_cluster(&error.to_string()))?;
-    let context = chosen_context.or(kubeconfig.current_context.as_deref());
-    let Some(context) = context.map(str::to_owned) else {
+    let chosen_or_current = chosen_context.or(kubeconfig.current_context.as_deref());
+    let Some(context) = chosen_or_current.map(str::to_owned) else {
         if files_in_kubeconfig_variable().is_empty() {
             return in_cluster_access();
         }
@@ -34,12 +34,13 @@ pub async fn find_access(chosen_context: Option<&str>) -> Result<Access, Error> 
         ));
     };
     let options = KubeConfigOptions { context: Some(context.clone()), ..Default::default() };
-    let config = Config::from_custom_kubeconfig(kubeconfig.clone(), &options).await;
-    let mut config = config.map_err(|error| no_cluster(&error.to_string()))?;
+    let loaded = Config::from_custom_kubeconfig(kubeconfig.clone(), &options).await;
+    let mut config = loaded.map_err(|error| no_cluster(&error.to_string()))?;
     if config.default_namespace.is_empty() {
         // `kubectl config set-context --current --namespace=` leaves an empty name behind.
         config.default_namespace = "default".to_owned();
     }
+    // Override kube's choice of proxy, because kube compares `NO_PROXY` with the wrong address.
     set_proxy(&mut config, &kubeconfig, &context)?;
     Ok(Access { config, context: Some(context) })
 }

@@ -55,29 +55,31 @@ impl LastReports {
 #[derive(Clone)]
 pub struct Reports {
     leases: Api<Lease>,
-    /// The label selector for this run's Leases.
-    label: String,
+    /// Selects this run's Leases.
+    label_selector: String,
     last_reports: Arc<Mutex<LastReports>>,
 }
 
 impl Reports {
     /// Reads all reports, and keeps watching them while the program runs.
     pub async fn watch(leases: Api<Lease>, job_uid: &str) -> Result<Self, StoreError> {
-        let label = format!("{RUN_LABEL}={job_uid}");
+        let label_selector = format!("{RUN_LABEL}={job_uid}");
         let last_reports = Arc::new(Mutex::new(LastReports::new(MEMORY_BUDGET)));
-        let reports = Self { leases, label, last_reports };
+        let reports = Self { leases, label_selector, last_reports };
         retry_unless_refused(async || reports.read_all().await).await?;
         tokio::spawn(reports.clone().keep_watching());
         Ok(reports)
     }
 
     async fn keep_watching(self) {
-        let leases_of_run = watch_config().labels(&self.label).page_size(PAGE_SIZE);
-        let mut leases = watcher(self.leases.clone(), leases_of_run)
+        let leases_of_run = watch_config()
+            .labels(&self.label_selector)
+            .page_size(PAGE_SIZE);
+        let mut changed_leases = watcher(self.leases.clone(), leases_of_run)
             .applied_objects()
             .boxed();
-        while let Some(lease) = leases.next().await {
-            match lease {
+        while let Some(lease_or_error) = changed_leases.next().await {
+            match lease_or_error {
                 Ok(lease) => self.store_report_from(&lease),
                 Err(watch_error) => {
                     // This returns `None` if the watch was only interrupted, which is normal. kube restarts it in any
@@ -90,9 +92,11 @@ impl Reports {
         }
     }
 
-    /// Requests all reports, including those that a dead watch has missed.
+    /// Fetches and stores all reports. This catches up on any that the watch missed because its connection was dead.
     pub async fn read_all(&self) -> kube::Result<()> {
-        let mut next_page = ListParams::default().labels(&self.label).limit(PAGE_SIZE);
+        let mut next_page = ListParams::default()
+            .labels(&self.label_selector)
+            .limit(PAGE_SIZE);
         loop {
             let page = self.leases.list(&next_page).await?;
             for lease in &page.items {
@@ -100,6 +104,7 @@ impl Reports {
             }
             match page.metadata.continue_ {
                 Some(token) if !token.is_empty() => next_page = next_page.continue_token(&token),
+                // This was the last page.
                 _ => return Ok(()),
             }
         }
@@ -110,6 +115,7 @@ impl Reports {
             Ok(Some(report)) => self.lock().insert(report),
             // The Lease has this run's label, but contains no report.
             Ok(None) => {}
+            // Each runner may cause a different error, so only the first few are logged.
             Err(error) => warn_of_runner(format!("a runner's report: {error}")),
         }
     }

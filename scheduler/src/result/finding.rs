@@ -1,4 +1,4 @@
-//! What the user should know about single runners, or the result as a whole.
+//! A finding is a problem or a note for the user, about an individual runner or about the result as a whole.
 
 use protocol::RunnerName;
 
@@ -9,7 +9,7 @@ use crate::grouped_runners::GroupedRunners;
 pub struct Finding {
     /// None if the finding is about all runners together.
     pub runner: Option<RunnerName>,
-    /// What this means for the run's exit code, which the worst finding determines. `Passed` if it is only a note.
+    /// How this finding affects the run's exit code: the worst reason of all findings wins. `Passed` for a mere note.
     pub reason: ExitReason,
     pub text: String,
     /// Whether the target is to blame, and not the runner: a threshold with abortOnFail stopped k6, or the script
@@ -36,7 +36,8 @@ impl Finding {
     }
 }
 
-/// The lines about single runners, and then those about all runners together. Runners with the same text share a line.
+/// Formats the findings that `is_wanted` selects: first those about individual runners, then those about all runners
+/// together. Runners with the same text share a line.
 pub fn lines_of(findings: &[Finding], is_wanted: impl Fn(&Finding) -> bool) -> Vec<String> {
     let mut about_runners = GroupedRunners::default();
     let mut about_all = Vec::new();

@@ -88,7 +88,8 @@ pub fn percentile(by_runner: &[&Metric], percent: f64) -> Estimate {
         }
     }
     let samples = Samples { runners, min: min(by_runner, "min"), max: max(by_runner, "max") };
-    samples.value_at(position(percent / 100.0, total))
+    let quantile = percent / 100.0;
+    samples.value_at(position(quantile, total))
 }
 
 /// The lowest value of a field over all runners. As in k6, it is 0 if there are no samples.
@@ -121,9 +122,9 @@ impl Samples<'_> {
         // Take the position 5.5 as an example. Its value lies between the 5th sample and the 6th.
         let lower_sample = position.floor();
         let upper_sample = position.ceil();
-        // The 5th sample cannot be less than the first value that 5 samples *may* be less than or equal to.
+        // Lower bound: below this value, there cannot be 5 samples yet, even by the highest possible count.
         let lowest = self.smallest_value(|count| count.at_most >= lower_sample);
-        // The 6th sample cannot be more than the first value that 6 samples are *certainly* less than or equal to.
+        // Upper bound: up to this value, there are certainly 6 samples, even by the lowest possible count.
         let highest = self.smallest_value(|count| count.at_least >= upper_sample);
         // The reported values are rounded, so the exact bounds may be slightly further out.
         let low = (lowest - MAX_REPORTING_ERROR * lowest.abs()).max(self.min);
@@ -134,8 +135,9 @@ impl Samples<'_> {
         let likely = self.smallest_value(|count| count.likely >= wanted_samples);
         // Snap the estimate to a value that a runner reported. This matters if all samples are whole numbers: an
         // estimate of 3.01 would fail the threshold `p(95)<=3`, although the true percentile is 3.
-        let value = self.nearest_reported_value(likely);
-        Estimate { low, value: value.max(low).min(high), high }
+        let snapped = self.nearest_reported_value(likely);
+        let within_bounds = snapped.max(low).min(high);
+        Estimate { low, value: within_bounds, high }
     }
 
     /// Finds the smallest value for which [`count_up_to`](Self::count_up_to) returns enough samples. Each step halves
@@ -178,7 +180,7 @@ impl Samples<'_> {
         let mut nearest = value;
         let mut least_distance = f64::INFINITY;
         for runner in &self.runners {
-            // The values of a runner are sorted, so only those on both sides of this value can be the nearest.
+            // A runner's values are sorted, so only the two neighbours of this value can be the nearest.
             let next = runner.values.partition_point(|reported| *reported < value);
             let previous = next.saturating_sub(1);
             for index in [previous, next] {

@@ -15,7 +15,7 @@ use super::{LoadUnit, Search, Trial, Verdict};
 /// The part of the load that a search begins with.
 const FIRST_SHARE: f64 = 1.0 / 16.0;
 /// The search gives up if no load holds down to this part.
-const LEAST_SHARE: f64 = 1.0 / 10_000.0;
+const MIN_SHARE: f64 = 1.0 / 10_000.0;
 /// While no load holds, each one is this many times smaller than the last.
 const STEP_DOWN: f64 = 4.0;
 
@@ -41,6 +41,7 @@ pub fn next_step(search: &Search, precision: f64) -> Step {
     if fails_with_fewest_users(search, last) {
         return Step::Stop;
     }
+    // A failure is certain only if the same load failed twice, or if the target answered far too few requests.
     let may_have_failed_by_chance = !is_within_limit(last) && !is_last_above_limit(trials);
     if may_have_failed_by_chance {
         return Step::TryAgain(last.part);
@@ -57,10 +58,10 @@ pub fn next_step(search: &Search, precision: f64) -> Step {
     let between = part_near(next_share, precision);
     // The bounds may be so close that there is no simple fraction between them.
     let is_new = between != low.part && between != high.part;
-    if is_new && !is_close(search, low, high, precision) {
+    if is_new && !are_bounds_close(search, low, high, precision) {
         Step::Try(between)
     } else {
-        confirm(trials, low, high)
+        confirm_bounds(trials, low, high)
     }
 }
 
@@ -70,7 +71,7 @@ fn step_down(last: &Trial, precision: f64) -> Step {
     // k6 always runs at least one iteration, so there is no smaller load than that.
     let planned = last.measured.planned_iterations;
     let was_one_iteration = planned.is_some_and(|planned| planned <= 1.0);
-    if share < LEAST_SHARE || was_one_iteration {
+    if share < MIN_SHARE || was_one_iteration {
         Step::Stop
     } else {
         Step::Try(part_near(share, precision))
@@ -94,12 +95,14 @@ fn fails_with_fewest_users(search: &Search, last: &Trial) -> bool {
     if !is_measured_in_users || has_any_load_held {
         return false;
     }
-    search.trials.iter().any(|trial| {
+    for trial in &search.trials {
         let is_larger_part = trial.part.share() > last.part.share();
-        is_larger_part
-            && has_counted_all_users(trial)
-            && trial.measured.users == last.measured.users
-    })
+        let has_as_many_users = trial.measured.users == last.measured.users;
+        if is_larger_part && has_counted_all_users(trial) && has_as_many_users {
+            return true;
+        }
+    }
+    false
 }
 
 /// Whether a trial's number of VUs is complete. It is too low if a runner was missing.
@@ -114,7 +117,7 @@ fn part_near(share: f64, precision: f64) -> LoadPart {
 }
 
 /// Whether the bounds are close enough to be the answer.
-fn is_close(search: &Search, low: &Trial, high: &Trial, precision: f64) -> bool {
+fn are_bounds_close(search: &Search, low: &Trial, high: &Trial, precision: f64) -> bool {
     let gap = high.part.share() - low.part.share();
     let is_precise = gap <= precision * high.part.share();
     if search.unit != LoadUnit::Users {
@@ -124,7 +127,8 @@ fn is_close(search: &Search, low: &Trial, high: &Trial, precision: f64) -> bool 
     let low_users = search.load(low);
     let high_users = search.load(high);
     let were_users_reported = high_users > 0.0;
-    let is_one_step_apart = high_users - low_users <= step_of_users(&search.trials) as f64;
+    let smallest_step = step_of_users(&search.trials) as f64;
+    let is_one_step_apart = high_users - low_users <= smallest_step;
     is_precise || (were_users_reported && is_one_step_apart)
 }
 
@@ -146,10 +150,14 @@ fn greatest_common_divisor(a: u64, b: u64) -> u64 {
 
 /// Ends the search if both bounds are certain. The load that fails must have failed twice. The load that holds must be
 /// the last one tried, because the target may have become slower since an earlier trial.
-fn confirm(trials: &[Trial], low: &Trial, high: &Trial) -> Step {
-    let is_failure = |trial: &&Trial| trial.part == high.part && !is_within_limit(trial);
-    let has_failed_twice = trials.iter().filter(is_failure).count() >= 2;
-    if !has_failed_twice {
+fn confirm_bounds(trials: &[Trial], low: &Trial, high: &Trial) -> Step {
+    let mut failures_of_high = 0;
+    for trial in trials {
+        if trial.part == high.part && !is_within_limit(trial) {
+            failures_of_high += 1;
+        }
+    }
+    if failures_of_high < 2 {
         // `TryAgain` first waits for the target to recover, which is only needed right after a failure.
         let has_just_failed = trials.last().is_some_and(|last| !is_within_limit(last));
         return if has_just_failed {
@@ -159,7 +167,7 @@ fn confirm(trials: &[Trial], low: &Trial, high: &Trial) -> Step {
         };
     }
     let was_low_tried_last = trials.last().is_some_and(|last| last.part == low.part);
-    // If the load was too small to show anything, there is nothing to confirm.
+    // If the load was too small to give any VU something to do, there is nothing to confirm.
     let was_too_small = low.verdict == Verdict::NoLoad;
     if was_low_tried_last || was_too_small {
         Step::Stop

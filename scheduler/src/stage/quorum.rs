@@ -22,7 +22,7 @@ pub enum Verdict {
     Start,
     /// Too few runners are left for the minimum, because the others have ended.
     Impossible,
-    /// Enough runners are left, but too many of them will not become ready unless something is changed.
+    /// Enough runners are left, but too many of them are stuck, for example because their containers cannot start.
     Stuck,
 }
 
@@ -58,7 +58,9 @@ impl Quorum {
         let mut stuck = 0;
         for runner in runners {
             match runner.status {
-                Status::Ended(_) | Status::Lost(_) | Status::Unexpected => ended += 1,
+                Status::Ended(_) | Status::Lost(_) => ended += 1,
+                // This report belongs to none of the test's runners, so it cannot count towards the minimum either.
+                Status::Unexpected => ended += 1,
                 Status::Stuck(_) => stuck += 1,
                 Status::Waiting(_) | Status::Ready | Status::Armed | Status::Running => {}
             }

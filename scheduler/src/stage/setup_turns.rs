@@ -37,11 +37,13 @@ pub fn next_notice_for_setup_once(runners: &[Runner], published: &Published) -> 
     if let Some(last_chosen) = chosen_before.last()
         && candidates.contains(&last_chosen)
     {
-        // The last one is still running setup().
+        // The chosen runner is still there, so keep waiting for its setup() to finish.
         return None;
     }
     let runner = *candidates.first()?;
-    Some(Notice::SetUp { attempt: chosen_before.len(), runner: runner.clone() })
+    // Attempts count from 0, and each earlier one chose one runner.
+    let attempt = chosen_before.len();
+    Some(Notice::SetUp { attempt, runner: runner.clone() })
 }
 
 /// Returns lines for the user about the runners that run setup() themselves despite `--setup once`, because their agent

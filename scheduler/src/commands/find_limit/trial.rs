@@ -27,7 +27,7 @@ pub struct TrialRun {
     pub has_recovered: Cell<bool>,
     /// Whether the script's load is a rate, not a number of users. `check_runners` sets this before the test starts.
     pub has_arrival_rate: Cell<bool>,
-    /// How long k6 starts iterations, in seconds. `None` if unknown. `check_runners` sets this too.
+    /// For how many seconds k6 keeps starting new iterations. `None` if unknown. `check_runners` sets this too.
     pub planned_seconds: Cell<Option<f64>>,
 }
 
@@ -51,7 +51,7 @@ impl TrialRun {
 
 impl Supervisor for TrialRun {
     /// Rejects runners that would generate a different part of the load than `part`, and a script without thresholds,
-    /// which would not show when a load is too high.
+    /// which would not show when a load is too high. Also records `has_arrival_rate` and `planned_seconds`.
     fn check_runners(&self, outcome: &Outcome) -> Result<(), Error> {
         for runner in &outcome.runners {
             let Some(report) = &runner.report else {
@@ -131,8 +131,8 @@ pub fn failure_of_run(summary: &Summary) -> Option<String> {
         return None;
     }
     // Describe the problem that determined the run's exit code, with the names of all runners that had it.
-    let problem = summary.worst_finding()?;
-    Some(summary.line_of(problem))
+    let worst_finding = summary.worst_finding()?;
+    Some(summary.line_of(worst_finding))
 }
 
 /// Whether the search can learn something from a run that ended for this reason.
@@ -146,7 +146,7 @@ fn is_result_usable(reason: ExitReason) -> bool {
         }
         // Results were reported under a name that no runner has, so they may be forged.
         ExitReason::Invented => false,
-        // This includes a failed threshold, which is what the search looks for.
+        // All other results are usable, including a failed threshold, which is what the search looks for.
         _ => true,
     }
 }

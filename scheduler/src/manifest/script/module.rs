@@ -1,7 +1,7 @@
 //! Parses one JavaScript or TypeScript module of a script, without running it. Records which paths the code opens, and
 //! which values its variables, fields and functions can have, so that `open(path)` can later be traced to file names.
 //!
-//! The result is a generous guess: a value too many does little harm, but a missing one means a missing file in the
+//! When in doubt, a value is recorded: an extra one does little harm, but a missing one means a missing file in the
 //! pods.
 
 use std::collections::HashMap;
@@ -44,6 +44,7 @@ impl Module {
     pub fn new(file: &Path, language: SourceType, code: &str) -> Self {
         let allocator = Allocator::default();
         let program = Parser::new(&allocator, code, language).parse().program;
+        // The semantic analysis finds out which declaration each use of a variable refers to.
         let semantic = SemanticBuilder::new().build(&program).semantic;
         let names = Names { scoping: semantic.scoping(), file: &file.to_string_lossy() };
         let module = Self { folder: folder_of(file).to_owned(), ..Self::default() };
@@ -95,7 +96,8 @@ impl ModuleReader<'_> {
         self.add_value(name, self.names.value_of(expression));
         // In `const read = (path) => open(path)`, the parameter `path` gets the arguments of all calls of `read`.
         if let Some(parameters) = parameters_of(expression) {
-            self.add_parameters(parameters, &Value::Named(arguments_of(name)));
+            let arguments_of_calls = Value::Named(arguments_of(name));
+            self.add_parameters(parameters, &arguments_of_calls);
         }
     }
 
@@ -104,14 +106,17 @@ impl ModuleReader<'_> {
         if let Some(body) = &function.body {
             self.add_value(name, self.names.value_returned_by(body));
         }
-        self.add_parameters(&function.params, &Value::Named(arguments_of(name)));
+        let arguments_of_calls = Value::Named(arguments_of(name));
+        self.add_parameters(&function.params, &arguments_of_calls);
     }
 
     /// Records a possible value of each of the parameters.
     fn add_parameters(&mut self, parameters: &FormalParameters, value: &Value) {
         for parameter in &parameters.items {
+            // A parameter such as `{ users, orders }` declares several variables.
             for variable in parameter.pattern.get_binding_identifiers() {
-                self.add_value(&self.names.of_variable(variable), value.clone());
+                let variable_name = self.names.of_variable(variable);
+                self.add_value(&variable_name, value.clone());
             }
         }
     }
@@ -146,8 +151,8 @@ impl ModuleReader<'_> {
     }
 
     fn add_import(&mut self, path: &StringLiteral) {
-        let path = Value::Text(path.value.to_string());
-        self.module.used_paths.push(path);
+        let text = path.value.to_string();
+        self.module.used_paths.push(Value::Text(text));
     }
 
     fn values_of(&self, arguments: &[Argument]) -> Vec<Value> {
@@ -179,6 +184,7 @@ impl ModuleReader<'_> {
     fn add_parameters_of_callbacks(&mut self, call: &CallExpression, arguments: &[Value]) {
         let mut values = arguments.to_vec();
         if let Some(method) = call.callee.as_member_expression() {
+            // Add the object that the method is called on: `files` in `files.map(…)`.
             values.push(self.names.value_of(method.object()));
         }
         let value = Value::OneOf(values);
@@ -203,7 +209,7 @@ impl<'a> Visit<'a> for ModuleReader<'_> {
         };
         for specifier in specifiers {
             let exported_name = match specifier {
-                ImportDeclarationSpecifier::ImportSpecifier(import) => import.imported.name(),
+                ImportDeclarationSpecifier::ImportSpecifier(named) => named.imported.name(),
                 // `import read from './read.js'` imports the default export. `import * as files` gets here too, which
                 // is harmless: `files.read` is looked up by the name `read` alone.
                 _ => "default".into(),
@@ -258,6 +264,7 @@ impl<'a> Visit<'a> for ModuleReader<'_> {
         if let Some(name_in_code) = call.callee_name() {
             self.add_used_paths(name_in_code, &arguments);
             // Record the arguments as possible values of the called function's parameters.
+            // A function that is local to another one is recorded under a unique name, not under `name_in_code`.
             let function = self.names.of_called(call, name_in_code);
             self.add_value(&arguments_of(&function), Value::OneOf(arguments.clone()));
         }

@@ -31,7 +31,7 @@ pub struct Spec {
     pub cleanup: Cleanup,
     /// Settings for the runners' pods and their k6 container, such as `image` and `nodeSelector`.
     pub runner: Map<String, Value>,
-    /// Grafana Cloud sets these two for tests that it starts.
+    /// Grafana Cloud sets this field and `token` for tests that it starts. tminus rejects such a TestRun.
     pub test_run_id: Option<Value>,
     pub token: Option<Value>,
     // For the pods that check the script and start the runners. tminus needs no such pods.
@@ -50,7 +50,7 @@ pub enum Cleanup {
     #[default]
     #[serde(rename = "")]
     Never,
-    /// Soon after its end.
+    /// Soon after the Job finishes.
     #[serde(rename = "post")]
     Post,
 }
