@@ -37,9 +37,9 @@ impl LiveFigures {
         let mut timelines = Vec::new();
         for runner in runners {
             timelines.push(&runner.timeline);
-            for (name, requests) in &runner.requests {
+            for (name, totals) in &runner.requests {
                 let sum = all.requests.entry(name.clone()).or_default();
-                sum.add_other_runner(requests);
+                sum.add_other_runner(totals);
             }
             for (reason, count) in &runner.failures {
                 let sum = all.failures.entry(reason.clone()).or_default();
@@ -93,6 +93,7 @@ impl Tally for Interval {
     }
 
     fn merge(&mut self, other: &Self) {
+        // Despite its name, this simply adds up two intervals, including their VUs.
         self.add_other_runner(other);
     }
 }
@@ -112,10 +113,11 @@ fn merge_rare_entries<V: Tally>(entries: &mut BTreeMap<String, V>) {
     if entries.len() <= MOST_NAMES {
         return;
     }
-    let mut frequent: Vec<(String, V)> = mem::take(entries).into_iter().collect();
-    frequent.sort_by_key(|(_name, value)| Reverse(value.request_count()));
-    let rare = frequent.split_off(MOST_NAMES);
-    entries.extend(frequent);
+    let mut by_frequency: Vec<(String, V)> = mem::take(entries).into_iter().collect();
+    by_frequency.sort_by_key(|(_name, value)| Reverse(value.request_count()));
+    let rare = by_frequency.split_off(MOST_NAMES);
+    // `mem::take` emptied the map. Put the frequent entries back.
+    entries.extend(by_frequency);
     let others = entries.entry(OTHERS.to_owned()).or_default();
     for (_name, value) in &rare {
         others.merge(value);

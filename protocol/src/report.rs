@@ -13,9 +13,9 @@ use crate::store::{MOST_PARTS, decode};
 use crate::{Interval, LoadPart, Plan, RunnerName, StageName, StoreError, VERSION, is_plausible};
 
 /// How many seconds of live metrics are kept when a report is read. A real agent sends only the last 12.
-const MOST_RECENT_SECONDS: usize = 60;
+const MAX_RECENT_SECONDS: usize = 60;
 /// The maximum size of these seconds' metrics in JSON. With 20 request names, they take up about 30 kB.
-const MOST_BYTES_OF_RECENT: u64 = 256 << 10;
+const MAX_RECENT_BYTES: u64 = 256 * 1024;
 /// About three years after the start, when no test is still running. Metrics from this second on are dropped.
 const IMPOSSIBLE_SECOND: u32 = 100_000_000;
 /// A reported clock error is capped at one day, so that adding it to a time cannot overflow.
@@ -93,6 +93,7 @@ pub struct Report {
     pub result: Option<String>,
 }
 
+/// For `skip_serializing_if`, which needs a function.
 fn is_false(value: &bool) -> bool {
     !value
 }
@@ -104,7 +105,7 @@ pub enum Phase {
     /// The runner is not ready yet. Its report contains the reason.
     #[default]
     Starting,
-    /// k6 is paused, setup() has run, and the clock is good enough. The runner waits for the start plan.
+    /// k6 is paused, setup() has run, and the clock is accurate enough. The runner waits for the start time.
     Ready,
     /// The runner knows the start time. It will start even if the API server is unreachable by then.
     Armed,
@@ -178,12 +179,12 @@ impl Report {
     /// runners share. So all of it is cleaned here, except for the packed result, which
     /// [`RunnerResult::unpack`](crate::RunnerResult::unpack) cleans.
     ///
-    /// Returns None if a name is not valid, or if a time is not plausible.
+    /// Returns None if a name is not valid, or if a time is so far off that calculating with it could overflow.
     pub fn read(json: &str) -> Result<Option<Self>, StoreError> {
         let mut report: Self = decode(json)?;
         if let Some(packed) = report.packed_recent.take() {
             // Damaged metrics are dropped. Little is lost, because the next report repeats most of these seconds.
-            let recent_json = inflate(&packed, MOST_BYTES_OF_RECENT).unwrap_or_default();
+            let recent_json = inflate(&packed, MAX_RECENT_BYTES).unwrap_or_default();
             report.recent = serde_json::from_slice(&recent_json).unwrap_or_default();
         }
         let has_plausible_times = report.written_at.is_none_or(is_plausible)
@@ -213,9 +214,10 @@ impl Report {
         self.requests = clean_count(self.requests);
         self.failed_requests = clean_count(self.failed_requests);
         self.iterations = self.iterations.map(clean_count);
-        clean_texts(&mut self.max_duration);
+        clean_texts(self.max_duration.as_mut());
         self.recent.retain(|second, _| *second < IMPOSSIBLE_SECOND);
-        while self.recent.len() > MOST_RECENT_SECONDS {
+        // Drop the oldest seconds.
+        while self.recent.len() > MAX_RECENT_SECONDS {
             self.recent.pop_first();
         }
         for interval in self.recent.values_mut() {

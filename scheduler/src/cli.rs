@@ -91,7 +91,7 @@ pub struct PlaceOptions {
 }
 
 impl PlaceOptions {
-    /// The values of `--store` and `--run`. `None` if the runners are in a Kubernetes Job.
+    /// The shared directory (`--store`) and the run's ID (`--run`). `None` if the runners are in a Kubernetes Job.
     pub fn directory(&self) -> Option<(&Path, &str)> {
         let path = self.store.as_deref()?;
         let run = self.run.as_deref()?;
@@ -116,8 +116,10 @@ impl PlaceOptions {
             // With `--store` there are no Jobs. Count the runners as if they were in one Job without a name.
             names.push("");
         }
-        // Each Job runs one script, so the Jobs' names serve as the scripts' names.
-        let by_job_and_cluster = counts.by_script(&names, &self.clusters.each()?)?;
+        let clusters = self.clusters.each()?;
+        // `by_script` returns a table with a row for each script and a column for each cluster. Each Job runs one
+        // script, so the Jobs' names serve as the scripts' names.
+        let by_job_and_cluster = counts.by_script(&names, &clusters)?;
         Ok(by_job_and_cluster.iter().flatten().sum())
     }
 }
@@ -131,6 +133,7 @@ fn parse_directory(text: &str) -> Result<PathBuf, &'static str> {
     store::directory::parse(text)
 }
 
+/// Rejects any value of the obsolete `--selector`.
 fn refuse_selector(_text: &str) -> Result<String, &'static str> {
     Err("specify the pods' Job instead: --job NAME")
 }

@@ -37,7 +37,6 @@ use std::process::ExitCode;
 use std::{env, io};
 
 use clap::CommandFactory;
-use clap_complete::generate;
 use protocol::program;
 
 use cli::{
@@ -59,23 +58,29 @@ pub async fn main() -> ExitCode {
     // `--baseline` takes any number of files, so clap would take a script after it for one of them.
     let arguments = with_script_before_baseline(env::args_os());
     let subcommand = arguments.get(1);
+    // After `run` or `local`, an unknown option is usually a k6 flag. The hint says where to put those.
     let hint_for_unknown_option = subcommand.and_then(hint_for_flags_of_k6);
     let cli: Cli = program::options(arguments, &OPTIONS_WITHOUT_EFFECT, hint_for_unknown_option);
     // Log only warnings, unless the environment variable TMINUS_LOG sets another level.
     program::log("warn", program::Output::Text);
-    let ended = match cli.command {
+    let command_result = match cli.command {
         Command::Start(options) => commands::start(options).await,
         Command::Run(options) => commands::run(*options).await,
         Command::Local(options) => commands::local(options).await,
         Command::Status(options) => commands::status(&options.place, &options.stages).await,
         Command::Completion { shell } => {
-            generate(shell, &mut Cli::command(), name_of_program(), &mut io::stdout());
+            clap_complete::generate(
+                shell,
+                &mut Cli::command(),
+                name_of_program(),
+                &mut io::stdout(),
+            );
             Ok(ExitReason::Passed)
         }
         Command::Setup(options) => commands::setup(&options).await,
         Command::Abort(options) => commands::abort(&options.place, &options.why).await,
     };
-    let reason = match ended {
+    let reason = match command_result {
         Ok(reason) => reason,
         Err(error) => {
             terminal::print_error_line(format_args!("error: {error}"));

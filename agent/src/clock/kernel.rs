@@ -14,13 +14,14 @@ const MARGIN: TimeDelta = TimeDelta::milliseconds(10);
 /// Uses this machine's clock as it is, with an unknown error. Fails if it was never set.
 pub fn clock_as_it_is() -> Result<Measurement, ClockError> {
     // The raw clock counts from about when the machine booted. `zero_time` is the UTC time at which it showed zero.
-    let (raw, now) = read_both_clocks();
+    let (raw_clock, now) = read_both_clocks();
     if now < EARLIEST_PLAUSIBLE_TIME {
         return Err(ClockError::InThePast(now));
     }
-    let zero_time = now - raw;
+    let zero_time = now - raw_clock;
     Ok(Measurement {
-        made_at: raw,
+        made_at: raw_clock,
+        // The width of this range normally shows the clock's error.
         zero_time: zero_time..=zero_time,
         is_error_known: false,
         // This means "prefer this machine's clock": no better one is known, and all runners here share it.
@@ -43,24 +44,24 @@ fn is_corrected_by_kernel(timex: &libc::timex) -> bool {
 fn largest_error(timex: &libc::timex) -> Option<TimeDelta> {
     // A daemon that measures the clock's error sets both fields, in microseconds. The kernel then increases `maxerror`
     // as time passes.
-    let estimated = timex.esterror;
-    let largest = timex.maxerror;
+    let estimated_error = timex.esterror;
+    let max_error = timex.maxerror;
     // systemd-timesyncd does not measure the error, and sets both fields to 0. chronyd can also report an estimate of
     // 0, for an error below a microsecond, but it does not let the kernel correct the clock.
-    let is_timesyncd = estimated == 0 && is_corrected_by_kernel(timex);
+    let is_timesyncd = estimated_error == 0 && is_corrected_by_kernel(timex);
     // ptp4l does not measure the error either. It resets `maxerror`, but leaves `esterror` at its initial 16 s.
-    let is_ptp4l = estimated > largest;
+    let is_ptp4l = estimated_error > max_error;
     if is_timesyncd || is_ptp4l {
         return None;
     }
-    // How much the kernel still has to correct the clock, which it does gradually.
+    // The kernel corrects the clock gradually. `offset` is how much of the correction is still to come.
     let is_in_nanoseconds = timex.status & libc::STA_NANO != 0;
-    let to_correct = if is_in_nanoseconds {
+    let pending_correction = if is_in_nanoseconds {
         TimeDelta::nanoseconds(timex.offset)
     } else {
         TimeDelta::microseconds(timex.offset)
     };
-    Some(TimeDelta::microseconds(largest) + to_correct.abs() + MARGIN)
+    Some(TimeDelta::microseconds(max_error) + pending_correction.abs() + MARGIN)
 }
 
 /// What the kernel knows about this machine's clock. None if no daemon sets it.
@@ -78,10 +79,10 @@ fn read_state() -> Option<libc::timex> {
 pub fn measure() -> Result<Measurement, ClockError> {
     let timex = read_state().ok_or(ClockError::KernelUnsynchronised)?;
     let error = largest_error(&timex).ok_or(ClockError::UnknownToKernel)?;
-    // This measurement's range is a single instant. Widen it by the error on both sides.
     let mut measurement = clock_as_it_is()?;
+    // So far, the range `zero_time` is a single instant. Widen it by the error on both sides.
     let zero_time = *measurement.zero_time.start();
-    measurement.zero_time = zero_time - error..=zero_time + error;
+    measurement.zero_time = (zero_time - error)..=(zero_time + error);
     measurement.is_error_known = true;
     Ok(measurement)
 }

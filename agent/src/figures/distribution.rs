@@ -44,7 +44,8 @@ impl Distribution {
     pub fn add(&mut self, sample: f64) {
         self.buckets
             .push(Bucket { count: 1, min: sample, max: sample });
-        if self.buckets.len() == self.sorted_count + MOST_UNSORTED {
+        let unsorted_count = self.buckets.len() - self.sorted_count;
+        if unsorted_count == MOST_UNSORTED {
             self.sort_and_merge();
         }
     }
@@ -60,7 +61,7 @@ impl Distribution {
         self.sorted_count = self.buckets.len();
     }
 
-    /// Merges buckets that differ only in the ignored bits.
+    /// Merges buckets that differ only in the ignored bits. The buckets must be sorted.
     fn merge_neighbours(&mut self) {
         // The high bits of an `f64` hold its sign, its exponent and its leading digits, so numbers with the same high
         // bits are nearly equal.
@@ -114,8 +115,9 @@ impl SortedSamples {
         below + (above - below) * position.fract()
     }
 
+    /// The sample at this position in ascending order, starting at 0.
     fn sample_at(&self, position: u64) -> f64 {
-        // Find the bucket that contains this position.
+        // The sample is in the first bucket whose cumulative count is greater than its position.
         let index = self
             .cumulative_counts
             .partition_point(|count| *count <= position);

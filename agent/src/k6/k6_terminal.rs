@@ -26,6 +26,7 @@ const CHECK_SIZE_EVERY: Duration = Duration::from_secs(1);
 pub struct Terminal {
     /// What k6 writes. Ends when k6 and the processes that it started have exited.
     pub output: Receiver,
+    /// Keeps this terminal as large as the user's. Run [`SizeCopier::follow`] for that.
     pub size: SizeCopier,
 }
 
@@ -43,13 +44,14 @@ pub fn open() -> io::Result<(Terminal, OwnedFd)> {
     // Without these two steps, the other end cannot be opened.
     grantpt(&own_end)?;
     unlockpt(&own_end)?;
+    // The other end is a device file, such as `/dev/pts/3`.
     let name_buffer = Vec::new();
-    let path = ptsname(&own_end, name_buffer)?;
+    let path_of_k6_end = ptsname(&own_end, name_buffer)?;
     let k6_end = File::options()
         .read(true)
         .write(true)
         .custom_flags(OFlags::NOCTTY.bits().cast_signed())
-        .open(OsStr::from_bytes(path.as_bytes()))?;
+        .open(OsStr::from_bytes(path_of_k6_end.as_bytes()))?;
 
     // Turn off output processing, which converts `\n` to `\r\n`. The user's terminal does that itself later.
     let mut attributes = tcgetattr(&k6_end)?;
@@ -57,6 +59,7 @@ pub fn open() -> io::Result<(Terminal, OwnedFd)> {
     tcsetattr(&k6_end, OptionalActions::Now, &attributes)?;
 
     let size = SizeCopier {
+        // Both ends share one size, so the agent can set it on its own end.
         terminal_of_k6: own_end.try_clone()?,
         terminal_of_user: File::open(TERMINAL_OF_USER).ok(),
     };
@@ -74,7 +77,8 @@ impl SizeCopier {
     pub async fn follow(&self, notify_k6: impl Fn()) -> Infallible {
         loop {
             sleep(CHECK_SIZE_EVERY).await;
-            if let Ok(true) = self.copy_size() {
+            let has_changed = self.copy_size().unwrap_or(false);
+            if has_changed {
                 notify_k6();
             }
         }

@@ -10,7 +10,7 @@ use protocol::k6_command::{WRITING_FLAGS, rewrite_path_in_value, variable_for_fl
 const NAME_IN_FILES: &str = "TMINUS_NAME_IN_FILES";
 /// [`WRITING_FLAGS`] lists the k6 flags that name a file to write. These settings name one too, but exist only as
 /// environment variables, such as `K6_WEB_DASHBOARD_EXPORT`.
-const WITHOUT_FLAG: [&str; 3] =
+const WRITING_SETTINGS_WITHOUT_FLAG: [&str; 3] =
     ["web-dashboard-export", "web-dashboard-record", "web-dashboard-report"];
 
 /// The name to add to file names. None if they stay unchanged.
@@ -45,11 +45,14 @@ fn with_named_files(flag: &str, value: &str, runner: &str) -> Option<String> {
     Some(changed.to_string_lossy().into_owned())
 }
 
-/// Returns the variables that name files to write, such as K6_SUMMARY_EXPORT, with a runner's name in them. Omits those
-/// that need no change.
+/// Returns the names and new values of the environment variables that name files to write, such as K6_SUMMARY_EXPORT.
+/// Each value has the runner's name in its file names. Omits variables that need no change.
 pub fn variables_with_name(runner: &str) -> Vec<(String, String)> {
     let mut variables = Vec::new();
-    for setting in WRITING_FLAGS.into_iter().chain(WITHOUT_FLAG) {
+    for setting in WRITING_FLAGS
+        .into_iter()
+        .chain(WRITING_SETTINGS_WITHOUT_FLAG)
+    {
         let variable = variable_for_flag(setting);
         let value = env::var(&variable).unwrap_or_default();
         if let Some(new_value) = with_named_files(setting, &value, runner) {
@@ -64,7 +67,8 @@ pub fn variables_with_name(runner: &str) -> Vec<(String, String)> {
 fn with_name(path: &Path, runner: &str) -> Option<PathBuf> {
     let is_not_a_file =
         path == Path::new("-") || path.as_os_str().is_empty() || path.starts_with("/dev");
-    if is_not_a_file || path.to_string_lossy().contains(runner) {
+    let has_name_already = path.to_string_lossy().contains(runner);
+    if is_not_a_file || has_name_already {
         return None;
     }
     // Replace the extension with the runner's name, then append the original extension again.

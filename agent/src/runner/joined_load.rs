@@ -26,7 +26,7 @@ impl Runner<'_> {
     /// The share of the test's time in which this runner takes part: 1, unless it started late.
     pub(super) fn share_of_time(&self) -> f64 {
         match self.joined_load() {
-            Some(joined) => joined.time_left().as_secs_f64() / joined.whole.as_secs_f64(),
+            Some(joined) => joined.time_left().as_secs_f64() / joined.test_duration.as_secs_f64(),
             None => 1.0,
         }
     }
@@ -34,6 +34,7 @@ impl Runner<'_> {
     /// How much of the test this runner missed by joining late. None if it did not join late, or if the test has no
     /// fixed duration.
     fn joined_load(&self) -> Option<JoinedLoad> {
+        // A single runner has no others to join.
         if self.options.is_only_runner() {
             return None;
         }
@@ -43,15 +44,16 @@ impl Runner<'_> {
         if plan.late != LatePolicy::Join {
             return None;
         }
+        // The clock has an error, so the time at which k6 was resumed is a range. Use the likeliest time in it.
         let resumed_at = self.reporter.resumed_at.get()?;
         let began_at = resumed_at.best_guess();
         // A runner that started slightly early missed nothing: the negative difference converts to None.
         let missed = (began_at - plan.start_at).to_std().ok()?;
-        let whole = planned_duration(&self.test.script.options)?;
+        let test_duration = planned_duration(&self.test.script.options)?;
         let is_late = missed > plan.late_tolerance;
         // Exclude a duration of zero, because `share_of_time` divides by it.
-        if is_late && !whole.is_zero() {
-            Some(JoinedLoad { whole, missed })
+        if is_late && !test_duration.is_zero() {
+            Some(JoinedLoad { test_duration, missed })
         } else {
             None
         }
@@ -61,7 +63,7 @@ impl Runner<'_> {
 /// The test in a runner that started after the others.
 struct JoinedLoad {
     /// How long the whole test takes.
-    whole: Duration,
+    test_duration: Duration,
     /// How much of it was over when this runner started.
     missed: Duration,
 }
@@ -69,6 +71,6 @@ struct JoinedLoad {
 impl JoinedLoad {
     /// How much of the test was left when this runner started.
     fn time_left(&self) -> Duration {
-        self.whole.saturating_sub(self.missed)
+        self.test_duration.saturating_sub(self.missed)
     }
 }

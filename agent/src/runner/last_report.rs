@@ -49,7 +49,7 @@ impl Runner<'_> {
             exit_code = exit::THRESHOLDS;
         }
         let meaning = ExitMeaning::of(exit_code);
-        let mut reason = end.explanation();
+        let mut reason_in_report = end.explanation();
         end.log_reason(&k6_exit.errors, &self.options.termination_log);
         info!("exit code {exit_code}");
 
@@ -61,7 +61,7 @@ impl Runner<'_> {
                 warn!("{error:#}");
                 // The report has only one reason. If the runner failed, that is more important than this error.
                 if meaning == ExitMeaning::Passed {
-                    reason = Some(format!("{error:#}"));
+                    reason_in_report = Some(format!("{error:#}"));
                 }
             }
             None => {}
@@ -71,12 +71,13 @@ impl Runner<'_> {
         let awaits_merged_metrics = packed_result.is_some() && self.is_chosen_for_summary();
         let add_end = |report: &mut Report| {
             report.exit_code = Some(exit_code);
-            report.reason = reason;
+            report.reason = reason_in_report;
             report.ended_by_threshold = Some(matches!(end, EndReason::Threshold(_)));
             report.awaits_figures = awaits_merged_metrics;
             report.result = packed_result;
         };
         // If nothing stopped the runner from outside, there is time to wait for the API server.
+        // `EndedWithOthers` means that the runner started late, and stopped its k6 when the others were due to finish.
         let has_ended_by_itself = matches!(
             end,
             EndReason::K6Exited(_) | EndReason::Threshold(_) | EndReason::EndedWithOthers(_)
@@ -88,8 +89,8 @@ impl Runner<'_> {
         };
         let scheduler_has_result = self.reporter.publish_end(add_end, timeout).await;
 
-        let is_left_to_scheduler = scheduler_has_result && self.scheduler_judges_thresholds();
-        if meaning == ExitMeaning::ThresholdFailed && is_left_to_scheduler {
+        let scheduler_gives_verdict = scheduler_has_result && self.scheduler_judges_thresholds();
+        if meaning == ExitMeaning::ThresholdFailed && scheduler_gives_verdict {
             info!("tminus evaluates the thresholds over all runners, so this one exits with 0");
             return 0;
         }
@@ -106,22 +107,25 @@ impl Runner<'_> {
         let time_since_start = self.time_since_start().unwrap_or_default();
         let time_since_end = load_ended_at.elapsed();
         let load_took = time_since_start.saturating_sub(time_since_end);
-        let options = &self.test.script.options;
+        let script_options = &self.test.script.options;
         let mut result = runner_result(
             &mut self.samples.figures(),
             &self.known_metrics.borrow(),
             &self.test.thresholds,
-            options,
+            script_options,
             load_took,
         );
         // With `--split` or `--find-limit`, this runner generates only a part of the script's load.
         let part_of_this_runner = Part::of_runner(self.options);
-        result.planned = PlannedLoad::of_script(options, part_of_this_runner.map(Part::share));
+        let share_of_load = part_of_this_runner.map(Part::share);
+        result.planned = PlannedLoad::of_script(script_options, share_of_load);
         if let Some(planned) = &mut result.planned {
             // A runner that started after the others (`--late join`) stops with them, and so completes less.
             planned.iterations *= self.share_of_time();
         }
-        result.time_unit = options["summaryTimeUnit"].as_str().map(str::to_owned);
+        result.time_unit = script_options["summaryTimeUnit"]
+            .as_str()
+            .map(str::to_owned);
         if self.can_count_exceptions() {
             result.exceptions = Some(k6_exit.exceptions);
         }
@@ -132,6 +136,7 @@ impl Runner<'_> {
         // The k6 version, the names of the `--env` variables, and the container's limits.
         result.made_with = Some(self.test.made_with());
         result.cpu_use = self.time_since_start().and_then(cpu_use_of_k6);
+        // Despite their names, both fields include the time of teardown().
         result.setup_seconds = self.setup_took.get().as_secs_f64();
         result
     }
@@ -148,9 +153,11 @@ impl Runner<'_> {
         let not_in_result = thresholds
             .filter(|threshold| result.missing_metrics.contains(&threshold.selection.name));
         let load_took = Duration::from_secs_f64(result.load_seconds.unwrap_or_default());
+        // Unlike the result, the agent's own totals of the samples still contain these metrics.
         let figures = self.samples.figures();
         let known_metrics = self.known_metrics.borrow();
-        !failed_thresholds(not_in_result, &figures, &known_metrics, load_took).is_empty()
+        let failed = failed_thresholds(not_in_result, &figures, &known_metrics, load_took);
+        !failed.is_empty()
     }
 
     /// Whether the agent can count the exceptions in k6's log: it reads the log, and can recognize them there.
@@ -192,6 +199,7 @@ fn threshold_that_ended_k6(
     if log_shows_no_abort {
         return None;
     }
+    // Without the log, assume that any failed threshold with abortOnFail stopped k6.
     let mut failed = Vec::new();
     for (metric, expressions) in &result.aborting_thresholds {
         for expression in expressions {

@@ -17,15 +17,16 @@ pub fn read_notices(
 ) -> (watch::Receiver<Published>, JoinSet<StoreError>) {
     let (sender, notices) = watch::channel(Published::default());
     let mut reader = JoinSet::new();
+    // `follow` sends the current messages to the channel whenever they change, and returns only with an error.
     reader.spawn(async move { store.follow(&stage, &sender).await });
     (notices, reader)
 }
 
 /// Waits until the task that reads messages fails.
 pub async fn wait_for_error(notice_reader: &mut JoinSet<StoreError>) -> StoreError {
-    let joined = notice_reader.join_next().await;
-    let error = joined.expect("this task was started");
-    error.expect("this task does not panic")
+    let ended_task = notice_reader.join_next().await;
+    let error_or_panic = ended_task.expect("this task was started");
+    error_or_panic.expect("this task does not panic")
 }
 
 impl Runner<'_> {
@@ -45,7 +46,7 @@ impl Runner<'_> {
 
     /// Waits until `condition` is true for the scheduler's messages.
     pub(super) async fn wait_until(&self, condition: impl Fn(&Published) -> bool) {
-        self.wait_for_notice(|notices| condition(notices).then_some(()))
-            .await;
+        let find = |notices: &Published| if condition(notices) { Some(()) } else { None };
+        self.wait_for_notice(find).await;
     }
 }

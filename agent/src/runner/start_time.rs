@@ -22,8 +22,9 @@ const MIN_TIME_TO_MEASURE: Duration = Duration::from_millis(1500);
 const SHORTEST_SLEEP: Duration = Duration::from_millis(250);
 
 impl Runner<'_> {
-    /// Waits for the start plan, and adapts it to this runner.
+    /// Waits for the start plan, and applies this runner's own `--late` and `--late-tolerance` to it.
     pub(super) async fn wait_for_plan(&self) -> Result<Plan, EndReason> {
+        // The clock has an error, so `now` returns a range. `best_guess` is the likeliest time in it.
         let ready_at = self.clock.now()?.best_guess();
         let published_plan = self.wait_for_published_plan().await?;
         let mut plan = self.options.own_plan(published_plan);
@@ -79,7 +80,8 @@ impl Runner<'_> {
         // k6 writes its samples with this machine's time. That may be wrong, so calculate what this machine's clock
         // will show at the start.
         let now = self.clock.now()?;
-        let start_on_machine_clock = now.machine_time + (plan.start_at - now.best_guess());
+        let time_until_start = plan.start_at - now.best_guess();
+        let start_on_machine_clock = now.machine_time + time_until_start;
         self.count_metrics_from(start_on_machine_clock);
         let trigger = Trigger {
             k6: self.k6.api.address,
@@ -94,6 +96,7 @@ impl Runner<'_> {
         trigger.fire().await
     }
 
+    /// Makes `start` the beginning of the time series. It must be a time on this machine's clock.
     fn count_metrics_from(&self, start: DateTime<Utc>) {
         let mut figures = self.samples.figures();
         figures.over_time.set_start(start.timestamp_millis());

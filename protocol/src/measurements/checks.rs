@@ -30,6 +30,7 @@ pub fn checks(node: &Value) -> Vec<Check> {
     if let Ok(check) = Check::deserialize(node) {
         return vec![check];
     }
+    // The node is a group, or a group's map of `groups` or of `checks`. Search all of its fields.
     let mut checks_within = Vec::new();
     if let Some(fields) = node.as_object() {
         for field in fields.values() {
@@ -40,6 +41,7 @@ pub fn checks(node: &Value) -> Vec<Check> {
 }
 
 /// Keeps the `most_kept` checks that failed most often, and merges the rest into one check. Returns how many it merged.
+/// If it merges any, it also flattens the tree with [`in_one_group`].
 pub fn keep_worst_checks(root_group: &mut Value, most_kept: usize) -> usize {
     let mut kept = checks(root_group);
     if kept.len() <= most_kept {

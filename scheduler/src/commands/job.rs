@@ -25,7 +25,7 @@ use crate::stage::quorum::Quorum;
 use crate::stage::{Run, STOPPED_BY_SIGNAL, Supervisor};
 use crate::terminal::print_error_line;
 
-/// Which Jobs and stages to start, and how.
+/// Which Jobs and test stages (warm-ups and the main test) to start, and how.
 pub struct JobStart {
     pub jobs: Vec<JobAddress>,
     /// If this is empty, all stages of the Jobs are started.
@@ -66,15 +66,18 @@ pub async fn start_jobs(start: JobStart, mut signals: Signals) -> Result<RunEnd,
     }
 
     let wanted_runners = start.runners.unwrap_or(pods_at_once);
+    // The quorum decides when enough runners are ready to start.
     let quorum = Quorum::new(&start.options, wanted_runners)?;
-    let target = Observation::start(&start.target, &observed_clusters(&jobs).await?);
+    let clusters = observed_clusters(&jobs).await?;
+    let observation = Observation::start(&start.target, &clusters);
     let mut run = Run::new(jobs, quorum, start.options, signals);
     run.supervisor = start.supervisor;
-    let end = start_stages(&mut run, &stages, &stages_of_job, start.wait, &target).await;
+    let end = start_stages(&mut run, &stages, &stages_of_job, start.wait, &observation).await;
 
     if let Some(Error::Silent(_) | Error::NotStopped) = &run.outcome.error {
-        // The runners stopped reporting, or did not confirm an abort. They may still be generating load, so leave the
-        // Job running.
+        // The runners stopped reporting (`Silent`), or did not confirm an abort (`NotStopped`). They may still be
+        // generating load, so leave the Job running.
+        // `run.place` contains the Jobs, and this returns the command-line options that select them.
         let options = run.place.options_to_find();
         print_error_line(format_args!(
             "to follow the run: tminus start{options} --wait\n\
@@ -85,12 +88,12 @@ pub async fn start_jobs(start: JobStart, mut signals: Signals) -> Result<RunEnd,
     // The main test is a Job's last stage. The user may have started only the stages before it.
     let includes_main_test = stages.last() == stages_of_job.last();
     let has_followed_main_test = start.wait && includes_main_test;
-    let mut reason = end.reason;
+    let mut exit_reason = end.reason;
     for member in run.place.members() {
-        let reason_in_cluster = end_job_if_over(&run, member, has_followed_main_test).await;
-        reason = reason.or_worse(reason_in_cluster);
+        let reason_of_job = end_job_if_over(&run, member, has_followed_main_test).await;
+        exit_reason = exit_reason.or_worse(reason_of_job);
     }
-    Ok(RunEnd { reason, ..end })
+    Ok(RunEnd { reason: exit_reason, ..end })
 }
 
 /// The clusters of these Jobs, each only once.
@@ -111,10 +114,11 @@ async fn observed_clusters(jobs: &Jobs) -> Result<Vec<ObservedCluster>, Error> {
     Ok(by_context.into_values().collect())
 }
 
-/// Ends the Job in one cluster if the run is over but the Job would continue. Returns a reason for the exit code if the
-/// Job shows that load is missing, and otherwise [`ExitReason::Passed`].
+/// Ends a Job if the run is over but the Job would continue. Returns [`ExitReason::Incomplete`] if one of its
+/// containers tried to run a second test, which the agent refuses. Otherwise returns [`ExitReason::Passed`].
 ///
-/// `has_followed_main_test`: whether this program followed the runners to the end of the main test.
+/// - `member`: one of the load test's Jobs, with the connection to its cluster.
+/// - `has_followed_main_test`: whether this program followed the runners to the end of the main test.
 async fn end_job_if_over(
     run: &Run<Jobs>,
     member: &Member,
@@ -123,7 +127,8 @@ async fn end_job_if_over(
     if was_ended_by_deadline(run, &member.cluster) {
         print_error_line("the Job's `activeDeadlineSeconds` ended the test: raise it");
     }
-    let has_failed = run.outcome.error.is_some() || run.outcome.aborted_for.is_some();
+    let has_runner_caused_abort = run.outcome.aborted_for.is_some();
+    let has_failed = run.outcome.error.is_some() || has_runner_caused_abort;
     let is_over = has_failed || has_followed_main_test;
     if !is_over || ends_by_itself(run, &member.cluster) {
         return ExitReason::Passed;
@@ -139,6 +144,7 @@ async fn end_job_if_over(
         end_job_at_once(member).await;
         return ExitReason::Passed;
     }
+    // Unlike `end_job_at_once`, this first gives the pods time to finish by themselves.
     end_job(member).await
 }
 
@@ -151,7 +157,7 @@ fn was_ended_by_deadline(run: &Run<Jobs>, cluster: &Cluster) -> bool {
     if !job_objects::has_deadline(&cluster.job) {
         return false;
     }
-    // `run` passes the deadline on to the agents, which then stop k6 themselves.
+    // `tminus run` passes the deadline on to the agents, which then stop k6 themselves.
     for runner in &run.outcome.runners {
         if let Status::Ended(end) = &runner.status
             && end.code == exit::RAN_TOO_LONG
@@ -177,6 +183,7 @@ fn ends_by_itself(run: &Run<Jobs>, cluster: &Cluster) -> bool {
             return false;
         };
         let has_failed = end.meaning() != ExitMeaning::Passed;
+        // Kubernetes can remove a pod, for example by evicting it.
         let was_removed = runner.removal_reason.is_some();
         if has_failed && (replaces_failed_pods || was_removed) {
             // The Job may create another pod for this runner.
@@ -189,7 +196,7 @@ fn ends_by_itself(run: &Run<Jobs>, cluster: &Cluster) -> bool {
 /// Waits until all Jobs exist, but not longer than `--max-wait`.
 async fn connect(start: &JobStart) -> Result<Jobs, Error> {
     let max_wait = start.options.max_wait;
-    let mut names: Vec<&str> = start.jobs.iter().map(|job| &*job.name).collect();
+    let mut names: Vec<&str> = start.jobs.iter().map(|job| job.name.as_str()).collect();
     // A Job has the same name in each cluster.
     names.dedup();
     let line_while_waiting = || format!("still waiting for the Job {}", names.join(", "));
@@ -197,17 +204,18 @@ async fn connect(start: &JobStart) -> Result<Jobs, Error> {
     for job in &start.jobs {
         connections.push(Cluster::connect(job));
     }
+    // A long wait prints this line every minute.
     let connecting = with_signs_of_life(join_all(connections), line_while_waiting);
-    let Ok(connected) = timeout(max_wait, connecting).await else {
+    let Ok(results) = timeout(max_wait, connecting).await else {
         return Err(Error::TimedOut(max_wait));
     };
 
     let mut members = Vec::new();
     let mut errors = Vec::new();
     let mut runners_found = 0;
-    // `connected` has the same order as `start.jobs`.
-    for (address, connected) in start.jobs.iter().zip(connected) {
-        match connected {
+    // `results` has the same order as `start.jobs`.
+    for (address, result) in start.jobs.iter().zip(results) {
+        match result {
             Ok(cluster) => {
                 runners_found += job_objects::pods_at_once(&cluster.job);
                 members.push(Member { address: address.clone(), cluster });
@@ -225,8 +233,8 @@ async fn connect(start: &JobStart) -> Result<Jobs, Error> {
     Jobs::new(members)
 }
 
-/// Warns that the run continues without a cluster because of this error. Returns the error if the run cannot continue:
-/// the other clusters have fewer runners than `--min-runners`, or it is a usage error.
+/// Decides whether the run can continue without the cluster in which `error` occurred, and prints a warning if so.
+/// Returns the error if it is a usage error, or if the other clusters have fewer runners than `--min-runners`.
 pub fn accept_missing_cluster(
     error: Error,
     runners_elsewhere: usize,

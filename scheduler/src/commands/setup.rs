@@ -34,8 +34,8 @@ const POD_SECURITY: &str = "pod-security.kubernetes.io/enforce";
 const QUOTA: &str = "tminus";
 /// The RoleBinding that lets the pipeline create Jobs, as `tminus run` does. An administrator can delete it.
 const RUN_BINDING: &str = "tminus-pipeline-run";
-/// The name of the pipeline's "old account", which versions up to 0.4 created in the load tests' namespace. Its Role
-/// and its RoleBinding have this name too.
+/// The name of the pipeline's "old account": the service account that versions up to 0.4 created in the load tests'
+/// namespace. Its Role and its RoleBinding have this name too.
 const OLD_PIPELINE: &str = "tminus-scheduler";
 /// The name of the Role that allows creating Jobs, and of the RoleBinding that grants it to the old account.
 const RUN_ROLE: &str = "tminus-scheduler-run";
@@ -51,8 +51,8 @@ pub async fn setup(options: &SetupOptions) -> Result<ExitReason, Error> {
         context: options.context.clone(),
         name: None,
     };
-    let client = cluster::client(&cluster_options).await;
-    let existing = match &client {
+    let client_or_error = cluster::client(&cluster_options).await;
+    let existing = match &client_or_error {
         Ok(client) => find_existing(client, namespace).await?,
         // The user may want to apply the manifest from another machine.
         Err(no_cluster) => {
@@ -68,7 +68,8 @@ pub async fn setup(options: &SetupOptions) -> Result<ExitReason, Error> {
     );
     check(!existing.pipeline_may_have_pods, error_message)?;
     let lacks_pod_security = existing.has_namespace && !existing.has_pod_security;
-    if lacks_pod_security && options.pod_security.is_none() && !options.rights_only {
+    let stays_without_pod_security = lacks_pod_security && options.pod_security.is_none();
+    if stays_without_pod_security && !options.rights_only {
         warn!(
             "the namespace {namespace} has no PodSecurity level, so a pod there could take over its node: \
              --pod-security restricted prevents that"
@@ -90,12 +91,13 @@ pub async fn setup(options: &SetupOptions) -> Result<ExitReason, Error> {
         !options.egress.is_empty() && !options.egress.contains(&Destination::Any);
     if is_egress_limited {
         // This option needs the cluster: the egress rules must allow the API server's addresses, which only it knows.
-        let client = client?;
+        let client = client_or_error?;
         limit_egress(&mut objects, options, &client).await?;
     }
     if !options.runner_limits.is_empty() {
         objects.push(quota_of_pods(namespace, runners, &options.runner_limits));
     }
+    // `--observe` needs permissions in the namespaces of the system under test.
     objects.extend(observer_rights(options));
     let list = json!({"apiVersion": "v1", "kind": "List", "items": objects});
     terminal::print(&format!("{list:#}\n"));
@@ -114,6 +116,7 @@ fn is_wanted(object: &Value, options: &SetupOptions, existing: &Existing) -> boo
         // Do not replace the runners' Role if it may have been changed on purpose.
         return !existing.keeps_agent_role;
     }
+    // All other service accounts, Roles and RoleBindings are always included.
     if gives_rights(object) {
         return true;
     }
@@ -164,7 +167,7 @@ fn run_binding_of_old_account(namespace: &str) -> Value {
 fn set_quota_of_leases(objects: &mut [Value], namespace: &str, runners: u32) {
     // Each runner has a Lease for the warm-up and one for the main test.
     let leases_of_runners = 2 * u64::from(runners);
-    // What setup() and handleSummary() return is stored in Leases too, up to 60 for each of the two.
+    // The return values of setup() and handleSummary() are stored in Leases too. Each can take up to 60 Leases.
     let leases_of_script = 2 * 60;
     let leases = CONCURRENT_LOAD_TESTS * (leases_of_runners + leases_of_script);
     for object in objects {

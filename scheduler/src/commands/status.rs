@@ -47,12 +47,13 @@ async fn open_jobs(place: &PlaceOptions) -> Result<Jobs, Error> {
     Jobs::new(members)
 }
 
+/// Prints one line for each stage. `place`: where the runners are, in Jobs or on this machine.
 async fn show(mut place: impl Place, stages: &[StageName]) -> Result<(), Error> {
     for stage in stages {
         let mut snapshot = complete_snapshot(&mut place, stage).await?;
         for runner in &mut snapshot.runners {
-            // Show no runner as lost because of an old report. Reports are dated by the runners' clocks, which may
-            // differ from this machine's.
+            // So far, the status reflects only the pod or process. Add what the runner's report says, but show no
+            // runner as lost because of an old report: the runner's clock may differ from this machine's.
             let lost_if_reported_before = None;
             runner.update_status(lost_if_reported_before);
         }

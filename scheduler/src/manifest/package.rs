@@ -17,8 +17,8 @@ const PART_SIZE: usize = 450_000;
 /// The maximum number of parts. Kubernetes stores them in etcd, which is small.
 const MAX_PARTS: usize = 40;
 
-/// A release's agent is much smaller than this. A larger one is a debug build.
-const LARGEST_AGENT: usize = 20_000_000;
+/// An agent binary that is larger than this must be a debug build, because a release build is much smaller.
+const LARGEST_RELEASE_AGENT: usize = 20_000_000;
 
 /// The archive's directory for the agents. Each is named after the output of `uname -m` on its nodes.
 pub const AGENTS: &str = "agents";
@@ -39,23 +39,24 @@ pub struct Package {
 impl Package {
     /// Packs the agent's binaries and the files of the manifest's script.
     pub fn new(agents: &[Agent], manifest: &Manifest) -> Result<Self, Error> {
-        let mut archive = tar::Builder::new(GzEncoder::new(Vec::new(), Compression::default()));
+        let gzip = GzEncoder::new(Vec::new(), Compression::default());
+        let mut builder = tar::Builder::new(gzip);
         for agent in agents {
             // The pod uses the agent that is named after its node's architecture.
             let machine = agent
                 .architecture
                 .map_or(ANY_MACHINE, Architecture::machine);
             let name = format!("{AGENTS}/{machine}");
-            append_file(&mut archive, &name, &agent.content).map_err(on_file(&agent.path))?;
+            append_file(&mut builder, &name, &agent.content).map_err(on_file(&agent.path))?;
         }
         for file in &manifest.script_files {
             let content = fs::read(&file.path).map_err(on_file(&file.path))?;
             // A pod unpacks the archive into `/tminus`, so these files end up in `/tminus/files`.
             let name = format!("files/{}", file.relative_path);
-            append_file(&mut archive, &name, &content).map_err(on_file(&file.path))?;
+            append_file(&mut builder, &name, &content).map_err(on_file(&file.path))?;
         }
         // Finish the tar stream, and then the gzip stream around it.
-        let compressed = archive.into_inner().and_then(GzEncoder::finish);
+        let compressed = builder.into_inner().and_then(GzEncoder::finish);
         let archive = compressed.map_err(on_file("the package"))?;
 
         if archive.len() > MAX_PARTS * PART_SIZE {
@@ -84,7 +85,7 @@ impl Package {
 /// The error for an archive that is too large. It blames an agent if one is a debug build, and otherwise the script.
 fn too_large_error(agents: &[Agent], archive_size: usize) -> Error {
     for agent in agents {
-        if agent.content.len() > LARGEST_AGENT {
+        if agent.content.len() > LARGEST_RELEASE_AGENT {
             return Error::Usage(format!(
                 "{} is too large to send ({} MB), probably because it is a debug build: build it with `make build`, \
                  and set its path with --agent",

@@ -20,7 +20,8 @@ impl Manifest {
         let mut objects = self.other_objects.clone();
         let mut job = self.job.clone();
         if !self.script_files.is_empty() {
-            objects.push(self.mount_script_files(&mut job)?);
+            let config_map = self.mount_script_files(&mut job)?;
+            objects.push(config_map);
         }
         objects.push(job);
         let yaml = serde_saphyr::to_string_multiple(&objects);
@@ -30,9 +31,10 @@ impl Manifest {
     /// Returns a ConfigMap with the files of the script, and mounts it into the container that runs the script.
     fn mount_script_files(&self, job: &mut Value) -> Result<Value, Error> {
         let name = format!("{}-files", self.name());
-        let mut map = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": name}});
+        let mut config_map =
+            json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": name}});
         if let Some(labels) = job["metadata"].get("labels") {
-            map["metadata"]["labels"] = labels.clone();
+            config_map["metadata"]["labels"] = labels.clone();
         }
         let mut size = 0;
         let mut volume_items: Vec<Value> = Vec::new();
@@ -46,16 +48,20 @@ impl Manifest {
             }
             volume_items.push(json!({"key": key, "path": file.relative_path}));
             match String::from_utf8(content) {
-                Ok(text) => map["data"][key] = json!(text),
-                Err(error) => map["binaryData"][key] = json!(ByteString(error.into_bytes())),
+                Ok(text) => config_map["data"][key] = json!(text),
+                Err(not_utf8) => {
+                    // The error hands back the file's bytes, and `ByteString` writes them as base64.
+                    let bytes = ByteString(not_utf8.into_bytes());
+                    config_map["binaryData"][key] = json!(bytes);
+                }
             }
         }
-        let mistake = format!(
+        let error_message = format!(
             "the script and its files take up {} kB, but a ConfigMap can hold only 1 MB: put large files into an \
             image",
             size / 1000
         );
-        check(size <= LARGEST_CONFIG_MAP, mistake)?;
+        check(size <= LARGEST_CONFIG_MAP, error_message)?;
 
         let pod = &mut job["spec"]["template"]["spec"];
         let volume = json!({"name": "scripts", "configMap": {"name": name, "items": volume_items}});
@@ -63,7 +69,7 @@ impl Manifest {
         let mount = json!({"name": "scripts", "mountPath": FOLDER_OF_CONFIG_MAP});
         // In a Job that was created for a script, the first container runs k6.
         append(&mut pod["containers"][0]["volumeMounts"], mount);
-        Ok(map)
+        Ok(config_map)
     }
 }
 

@@ -22,14 +22,14 @@ pub fn change_resources(resources: &mut Value, options: &RunOptions) {
     set_amounts(resources, "requests", &options.requests);
     set_amounts(resources, "limits", &options.limits);
 
-    // Kubernetes rejects a request above its limit. If the user set only the limit, the request is lowered to it.
+    // Kubernetes rejects a request above its limit. So if the user set only the limit, lower such a request to it.
     for limit in &options.limits {
         let user_sets_request = has_resource(&options.requests, &limit.name);
         if !user_sets_request && is_request_above_limit(resources, &limit.name) {
             resources["requests"][&limit.name] = json!(limit.amount);
         }
     }
-    // If the user set only the request, the limit is raised to it.
+    // If the user set only the request, and it is above the limit, raise the limit to it.
     for request in &options.requests {
         let user_sets_limit = has_resource(&options.limits, &request.name);
         if !user_sets_limit && is_request_above_limit(resources, &request.name) {
@@ -80,11 +80,12 @@ pub fn limits_text(container: &Value) -> String {
     };
     let mut texts = Vec::new();
     for (name, amount) in limits {
-        texts.push(match amount.as_str() {
+        let setting = match amount.as_str() {
             Some(text) => format!("{name}={text}"),
             // YAML reads `cpu: 2` as a number.
             None => format!("{name}={amount}"),
-        });
+        };
+        texts.push(setting);
     }
     texts.join(",")
 }

@@ -25,13 +25,18 @@ pub fn render(document: &Document) -> String {
             @for line in lines { p data-mark=(line.mark) { (line.text) } }
             (draw_facts(facts))
         }
+        // `target` describes what `--observe` saw of the system under test.
         @if !target.is_empty() {
-            section { h2 { (TARGET_TITLE) } ul { @for line in target { li { (line) } } } }
+            section {
+                h2 { (TARGET_TITLE) }
+                ul { @for line in target { li { (line) } } }
+            }
         }
         @for part in parts {
             @match part {
                 Part::Figures(figures) => (draw_figures(figures)),
                 Part::Table(table) => (draw_table(table)),
+                // Charts are already markup.
                 Part::Charts(charts) => (charts),
             }
         }
@@ -71,6 +76,7 @@ fn draw_figures(figures: &[Figure]) -> Markup {
         @if !figures.is_empty() {
             section.tiles {
                 @for Figure { name, text, has_failed, .. } in figures {
+                    // `.failed[…]` adds the class `failed` only if the condition is true.
                     div { (name) strong.failed[*has_failed] { (text) } }
                 }
             }
@@ -86,7 +92,10 @@ fn draw_table(table: &Table) -> Markup {
                 h2 { (table.title) }
                 table {
                     // The first two columns are for the marks and the names.
-                    tr { th colspan="2" {} @for column in &table.columns { th { (column) } } }
+                    tr {
+                        th colspan="2" {}
+                        @for column in &table.columns { th { (column) } }
+                    }
                     @for row in &table.rows { (draw_row(row)) }
                 }
             }
@@ -100,8 +109,9 @@ fn draw_row(row: &Row) -> Markup {
             td { (row.mark) }
             @for (column, cell) in row.cells.iter().enumerate() {
                 td {
-                    @if column == 0 && let Some(page) = &row.link {
-                        a href=(page) { (cell) }
+                    // The first cell contains the row's name, which may link to another page.
+                    @if column == 0 && let Some(link) = &row.link {
+                        a href=(link) { (cell) }
                     } @else { (cell) }
                 }
             }

@@ -23,11 +23,13 @@ use crate::search::Search;
 /// is known so far.
 pub fn write_files(search: &Search, directory: &OutputFolder) {
     if let Err(error) = try_to_write(search, directory) {
+        // The files are written repeatedly during a search, so the same error may recur.
         warn_once(format!("the result cannot be written: {error:#}"));
     }
 }
 
 fn try_to_write(search: &Search, directory: &OutputFolder) -> Result<()> {
+    // The HTML report and the Markdown show the same content, which is called a document.
     let document = document(search, &directory.path());
     let contents = Contents {
         page: html::render(&document),

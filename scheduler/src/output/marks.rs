@@ -19,6 +19,7 @@ pub fn threshold_mark(verdict: ThresholdVerdict) -> &'static str {
 
 /// The mark of a number that is compared with earlier runs. Empty if the number does not stand out.
 pub fn difference_mark(difference: &Difference) -> &'static str {
+    // `fails` means that the number is so much worse that it fails the run.
     if difference.fails {
         return FAILED;
     }

@@ -23,8 +23,9 @@ const MARKDOWN: &str = "summary.md";
 /// The page of `--history`, which has its own directory.
 const HISTORY: &str = "history.html";
 
-/// Writes all files. Returns the HTML report's path.
+/// Writes all files for a finished test. Returns the HTML report's path.
 pub fn write_result(summary: &Summary, directory: &OutputFolder) -> Result<PathBuf> {
+    // The HTML report and the Markdown show the same content, which is called a document.
     let document = document(summary);
     let contents = Contents {
         page: html::render(&document),
@@ -39,13 +40,15 @@ pub fn write_result(summary: &Summary, directory: &OutputFolder) -> Result<PathB
 /// Writes the HTML report and the JSON for one trial, which is one of the test runs of `--find-limit`. There is no
 /// JUnit, because some trials overload the target on purpose, and a build server would count them as failures.
 pub fn write_trial(summary: &Summary, directory: &OutputFolder) -> Result<()> {
-    write_page(&html::render(&document(summary)), directory)?;
+    let page = html::render(&document(summary));
+    write_page(&page, directory)?;
     let json = serde_json::to_string_pretty(&json::render(summary))?;
     write(directory, JSON, &json)
 }
 
 /// The contents of the files of a result.
 pub struct Contents {
+    /// The HTML report.
     pub page: String,
     pub markdown: String,
     pub junit: String,
@@ -91,7 +94,8 @@ fn remove_page(directory: &OutputFolder) {
 
 /// Writes the HTML report during the test.
 pub fn write_live(summary: &Summary, directory: &OutputFolder) {
-    if let Err(error) = write_page(&html::render(&document(summary)), directory) {
+    let page = html::render(&document(summary));
+    if let Err(error) = write_page(&page, directory) {
         warn_once(format!("the report cannot be written: {error:#}"));
     }
 }
@@ -110,6 +114,7 @@ fn write_page(page: &str, directory: &OutputFolder) -> Result<()> {
 
 fn write(directory: &OutputFolder, name: &str, content: &str) -> Result<()> {
     let written = directory.write(name, content.as_bytes());
+    // An I/O error does not name its file, so add the path.
     written.with_context(|| directory.path().join(name).display().to_string())
 }
 
@@ -120,10 +125,12 @@ fn write(directory: &OutputFolder, name: &str, content: &str) -> Result<()> {
 pub fn remove_old(directory: &OutputFolder) -> io::Result<()> {
     directory.check()?;
     let path = directory.path();
+    // Every `summary.json` from tminus has this key.
     let is_result_of_tminus = file_contains(&path.join(JSON), "\"tminus\"");
     // Every HTML report from tminus links to this style sheet.
     let is_page_of_tminus = file_contains(&path.join(HTML_REPORT_FILE), STYLES_FILE);
     let old_files = if is_result_of_tminus {
+        // `script_files::FOLDER` contains the files that the script's handleSummary() returned.
         vec![HTML_REPORT_FILE, STYLES_FILE, JUNIT, JSON, MARKDOWN, script_files::FOLDER]
     } else if is_page_of_tminus {
         // The earlier run was killed before it could write the other files.

@@ -66,10 +66,12 @@ pub fn measured_text(summary: &Summary, threshold: &Threshold) -> MeasuredText {
     if threshold.verdict == ThresholdVerdict::NoSamples {
         return MeasuredText { value: "no samples".to_owned(), bounds: None };
     }
+    // With several scripts, a threshold may apply only to the metrics of its own script.
     let merged = summary.merged_for(threshold);
     let with_unit = |value| merged.format(&threshold.metric, &threshold.statistic, value);
     let low = with_unit(threshold.measured.low);
     let high = with_unit(threshold.measured.high);
+    // Compare the rounded texts, so that a range that is too narrow to show is left out.
     let bounds = if low == high { None } else { Some(format!("{low} to {high}")) };
     MeasuredText { value: with_unit(threshold.measured.value), bounds }
 }

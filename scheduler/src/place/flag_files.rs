@@ -50,7 +50,7 @@ pub fn rewrite_paths<P: Into<OsString>>(
     rewritten
 }
 
-/// Replaces a flag's value.
+/// Returns the command with a flag's value replaced, or unchanged if the value is not found.
 ///
 /// The value is always at the end of a word: `--config a.json`, `--config=a.json`, `-ca.json`. But an unrelated word
 /// can end in the same text. To find the right word, this changes one candidate at a time, parses the command again,

@@ -39,12 +39,12 @@ pub fn set_proxy(config: &mut Config, kubeconfig: &Kubeconfig, context: &str) ->
         Some(proxy) => {
             let url = if proxy.contains("://") { proxy } else { format!("http://{proxy}") };
             // The message leaves out the URL, because it may contain a password.
-            let mistake = |error| {
+            let to_usage_error = |error| {
                 Error::Usage(format!(
                     "the proxy in the kubeconfig or in {variable_name} is not a URL: {error}"
                 ))
             };
-            Some(url.parse().map_err(mistake)?)
+            Some(url.parse().map_err(to_usage_error)?)
         }
     };
     Ok(())
@@ -78,8 +78,8 @@ fn without_empty_entries(no_proxy: &str) -> String {
 
 /// The value of an environment variable whose name may be in upper or lower case. `None` if it is unset or empty.
 fn proxy_variable(name: &str) -> Option<String> {
-    for name in [name.to_owned(), name.to_lowercase()] {
-        if let Ok(value) = env::var(name)
+    for spelling in [name.to_owned(), name.to_lowercase()] {
+        if let Ok(value) = env::var(spelling)
             && !value.is_empty()
         {
             return Some(value);
@@ -128,7 +128,8 @@ fn matches_entry(host: &str, address: Option<IpAddr>, port: u16, entry: &str) ->
         return address.is_some_and(|address| network.contains(&address));
     }
     let (name, port_of_entry) = split_port(entry);
-    if port_of_entry.is_some_and(|port_of_entry| port_of_entry != port) {
+    let is_for_another_port = port_of_entry.is_some() && port_of_entry != Some(port);
+    if is_for_another_port {
         return false;
     }
     if let Ok(address_of_entry) = name.parse::<IpAddr>() {
@@ -146,9 +147,10 @@ fn matches_entry(host: &str, address: Option<IpAddr>, port: u16, entry: &str) ->
 
 /// Splits `example.com:443` or `[::1]:443`. An IPv6 address without brackets has no port.
 fn split_port(entry: &str) -> (&str, Option<u16>) {
-    if entry.parse::<IpAddr>().is_err()
-        && let Some((name, port)) = entry.rsplit_once(':')
-        && let Ok(port) = port.parse()
+    let is_bare_address = entry.parse::<IpAddr>().is_ok();
+    if !is_bare_address
+        && let Some((name, port_text)) = entry.rsplit_once(':')
+        && let Ok(port) = port_text.parse()
     {
         return (name.trim_matches(['[', ']']), Some(port));
     }

@@ -57,6 +57,7 @@ pub fn runners(stage: &StageName, cluster: &ClusterState) -> Vec<Runner> {
     let mut runners = Vec::new();
     for pod in &cluster.pods {
         let name = RunnerName::new(pod.name_any());
+        // Remove the report, so that only those without a pod remain after this loop.
         let report = reports_of_stage.remove(&name);
         let has_started_test = report.as_ref().is_some_and(|report| report.start.is_some());
         let is_being_deleted = pod.meta().deletion_timestamp.is_some();
@@ -64,9 +65,9 @@ pub fn runners(stage: &StageName, cluster: &ClusterState) -> Vec<Runner> {
         let status = if is_being_deleted && !has_started_test {
             ended_without_code("pod being deleted")
         } else {
-            let status = container_status(pod, stage, cluster.now);
+            let status_of_container = container_status(pod, stage, cluster.now);
             let wait_in_other_stage = waits_in_other_stages.remove(&name);
-            with_reason_to_wait(status, pod, wait_in_other_stage, &events)
+            with_reason_to_wait(status_of_container, pod, wait_in_other_stage, &events)
         };
         runners.push(Runner::new(&name, report, status));
     }
@@ -101,7 +102,7 @@ fn waiting_because(why: String) -> Status {
 /// The status of a runner whose pod cannot start yet. It is stuck if the user must first create a missing object, such
 /// as a Secret or a PersistentVolumeClaim.
 ///
-/// `why`: the message from Kubernetes, which has no error code for a missing object.
+/// `why`: the message from Kubernetes. Only its wording shows that an object is missing, because it has no error code.
 fn waiting_or_stuck(why: String) -> Status {
     let is_object_missing = why.ends_with("not found");
     if is_object_missing {
@@ -117,10 +118,12 @@ fn missing_pod_status(job: &Job, number: usize, events: &Events) -> Status {
         return ended_without_code(&why);
     }
     if is_suspended(job) {
-        return waiting_because(match queue(job) {
+        // Kueue keeps a Job suspended while it waits in a queue.
+        let why = match queue(job) {
             Some(queue) => format!("waiting in the queue {queue}"),
             None => "not created yet, because the Job is suspended".to_owned(),
-        });
+        };
+        return waiting_because(why);
     }
     // If the API server rejects a pod, the Job gets a warning event with the reason.
     if let Some(event) = events.last_on(job)
@@ -128,6 +131,7 @@ fn missing_pod_status(job: &Job, number: usize, events: &Events) -> Status {
         && let Some(message) = &event.message
     {
         let namespace = event.involved_object.namespace.as_deref();
+        // This changes the message only if the namespace's PodSecurity level forbids the pod.
         let explanation = pod_security::with_advice(message.clone(), namespace.unwrap_or_default());
         return refused_pod_status(&explanation, number);
     }
@@ -151,9 +155,9 @@ fn with_reason_to_wait(
         return waiting_because(why);
     }
     if let Some(event) = events.last_on(pod)
-        && let Some(status_from_event) = status_from_event(event)
+        && let Some(status_with_reason) = status_from_event(event)
     {
-        return status_from_event;
+        return status_with_reason;
     }
     status
 }

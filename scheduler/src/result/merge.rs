@@ -82,6 +82,7 @@ fn gauge_value(by_runner: &[&Metric], metric: &str, statistic: &str) -> Option<E
         // Each runner has its own VUs, so they are added up.
         return Some(Estimate::exact(sum(by_runner, statistic)));
     }
+    // Each runner reports one number for this statistic. Find the lowest and the highest of these numbers.
     let lowest = min(by_runner, statistic);
     let highest = max(by_runner, statistic);
     match statistic {
@@ -126,8 +127,9 @@ fn average(by_runner: &[&Metric]) -> f64 {
             sum_of_samples += average * count;
         }
     }
-    let count = sum(by_runner, "count");
-    sum_of_samples / count.max(1.0)
+    let total_count = sum(by_runner, "count");
+    // Avoid dividing by 0.
+    sum_of_samples / total_count.max(1.0)
 }
 
 fn sum(by_runner: &[&Metric], field: &str) -> f64 {
@@ -142,7 +144,8 @@ fn sum(by_runner: &[&Metric], field: &str) -> f64 {
 pub fn has_no_samples(runners: &[&RunnerResult], metric: &str) -> bool {
     match metric_kind(runners, metric) {
         Some(Kind::Rate | Kind::Trend) => {
-            merged_value(runners, metric, "count") == Some(Estimate::exact(0.0))
+            let sample_count = merged_value(runners, metric, "count");
+            sample_count == Some(Estimate::exact(0.0))
         }
         Some(Kind::Counter | Kind::Gauge) | None => false,
     }
@@ -244,7 +247,8 @@ pub fn root_group(runners: &[&RunnerResult]) -> Value {
     let mut sum = Value::Null;
     for runner in runners {
         if is_any_tree_flat {
-            let flat_tree = in_one_group(&checks(&runner.root_group));
+            let all_checks = checks(&runner.root_group);
+            let flat_tree = in_one_group(&all_checks);
             add_tree(&mut sum, &flat_tree);
         } else {
             add_tree(&mut sum, &runner.root_group);
@@ -259,6 +263,7 @@ fn add_tree(sum: &mut Value, tree: &Value) {
     match tree {
         // A killed runner's tree is null, because it never reported its checks.
         Value::Null => {}
+        // The only numbers in the tree are a check's `passes` and `fails`.
         Value::Number(_) => {
             let count_so_far = sum.as_u64().unwrap_or(0);
             let count = tree.as_u64().unwrap_or(0);

@@ -34,6 +34,7 @@ pub struct RunnerRow {
     pub clock_error: Option<f64>,
     /// None if the runner has not ended.
     pub exit_code: Option<u8>,
+    /// The runner's status as a text for the user, such as `running`.
     pub status: String,
     /// Whether something went wrong with the runner. Tables show such runners first.
     #[serde(skip)]
@@ -81,14 +82,14 @@ impl MeasuredByRunner {
             {
                 measured.requests = Some(requests.value);
                 let p95 = merged_value(&[result], metric, "p(95)");
-                measured.p95 = p95.map(|p95| p95.value);
+                measured.p95 = p95.map(|estimate| estimate.value);
                 break;
             }
         }
         if measured.shortages.contains(&Shortage::WaitedForCpu)
             && let Some(live) = &result.live
         {
-            // This joins the runner's intervals if they are shorter.
+            // If the runner's own intervals are shorter than this, neighbouring ones are merged.
             let timeline = live.timeline.with_step(seconds_per_interval);
             for interval in timeline.intervals {
                 let seconds_waited = interval.milliseconds_without_cpu as f64 / 1e3;
@@ -153,7 +154,8 @@ fn has_problem(runner: &Runner, outcome: &Outcome) -> bool {
         Status::Stuck(_) | Status::Lost(_) | Status::Unexpected => true,
         Status::Ended(end) => {
             let has_started = runner.has_started(outcome.plan.as_ref());
-            !has_started || end.meaning().is_failure()
+            let ended_before_test = !has_started;
+            ended_before_test || end.meaning().is_failure()
         }
         // These are the normal steps up to the test. An `Armed` runner is waiting for the start time.
         Status::Waiting(_) | Status::Ready | Status::Armed | Status::Running => false,
@@ -165,6 +167,7 @@ pub fn was_aborted_because_of_another(runner: &Runner, outcome: &Outcome) -> boo
     let Status::Ended(end) = &runner.status else {
         return false;
     };
+    // `aborted_for` is set only if a runner caused the abort, not if the user did.
     let has_runner_caused_abort = outcome.aborted_for.is_some();
     end.meaning() == ExitMeaning::Aborted && has_runner_caused_abort
 }

@@ -57,6 +57,7 @@ impl<P: Place> Run<P> {
         if figures.len() > MAX_FIGURES_BYTES {
             return failed(format!("the metrics are too large ({} bytes)", figures.len()));
         }
+        // With several scripts, each has its own figures, so the notice must name the runner that they are for.
         let notice = match script {
             Some(_) => Notice::FiguresOfScript { runner: runner.clone(), figures },
             None => Notice::FiguresOfAll(figures),
@@ -79,6 +80,7 @@ impl<P: Place> Run<P> {
     fn runner_that_awaits_figures(&self, script: Option<&str>) -> Option<RunnerName> {
         let plan = self.outcome.plan.as_ref()?;
         for runner in &self.outcome.runners {
+            // The plan names either one runner for the whole test, or one for each script.
             let is_chosen = plan.runner_for_summary.as_ref() == Some(&runner.name)
                 || plan.runners_for_script_summaries.contains(&runner.name);
             if is_chosen
@@ -122,17 +124,19 @@ async fn wait_for_summary<P: Place>(
     loop {
         // Ignore errors, because the API server may be reachable again at the next attempt.
         if let Ok(snapshot) = place.look(stage).await {
-            let mut runners = snapshot.runners.iter();
-            let runner = runners.find(|runner| runner.name == *name)?;
+            let runner = snapshot
+                .runners
+                .iter()
+                .find(|candidate| candidate.name == *name)?;
             // The runner had a report before. If that is gone, the whole run was deleted.
             let report = runner.report.as_ref()?;
             if let Some(number_of_parts) = report.summary_parts {
                 return Some(number_of_parts);
             }
-            // Give up shortly after the runner's pod or process ends, because its last report may still be on its way.
+            // If the runner's pod or process has ended, wait a little longer. Its last report may still be on its way.
             let has_ended = matches!(runner.status, Status::Ended(_));
-            let ended_for = ended_timer.update(has_ended);
-            if ended_for > LAST_REPORT_WITHIN {
+            let time_since_end = ended_timer.update(has_ended);
+            if time_since_end > LAST_REPORT_WITHIN {
                 return None;
             }
         }

@@ -21,7 +21,8 @@ pub fn line_before_plan(runners: &[Runner], wanted: usize) -> String {
         match runner.status {
             // An `Armed` runner is ready, and already knows the start time.
             Status::Ready | Status::Armed => ready += 1,
-            // This counts as ready too, because setup() only runs once enough runners have come this far.
+            // This runner lacks only setup(). It counts as ready, because setup() does not run until enough runners
+            // have got this far.
             Status::Waiting(Waiting::Setup) => ready += 1,
             _ => others.add(&runner.name, runner.status.to_string()),
         }
@@ -60,7 +61,7 @@ pub fn line_after_plan(
     reported: &ReportedFigures,
 ) -> String {
     if since_start < TimeDelta::zero() {
-        // Round up, so that 2.5 s before the start this shows 3 s.
+        // `num_seconds` drops the fraction. Add 1, so that 2.5 s before the start this shows 3 s.
         let whole_seconds_left = -since_start.num_seconds();
         return format!("starts in {} s", whole_seconds_left + 1);
     }
@@ -96,6 +97,7 @@ fn longest_duration<'a>(reports: &[&'a Report]) -> Option<&'a String> {
     let durations = reports
         .iter()
         .filter_map(|report| report.max_duration.as_ref());
+    // A text that cannot be parsed gives `None`, which counts as the shortest.
     durations.max_by_key(|text| humantime::parse_duration(text).ok())
 }
 

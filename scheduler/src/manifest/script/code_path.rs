@@ -50,8 +50,8 @@ impl<'a> PathFinder<'a> {
             }
             Value::OneOf(values) => {
                 let mut paths = BTreeSet::new();
-                for value in values {
-                    paths.extend(self.paths(value, module_folder));
+                for alternative in values {
+                    paths.extend(self.paths(alternative, module_folder));
                 }
                 paths
             }
@@ -71,6 +71,7 @@ impl<'a> PathFinder<'a> {
             let mut paths_of_part = self.paths(part, module_folder);
             let combinations = joined_paths.len() * paths_of_part.len();
             if paths_of_part.is_empty() || combinations > MOST_PATHS {
+                // Treat this part like `*` in a shell pattern. The other parts may still narrow down the files.
                 paths_of_part = BTreeSet::from([CodePath::unknown(module_folder)]);
             }
             joined_paths = join_each(&joined_paths, &paths_of_part);
@@ -89,6 +90,7 @@ impl<'a> PathFinder<'a> {
 
         let mut paths = BTreeSet::new();
         for module in self.modules {
+            // These are all values that this module's code gives to the name.
             let Some(values) = module.values.get(name) else {
                 continue;
             };

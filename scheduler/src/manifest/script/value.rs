@@ -37,10 +37,10 @@ impl Names<'_> {
     /// The name of a variable, from a place in the code that uses it.
     pub fn of_reference(&self, reference: &IdentifierReference) -> String {
         // In oxc, a symbol is a declared variable, and a reference is one use of it.
-        let mut symbol = None;
-        if let Some(reference_id) = reference.reference_id.get() {
-            symbol = self.scoping.get_reference(reference_id).symbol_id();
-        }
+        let symbol = match reference.reference_id.get() {
+            Some(reference_id) => self.scoping.get_reference(reference_id).symbol_id(),
+            None => None,
+        };
         self.name_of_variable(&reference.name, symbol)
     }
 
@@ -77,6 +77,7 @@ impl Names<'_> {
         Value::OneOf(collector.values)
     }
 
+    /// All possible values of an argument in a call. In oxc, that is not an `Expression`, because it can be `...list`.
     pub fn value_of_argument(&self, argument: &Argument) -> Value {
         let mut collector = ValueCollector { names: self, values: Vec::new() };
         collector.visit_argument(argument);
@@ -109,9 +110,9 @@ impl<'a> Visit<'a> for ValueCollector<'_> {
         let mut parts = Vec::new();
         // In `data/${country}.json`, the `quasis` are the texts `data/` and `.json`. An expression follows each text
         // except the last.
-        for (position, text) in template.quasis.iter().enumerate() {
+        for (position, quasi) in template.quasis.iter().enumerate() {
             // In `cooked`, escapes such as `\n` are replaced by their characters.
-            let text = text.value.cooked.unwrap_or(text.value.raw);
+            let text = quasi.value.cooked.unwrap_or(quasi.value.raw);
             parts.push(Value::Text(text.to_string()));
             if let Some(expression) = template.expressions.get(position) {
                 parts.push(self.names.value_of(expression));

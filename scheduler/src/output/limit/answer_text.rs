@@ -35,6 +35,7 @@ pub fn answer_text(search: &Search) -> String {
         return why.clone();
     }
     let answer = search.answer();
+    // `holds` is the highest load that holds, and `fails` is the lowest load above it that does not.
     let mut text = match (&answer.holds, &answer.fails) {
         (Some(holds), Some(fails)) => text_of_bounds(search, &answer, holds, fails),
         (Some(holds), None) => {
@@ -57,6 +58,7 @@ pub fn answer_text(search: &Search) -> String {
         let load = load_text(search.unit, before.load);
         text += &format!("; {load} held at first, but not later");
     }
+    // `--baseline` compares the answer with those of earlier searches.
     if let Some(difference) = &search.difference {
         let percent = 100.0 * difference.change;
         let direction = if percent < 0.0 { "less" } else { "more" };
@@ -78,6 +80,7 @@ fn text_of_bounds(search: &Search, answer: &Answer, holds: &Bound, fails: &Bound
     }
     // The runners could not generate the higher load, so the target may sustain more.
     let mut text = format!("holds at least {load}: {}", reason_text(&fails.verdict));
+    // `whole_load` is the script's full load, extrapolated from the load that holds.
     if let (Some(runners), Some(whole_load)) = (answer.runners_needed, answer.whole_load) {
         text += &format!("; {} would need about {runners} such runners", amount_text(whole_load));
     }
@@ -118,7 +121,7 @@ pub fn target_text(trial: &Trial) -> String {
 
 /// Why the search ended before it found the maximum load. None if it found it, or is still running.
 fn early_ending_text(search: &Search) -> Option<String> {
-    Some(match search.ending.as_ref()? {
+    let text = match search.ending.as_ref()? {
         Ending::Complete => return None,
         Ending::NoTrialsLeft(trials) => format!("ended after {trials} trials (--trials)"),
         Ending::NoTimeLeft => "ended because time ran out (--for)".to_owned(),
@@ -128,15 +131,15 @@ fn early_ending_text(search: &Search) -> Option<String> {
         }
         Ending::Interrupted => "ended early because it was stopped".to_owned(),
         Ending::TrialFailed(_, why) => format!("ended because a trial failed: {why}"),
-    })
+    };
+    Some(text)
 }
 
 /// A caveat about the answer, if there is one.
 pub fn note(search: &Search) -> Option<&'static str> {
     let trial = search.failed_trial()?;
-    let is_doubtful =
-        matches!(trial.verdict, Verdict::Fails(_)) && trial.measured.had_busy_neighbours;
-    if is_doubtful {
+    let is_blamed_on_target = matches!(trial.verdict, Verdict::Fails(_));
+    if is_blamed_on_target && trial.measured.had_busy_neighbours {
         Some("other programs kept the runners' CPUs busy, so the limit may be higher")
     } else {
         None
@@ -188,6 +191,7 @@ pub fn trial_mark(trial: &Trial) -> Mark {
 /// Why a load is too high.
 fn reason_text(verdict: &Verdict) -> String {
     match verdict {
+        // With these two, the load is not too high.
         Verdict::Holds | Verdict::NoLoad => String::new(),
         Verdict::Fails(failure) => failure_text(failure),
         Verdict::RunnersTooWeak(Weakness::Shortage(shortage)) => format!("a runner {shortage}"),
@@ -207,6 +211,7 @@ fn reason_text(verdict: &Verdict) -> String {
 pub fn failure_text(failure: &Failure) -> String {
     match failure {
         Failure::Thresholds(thresholds) => thresholds.join(", "),
+        // A runner failed on its own, for example because of abortOnFail. The line names the runner and the reason.
         Failure::Runners(line) => line.clone(),
         Failure::Share { of, share, usual } => {
             let what_failed = match of {
@@ -235,7 +240,8 @@ pub fn load_text(unit: LoadUnit, load: f64) -> String {
 /// Rounds to one decimal below 100, and otherwise to a whole number with commas: `23.7`, `191`, `72,000`.
 pub fn amount_text(amount: f64) -> String {
     if amount < 100.0 {
-        return number_text((10.0 * amount).round() / 10.0);
+        let with_one_decimal = (10.0 * amount).round() / 10.0;
+        return number_text(with_one_decimal);
     }
     let digits = format!("{amount:.0}");
     let mut text = String::new();
@@ -252,11 +258,13 @@ pub fn amount_text(amount: f64) -> String {
 /// `47%`, `6.3%`, `0.39%`
 pub fn share_text(share: f64) -> String {
     let percent = 100.0 * share;
-    let decimals = match percent {
-        ..1.0 => 2,
-        // From 99.95 on, one decimal would show as `100.0`.
-        ..99.95 => 1,
-        _ => 0,
+    let decimals = if percent < 1.0 {
+        2
+    } else if percent < 99.95 {
+        1
+    } else {
+        // One decimal would show as `100.0`.
+        0
     };
     format!("{percent:.decimals$}%")
 }

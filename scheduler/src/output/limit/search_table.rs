@@ -20,18 +20,29 @@ pub fn trial_line(search: &Search) -> String {
     let p95 = trial.measured.p95.map(duration_text).unwrap_or_default();
     let verdict = trial_text(trial);
     // A load that does not hold is tried a second time, to confirm the result.
-    let had_same_result = |other: &Trial| other.part == trial.part && trial_text(other) == verdict;
-    let is_repeated = trial.verdict != Verdict::Holds && earlier.iter().any(had_same_result);
+    let is_repeated = trial.verdict != Verdict::Holds && repeats_earlier_result(trial, earlier);
     let twice = if is_repeated { "  (twice)" } else { "" };
     let target_shortages = target_text(trial);
+    // `part` is the fraction of the script's load that the trial ran with.
     let share = share_text(trial.part.share());
     text += &format!("  {share:>8}  {load:>14}  {p95:>9}   {verdict}{target_shortages}{twice}\n");
     text
 }
 
+/// Whether an earlier trial had the same load and the same result.
+fn repeats_earlier_result(trial: &Trial, earlier: &[Trial]) -> bool {
+    let verdict = trial_text(trial);
+    earlier
+        .iter()
+        .any(|other| other.part == trial.part && trial_text(other) == verdict)
+}
+
 /// The end of the table: the answer, and whether it is good.
 pub fn last_lines(search: &Search) -> String {
     let mark = answer_mark(search).symbol();
-    let note = note(search).map_or(String::new(), |note| format!("    {note}\n"));
+    let note = match note(search) {
+        Some(caveat) => format!("    {caveat}\n"),
+        None => String::new(),
+    };
     format!("\n{note}  {mark} {}\n", answer_text(search))
 }
