@@ -26,7 +26,7 @@ const NORMAL_WAKE_UP_DELAY: Duration = Duration::from_millis(5);
 /// The runner is short of CPU time if it spent more than this share of the test waiting for a CPU. Above this share,
 /// latencies are clearly too high.
 const MAX_WAITING_SHARE: f64 = 0.05;
-/// The runner is also short of CPU time if none was left in more than this share of the test's seconds. Smaller shares
+/// The runner is also short of CPU time if it had none to spare for more than this share of the test. Smaller shares
 /// hardly affect latencies: in a measurement at 20%, the 95th percentile of a light load did not change.
 const MAX_SHARE_WITHOUT_CPU: f64 = 0.3;
 
@@ -62,6 +62,7 @@ impl ResourceWatch {
                 if delay > NORMAL_WAKE_UP_DELAY {
                     waited_milliseconds.fetch_add(delay.as_millis() as u64, Ordering::Relaxed);
                 }
+                // The meter returns a value only once per second, so the list gets one entry per second.
                 if let Some(supply) = cpu_meter.read_each_second() {
                     let mut supplies = cpu_supplies.lock().unwrap_or_else(PoisonError::into_inner);
                     supplies.push(supply);
@@ -77,7 +78,8 @@ impl ResourceWatch {
     }
 
     /// What the runner was short of during the test, such as `was short of memory: raise its limit`. Each text must
-    /// begin with the words of a [`Shortage`], because `tminus` parses them. It shows the text after the runner's name.
+    /// begin with the words of a [`Shortage`], because `tminus` parses them. The texts have no subject, because
+    /// `tminus` prints them after the runner's name.
     pub fn shortages(&self, timeline: &Timeline) -> Vec<String> {
         let container = Cgroup::of_this_container();
         let limits_reached = container.limits_reached();
@@ -86,18 +88,22 @@ impl ResourceWatch {
             .lock()
             .unwrap_or_else(PoisonError::into_inner);
 
+        // The kernel counts how often the container reached each limit. Compare with the counts before the test.
+        let was_throttled = limits_reached.cpu > self.limits_reached_before.cpu;
+        let has_reached_memory_limit = limits_reached.memory > self.limits_reached_before.memory;
+
         let cpu = CpuFindings {
             waiting_share: share_of_waiting(timeline),
             busy_machine_share: share_of_seconds(CpuSupply::MachineIsBusy, &supplies, timeline),
             used_up_limit_share: share_of_seconds(CpuSupply::LimitIsUsedUp, &supplies, timeline),
-            was_throttled: limits_reached.cpu > self.limits_reached_before.cpu,
+            was_throttled,
             limit: container.cpu_limit(),
         };
         let mut shortages = Vec::new();
         if let Some(shortage) = cpu.shortage() {
             shortages.push(shortage);
         }
-        if limits_reached.memory > self.limits_reached_before.memory {
+        if has_reached_memory_limit {
             shortages.push(format!("{}: raise its limit", Shortage::Memory));
         }
         shortages
@@ -178,6 +184,7 @@ impl CpuFindings {
             let advice = "Run fewer other programs on its machine";
             return Some(cpu_sentence(Shortage::WaitedForCpu, self.waiting_share, advice));
         }
+        // The runner hardly had to wait, but its CPU limit left it no time to spare.
         if let Some(limit) = self.limit
             && has_used_up_limit
         {

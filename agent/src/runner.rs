@@ -54,7 +54,7 @@ const CLOCK_RETRY_DELAY: Duration = Duration::from_secs(2);
 const RESUME_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long to try to report why k6 cannot run.
 const REPORT_TIMEOUT: Duration = Duration::from_secs(5);
-/// How long to wait for k6 to exit if it does not respond, because it may have been killed.
+/// How long to wait for k6's exit after a request to it fails. The request may have failed because k6 was killed.
 const SILENT_K6_TIMEOUT: Duration = Duration::from_millis(250);
 
 /// Runs k6, and returns the agent's exit code.
@@ -92,7 +92,8 @@ pub async fn run(
     loop {
         match run_k6(options, &test, &store, &mut signals).await {
             Outcome::ExitWith(exit_code) => return exit_code,
-            // With `Setup::K6`, k6 runs setup() itself after the start time, so there is no second restart.
+            // With `Setup::K6`, k6 runs setup() itself after the start time. The agent then no longer runs it early, so
+            // this loop repeats at most once.
             Outcome::RestartWithLaterSetup => test.setup = Setup::K6,
         }
     }
@@ -121,7 +122,8 @@ async fn run_k6(
     let samples = match test.receive_samples() {
         Ok(samples) => Rc::new(samples),
         Err(error) => {
-            let end = EndReason::CannotRun(test.command.words[0].clone(), error);
+            let program = test.command.words[0].clone();
+            let end = EndReason::CannotRun(program, error);
             return Outcome::ExitWith(end_without_k6(&end, options));
         }
     };
@@ -160,8 +162,8 @@ async fn run_k6(
         store,
     };
 
-    // The first of these that returns an `EndReason` ends the runner. If all goes well, that is k6's exit after the
-    // test.
+    // All of these run concurrently, and the first to finish ends the runner. If all goes well, that is k6's exit after
+    // the test.
     let mut end = tokio::select! {
         k6_exit = process.wait_for_end() => EndReason::K6Exited(k6_exit),
         // This takes k6 through the test, and returns only if something goes wrong.
@@ -172,7 +174,7 @@ async fn run_k6(
         // write reports.
         error = wait_for_error(&mut notice_reader) => EndReason::Store(error),
         error = runner.reporter.keep_publishing(notices) => EndReason::Store(error),
-        // This never returns.
+        // This keeps the clock accurate, and never returns.
         never = runner.clock.keep_measuring() => match never {},
     };
 
@@ -196,20 +198,22 @@ async fn run_k6(
 
     let k6_exit = match &end {
         EndReason::K6Exited(k6_exit) => k6_exit.clone(),
-        // After any other end, k6 still runs.
+        // In all other cases, k6 is still running.
         _ => runner.stop_k6(&end, &mut process, signals).await,
     };
     // The result needs each metric's type, such as Counter or Trend, and k6 may not have reported all of them.
     if runner.has_started() {
         tokio::select! {
             () = runner.read_metric_types_from_script() => {}
-            // The script may take long to load, and the scheduler considers a silent runner lost.
+            // Keep reporting meanwhile: the script may take long to load, and a silent runner counts as lost.
             _error = runner.reporter.keep_publishing(runner.notices.clone()) => {}
             _signal = signals.next() => {}
         }
     }
+    // Report this runner's result first, because the summary below needs the results of all runners.
     let exit_code = runner.report_end(end, k6_exit).await;
     tokio::select! {
+        // The scheduler chooses one runner per script to call handleSummary() with the merged metrics.
         () = runner.summarize_whole_test_if_chosen() => {}
         // Give up on a signal, because Kubernetes kills the pod soon after it.
         _ = signals.next() => {}
@@ -248,7 +252,7 @@ struct Runner<'a> {
     has_run_setup: Cell<bool>,
     /// What setup() returned, as JSON. Empty if k6 did not report it.
     setup_data: RefCell<Vec<u8>>,
-    /// How long setup() ran here before the start time, and teardown() after the test.
+    /// The total time that this runner spent in setup() before the start time and in teardown() after the test.
     setup_took: Cell<Duration>,
     /// When the test ended. Set only if k6 keeps running after the test (`--linger`).
     load_ended_at: Cell<Option<Instant>>,
@@ -263,7 +267,7 @@ struct Runner<'a> {
     notices: watch::Receiver<Published>,
     /// Publishes this runner's report.
     reporter: Reporter,
-    /// Holds the data that setup() and handleSummary() return for all runners.
+    /// Used to share the return values of setup() and handleSummary() with other runners and the scheduler.
     store: &'a Store,
 }
 
@@ -282,6 +286,7 @@ impl Runner<'_> {
     async fn run_load(&self) -> Result<Infallible, EndReason> {
         self.wait_until_k6_is_paused().await?;
         let plan = if self.options.is_only_runner() {
+            // `run_k6` has already waited for the start time, before it started k6.
             self.plan_for_now()?
         } else {
             self.get_ready_with_others().await?
@@ -316,10 +321,10 @@ impl Runner<'_> {
     async fn wait_until_k6_is_paused(&self) -> Result<(), EndReason> {
         self.reporter.set_reason("k6 is creating its VUs");
         let limit = self.options.ready_timeout;
-        let paused = self
+        let until_paused = self
             .k6
             .wait_for_status(|status| status == PAUSED_BEFORE_RUN);
-        if timeout(limit, paused).await.is_err() {
+        if timeout(limit, until_paused).await.is_err() {
             return Err(EndReason::NotReady(limit));
         }
         // k6 has opened the pipe for its samples by now, so the agent no longer needs to hold it open.
@@ -328,6 +333,7 @@ impl Runner<'_> {
         self.ask_k6_for_metric_types().await;
         let are_options_unknown = self.test.script.unknown_because.is_some();
         if are_options_unknown {
+            // The agent could not read the script's thresholds, so any that k6 has are unknown to it.
             let has_thresholds = self.k6.api.has_thresholds().await;
             self.has_unknown_thresholds.set(has_thresholds);
         }
@@ -350,11 +356,10 @@ impl Runner<'_> {
 
     /// Waits until k6 has resumed. Only its status shows that, because k6 confirms the request before it acts on it.
     async fn wait_until_k6_runs(&self) -> Result<(), EndReason> {
-        let running = self.k6.wait_for_status(has_load_begun);
-        // A timeout alone is no failure, because k6 may be too busy with the test to respond.
-        if timeout(RESUME_TIMEOUT, running).await.is_err()
-            && self.k6.api.status().await == Some(PAUSED_BEFORE_RUN)
-        {
+        let until_running = self.k6.wait_for_status(has_load_begun);
+        let has_timed_out = timeout(RESUME_TIMEOUT, until_running).await.is_err();
+        // A timeout alone is not a failure, because k6 may be too busy with the test to respond.
+        if has_timed_out && self.k6.api.status().await == Some(PAUSED_BEFORE_RUN) {
             return Err(EndReason::NotResumed("it is still paused".to_owned()));
         }
         // Now that the test runs, tell the scheduler how long it can take.

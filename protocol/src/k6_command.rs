@@ -59,7 +59,7 @@ impl K6Command {
         Self::read(words, first_word, Action::Other, &[])
     }
 
-    /// Reads the same words again with the installed k6's `switches`, which are the flags that take no value. By
+    /// Parses the same words again with the installed k6's `switches`, which are the flags that take no value. By
     /// default, only the switches of k6 v1 and v2.2 are known.
     #[must_use]
     pub fn with_switches(self, switches: Vec<String>) -> Self {
@@ -72,6 +72,7 @@ impl K6Command {
         let mut script = None;
         let mut surplus = Vec::new();
         if action == Action::Run {
+            // The first argument is `run` itself.
             let mut arguments_after_run = argument_positions.into_iter().skip(1);
             script = arguments_after_run.next();
             surplus = arguments_after_run.collect();
@@ -142,6 +143,7 @@ impl K6Command {
             // k6 ignores an empty variable.
             return None;
         }
+        // These are the spellings of false that Go's `strconv.ParseBool` accepts.
         let is_off = ["0", "f", "F", "false", "False", "FALSE"].contains(&value.as_str());
         Some(!is_off)
     }
@@ -162,7 +164,8 @@ impl K6Command {
     /// Makes k6 read the output of `k6 archive` from its standard input.
     pub fn read_archive_from_input(&mut self) {
         self.set_script("-".into());
-        // Drop the user's `--type=js`, which would make k6 read the archive as JavaScript.
+        // Drop the user's `--type=js`, which would make k6 read the archive as JavaScript. This affects only the words
+        // that `with_action` returns, not `self.words`.
         self.flags.retain(|flag| flag.name != "type");
     }
 
@@ -208,7 +211,8 @@ impl K6Command {
         words.extend(added_words.iter().map(OsString::from));
 
         for Flag { name, value } in &self.flags {
-            if left_out_flags.split(' ').any(|left_out| left_out == name) {
+            let is_left_out = left_out_flags.split(' ').any(|left_out| left_out == name);
+            if is_left_out {
                 continue;
             }
             let word = match value {

@@ -3,7 +3,7 @@
 use std::env;
 use std::io::IsTerminal;
 
-/// How each progress line ends. Any other line ends with `\x1b[0K` and a line break.
+/// How each progress line ends. k6 ends all other lines with `\x1b[0K\n`, so the missing `0` identifies progress.
 const END_OF_PROGRESS: &[u8] = b"\x1b[K\n";
 /// The beginning of the escape sequence that moves the cursor up before k6 redraws its progress. The number of lines
 /// and an `A` complete it, as in `\r\x1b[J\x1b[3A`.
@@ -48,7 +48,7 @@ pub fn plain_text(line: &str) -> String {
     }
 }
 
-/// A text without terminal commands, such as `\x1b[36m` for a colour.
+/// A text without escape sequences, such as `\x1b[36m` for a colour.
 pub fn without_terminal_commands(line: &str) -> String {
     let mut text = String::new();
     let mut rest = line;

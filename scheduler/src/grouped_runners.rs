@@ -29,8 +29,8 @@ impl GroupedRunners {
             if names.len() > MAX_LISTED_NAMES {
                 lines.push(format!("{} runners: {status_text}", names.len()));
             } else {
-                let names: Vec<String> = names.iter().map(RunnerName::to_string).collect();
-                lines.push(format!("{}: {status_text}", names.join(", ")));
+                let name_texts: Vec<String> = names.iter().map(RunnerName::to_string).collect();
+                lines.push(format!("{}: {status_text}", name_texts.join(", ")));
             }
         }
         lines

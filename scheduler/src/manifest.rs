@@ -79,8 +79,9 @@ impl Manifest {
         } else {
             script::make_manifests(options).await?
         };
-        let are_several = manifests.len() > 1;
-        check(!are_several || options.name.is_none(), "--name needs a single script or Job")?;
+        if manifests.len() > 1 {
+            check(options.name.is_none(), "--name needs a single script or Job")?;
+        }
         for manifest in &mut manifests {
             manifest.add_user_options(options)?;
             if let Some(changes) = &options.pod {
@@ -117,10 +118,10 @@ impl Manifest {
         }
     }
 
-    /// The resource limits in a Job that was created for a script, such as `cpu=2,memory=2Gi`. Its first container runs
-    /// k6.
+    /// The resource limits in a Job that was created for a script, such as `cpu=2,memory=2Gi`.
     pub fn limits_of_script(&self) -> String {
-        resources::limits_text(&self.job["spec"]["template"]["spec"]["containers"][0])
+        let k6_container = &self.job["spec"]["template"]["spec"]["containers"][0];
+        resources::limits_text(k6_container)
     }
 
     /// Whether the Job's images seem to contain tminus-agent: a container sets the agent's variable `TMINUS_RUN`, or an
@@ -148,7 +149,7 @@ impl Manifest {
         job_objects::stages(&self.typed_job()?)
     }
 
-    /// The Job as the API's own type, for reading.
+    /// A typed copy of the Job, for reading. Changes must go to `self.job`.
     fn typed_job(&self) -> Result<Job, Error> {
         // The error names the field, such as `spec.template.spec.containers[0].env[1].value`.
         let job = serde_path_to_error::deserialize(&self.job);
@@ -184,6 +185,7 @@ fn set_runners(manifests: &mut [Manifest], options: &RunOptions) -> Result<(), E
     for manifest in manifests.iter() {
         default_counts.push((manifest.name(), manifest.runners()?));
     }
+    // This has a row for each Job, with its number of runners in each cluster.
     let counts_of_all_jobs = options.count_runners(&default_counts)?;
     for (manifest, runners_in_clusters) in manifests.iter_mut().zip(counts_of_all_jobs) {
         let are_several_clusters = runners_in_clusters.len() > 1;

@@ -75,9 +75,10 @@ pub trait Place {
     /// where `look` reads them from files each time.
     async fn refresh(&self) {}
 
+    /// The run's notices. The default methods below use its store to publish and read.
     fn notices(&self) -> &Notices;
 
-    /// Whether another runner may replace this one, which ended before it started k6.
+    /// Whether a new runner may still replace this one. Call this for a runner that ended before it started k6.
     fn may_replace(&self, _runner: &RunnerName) -> bool {
         false
     }
@@ -132,6 +133,7 @@ pub type Publishing<T> = BoxFuture<'static, Result<T, Error>>;
 pub struct Notices {
     /// Where the notices are stored: in the cluster, or in a directory.
     store: Store,
+    /// The stage of the last call to `of_stage`. None before the first call.
     followed: Option<FollowedStage>,
 }
 
@@ -139,7 +141,7 @@ pub struct Notices {
 struct FollowedStage {
     stage: StageName,
     published: watch::Receiver<Published>,
-    /// The task that reads the notices. It stops when this is dropped.
+    /// The task that reads the notices. It is in a `JoinSet`, because that stops it when this is dropped.
     _task: JoinSet<()>,
 }
 
@@ -165,6 +167,7 @@ impl Notices {
             // the same way, and that error reaches the user.
             let _error = store.follow(&followed_stage, &sender).await;
         });
+        // This drops the previous stage's task, which stops it.
         self.followed = Some(FollowedStage { stage: stage.clone(), published, _task: task });
         Published::default()
     }

@@ -22,10 +22,10 @@ const FACTORS: [(&str, f64); 16] = [
 
 /// Parses `500m` as 0.5. `None` if Kubernetes would reject the text.
 pub fn parse_quantity(text: &str) -> Option<f64> {
-    let (number, suffix) = split_off_suffix(text);
+    let (digits, suffix) = split_off_suffix(text);
     for (known_suffix, factor) in FACTORS {
         if suffix == known_suffix {
-            let number: f64 = number.parse().ok()?;
+            let number: f64 = digits.parse().ok()?;
             return Some(number * factor);
         }
     }
@@ -36,10 +36,10 @@ pub fn parse_quantity(text: &str) -> Option<f64> {
 
 /// Multiplies a quantity: 200 times `2Gi` is `400Gi`. `None` if Kubernetes would reject the text.
 pub fn multiply(text: &str, times: u64) -> Option<String> {
-    // This rejects a wrong suffix, as in `2GB`.
+    // Parse the text only to reject an invalid suffix, as in `2GB`.
     parse_quantity(text)?;
-    let (number, suffix) = split_off_suffix(text);
-    let number: f64 = number.parse().ok()?;
+    let (digits, suffix) = split_off_suffix(text);
+    let number: f64 = digits.parse().ok()?;
     // Round to thousandths, because 200 times 1.1 is 220.00000000000003 in floating point.
     let thousandths = (number * times as f64 * 1000.0).round();
     let product = thousandths / 1000.0;

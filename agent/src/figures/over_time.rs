@@ -20,7 +20,7 @@ pub struct OverTime {
     timeline: Timeline,
     /// The last [`RECENT_SECONDS`] complete seconds, for the next status report.
     pub recent: BTreeMap<u32, Interval>,
-    /// The last number of VUs that k6 wrote.
+    /// The latest value of the metric `vus`. Each new second starts with it.
     vus: u64,
     /// Checks whether the runner has enough CPU and memory. None before the test starts.
     pub resource_watch: Option<ResourceWatch>,
@@ -31,8 +31,8 @@ impl OverTime {
         self.start = Some(milliseconds_since_1970);
     }
 
-    /// The totals of the second that contains this time. None if the start time is unknown or later, as it is for the
-    /// samples of setup().
+    /// The totals of the second that contains this time. None if the start time is unknown, or if this time is before
+    /// it, as for the samples of setup().
     pub fn second_of(&mut self, milliseconds_since_1970: i64) -> Option<&mut Interval> {
         let since_start = milliseconds_since_1970 - self.start?;
         if since_start < 0 {
@@ -47,7 +47,7 @@ impl OverTime {
 
     fn begin_second(&mut self, second: u32) {
         // Do this before adding the new second, because any waiting so far belongs to the previous one.
-        self.note_waiting_for_cpu();
+        self.record_cpu_wait();
         // k6 writes its samples a little later than it measures them. So when second 7 begins, second 6 may still get
         // some, and all seconds before it are complete.
         self.complete_seconds_before(second.saturating_sub(1));
@@ -56,7 +56,7 @@ impl OverTime {
     }
 
     /// Finds out how long the runner waited for a CPU since the last call, and adds that to the latest second.
-    fn note_waiting_for_cpu(&mut self) {
+    fn record_cpu_wait(&mut self) {
         // The first call starts the watch. Starting it before the test would waste CPU time, which adds up if many
         // runners wait on one machine.
         let watch = self.resource_watch.get_or_insert_with(ResourceWatch::start);
@@ -69,8 +69,8 @@ impl OverTime {
     /// Records a sample of the metric `vus`. Each second keeps its highest value.
     pub fn set_vus(&mut self, milliseconds_since_1970: i64, vus: u64) {
         self.vus = vus;
-        if let Some(second) = self.second_of(milliseconds_since_1970) {
-            second.vus = second.vus.max(vus);
+        if let Some(totals) = self.second_of(milliseconds_since_1970) {
+            totals.vus = totals.vus.max(vus);
         }
     }
 
@@ -103,7 +103,7 @@ impl OverTime {
     pub fn end(&mut self) {
         let has_test_begun = !self.open_seconds.is_empty();
         if has_test_begun {
-            self.note_waiting_for_cpu();
+            self.record_cpu_wait();
         }
         self.complete_seconds_before(u32::MAX);
     }

@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 /// The status of a k6 process that has created its VUs and waits to be resumed. k6 numbers its statuses in
 /// `lib.ExecutionStatus`; later ones have higher numbers.
 pub const PAUSED_BEFORE_RUN: u64 = 4;
-/// The status after the whole test and teardown(). It is higher if something stopped the test early.
+/// The status after the whole test and teardown(). k6 reports a higher one if something stopped the test early.
 const COMPLETED: u64 = 9;
 
 /// How long to wait for a response, except while setup() or teardown() runs.
@@ -50,6 +50,7 @@ pub struct SetupError {
 impl SetupError {
     fn new(reason: String) -> Self {
         let is_async_exception = reason.starts_with("Uncaught (in promise)");
+        // k6 uses Go's word "marshaling" if it cannot convert setup()'s return value to JSON.
         let is_data_not_json = reason.contains("marshaling");
         // Check for an async exception first, because its message may also contain one of the texts below.
         let exit_code = if is_async_exception || is_data_not_json {
@@ -70,6 +71,7 @@ impl SetupError {
 impl Api {
     pub fn new(address: SocketAddr) -> Self {
         let http = reqwest::Client::builder()
+            // k6 is on this machine, so ignore any proxy that the environment sets.
             .no_proxy()
             // Keep idle connections for later requests. That is safe, because k6 never closes them.
             .pool_idle_timeout(None)

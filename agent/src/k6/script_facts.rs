@@ -26,7 +26,7 @@ use crate::cli::Variables;
 /// The variable that decides whether a script can read k6's environment variables. By default, it can in `k6 run`, and
 /// cannot in `k6 archive`.
 const ENVIRONMENT_SWITCH: &str = "K6_INCLUDE_SYSTEM_ENV_VARS";
-/// k6's error for a flag that only `k6 run` knows.
+/// The beginning of k6's error for an unknown flag. The flag's name follows.
 const UNKNOWN_FLAG: &str = "unknown flag: --";
 
 /// What is known about a test.
@@ -40,7 +40,8 @@ pub struct Script {
     pub has_handle_summary: bool,
     /// Whether the code mentions setup(), and so probably has one.
     pub has_setup: bool,
-    /// The whole test. None if k6 cannot pack it, or if there is no disk space for it.
+    /// The script with its files and options, as `k6 archive` packed them. None if that failed, or if there is no disk
+    /// space for the archive.
     pub archive: Option<Archive>,
     /// The error, if k6 could not read the test. The other fields are then only defaults.
     pub unknown_because: Option<String>,
@@ -71,15 +72,15 @@ pub fn read(
                 script.options["thresholds"] = Value::Null;
             }
             add_thresholds(&mut script.options, added);
-            let is_before_v2_1 = is_older_than(&script.k6_version, 2, 1);
-            if !is_before_v2_1 {
+            // Since v2.1, the option `vus` can override `scenarios`.
+            if !is_older_than(&script.k6_version, 2, 1) {
                 let_vus_replace_scenarios(&mut script.options);
             }
             script
         }
         Err(reason) => {
             warn!("the script's options are unknown: {reason}");
-            // An unknown script may have a setup().
+            // Assume that the script has a setup(), because that cannot be ruled out.
             Script { has_setup: true, unknown_because: Some(reason), ..Script::default() }
         }
     }
@@ -94,7 +95,7 @@ fn pack_and_read(
 ) -> Result<Script, String> {
     // The names of the flags that `k6 archive` does not get, separated by spaces.
     let mut left_out_flags = FLAGS_NOT_FOR_ARCHIVE.to_owned();
-    // Not the usual `-`, because k6 before 0.52 would treat that as a file name.
+    // Use `/dev/stdout` instead of the usual `-`, because k6 before 0.52 would treat `-` as a file name.
     let to_stdout = ["--archive-out", "/dev/stdout"];
     loop {
         let keep_value = |_flag: &str, _value: &str| None;
@@ -132,6 +133,7 @@ fn run_archive_command(
     command
         .args(&words[1..])
         .envs(variables.iter().cloned())
+        // Override the user's setting, because the error is read from k6's standard error below.
         .env("K6_LOG_OUTPUT", "stderr")
         // The input is empty unless the script itself comes from there, as in `k6 run -`.
         .stdin(standard_input.or_nothing()?)
@@ -143,7 +145,9 @@ fn run_archive_command(
     }
     signals::end_with_parent(&mut command, Signal::SIGKILL);
     let mut child = command.spawn()?;
-    let script = read_archive(child.stdout.as_mut().expect("stdout is a pipe"), folder);
+    let pipe = child.stdout.as_mut().expect("stdout is a pipe");
+    // Check this result only after k6 exits. If k6 failed, its log explains more than a read error does.
+    let script = read_archive(pipe, folder);
     // Close the pipe. Otherwise, k6 would wait forever if the archive was not read to its end.
     drop(child.stdout.take());
     if child.wait()?.success() {
@@ -152,8 +156,8 @@ fn run_archive_command(
     let mut bytes = Vec::new();
     log.rewind()?;
     log.read_to_end(&mut bytes)?;
-    let text = String::from_utf8_lossy(&bytes);
-    let last_line = text.lines().rfind(|line| !line.trim().is_empty());
+    let log_text = String::from_utf8_lossy(&bytes);
+    let last_line = log_text.lines().rfind(|line| !line.trim().is_empty());
     bail!(logged_message(last_line.unwrap_or("k6 archive failed")))
 }
 

@@ -80,7 +80,8 @@ pub async fn summarize(
     limit: Duration,
 ) -> Result<ScriptSummary> {
     let setup_data = if test.setup_data.is_empty() { "undefined" } else { test.setup_data };
-    // Each of these texts in the module is replaced with a JavaScript expression.
+    // Each of these texts in the module is replaced with a JavaScript expression, in this order. The user's data comes
+    // last, because it may happen to contain another placeholder.
     let placeholders = [
         ("'IS_ON_TERMINAL'", test.is_on_terminal.to_string()),
         ("'PATHS_IN_ORDER'", json!(test.paths_in_order).to_string()),
@@ -97,6 +98,7 @@ pub async fn summarize(
     added_flags.push(&config_flag);
 
     let words = command_for_module(k6, "run", &KEPT_FLAGS, &added_flags);
+    // `module` is an archive, which k6 reads from its standard input.
     let module_as_stdin = module.or_nothing()?;
     let mut command = Command::new(&words[0]);
     command
@@ -115,7 +117,8 @@ pub async fn summarize(
     eprint!("{log}");
     match serde_json::from_slice(&stdout) {
         Ok(summary) => Ok(summary),
-        Err(_no_answer) => {
+        Err(_not_json) => {
+            // k6 printed no summary. The last line of its log is the best explanation.
             let last_line = log.lines().last().unwrap_or_default();
             bail!("k6 exited with {status}: {}", logged_message(last_line))
         }

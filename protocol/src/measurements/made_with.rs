@@ -1,4 +1,4 @@
-//! What a runner ran the test with, for comparing its result with others.
+//! A runner's k6 version, variables and resource limits, for comparing its result with others.
 
 use serde::{Deserialize, Serialize};
 

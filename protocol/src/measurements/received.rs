@@ -1,5 +1,5 @@
-//! Makes a runner's result safe when it is read. Runners write their results into Leases, and so can anyone else with
-//! the permission to do so.
+//! Makes a runner's result safe when it is read. Runners write their results into Leases, so anyone who can write
+//! Leases can forge a result.
 //!
 //! This module cleans the texts and numbers, and limits the memory that a result takes up: a packed result of 2 kB can
 //! become 11 MB, and there may be a thousand results.
@@ -29,8 +29,8 @@ const USED_SLOTS_PER_NODE: usize = 6;
 const STRING_OVERHEAD: usize = 16;
 
 impl RunnerResult {
-    /// Reads the output of [`pack`](Self::pack). If the result is too large, it loses details. Fails if it is still too
-    /// large without them.
+    /// Reads the output of [`pack`](Self::pack). If the result is too large, this drops details, such as most
+    /// percentiles. Fails if it is still too large without them.
     ///
     /// `most_memory`: how many bytes the result may take up. This is one runner's share of a budget for all runners.
     pub fn unpack_within(packed: &str, most_memory: usize) -> Result<Self> {
@@ -39,6 +39,7 @@ impl RunnerResult {
             // A coarser timeline is the smallest loss, so try that first.
             let was_halved = result.halve_interval_count();
             if !was_halved {
+                // The timeline has too few intervals left to merge.
                 break;
             }
         }
@@ -61,6 +62,7 @@ impl RunnerResult {
             // Keep only real statistics such as `p(99)`, because their names become the headings of a table.
             statistics.retain(|statistic| is_statistic_of_trend(statistic));
         }
+        // `clean_texts` accepts an `Option` as well as a list.
         clean_texts(&mut self.time_unit);
         if let Some(load) = &mut self.planned {
             load.iterations = clean_number(load.iterations).max(0.0);
@@ -144,6 +146,7 @@ fn clean_tree(tree: &mut Value) {
                 let count = number.as_u64().unwrap_or_default();
                 *number = clean_count(count).into();
             }
+            // `is_field_of_tree` accepts only one other type: an object.
             subtree => clean_tree(subtree),
         }
         // Two names may become the same when they are cleaned. Then the first field is kept.
@@ -225,6 +228,7 @@ impl Interval {
 
 impl LatencyHistogram {
     fn memory(&self) -> usize {
+        // The histogram is a map from bucket to count.
         nodes_memory(self.0.len(), size_of::<(i16, u64)>())
     }
 }

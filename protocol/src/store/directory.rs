@@ -61,6 +61,7 @@ impl Store {
     pub(super) fn set_once(&self, key: &str, value: &str) -> Result<Entries, StoreError> {
         let path = self.path.join(NOTICES).join(key);
         let draft = self.write_draft(value.as_bytes())?;
+        // This moves the file into place, but never replaces one, so the first notice with this key wins.
         if let Err(PersistError { error, .. }) = draft.persist_noclobber(&path)
             && error.kind() != ErrorKind::AlreadyExists
         {
@@ -70,6 +71,7 @@ impl Store {
     }
 
     pub(super) fn publish_report(&self, report: &Report) -> Result<(), StoreError> {
+        // A runner has one file per stage, so each report replaces its previous one.
         let name = format!("{}.{}", report.stage, report.runner);
         let path = self.path.join(REPORTS).join(name);
         let json = serde_json::to_vec(report)?;
@@ -136,9 +138,10 @@ impl Store {
     pub fn reports(&self, stage: &StageName) -> Result<Vec<Report>, StoreError> {
         let mut reports = Vec::new();
         for json in self.read_folder(REPORTS)?.into_values() {
-            if let Some(report) = Report::read(&json)?
-                && report.stage == *stage
-            {
+            let Some(report) = Report::read(&json)? else {
+                continue;
+            };
+            if report.stage == *stage {
                 reports.push(report);
             }
         }
@@ -153,7 +156,7 @@ impl Store {
 
     /// Writes a temporary file, which the caller then moves to its place, so that no reader finds a half-written file.
     fn write_draft(&self, content: &[u8]) -> Result<NamedTempFile, StoreError> {
-        // Write it outside `NOTICES` and `REPORTS`, because readers take every file in those for a finished one.
+        // Write it outside `NOTICES` and `REPORTS`, because readers assume that every file there is complete.
         write_temporary_file(&self.path, content).map_err(|error| {
             // Keep only the error's kind. Its full text contains the file's random name, so the log could not recognize
             // a repeated error, and would show it every time.

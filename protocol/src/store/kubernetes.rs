@@ -81,8 +81,8 @@ impl Store {
 
     /// All of the run's notices.
     pub async fn entries(&self) -> Result<Entries, Error> {
-        let map = self.config_maps.get_opt(&self.config_map_name()).await?;
-        Ok(map.and_then(|map| map.data).unwrap_or_default())
+        let found = self.config_maps.get_opt(&self.config_map_name()).await?;
+        Ok(found.and_then(|map| map.data).unwrap_or_default())
     }
 
     fn config_map_name(&self) -> String {
@@ -95,10 +95,12 @@ impl Store {
         let name = self.config_map_name();
         let only_this_map = watch_config().fields(&format!("metadata.name={name}"));
         let mut watch = pin!(watcher(self.config_maps.clone(), only_this_map).applied_objects());
+        // This tolerates rejections for some seconds, because an API server that is starting up may reject everything.
         let mut patience = Patience::default();
         let mut poll_timeout = FIRST_POLL_TIMEOUT;
         loop {
-            // Poll less often once the start time is known, because no later notice is as urgent.
+            // Poll less often once the start time is known, because no later notice is as urgent. `SILENT_FOR` is the
+            // time after which a silent watch counts as dead.
             let poll_after = if reader.has_plan() { SILENT_FOR } else { POLL_EVERY };
             let poll = async {
                 sleep(poll_after).await;
@@ -118,7 +120,7 @@ impl Store {
                     PollResult::NothingPublished => Ok(()),
                     PollResult::Failed(error) => Err(error.into()),
                     PollResult::TooSlow => {
-                        // Be more patient next time. Each timeout forces a new connection, and with a thousand runners,
+                        // Wait longer next time. Each timeout forces a new connection, and with a thousand runners,
                         // those reconnects alone can overload the API server.
                         poll_timeout *= 2;
                         Ok(())
@@ -198,6 +200,7 @@ impl Store {
     async fn try_set_once(&self, key: &str, value: &str) -> Result<Entries, StoreError> {
         let name = self.config_map_name();
         let Some(mut map) = self.config_maps.get_opt(&name).await? else {
+            // This is the run's first notice, so create the ConfigMap.
             let entries = Entries::from([(key.to_owned(), value.to_owned())]);
             let map = ConfigMap {
                 metadata: self.metadata(&name),
@@ -224,7 +227,8 @@ impl Store {
 
     pub(super) async fn publish_report(&self, report: &Report) -> Result<(), StoreError> {
         if self.metadata_from_job.get().is_none() {
-            // No ConfigMap names the Job yet, so there is no scheduler that would read the report.
+            // The scheduler has not created its ConfigMap yet, so it is not reading reports. The Job, which must own
+            // the Lease, is not known yet either.
             return Ok(());
         }
         let json = serde_json::to_string(report)?;
@@ -280,6 +284,7 @@ impl Store {
         };
         let only_this_lease = ListParams::default().fields(&format!("metadata.name={name}"));
         let found = self.leases.list(&only_this_lease).await?.items;
+        // If the list is empty too, report the error of `get`.
         found.into_iter().next().ok_or(forbidden)
     }
 
@@ -292,6 +297,7 @@ impl Store {
         number: usize,
     ) -> Result<bool, StoreError> {
         let name = part_name(DataOf::Setup, runner, stage, number);
+        // In a merge patch, null removes the annotation.
         let without_part =
             Patch::Merge(json!({"metadata": {"annotations": {DATA_ANNOTATION: null}}}));
         let options = PatchParams::default();

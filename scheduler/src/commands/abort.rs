@@ -25,6 +25,7 @@ pub async fn abort(place: &PlaceOptions, reason: &str) -> Result<ExitReason, Err
     } else {
         "the run is over, so there is nothing to abort"
     });
+    // The command succeeds in both cases. Its exit code says nothing about the test.
     Ok(ExitReason::Passed)
 }
 
@@ -56,7 +57,7 @@ async fn abort_jobs(jobs: &[JobAddress], reason: &str) -> Result<bool, Error> {
 
 /// Returns false if the run was already over.
 async fn abort_on_machine(mut machine: Machine, reason: &str) -> Result<bool, Error> {
-    // A run is over when its main test is, which follows any warm-ups.
+    // Check only the main test, because it is the last stage of a run.
     let snapshot = complete_snapshot(&mut machine, &StageName::main()).await?;
     if snapshot.published.is_over {
         return Ok(false);

@@ -16,24 +16,25 @@ use crate::stage::quorum::Quorum;
 use crate::terminal::print_error_line;
 
 pub async fn start(options: StartOptions) -> Result<ExitReason, Error> {
+    // `options.stage` contains the options for every stage, and `options.stages` the names of the stages to start.
     prepare_results(&options.stage, &options.stages)?;
     // Without `--wait`, tminus exits after the start, and would not see a runner fail.
     let aborts_others =
         options.stage.on_lost == Others::Abort || options.stage.on_failure == Some(Others::Abort);
-    let can_see_failures = options.wait;
-    check(can_see_failures || !aborts_others, "--on-lost and --on-failure need --wait")?;
+    if aborts_others {
+        check(options.wait, "--on-lost and --on-failure need --wait")?;
+    }
     if !options.wait {
         warn_of_missing_result(&options);
     }
     let is_in_cluster = options.place.directory().is_none();
-    check(
-        is_in_cluster || !options.target.is_wanted(),
-        "--observe and --prometheus need --job",
-    )?;
+    if options.target.is_wanted() {
+        check(is_in_cluster, "--observe and --prometheus need --job")?;
+    }
 
     let signals = Signals::listen();
     let runners = match &options.runners {
-        Some(runners) => Some(options.place.count_runners(runners)?),
+        Some(counts) => Some(options.place.count_runners(counts)?),
         None => None,
     };
     // With `--store`, the runners are on this machine and communicate through a directory.
@@ -47,7 +48,7 @@ pub async fn start(options: StartOptions) -> Result<ExitReason, Error> {
             stages.push(StageName::main());
         }
         let no_target = Observation::default();
-        // Without a Job that lists the runners' stages, assume that they have only those to start.
+        // There is no Job that lists the runners' stages, so assume that they have none besides `stages`.
         let stages_of_runners = &stages;
         let end =
             start_stages(&mut run, &stages, stages_of_runners, options.wait, &no_target).await;
@@ -67,7 +68,7 @@ pub async fn start(options: StartOptions) -> Result<ExitReason, Error> {
     };
     let started = start_jobs(start, signals).await;
     if let Err(error @ (Error::TimedOut(_) | Error::Aborted(_))) = &started {
-        // Otherwise, the pods would keep waiting for a start time.
+        // End the Jobs that have not started, or their pods would keep waiting for a start time.
         end_unstarted_jobs(&jobs, error).await;
     }
     Ok(started?.reason)

@@ -9,7 +9,7 @@ use crate::place::job_objects::{containers, pod_spec};
 
 /// The objects that can describe a load test. `K6` is the old name of k6-operator's `TestRun`.
 const KINDS_OF_TESTS: [&str; 4] = ["Job", "CronJob", "TestRun", "K6"];
-/// Other objects that have pods, but not for a load test.
+/// Objects that have pods, but cannot be a load test. The error suggests turning them into a Job.
 const OTHER_KINDS_WITH_PODS: [&str; 6] = [
     "Pod",
     "Deployment",
@@ -45,6 +45,7 @@ pub fn take_tests(
     }
     // Put back the Jobs that do not run k6. They may prepare something for the load tests, such as filling a database.
     objects.extend(candidates.extract_if(.., |candidate| !may_run_k6(candidate)));
+    // Without `--job`, all remaining candidates run. With it, the load tests that it does not name are dropped.
     if names.is_empty() {
         chosen = candidates;
     }
@@ -62,7 +63,8 @@ fn is_test(object: &Value) -> bool {
 /// Whether an object may be a load test. False for a Job without a container that runs k6.
 fn may_run_k6(test: &Value) -> bool {
     let Ok(job) = serde_json::from_value::<Job>(test.clone()) else {
-        // A CronJob or a TestRun always counts as a load test. So does an invalid Job, whose error is reported later.
+        // This is a CronJob or a TestRun, which always counts as a load test, or an invalid Job, whose error is
+        // reported later.
         return true;
     };
     let Some(pod) = pod_spec(&job) else {

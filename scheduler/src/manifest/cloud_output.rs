@@ -29,10 +29,13 @@ fn sends_to_cloud(container: &PodContainer) -> bool {
     }
     // The shell's whole script is one word of the command, so search its text for the flag.
     let spellings = ["--out cloud", "--out=cloud", "-o cloud", "-o=cloud", "-ocloud"];
-    command.words.iter().any(|word| {
+    for word in &command.words {
         let text = word.to_string_lossy();
-        spellings.iter().any(|spelling| text.contains(spelling))
-    })
+        if spellings.iter().any(|spelling| text.contains(spelling)) {
+            return true;
+        }
+    }
+    false
 }
 
 /// `output`: one of the outputs in `--out` or `K6_OUT`.

@@ -19,8 +19,8 @@ const OWNER_UNTIL_0_4: &str = "tminus";
 /// with the new manifest, and removes the fields that are missing there.
 const LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration";
 
-/// Prepares the cluster's object for an apply of `new_object`, which also gets an annotation that `kubectl` needs. Does
-/// nothing if the object does not exist yet.
+/// Transfers the fields of the cluster's object to [`OWNER`]. Call this before applying `new_object`. If the cluster's
+/// object has the annotation [`LAST_APPLIED`], this adds it to `new_object`. Does nothing if there is no object yet.
 pub async fn take_over_fields(
     objects: &Api<DynamicObject>,
     new_object: &mut DynamicObject,
@@ -40,6 +40,7 @@ pub async fn take_over_fields(
             add_last_applied(new_object);
         }
         let Some(owners) = with_common_owner(existing.managed_fields()) else {
+            // There are no fields to transfer.
             return Ok(());
         };
         // With the version in the patch, the API server reports a conflict if the object changed after it was read.
@@ -71,12 +72,12 @@ fn with_common_owner(entries: &[ManagedFieldsEntry]) -> Option<Vec<ManagedFields
     let mut is_changed = false;
     for entry in entries {
         let mut entry = entry.clone();
-        if is_of_earlier_apply(&entry) {
+        if is_apply_by_other_owner(&entry) {
             entry.manager = Some(OWNER.to_owned());
             entry.operation = Some("Apply".to_owned());
             is_changed = true;
         }
-        // Each owner may have only one entry.
+        // Each owner can have only one entry, so merge the entries that now have the same owner.
         let entry_of_same_owner = owners.iter_mut().find(|owner| is_same_owner(owner, &entry));
         match entry_of_same_owner {
             Some(owner) => add_fields(owner, entry.fields_v1),
@@ -94,7 +95,7 @@ fn is_same_owner(one: &ManagedFieldsEntry, other: &ManagedFieldsEntry) -> bool {
 }
 
 /// Whether the fields come from an earlier apply of the manifest by an owner other than [`OWNER`].
-fn is_of_earlier_apply(entry: &ManagedFieldsEntry) -> bool {
+fn is_apply_by_other_owner(entry: &ManagedFieldsEntry) -> bool {
     // The fields of a subresource such as `status` come from a controller.
     let subresource = entry.subresource.as_deref().unwrap_or_default();
     if !subresource.is_empty() {
@@ -125,8 +126,8 @@ fn add_fields(owner: &mut ManagedFieldsEntry, new_fields: Option<FieldsV1>) {
 
 /// Adds a tree of fields, such as `{"f:data": {"f:URL": {}}}`, to another tree. The leaves are always `{}`.
 fn merge(fields: &mut Value, new_fields: Value) {
-    if let Value::Object(new_fields) = new_fields {
-        for (name, inner_fields) in new_fields {
+    if let Value::Object(children) = new_fields {
+        for (name, inner_fields) in children {
             // Indexing inserts a missing field as null. A new leaf stays null, which the API server treats like `{}`.
             merge(&mut fields[name], inner_fields);
         }

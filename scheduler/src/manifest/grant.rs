@@ -22,7 +22,7 @@ impl Manifest {
             .and_then(Value::as_str)
             .unwrap_or(AGENT_ACCOUNT);
         let namespace = client.default_namespace();
-        let no_rights = |why| Error::NoRights {
+        let no_rights_error = |why| Error::NoRights {
             namespace: namespace.to_owned(),
             account: account.to_owned(),
             why,
@@ -30,8 +30,8 @@ impl Manifest {
 
         let accounts = Api::<ServiceAccount>::default_namespaced(client.clone());
         let bindings = Api::<RoleBinding>::default_namespaced(client.clone());
-        let binding_name = binding_name(account);
-        let has_binding = match retry_while_busy(|| bindings.get_opt(&binding_name)).await {
+        let name_of_binding = binding_name(account);
+        let has_binding = match retry_while_busy(|| bindings.get_opt(&name_of_binding)).await {
             Ok(binding) => binding.is_some(),
             Err(kube::Error::Api(status)) if status.is_forbidden() => {
                 // The user is not allowed to read the binding. If the account exists, an administrator has probably
@@ -39,7 +39,7 @@ impl Manifest {
                 let existing_account = retry_while_busy(|| accounts.get_opt(account)).await;
                 let is_account_missing = matches!(existing_account, Ok(None));
                 return if is_account_missing {
-                    Err(no_rights(status.message))
+                    Err(no_rights_error(status.message))
                 } else {
                     Ok(())
                 };
@@ -49,6 +49,7 @@ impl Manifest {
 
         let has_role = has_current_role(client).await;
         let mut applied = Vec::new();
+        // These are the ServiceAccounts, Roles and RoleBindings that `tminus setup` prints.
         for mut object in rights(namespace, account) {
             let name = object["metadata"]["name"].as_str().unwrap_or_default();
             let kind_and_name = format!("{} {name}", object["kind"].as_str().unwrap_or_default());
@@ -74,10 +75,10 @@ impl Manifest {
             }
             match apply(client, &object).await {
                 Ok(()) => applied.push(kind_and_name),
-                // If the binding exists, only the Role is applied. The user may not change it, so assume that the
-                // administrator who created the binding keeps the Role up to date.
+                // The binding exists, so this object is the Role. The user is not allowed to change it, so assume that
+                // the administrator who created the binding keeps the Role up to date.
                 Err(Error::Refused(_)) if has_binding => {}
-                Err(Error::Refused(why)) => return Err(no_rights(why)),
+                Err(Error::Refused(why)) => return Err(no_rights_error(why)),
                 Err(error) => return Err(error),
             }
         }
@@ -91,7 +92,7 @@ impl Manifest {
     }
 }
 
-/// Whether the runners' Role exists, and does not come from an older version of tminus. Such a Role must not be
+/// Whether the runners' Role exists, and does not come from an older version of tminus. A current Role must not be
 /// overwritten, because an administrator may have tightened it.
 async fn has_current_role(client: &Client) -> bool {
     let roles = Api::<Role>::default_namespaced(client.clone());

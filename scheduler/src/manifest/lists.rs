@@ -3,7 +3,7 @@
 
 use serde_json::{Value, json};
 
-/// The items of a list, to read them.
+/// The items of a list. Empty if the list is missing.
 pub fn items(list: &Value) -> &[Value] {
     match list.as_array() {
         Some(items) => items,
@@ -11,7 +11,7 @@ pub fn items(list: &Value) -> &[Value] {
     }
 }
 
-/// The items of the list in a field of this name, to change them.
+/// The items of the list `object[field]`. Takes the parent object, because mutable indexing would add a missing field.
 pub fn items_mut<'a>(object: &'a mut Value, field: &str) -> &'a mut [Value] {
     match object.get_mut(field).and_then(Value::as_array_mut) {
         Some(items) => items,
@@ -19,7 +19,7 @@ pub fn items_mut<'a>(object: &'a mut Value, field: &str) -> &'a mut [Value] {
     }
 }
 
-/// Removes the `unwanted` items from the list in a field of this name. Returns how many there were.
+/// Removes the `unwanted` items from the list `object[field]`. Returns how many it removed.
 pub fn remove_items(object: &mut Value, field: &str, unwanted: impl Fn(&Value) -> bool) -> usize {
     match object.get_mut(field).and_then(Value::as_array_mut) {
         Some(items) => items.extract_if(.., |item| unwanted(item)).count(),
@@ -43,6 +43,7 @@ pub fn insert(list: &mut Value, position: usize, new_items: impl IntoIterator<It
         *list = json!([]);
     }
     if let Some(items) = list.as_array_mut() {
+        // Replacing an empty range inserts the items without removing any.
         items.splice(position..position, new_items);
     }
 }

@@ -10,7 +10,7 @@ const EXTENSIONS_OF_MANIFESTS: [&str; 3] = ["yaml", "yml", "json"];
 /// `k6 archive` packs a script into a file with the extension `tar`.
 const EXTENSIONS_OF_SCRIPTS: [&str; 5] = ["js", "mjs", "cjs", "ts", "tar"];
 
-/// Fails if the user names a manifest or a directory instead of a script.
+/// Fails if the user names a manifest, a directory or `-` (standard input) instead of a script.
 pub fn refuse_manifest(script: &Path) -> Result<(), Error> {
     let name = script.display();
     check(

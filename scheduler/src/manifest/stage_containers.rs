@@ -21,19 +21,19 @@ pub fn find_stages<'a>(
     named_by_user: &[(StageName, String)],
 ) -> Result<Vec<Stage<'a>>, Error> {
     let mut stages = Vec::new();
-    let mut other_main_containers = Vec::new();
+    let mut unassigned_containers = Vec::new();
     for container in containers {
         if let Some(name) = stage_of(&container, named_by_user) {
             stages.push(Stage { name, container });
         } else if !container.is_init {
-            other_main_containers.push(container);
+            unassigned_containers.push(container);
         }
     }
 
-    // If no container seems to run the main test, and there is only one that could, it probably does.
+    // If no container seems to run the main test, but only one regular container is left, assume that it does.
     let has_main_stage = stages.iter().any(|stage| !stage.container.is_init);
-    if !has_main_stage && other_main_containers.len() == 1 {
-        let container = other_main_containers.remove(0);
+    if !has_main_stage && unassigned_containers.len() == 1 {
+        let container = unassigned_containers.remove(0);
         stages.push(Stage { name: StageName::main(), container });
     }
     if stages.is_empty() {
@@ -64,6 +64,7 @@ pub fn warn_of_other_tests(job: &Job, stages: &[Stage]) {
 /// Stricter than `runs_k6`, which accepts the bare arguments `run FILE`, although they may be for another program. The
 /// container's command or its image has to name k6 too.
 fn definitely_runs_k6(container: &PodContainer) -> bool {
+    // If the container sets `command`, `runs_k6` has seen the program's name, and not only its arguments.
     let names_program = container.spec.command.is_some();
     let image = container.spec.image.as_deref().unwrap_or_default();
     container.runs_k6() && (names_program || image.contains("k6"))
@@ -94,7 +95,8 @@ fn stage_of(container: &PodContainer, named_by_user: &[(StageName, String)]) -> 
     if seems_to_run_k6 { Some(stage) } else { None }
 }
 
-/// A warm-up is named after its init container. The reserved names `main`, `abort` and `kill` get the prefix `init-`.
+/// A warm-up is named after its init container. The names `main`, `abort` and `kill` get the prefix `init-`, because
+/// they are taken: by the main test, and by the messages that stop the runners.
 fn warm_up_name(container: &PodContainer) -> StageName {
     let name = &container.spec.name;
     if name == protocol::MAIN || job_objects::is_reserved(name) {

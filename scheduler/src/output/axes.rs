@@ -4,7 +4,7 @@ use maud::{Markup, html};
 
 /// How far a label is from the left edge of the plot area.
 const LABEL_GAP: f64 = 8.0;
-/// How far the baseline of a label is below the middle of its letters.
+/// SVG positions a text by its baseline. Moving a label down by this much centres it on its grid line.
 const HALF_LETTER_HEIGHT: f64 = 4.0;
 /// How far the baseline of a label is below the plot area.
 const LABEL_ROW_HEIGHT: f64 = 18.0;
@@ -58,7 +58,8 @@ impl Axes {
 pub fn ticks(end: f64) -> Vec<f64> {
     const MAX_STEPS: u32 = 6;
     // Start with the largest power of ten that divides the axis into at least 5 steps: 1 if the axis ends at 23.
-    let power_of_ten = 10f64.powf((end / 5.0).log10().floor());
+    let fifth_of_axis = end / 5.0;
+    let power_of_ten = 10f64.powf(fifth_of_axis.log10().floor());
     // Choose the smallest round step that gives at most `MAX_STEPS` steps. The last factor is always large enough.
     let mut step = power_of_ten;
     for factor in [1.0, 2.0, 5.0, 10.0] {

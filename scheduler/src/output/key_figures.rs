@@ -34,14 +34,15 @@ pub fn figures(summary: &Summary) -> Vec<Figure> {
     }
     for (name, metric, statistic) in METRICS {
         let text = summary.merged.text(metric, statistic);
-        let is_wanted = metric != GOOD_REQUESTS || has_many_failed_requests(summary);
         let was_measured = !text.is_empty();
-        if !was_measured || !is_wanted {
+        let is_redundant = metric == GOOD_REQUESTS && !has_many_failed_requests(summary);
+        if !was_measured || is_redundant {
             continue;
         }
         let has_failed = has_failed_threshold(summary, metric, statistic);
         figures.push(Figure { name, text, has_failed, is_in_k6: true });
     }
+    // If the script plans a fixed number of iterations, show how many of them completed.
     if let Some(load) = summary.made_load {
         // Round down, because 99.6% must not look like 100%.
         let percent = (100.0 * load.made_share()).floor();

@@ -19,7 +19,9 @@ pub fn document(summary: &Summary) -> Document {
         Part::Figures(figures(summary)),
         Part::Charts(all_charts(summary)),
     ];
-    parts.extend(tables::all_others(summary).map(Part::Table));
+    for table in tables::all_others(summary) {
+        parts.push(Part::Table(table));
+    }
     Document {
         name: summary.test_name.clone(),
         verdict: verdict(summary),
@@ -54,10 +56,14 @@ fn mood(summary: &Summary) -> Mood {
 /// The lines that go with the verdict: problems, notes, and how many runners took part.
 fn lines(summary: &Summary) -> Vec<Line> {
     let mut lines = Vec::new();
-    for (mark, texts) in [(FAILED, problems(summary)), (NOTE, notes(summary))] {
-        lines.extend(texts.into_iter().map(|text| Line { mark, text }));
+    for text in problems(summary) {
+        lines.push(Line { mark: FAILED, text });
     }
-    if summary.started > 0 {
+    for text in notes(summary) {
+        lines.push(Line { mark: NOTE, text });
+    }
+    let has_any_runner_started = summary.started > 0;
+    if has_any_runner_started {
         // `tminus local` has no warm-ups, so it does not name the stage.
         let text = if summary.shows_stage {
             runners_line_with_stage(summary)

@@ -78,7 +78,7 @@ fn is_incomplete_with_results(summary: &Summary) -> bool {
 fn explanation(summary: &Summary) -> Option<String> {
     match summary.reason {
         ExitReason::Passed => passed_thresholds_text(summary),
-        // `outcome_text` already says that runners were missing, lost or late.
+        // `outcome_text` already says what went wrong, so add how the thresholds did for the remaining runners.
         ExitReason::Incomplete => passed_thresholds_text(summary),
         ExitReason::ThresholdFailed => {
             failed_figure_text(summary).or_else(|| worst_problem_text(summary))
@@ -109,6 +109,7 @@ fn failed_figure_text(summary: &Summary) -> Option<String> {
     if failed.len() > 1 {
         return Some(failed_thresholds_text(summary, &failed));
     }
+    // These are the changes from earlier runs. One fails the run if it exceeds `--baseline-fail`.
     for difference in &summary.differences {
         if difference.fails {
             let Difference { statistic, metric, .. } = difference;
@@ -169,10 +170,11 @@ pub fn has_warnings(summary: &Summary) -> bool {
     !warnings(summary).is_empty()
 }
 
-/// What does not fail the run, but may make its result worthless, such as `6 of 6 checks failed`.
+/// Problems that do not fail the run, but may make its result worthless, such as `6 of 6 checks failed`.
 fn warnings(summary: &Summary) -> Vec<String> {
     let mut warnings = Vec::new();
-    // `is_too_small` means less than `--min-load` requires. That fails the run, so it needs no warning.
+    // Warn if planned iterations are missing. If there are fewer than `--min-load` requires (`is_too_small`), the run
+    // fails instead.
     if let Some(load) = summary.made_load
         && !load.is_complete()
         && !load.is_too_small()
@@ -249,6 +251,7 @@ fn failed_checks_text(summary: &Summary) -> Option<String> {
 /// script's name.
 fn failed_threshold_text(summary: &Summary, threshold: &Threshold) -> String {
     let Threshold { metric, statistic, condition, limit, .. } = threshold;
+    // With several scripts, these are the metrics of the threshold's own script.
     let merged = summary.merged_for(threshold);
     let value_text = merged.format(metric, statistic, threshold.judged_value);
     let limit_text = merged.format(metric, statistic, *limit);

@@ -41,13 +41,15 @@ pub struct Cluster {
     pub job: Job,
     client: Client,
     notices: Notices,
-    /// Contains the Job that now has the name of `job`, if there is one. It may be a new Job that replaced `job`.
+    /// The watched copy of the Job with `job`'s name. It is empty if that Job was deleted, and contains a different Job
+    /// if the user created it again.
     jobs: reflector::Store<Job>,
     /// The pods of the Job.
     pods: reflector::Store<Pod>,
     /// All events of the namespace. They explain why the Job cannot create pods, and what prevents a pod from starting.
     events: reflector::Store<Event>,
     reports: Reports,
+    /// All pods that the Job has had, including deleted ones, to tell real reports from forged ones.
     known_pods: KnownPods,
     last_outage: LastOutage,
 }
@@ -120,6 +122,7 @@ impl Cluster {
             pods: keep_copy(pods, pods_of_job, &last_outage),
             events: keep_copy(events, watch_config(), &last_outage),
             reports: Reports::watch(leases, &uid).await?,
+            // This is filled in below, once the watch has delivered the pods.
             known_pods: KnownPods::default(),
             last_outage,
             job,
@@ -130,8 +133,8 @@ impl Cluster {
         let cannot_fail = "each watch writes its copy until this program ends";
         cluster.jobs.wait_until_ready().await.expect(cannot_fail);
         cluster.pods.wait_until_ready().await.expect(cannot_fail);
-        let pods = cluster.pods.state();
-        cluster.known_pods = KnownPods::new(&cluster.job, &pods, &cluster.reports.all());
+        let current_pods = cluster.pods.state();
+        cluster.known_pods = KnownPods::new(&cluster.job, &current_pods, &cluster.reports.all());
         Ok(cluster)
     }
 
@@ -176,6 +179,7 @@ impl Place for Cluster {
     async fn look(&mut self, stage: &StageName) -> Result<Snapshot, Error> {
         let (job, pods) = self.job_and_pods()?;
         self.known_pods.update(&job, &pods);
+        // Kueue keeps a Job suspended while it waits in its queue.
         let is_queued = job_objects::is_suspended(&job) && job_objects::queue(&job).is_some();
         let mut reports = self.reports.all();
         // Anyone who can write Leases can forge a report. Drop the reports that match no pod, but list their senders
@@ -242,7 +246,8 @@ pub async fn end_unstarted_job(address: &JobAddress, why: &str) -> Result<(), Er
     let client = client(&address.cluster).await?;
     let job = existing_job(&client, &address.name).await?;
     let notice = RunNotice::Abort(why.to_owned());
-    // Both abort the run and end the Job. Either stops the runners, and a pipeline may have permission for only one.
+    // Abort the run, and also end the Job. Either stops the runners, and a pipeline may have permission for only one,
+    // so continue even if the abort fails.
     let _ = store(&client, &job).publish_to_run(&notice).await;
     Ok(end_job(&client, &job).await?)
 }
@@ -271,7 +276,8 @@ pub async fn notices_for_main_load(client: &Client, job: &Job) -> kube::Result<P
 
 /// Where the notices for a Job's runners are published. They belong to the Job, and are deleted with it.
 fn store(client: &Client, job: &Job) -> Store {
-    Store::Kubernetes(Box::new(kubernetes::Store::new(client.clone(), &uid_of(job), Some(job))))
+    let kubernetes_store = kubernetes::Store::new(client.clone(), &uid_of(job), Some(job));
+    Store::Kubernetes(Box::new(kubernetes_store))
 }
 
 fn uid_of(job: &Job) -> String {
@@ -344,12 +350,12 @@ where
     K::DynamicType: Clone + Default + Eq + Hash,
 {
     let (copy, writer) = reflector::store();
-    let mut events = watcher(api, selection).reflect(writer).boxed();
+    let mut changes = watcher(api, selection).reflect(writer).boxed();
     let last_outage = last_outage.clone();
     tokio::spawn(async move {
-        while let Some(event) = events.next().await {
-            let Err(watch_error) = event else {
-                // `reflect` has already written this event to the copy.
+        while let Some(change) = changes.next().await {
+            let Err(watch_error) = change else {
+                // `reflect` has already written this change to the copy.
                 continue;
             };
             // This returns `None` if the watch was only interrupted, which is normal. kube restarts it in any case.

@@ -5,7 +5,7 @@ use std::fs;
 use protocol::exit;
 use serde_json::Value;
 
-/// With fewer earlier runs, the usual variation is unknown.
+/// How many earlier runs it takes to know how much results usually vary.
 pub const ENOUGH_RUNS: usize = 3;
 
 #[derive(Debug, Clone)]
@@ -60,8 +60,10 @@ impl Baseline {
     /// `unit`: the load's unit, such as `requests/s`.
     pub(super) fn limit(&self, unit: &str) -> Option<f64> {
         let search = &self.summary["tminus"];
+        // `holds` is the highest load that the target sustained, and `fails` is the load that was too much for it.
         let limit = &search["limit"];
-        // Any other exit code means that the search ended early, or that the runners could not generate more load.
+        // A complete search exits with 0 or 99. Any other code means that it ended early, or that the runners could not
+        // generate more load.
         let is_complete = search["exitCode"] == 0 || search["exitCode"] == exit::THRESHOLDS;
         // If no load failed, the target sustained all that was tried, and its maximum is unknown.
         let has_failing_load = limit["fails"].is_number();

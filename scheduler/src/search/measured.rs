@@ -26,7 +26,7 @@ pub struct Measurements {
     pub median: Option<f64>,
     /// The 95th percentile of the same durations.
     pub p95: Option<f64>,
-    /// Why the load was too much according to the thresholds or the script itself. `None` if it was not.
+    /// Why the test failed according to its thresholds or the script itself. `None` if it passed.
     pub failed_test: Option<Failure>,
     /// The share of iterations that k6 dropped because no VU was free.
     pub left_out_share: f64,
@@ -66,10 +66,11 @@ impl Measurements {
         let exceptions = summary.iterations_that_threw.unwrap_or_default() as f64;
         let dropped = value("dropped_iterations", "count").unwrap_or_default();
         let (requests, failed_requests) = requests_during_load(summary);
-        // Neither count is enough on its own: `requests` includes gRPC, and `http_reqs` includes requests in setup().
+        // The test itself made HTTP requests only if both counts are above 0, because `requests` includes gRPC, and
+        // `http_reqs` includes requests in setup().
         let has_requests = requests > 0.0 && value("http_reqs", "count").unwrap_or_default() > 0.0;
-        let count = if has_requests { requests } else { iterations };
-        let trend = if has_requests { "http_req_duration" } else { "iteration_duration" };
+        let count_for_rate = if has_requests { requests } else { iterations };
+        let duration_metric = if has_requests { "http_req_duration" } else { "iteration_duration" };
         let mut seconds = summary.merged.load_seconds;
         if let Some(planned) = planned_seconds {
             // Do not count the time that k6 waited for hanging requests after the test, which would lower the rate.
@@ -82,7 +83,7 @@ impl Measurements {
         Self {
             iterations,
             planned_iterations: planned_by_runner.reduce(f64::max),
-            rate: count / seconds,
+            rate: count_for_rate / seconds,
             has_requests,
             // `max(1.0)` prevents a division by 0.
             failed: FailedShares {
@@ -91,8 +92,8 @@ impl Measurements {
                 iterations: exceptions / iterations.max(1.0),
             },
             users: value("vus_max", "max").unwrap_or_default(),
-            median: value(trend, "med"),
-            p95: value(trend, "p(95)"),
+            median: value(duration_metric, "med"),
+            p95: value(duration_metric, "p(95)"),
             failed_test: failed_test(summary),
             left_out_share: dropped / (iterations + dropped).max(1.0),
             had_busy_neighbours: !due_to_others.is_empty(),
@@ -139,11 +140,13 @@ fn measured_by_runners(summary: &Summary) -> impl Iterator<Item = &MeasuredByRun
 fn shortages(summary: &Summary) -> (Vec<Shortage>, Vec<Shortage>) {
     let mut due_to_load = Vec::new();
     let mut due_to_others = Vec::new();
-    for shortage in measured_by_runners(summary).flat_map(|measured| measured.shortages.clone()) {
+    let all_shortages =
+        measured_by_runners(summary).flat_map(|measured| measured.shortages.clone());
+    for shortage in all_shortages {
         let is_due_to_load = match shortage {
             // A runner does not share these with other programs.
             Shortage::Memory | Shortage::Ports | Shortage::OpenFiles => true,
-            // Other programs may be keeping the CPUs busy.
+            // The CPUs are shared, so blame the load only if k6 itself used much of their time.
             Shortage::NoCpuLeft | Shortage::WaitedForCpu => is_k6_busy(summary),
         };
         if is_due_to_load {
@@ -160,7 +163,7 @@ fn shortages(summary: &Summary) -> (Vec<Shortage>, Vec<Shortage>) {
 fn requests_during_load(summary: &Summary) -> (f64, f64) {
     let intervals = &summary.merged.live_figures.timeline.intervals;
     if intervals.is_empty() {
-        // Agents of 0.4 may send no figures over time.
+        // Agents of version 0.4 may send no timeline, so fall back on k6's HTTP metrics.
         let all = summary.merged.value("http_reqs", "count");
         // A Rate's `passes` are its true samples, which here are the failed requests.
         let failed = summary.merged.value("http_req_failed", "passes");
@@ -175,12 +178,12 @@ fn requests_during_load(summary: &Summary) -> (f64, f64) {
     (all, failed)
 }
 
-/// The thresholds that failed because of the target, or the runners that were stopped by a threshold or marked the test
-/// as failed. `None` if there are none.
+/// Why the test failed: the thresholds that failed because of the target, or else runners that were stopped by a
+/// threshold or whose script marked the test as failed. `None` if there are neither.
 fn failed_test(summary: &Summary) -> Option<Failure> {
     let mut failed = Vec::new();
     for threshold in &summary.thresholds {
-        if threshold.has_failed() && !wants_whole_load(summary, threshold) {
+        if threshold.has_failed() && !needs_full_load(summary, threshold) {
             failed.push(threshold.name());
         }
     }
@@ -196,7 +199,7 @@ fn failed_test(summary: &Summary) -> Option<Failure> {
 
 /// Whether a threshold only requires a high load, such as `http_reqs: count>5000`. It fails however fast the target is,
 /// because a trial generates only part of the load.
-fn wants_whole_load(summary: &Summary, threshold: &Threshold) -> bool {
+fn needs_full_load(summary: &Summary, threshold: &Threshold) -> bool {
     let is_counter = summary.merged_for(threshold).kind(&threshold.metric) == Some(Kind::Counter);
     is_counter && threshold.condition.starts_with('>')
 }

@@ -83,8 +83,8 @@ impl<'a> ScriptCode<'a> {
     pub fn extensions(&self, files: &BTreeSet<PathBuf>) -> Result<BTreeSet<String>, Error> {
         let mut extensions = BTreeSet::new();
         for module in self.read_modules(files)? {
-            for path in module.used_paths {
-                if let Value::Text(path) = path
+            for value in module.used_paths {
+                if let Value::Text(path) = value
                     && path.starts_with("k6/x/")
                 {
                     extensions.insert(path);
@@ -100,10 +100,11 @@ impl<'a> ScriptCode<'a> {
         let proto_folders = self.proto_folders(modules, &mut finder);
         let mut files = BTreeSet::new();
         for module in modules {
-            for value in &module.used_paths {
-                for path in finder.paths(value, &module.folder) {
+            for expression in &module.used_paths {
+                // An expression in the code, such as a variable, may evaluate to several paths.
+                for path in finder.paths(expression, &module.folder) {
                     if wanted == WantedPaths::All || path.has_unknown_part() {
-                        files.extend(self.files_meant_by(&path, &proto_folders));
+                        files.extend(self.existing_files_for(&path, &proto_folders));
                     }
                 }
             }
@@ -120,8 +121,8 @@ impl<'a> ScriptCode<'a> {
     ) -> BTreeSet<PathBuf> {
         let mut folders = BTreeSet::new();
         for module in modules {
-            for value in &module.proto_folders {
-                for path in finder.paths(value, &module.folder) {
+            for expression in &module.proto_folders {
+                for path in finder.paths(expression, &module.folder) {
                     // Use only the known start of the path: `protos/` for `protos/${version}`.
                     folders.insert(folder_of(self.script).join(path.known_start()));
                 }
@@ -131,7 +132,11 @@ impl<'a> ScriptCode<'a> {
     }
 
     /// The existing files that a path in the code may refer to.
-    fn files_meant_by(&self, path: &CodePath, proto_folders: &BTreeSet<PathBuf>) -> Vec<PathBuf> {
+    fn existing_files_for(
+        &self,
+        path: &CodePath,
+        proto_folders: &BTreeSet<PathBuf>,
+    ) -> Vec<PathBuf> {
         // k6 resolves an `import` path from the module's directory, and an `open()` path from there or from the
         // script's directory.
         let mut folders = vec![path.module_folder, folder_of(self.script)];
@@ -152,7 +157,7 @@ impl<'a> ScriptCode<'a> {
         files
     }
 
-    /// Reads the files that contain code. The others contain data, such as `users.csv`.
+    /// Parses the code and `.proto` files, which can refer to other files. Skips data files, such as `users.csv`.
     fn read_modules(&self, files: &BTreeSet<PathBuf>) -> Result<Vec<Module>, Error> {
         let mut modules = Vec::new();
         for file in files {

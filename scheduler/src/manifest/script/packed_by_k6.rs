@@ -18,7 +18,7 @@ use tokio::process::Command;
 use tokio::time::timeout;
 
 /// How long `k6 archive` may take. Nearly all scripts finish much earlier.
-const ARCHIVED_WITHIN: Duration = Duration::from_secs(30);
+const ARCHIVE_TIMEOUT: Duration = Duration::from_secs(30);
 /// A link to `/`. k6 gets the script's path with this prefix, as in `/proc/self/root/home/me/main.js`, for two reasons:
 ///
 /// - It shows how the script opened each file in the archive: relative paths inherit the prefix, absolute ones do not.
@@ -30,9 +30,9 @@ const DEAD_PROXY: &str = "http://127.0.0.1:0";
 /// The files that a script reads.
 #[derive(Default)]
 pub struct ReadFiles {
-    /// The files with relative paths, and the script itself. The pods get them.
+    /// The script, and the files that it opens by relative paths. The pods get them. Both sets store absolute paths.
     pub relative: BTreeSet<PathBuf>,
-    /// The files with absolute paths. In a pod, such a path refers to another file.
+    /// The files that the script opens by absolute paths. In a pod, such a path does not lead to this machine's file.
     pub absolute: BTreeSet<PathBuf>,
 }
 
@@ -43,7 +43,7 @@ pub async fn read_files(k6: &K6Command, script: &Path, runners: usize) -> io::Re
     let folder = tempfile::tempdir()?;
     let archive = folder.path().join("archive.tar");
     let mut command = archive_command(k6, script, runners, &archive);
-    let Ok(exit_result) = timeout(ARCHIVED_WITHIN, command.status()).await else {
+    let Ok(exit_result) = timeout(ARCHIVE_TIMEOUT, command.status()).await else {
         return Err(io::ErrorKind::TimedOut.into());
     };
     let status = exit_result?;
@@ -60,11 +60,12 @@ pub async fn read_files(k6: &K6Command, script: &Path, runners: usize) -> io::Re
             continue;
         }
         let path = entry.path()?;
-        if let Ok(path) = path.strip_prefix(&root_in_archive) {
-            files.relative.insert(Path::new("/").join(path));
-        } else if let Ok(path) = path.strip_prefix("file") {
+        if let Ok(below_root) = path.strip_prefix(&root_in_archive) {
+            // The path inherited the prefix `ROOT` from the script's path, so the script opened it by a relative path.
+            files.relative.insert(Path::new("/").join(below_root));
+        } else if let Ok(below_root) = path.strip_prefix("file") {
             // The path lacks the prefix `ROOT`, so the script opened it by an absolute path.
-            let anonymized_path = Path::new("/").join(path);
+            let anonymized_path = Path::new("/").join(below_root);
             files.absolute.insert(restore_user_name(&anonymized_path));
         }
     }

@@ -15,7 +15,7 @@ const MAX_RUNS_PER_TEST: usize = 60;
 /// A number that is compared from run to run.
 struct Figure {
     name: &'static str,
-    /// Reads the number from a run's `summary.json`.
+    /// Reads the number from a run's `summary.json`. The paths below are JSON pointers into that file.
     value: fn(&PastRun) -> Option<f64>,
     /// Formats the number with its unit.
     label: fn(f64) -> String,
@@ -50,6 +50,7 @@ const FIGURES: [Figure; 7] = [
     },
     Figure {
         name: "Failed requests",
+        // k6 exports a Rate metric's share under the name `value`.
         value: |run| run.number("/metrics/http_req_failed/value"),
         label: percent_text,
     },
@@ -87,6 +88,7 @@ fn runs_by_test(runs: &[PastRun]) -> Vec<Vec<&PastRun>> {
     let mut groups: Vec<Vec<&PastRun>> = Vec::new();
     // Go from the newest run to the oldest, so that a full group omits the oldest runs.
     for run in runs.iter().rev() {
+        // A test is identified by its name and its stage, so a warm-up gets a group of its own.
         let group_of_same_test = groups
             .iter_mut()
             .find(|group| group[0].is_of(&run.test_name, &run.stage));
@@ -107,7 +109,7 @@ fn runs_by_test(runs: &[PastRun]) -> Vec<Vec<&PastRun>> {
 /// Renders the part of the page about one test, which has at least one run.
 fn render_test(runs: &[&PastRun]) -> Markup {
     let last = runs[runs.len() - 1];
-    let (class, verdict) = match last.fate() {
+    let (css_class, verdict) = match last.fate() {
         Fate::Passed => ("passed", "passed"),
         Fate::ThresholdFailed => ("failed", "failed"),
         Fate::Incomplete => ("unfinished", "not complete"),
@@ -122,7 +124,7 @@ fn render_test(runs: &[&PastRun]) -> Markup {
     }
     html! {
         header {
-            h1 { (last.test_name) " " b class=(class) { "last run " (verdict) } }
+            h1 { (last.test_name) " " b class=(css_class) { "last run " (verdict) } }
             p {
                 "Stage " (last.stage) ": " (counted(runs.len(), "run")) " since " (date(runs[0])) ". "
                 "A band shows a metric's usual range, and a dashed line marks a change that lasted for several runs."
@@ -148,7 +150,7 @@ struct Chart<'a> {
 }
 
 impl<'a> Chart<'a> {
-    /// None if the number is 0 in all runs.
+    /// None if there is nothing to draw, because the number is 0 or missing in all runs.
     fn new(figure: &'a Figure, runs: &[&PastRun]) -> Option<Self> {
         let mut points = Vec::new();
         for run in runs {
@@ -217,10 +219,10 @@ fn levels_of_complete_runs(points: &[Point]) -> Vec<Level> {
             point_index_of_value.push(index);
         }
     }
-    let mut levels = levels(&values);
+    let mut found_levels = levels(&values);
     // So far, `level.runs` are indexes into `values`. Convert them to indexes into `points`. Each level extends to the
     // start of the next one, so that together they cover the incomplete runs, too.
-    for level in &mut levels {
+    for level in &mut found_levels {
         let is_first = level.runs.start == 0;
         let is_last = level.runs.end == values.len();
         let start = if is_first { 0 } else { point_index_of_value[level.runs.start] };
@@ -231,7 +233,7 @@ fn levels_of_complete_runs(points: &[Point]) -> Vec<Level> {
         };
         level.runs = start..end;
     }
-    levels
+    found_levels
 }
 
 /// Returns a text such as `15% more` or `8% less`. It has no percentage if `before` is 0.

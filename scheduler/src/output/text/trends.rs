@@ -31,9 +31,10 @@ pub fn write_table(text: &mut String, summary: &Summary) -> fmt::Result {
             continue;
         }
         if name.contains('{') {
-            // A name with tags may be long, so it gets its own line.
+            // A name with tags, such as `http_req_duration{status:200}`, may be long, so it gets its own line.
             write!(text, "    {name}\n    {blank_name}")?;
         } else {
+            // Pad the name with dots, as k6 does.
             write!(text, "    {name:.<NAME_WIDTH$}")?;
         }
         let mut cells = Vec::new();

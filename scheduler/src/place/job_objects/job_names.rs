@@ -17,13 +17,13 @@ const MOST_RUNNERS: usize = 100_000;
 ///
 /// `name`: the name in the manifest.
 pub fn name_of_run(name: &str, runners: usize) -> String {
-    let name = name.replace('.', "-");
+    let without_dots = name.replace('.', "-");
     let last_index = runners.saturating_sub(1);
-    let longest_host_name = format!("{name}-{last_index}");
+    let longest_host_name = format!("{without_dots}-{last_index}");
     if longest_host_name.len() <= LONGEST_HOST_NAME {
-        name
+        without_dots
     } else {
-        shorten(&name)
+        shorten(&without_dots)
     }
 }
 
@@ -34,9 +34,9 @@ pub fn possible_names(name: &str) -> Vec<String> {
     let mut names = vec![name.to_owned()];
     // Whether the name was shortened depends on the number of runners, which is unknown here. Try both extremes.
     for runners in [1, MOST_RUNNERS] {
-        let name_of_run = name_of_run(name, runners);
-        if !names.contains(&name_of_run) {
-            names.push(name_of_run);
+        let candidate = name_of_run(name, runners);
+        if !names.contains(&candidate) {
+            names.push(candidate);
         }
     }
     names
