@@ -90,7 +90,8 @@ pub struct RunOptions {
         hide = true
     )]
     pub thresholds: Vec<AddedThreshold>,
-    /// When the script's setup() runs: `early` = before the start time, `k6` = after it, `once` = before it, in a
+    /// When the script's setup() runs: `early` = before the start time, `k6` = after the start time, `once` = before
+    /// the start time, in a
     /// single runner that shares the data with the others
     #[arg(value_name = "WHEN", long, default_value = "early")]
     pub setup: Setup,
@@ -254,7 +255,8 @@ pub struct ClockSource {
     /// NTP server, or else this machine's clock, with the kernel's estimate of its error if there is one
     #[arg(value_name = "SOURCE", long, default_value = "auto")]
     pub ntp: TimeSource,
-    /// Largest clock error with which a runner can start [default: 50ms, but `auto` accepts a less accurate clock]
+    /// Do not start if the clock could be off by more than this [default: 50ms, but `--ntp auto` accepts a less
+    /// accurate clock]
     #[arg(value_name = "TIME", long, value_parser = humantime::parse_duration)]
     pub max_clock_error: Option<Duration>,
     /// Reject a clock whose error is unknown

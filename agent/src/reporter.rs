@@ -134,10 +134,8 @@ impl Reporter {
             report.phase = Phase::Finished;
             add_end(report);
         });
-        let is_published = match timeout(time_limit, self.publish_until_accepted()).await {
-            Ok(is_accepted) => is_accepted,
-            Err(_timed_out) => false,
-        };
+        let accepted_in_time = timeout(time_limit, self.publish_until_accepted()).await;
+        let is_published = accepted_in_time.unwrap_or(false);
         if !is_published {
             warn!("the last report could not be written within {time_limit:?}");
         }

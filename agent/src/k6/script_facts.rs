@@ -109,6 +109,10 @@ fn pack_and_read(
         let Some(flag) = rejected_flag(&reason, k6) else {
             return Err(reason);
         };
+        if left_out_flags.split(' ').any(|left_out| left_out == flag) {
+            // A wrapper around k6 adds this flag itself, so another attempt would fail in the same way.
+            return Err(reason);
+        }
         left_out_flags = format!("{left_out_flags} {flag}");
     }
 }

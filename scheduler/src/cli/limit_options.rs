@@ -12,8 +12,7 @@ use super::stage_options::parse_percent;
 pub struct LimitOptions {
     /// Find the maximum load that the target sustains: repeat the test at different fractions of its load until the
     /// maximum is known to within PERCENT [default: 5%]. Exits with 0 if the maximum was found or the target sustains
-    /// the whole load, with 99 if
-    /// it sustains none, and with 78 if only a lower bound is known
+    /// the full load, with 99 if it cannot sustain even a light load, and with 78 if only a lower bound is known
     #[arg(long, value_name = "PERCENT", num_args = 0..=1, require_equals = true, default_missing_value = "5%",
           value_parser = parse_precision)]
     pub find_limit: Option<f64>,

@@ -27,7 +27,8 @@ pub struct LocalOptions {
     /// Share the script's load between the runners, instead of having each one generate the full load
     #[arg(long)]
     pub split: bool,
-    /// When the script's setup() runs: `early` = before the start time, `k6` = after it, `once` = before it, in a
+    /// When the script's setup() runs: `early` = before the start time, `k6` = after the start time, `once` = before
+    /// the start time, in a
     /// single runner that shares the data with the others
     #[arg(long, value_name = "WHEN", default_value = "early")]
     pub setup: String,

@@ -32,7 +32,7 @@ pub struct RunOptions {
     /// The Job's name [default: from the script's name or the manifest]
     #[arg(value_name = "NAME", long)]
     pub name: Option<String>,
-    /// Pod fields to change: YAML such as '{spec: {nodeSelector: {pool: load}}}', or a file that contains it
+    /// Pod fields to change: inline YAML such as '{spec: {nodeSelector: {pool: load}}}', or the path to a YAML file
     #[arg(long, value_name = "FIELDS", value_parser = PodChanges::parse)]
     pub pod: Option<PodChanges>,
     /// Print the manifest instead of running it. You can edit it, and run it with -f
@@ -60,7 +60,8 @@ pub struct RunOptions {
     /// NTP servers for the runners: HOST[:PORT],… or `none` [default: the cloud's own, or else the node's clock]
     #[arg(long, value_name = "SERVERS")]
     pub ntp: Option<String>,
-    /// When the script's setup() runs: `early` = before the start time, `k6` = after it, `once` = before it, in a
+    /// When the script's setup() runs: `early` = before the start time, `k6` = after the start time, `once` = before
+    /// the start time, in a
     /// single runner that shares the data with the others [default: early]
     #[arg(long, value_name = "WHEN")]
     pub setup: Option<String>,

@@ -22,7 +22,8 @@ pub struct SetupOptions {
     /// Set the quotas for load tests with up to this many runners [default: 100; an existing quota is not changed]
     #[arg(value_name = "N", long)]
     pub runners: Option<u32>,
-    /// Add a quota for pods, CPU and memory, with room for two load tests whose runners each use up to this much, such
+    /// Add a quota for pods, CPU and memory, with room for two load tests whose runners each stay within these limits,
+    /// such
     /// as cpu=2,memory=2Gi
     #[arg(value_name = "NAME=AMOUNT,…", long, value_delimiter = ',', value_parser = parse_resource)]
     pub runner_limits: Vec<Resource>,
@@ -34,7 +35,8 @@ pub struct SetupOptions {
     /// existing namespace is not changed]
     #[arg(value_name = "LEVEL", long, value_parser = ["restricted", "baseline", "privileged"])]
     pub pod_security: Option<String>,
-    /// Let the pipeline see the pods of this namespace with their CPU and memory, for `run --observe`. Can be repeated
+    /// Let the pipeline see the pods in this namespace and their CPU and memory usage, for `run --observe`. Can be
+    /// repeated
     #[arg(long, value_name = "NAMESPACE")]
     pub observe: Vec<PodSelection>,
     /// Let the pipeline query this Prometheus, such as monitoring/prometheus:9090, for `run --prometheus`

@@ -58,7 +58,7 @@ pub struct StageOptions {
     /// Write report.html, summary.md, junit.xml and summary.json to this directory, or to DIR/STAGE in a cluster
     #[arg(long, value_name = "DIR", value_parser = PathBufValueParser::new().map(OutputFolder::named_by_user))]
     pub results: Option<OutputFolder>,
-    /// Compare the result with earlier runs, given by their summary.json files
+    /// Compare the result with earlier runs, using their summary.json files
     #[arg(long = "baseline", value_name = "FILE", num_args = 1.., value_parser = Baseline::read, group = EARLIER_RUNS)]
     pub baselines: Vec<Baseline>,
     /// Save the result in this directory, and chart all saved results in DIR/history.html. Compares with the last 10
@@ -74,7 +74,7 @@ pub struct StageOptions {
     /// together, and can be repeated
     #[arg(long = "threshold", value_name = "METRIC: CONDITION", value_delimiter = '\n', value_parser = parse_threshold)]
     pub thresholds: Vec<AddedThreshold>,
-    /// Exit with 99 if all runners together complete less than this share of the planned iterations
+    /// Exit with 99 if the runners together complete less than this percentage of the planned iterations
     #[arg(long, value_name = "PERCENT", value_parser = parse_share)]
     pub min_load: Option<f64>,
     /// The fraction of the script's load to generate, set by `--find-limit` for each trial. `None` for the full load.

@@ -53,7 +53,7 @@ pub async fn end_job(member: &Member) -> ExitReason {
             // The Job has ended on its own.
             Remainder::Nothing => {}
             // Pods are still waiting to start, or the Job would create more.
-            Remainder::Waits => end_job_at_once(member).await,
+            Remainder::MustBeEnded => end_job_at_once(member).await,
             // These containers are still running. Keep the Job, because ending it would delete their pods and logs.
             Remainder::Runs(containers) => {
                 let containers = Vec::from_iter(containers).join(", ");

@@ -171,5 +171,24 @@ fn remove_fields_of_api_server(object: &mut Value) {
 
 /// Whether Kubernetes set this label to show which Job a pod belongs to. A new Job gets new ones.
 fn is_label_of_job_controller(name: &str) -> bool {
-    name.ends_with("controller-uid") || name.ends_with("job-name")
+    // Kubernetes sets each label twice: with this prefix, and without it for older tools.
+    let short_name = name.strip_prefix("batch.kubernetes.io/").unwrap_or(name);
+    matches!(short_name, "controller-uid" | "job-name")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_users_own_labels_are_not_taken_for_those_of_kubernetes() {
+        for (name, expected) in [
+            ("job-name", true),
+            ("batch.kubernetes.io/controller-uid", true),
+            ("ci-job-name", false),
+            ("example.com/job-name", false),
+        ] {
+            assert_eq!(is_label_of_job_controller(name), expected, "{name}");
+        }
+    }
 }

@@ -31,7 +31,7 @@ pub enum Remainder {
     /// Check again soon: the Job and its pods may still end on their own.
     MayEnd,
     /// End the Job, which deletes its unfinished pods: they are waiting to start, or the Job would create more.
-    Waits,
+    MustBeEnded,
     /// Leave the Job as it is: these containers are still running, and the user may need their logs or files.
     Runs(BTreeSet<String>),
 }
@@ -57,7 +57,7 @@ pub fn remainder(job: &Job, pods: &[Arc<Pod>], waited: Duration) -> Remainder {
     }
     if is_suspended(job) && pods.is_empty() {
         // End the Job, because it would create its pods if Kueue or a user resumed it later.
-        return Remainder::Waits;
+        return Remainder::MustBeEnded;
     }
     let mut has_unstarted_pod = false;
     let mut has_pod_between_containers = false;
@@ -81,7 +81,7 @@ pub fn remainder(job: &Job, pods: &[Arc<Pod>], waited: Duration) -> Remainder {
     }
     if has_unstarted_pod || has_pod_between_containers {
         // No container is running, so end the Job.
-        return Remainder::Waits;
+        return Remainder::MustBeEnded;
     }
 
     // All existing pods have ended. What remains is whether the Job will create new ones.
@@ -91,7 +91,7 @@ pub fn remainder(job: &Job, pods: &[Arc<Pod>], waited: Duration) -> Remainder {
     }
     if waited > JOB_ENDS_WITHIN {
         // The Job is still not finished, so it is about to create more pods. End it.
-        Remainder::Waits
+        Remainder::MustBeEnded
     } else {
         Remainder::MayEnd
     }
@@ -270,29 +270,33 @@ mod tests {
             || Remainder::Runs(BTreeSet::from(["k6".to_owned(), "sidecar".to_owned()]));
         let job = Job::default();
         for (pods, at_first, in_the_end) in [
-            (vec![pending(), pending()], Remainder::Waits, Remainder::Waits),
+            (vec![pending(), pending()], Remainder::MustBeEnded, Remainder::MustBeEnded),
             (vec![pending(), at_work()], Remainder::MayEnd, k6_and_sidecar()),
-            (vec![between()], Remainder::MayEnd, Remainder::Waits),
+            (vec![between()], Remainder::MayEnd, Remainder::MustBeEnded),
             (vec![with_sidecar(), complete()], Remainder::MayEnd, sidecar()),
-            (vec![complete()], Remainder::MayEnd, Remainder::Waits),
+            (vec![complete()], Remainder::MayEnd, Remainder::MustBeEnded),
         ] {
             assert_eq!(remainder(&job, &pods, Duration::ZERO), at_first, "{pods:?}");
             assert_eq!(remainder(&job, &pods, Duration::from_secs(11)), in_the_end, "{pods:?}");
         }
         let soon = Duration::from_secs(4);
         assert_eq!(remainder(&job, &[at_work()], soon), Remainder::MayEnd);
-        assert_eq!(remainder(&job, &[complete()], soon), Remainder::Waits);
+        assert_eq!(remainder(&job, &[complete()], soon), Remainder::MustBeEnded);
         let tries_once = json!({"spec": {"completions": 2, "parallelism": 2, "backoffLimitPerIndex": 0, "template": {}}});
         let tries_once = serde_json::from_value(tries_once).expect("it is a Job");
         let failed = || pod("Failed", ended.clone(), ended.clone(), ended.clone());
         assert_eq!(remainder(&tries_once, &[failed(), failed()], soon), Remainder::Nothing);
-        assert_eq!(remainder(&tries_once, &[failed()], soon), Remainder::Waits, "one is missing");
+        assert_eq!(
+            remainder(&tries_once, &[failed()], soon),
+            Remainder::MustBeEnded,
+            "one is missing"
+        );
         let wants_one = json!({"spec": {"completions": 1, "template": {}}});
         let wants_one = serde_json::from_value(wants_one).expect("it is a Job");
         assert_eq!(remainder(&wants_one, &[complete()], soon), Remainder::Nothing);
         let suspended = serde_json::from_value(json!({"spec": {"suspend": true, "template": {}}}));
         let suspended = suspended.expect("it is a Job");
-        assert_eq!(remainder(&suspended, &[], Duration::ZERO), Remainder::Waits);
+        assert_eq!(remainder(&suspended, &[], Duration::ZERO), Remainder::MustBeEnded);
         let condition = json!({"type": "Complete", "status": "True"});
         let job = serde_json::from_value(json!({"status": {"conditions": [condition]}}));
         let job = job.expect("it is a Job");
