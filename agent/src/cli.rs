@@ -98,13 +98,13 @@ pub struct RunOptions {
     /// What to do if k6 is not ready at the start time: `refuse`, `join` or `skip` [default: as set by tminus]
     #[arg(value_name = "POLICY", long)]
     pub late: Option<LatePolicy>,
-    /// How long k6 can take to initialize its VUs, not counting setup()
+    /// How long k6 is allowed to take to initialize its VUs, not counting setup()
     #[arg(value_name = "TIME", long, value_parser = humantime::parse_duration, default_value = "10m")]
     pub ready_timeout: Duration,
     /// How long to wait for a message from tminus
     #[arg(value_name = "TIME", long, value_parser = humantime::parse_duration, default_value = "30m")]
     pub deadline: Duration,
-    /// How long k6 can take to stop before it is killed
+    /// How long k6 is allowed to take to stop before it is killed
     #[arg(value_name = "TIME", long, value_parser = humantime::parse_duration, default_value = "20s")]
     pub grace: Duration,
     /// Stop k6 if it generates load for longer than this

@@ -62,6 +62,7 @@ async fn run(mut options: RunOptions) -> u8 {
     if let Some(mistake) = mistake_in_command(&command_line) {
         return end_without_k6(&EndReason::Usage(mistake), &options);
     }
+    // `mistake_in_command` has rejected an empty command, so it has a first word.
     let cannot_run = |error| EndReason::CannotRun(command_line[0].clone(), error);
     if is_other_command_of_k6(&command_line) {
         // In an image whose entrypoint is the agent, all other commands of k6 must work, too. k6 replaces this process,
@@ -73,6 +74,7 @@ async fn run(mut options: RunOptions) -> u8 {
     }
     // The next two calls may put a link named `k6` into this directory, which points to the agent.
     let link_folder = options.folder_for_links();
+    // If the program is not named k6, this may run it with `run --help` to find out whether it is k6.
     let Some(command) = k6_command(&command_line, &link_folder).await else {
         // The command is not k6, but may start it, as `npm run load` does. Run it with the agent on the `PATH` under
         // the name `k6`. The command replaces this process, so this call returns only if that fails.

@@ -61,7 +61,7 @@ impl<'a> Condition<'a> {
 /// Whether a threshold failed according to one runner's measurements.
 pub fn has_failed(expression: &str, metric: &Metric) -> bool {
     let Some(condition) = Condition::parse(expression) else {
-        // This cannot happen after a test, because k6 refuses to run a script with an invalid expression.
+        // k6 rejects an invalid expression in a script, and `tminus` rejects one in --threshold.
         return false;
     };
     match metric.statistic(condition.statistic) {

@@ -58,8 +58,8 @@ pub struct RunnerResult {
     /// The share of the available CPU time that k6 used, from 0 to 1. None if it is unknown.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub cpu_use: Option<f64>,
-    /// How long setup() and teardown() took together. A Counter's `count` includes their samples, but its `rate` was
-    /// calculated without this time.
+    /// How long setup() and teardown() took, as far as the agent ran them outside the test. A Counter's `count`
+    /// includes their samples, but its `rate` was calculated without this time.
     #[serde(skip_serializing_if = "is_zero")]
     pub setup_seconds: f64,
     /// How long the test took. Versions up to 0.4 report it only if the test was stopped early. If it is None, divide a

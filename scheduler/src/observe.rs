@@ -16,6 +16,7 @@ use std::rc::Rc;
 use std::sync::MutexGuard;
 use std::time::Duration;
 
+use futures_util::future::join_all;
 use kube::Client;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
@@ -34,6 +35,9 @@ const SHORTEST_MEASUREMENT_SECONDS: i64 = 10;
 /// How long after its end a measurement may reach metrics-server: the default of its `--metric-resolution`, plus the
 /// time until this program asks again.
 const MEASUREMENT_ARRIVES_WITHIN: Duration = Duration::from_secs(20);
+/// For all queries together. The result must be ready within a minute, because a runner waits no longer than that to
+/// call handleSummary().
+const PROMETHEUS_ANSWERS_WITHIN: Duration = Duration::from_secs(20);
 const LOOK_EVERY: Duration = Duration::from_millis(200);
 
 /// A cluster with runners of the test. The target is looked for in each of these.
@@ -124,11 +128,11 @@ impl Observation {
 
     /// Adds what Prometheus knows about a test to the recording. `test`: its start and its end, in Unix time.
     pub async fn query_prometheus(&self, test: &Range<i64>) {
-        // Discard the answers for an earlier stage, such as a warm-up.
-        self.recording().query_results.clear();
-        self.recording().prometheus_problems.clear();
-        for prometheus in &self.prometheus {
-            prometheus.record(test).await;
-        }
+        let deadline = Instant::now() + PROMETHEUS_ANSWERS_WITHIN;
+        let requests = self
+            .prometheus
+            .iter()
+            .map(|prometheus| prometheus.record(test, deadline));
+        join_all(requests).await;
     }
 }

@@ -169,13 +169,10 @@ impl<P: Place> Run<P> {
         self.progress.clear();
     }
 
-    /// Awaits `waiting`, unless a signal such as Ctrl-C arrives or has already arrived.
+    /// Awaits `waiting`, unless a signal such as Ctrl-C arrives. The signal has no other effect.
     ///
     /// `line`: what the terminal shows in the meantime.
     pub async fn wait_unless_stopped(&mut self, line: &str, waiting: impl Future<Output = ()>) {
-        if self.stopped_at.is_some() {
-            return;
-        }
         if !self.hides_progress() {
             let line_of_stage = self.outcome.with_stage(line);
             let log_every = Duration::ZERO;

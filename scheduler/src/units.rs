@@ -26,6 +26,18 @@ pub fn duration_text(milliseconds: f64) -> String {
     }
 }
 
+/// A time after the start as a stopwatch shows it: `0:21` or `1:02:03`.
+pub fn clock_text(second: i64) -> String {
+    let hours = second / 3600;
+    let minutes = second / 60 % 60;
+    let seconds = second % 60;
+    if hours == 0 {
+        format!("{minutes}:{seconds:02}")
+    } else {
+        format!("{hours}:{minutes:02}:{seconds:02}")
+    }
+}
+
 /// `3.2 MB`
 pub fn bytes_text(value: f64) -> String {
     let mut amount = value;

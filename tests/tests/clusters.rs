@@ -87,6 +87,13 @@ fn several_scripts_run_in_several_clusters() {
     let options = ["--runners", "eu=1,us=1", "-e", &target, "--output", "json"];
     let run = [&["run"], &scripts[..], &options[..]].concat();
     let result = summary(&clusters.command(&run).ends_with(0));
+    let subject = result["tminus"]["subject"]
+        .as_str()
+        .expect("the test has a name");
+    assert!(
+        subject.starts_with("Jobs checkout, search in ") && subject.ends_with(" of eu, us"),
+        "{subject}"
+    );
     for (kind, names) in [("scripts", ["checkout", "search"]), ("clusters", BOTH)] {
         let groups = result["tminus"][kind].as_array().expect("there are two");
         for (group, name) in groups.iter().zip(names) {

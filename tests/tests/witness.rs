@@ -46,7 +46,7 @@ fn a_result_that_nobody_waits_for_is_named_with_the_way_to_get_it() {
     let mut agent = run.agent("a", &[]);
     for (options, missing) in [
         (&awaited[3..], Some("nothing is compared")),
-        (&awaited[1..3], Some("nothing is written to --results")),
+        (&awaited[1..3], Some("the files in --results contain no metrics")),
         (&[], None),
     ] {
         let output = run

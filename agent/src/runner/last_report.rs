@@ -136,7 +136,7 @@ impl Runner<'_> {
         // The k6 version, the names of the `--env` variables, and the container's limits.
         result.made_with = Some(self.test.made_with());
         result.cpu_use = self.time_since_start().and_then(cpu_use_of_k6);
-        // Despite their names, both fields include the time of teardown().
+        // Despite their names, both fields include the time of teardown() if the agent ran it (`--setup once`).
         result.setup_seconds = self.setup_took.get().as_secs_f64();
         result
     }

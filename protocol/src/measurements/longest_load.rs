@@ -38,7 +38,7 @@ pub fn planned_duration(options: &Value) -> Option<Duration> {
 /// When a scenario stops starting iterations, in seconds after the start of the test. None if it has no fixed duration.
 fn planned_end(scenario: &Value) -> Option<f64> {
     let start = seconds(&scenario["startTime"]).unwrap_or(0.0);
-    // Only the ramping executors have `stages`.
+    // A ramp has `stages`.
     if let Some(duration) = duration_of_stages(scenario) {
         return Some(start + duration);
     }

@@ -3,7 +3,8 @@
 //! - [`retry_while_busy`] gives up after a minute. It is for single requests while a user waits.
 //! - [`retry_while_away`] retries for as long as the API server is unreachable. It is for requests that must succeed
 //!   for the load test to go on.
-//! - [`retry_unless_refused`] is like [`retry_while_away`], but treats the first rejection as final.
+//! - [`retry_unless_refused`] is like [`retry_while_away`], but gives up at the first rejection, unless the API server
+//!   was unreachable before.
 //! - [`retry`] lets the caller decide when to give up.
 
 use std::fmt::{self, Display};

@@ -19,7 +19,8 @@ pub struct RunOptions {
         conflicts_with = "files"
     )]
     pub scripts: Vec<PathBuf>,
-    /// Run the load test in this Kubernetes manifest instead: a file, a directory, or `-` for standard input
+    /// Run the load test defined in this Kubernetes manifest instead of a script: a file, a directory, or `-` for
+    /// standard input
     #[arg(short, long = "file", value_name = "FILE")]
     pub files: Vec<PathBuf>,
     /// Number of runners for each script in each cluster, or one number per script or context: search=2,checkout=6
@@ -57,7 +58,8 @@ pub struct RunOptions {
     /// Share the script's load between the runners, instead of having each one generate the full load
     #[arg(long)]
     pub split: bool,
-    /// NTP servers for the runners: HOST[:PORT],… or `none` [default: the cloud's own, or else the node's clock]
+    /// NTP servers for the runners: HOST[:PORT],… or `none` [default: the cloud provider's NTP server, or else the
+    /// node's clock]
     #[arg(long, value_name = "SERVERS")]
     pub ntp: Option<String>,
     /// When the script's setup() runs: `early` = before the start time, `k6` = after the start time, `once` = before
@@ -65,10 +67,11 @@ pub struct RunOptions {
     /// single runner that shares the data with the others [default: early]
     #[arg(long, value_name = "WHEN")]
     pub setup: Option<String>,
-    /// Use CONTAINER as the stage NAME, if its command does not show that it runs k6
+    /// Use CONTAINER as the stage NAME, if it is not obvious from its command that it runs k6
     #[arg(long = "stage", value_name = "NAME=CONTAINER", value_parser = parse_stage_of_container)]
     pub stages: Vec<(StageName, String)>,
-    /// The tminus-agent binary to send, statically linked. With -f, use `none` if the image contains it [default: the
+    /// The statically linked tminus-agent binary to send to the pods. With -f, use `none` if the image contains it
+    /// [default: the
     /// tminus-agent next to tminus]
     #[arg(value_name = "FILE", long)]
     pub agent: Option<PathBuf>,

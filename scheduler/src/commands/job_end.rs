@@ -50,7 +50,7 @@ pub async fn end_job(member: &Member) -> ExitReason {
                 sleep(POLL_INTERVAL).await;
                 continue;
             }
-            // The Job has ended on its own.
+            // The Job ends on its own.
             Remainder::Nothing => {}
             // Pods are still waiting to start, or the Job would create more.
             Remainder::MustBeEnded => end_job_at_once(member).await,

@@ -3,7 +3,7 @@
 use std::mem;
 use std::time::Duration;
 
-use protocol::{RunNotice, StageName};
+use protocol::{RunNotice, StageName, warn_once};
 use tokio::time::timeout;
 
 use crate::cli::{Others, StageOptions};
@@ -183,17 +183,24 @@ async fn add_target_activity(
         // No runner started.
         return;
     };
-    // metrics-server lags behind. After a warm-up, waiting for it would delay the main test.
-    let waits_for_last_metrics = !run.outcome.is_warm_up;
-    let fetch_last_metrics = async {
-        if waits_for_last_metrics {
-            target.wait_for_last_metrics(&test_period).await;
-        }
-        target.query_prometheus(&test_period).await;
-    };
-    run.wait_unless_stopped("waiting for the target's last metrics", fetch_last_metrics)
-        .await;
+    // Metrics lag behind. Waiting for them after a warm-up would delay the main test.
+    if !run.outcome.is_warm_up {
+        // After an abort, the user wants the result at once.
+        let ran_to_end = run.outcome.error.is_none();
+        let fetch_last_metrics = async {
+            if ran_to_end {
+                target.wait_for_last_metrics(&test_period).await;
+            }
+            target.query_prometheus(&test_period).await;
+        };
+        run.wait_unless_stopped("waiting for the target's last metrics", fetch_last_metrics)
+            .await;
+    }
     let activity = TargetActivity::new(&target.recording(), &test_period);
+    if run.is_trial() {
+        // The log does not show a trial's result, so its notes would go unseen.
+        activity.notes.iter().for_each(warn_once);
+    }
     summary
         .findings
         .extend(activity.notes.iter().map(Finding::note));

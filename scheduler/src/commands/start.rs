@@ -79,7 +79,7 @@ fn warn_of_missing_result(options: &StartOptions) {
     let consequence = if !options.stage.baselines.is_empty() {
         "nothing is compared with --baseline"
     } else if options.stage.results.is_some() {
-        "nothing is written to --results"
+        "the files in --results contain no metrics"
     } else if options.target.is_wanted() {
         "the target is not observed during the main test"
     } else {

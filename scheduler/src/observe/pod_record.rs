@@ -98,7 +98,12 @@ impl PodRecord {
         }
         let workload = workload_name(pod);
         self.update_containers(pod, &workload);
-        if let Some(created_at) = unix_time(&pod.metadata.creation_timestamp) {
+        // The pods of Jobs come and go all the time, and often finish before they are ready.
+        let is_of_job = pod
+            .owner_references()
+            .iter()
+            .any(|owner| owner.kind == "Job");
+        if !is_of_job && let Some(created_at) = unix_time(&pod.metadata.creation_timestamp) {
             self.add_event(EventKind::Added, &workload, created_at);
         }
         if let Some((kind, at)) = removal(pod) {
@@ -168,9 +173,13 @@ impl PodRecord {
         {
             self.add_stop(stopped, &workload);
         }
-        if let Some(running) = &now.running
-            && let Some(started_at) = unix_time(&running.started_at)
-        {
+        if let Some(running) = &now.running {
+            self.set_restarted(&running.started_at, &workload);
+        }
+    }
+
+    fn set_restarted(&mut self, started_at: &Option<Time>, workload: &str) {
+        if let Some(started_at) = unix_time(started_at) {
             self.set_recovered(started_at, |event| {
                 event.kind.is_stop_of_container() && event.workload == workload
             });
@@ -178,6 +187,11 @@ impl PodRecord {
     }
 
     fn add_stop(&mut self, stopped: &ContainerStateTerminated, workload: &str) {
+        // A container that crashes at once is never seen running, but it was restarted after its previous stop. If it
+        // stopped in the second in which it started, this stop would seem to be that previous one.
+        if stopped.started_at != stopped.finished_at {
+            self.set_restarted(&stopped.started_at, workload);
+        }
         let kind = match stopped.reason.as_deref() {
             Some("OOMKilled") => EventKind::KilledForMemory,
             _ => EventKind::Exited(stopped.exit_code),
@@ -325,7 +339,7 @@ mod tests {
     }
 
     fn stopped(reason: &str, code: i32, at: i64) -> Value {
-        json!({"terminated": {"reason": reason, "exitCode": code, "finishedAt": time(at)}})
+        json!({"terminated": {"reason": reason, "exitCode": code, "startedAt": time(at - 1), "finishedAt": time(at)}})
     }
 
     #[test]
@@ -369,6 +383,19 @@ mod tests {
                 "a server exits with 0, and waits for its restart",
                 vec![vec![], vec![(STATE, json!({})), (LAST_STATE, stopped("Completed", 0, 9))]],
                 vec![added, (Exited(0), 9, None)],
+            ),
+            (
+                "a container crashes again before it is seen running",
+                vec![
+                    vec![(STATE, stopped("Error", 1, 9))],
+                    vec![(STATE, stopped("Error", 1, 20)), (LAST_STATE, stopped("Error", 1, 9))],
+                ],
+                vec![added, (Exited(1), 9, Some(19)), (Exited(1), 20, None)],
+            ),
+            (
+                "a Job creates a pod",
+                vec![vec![("/metadata/ownerReferences/0/kind", json!("Job"))]],
+                vec![],
             ),
             (
                 "a deleted pod stops",

@@ -3,13 +3,12 @@
 
 use std::collections::BTreeMap;
 use std::ops::Range;
-use std::time::Duration;
 
 use http::{Request, StatusCode};
 use kube::client::Body;
 use protocol::clean::clean_text;
 use protocol::store::kubernetes::in_short;
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout_at};
 
 use super::ObservedCluster;
 use super::pod_record::Reading;
@@ -22,7 +21,6 @@ use crate::cli::ServicePort;
 const MOST_VALUES: i64 = 240;
 /// Raw samples are read for this long before and after a test, to include the scrapes around its start and its end.
 const MARGIN_SECONDS: i64 = 60;
-const ANSWER_WITHIN: Duration = Duration::from_secs(10);
 
 /// In all of its methods, `test` is the start and the end of the test, in Unix time.
 #[derive(Clone)]
@@ -51,7 +49,13 @@ impl Prometheus {
     }
 
     /// Records the throttling of the observed pods in this cluster, and the answers to the user's queries.
-    pub async fn record(&self, test: &Range<i64>) {
+    pub async fn record(&self, test: &Range<i64>, deadline: Instant) {
+        if timeout_at(deadline, self.record_all(test)).await.is_err() {
+            self.record_problem("did not answer all queries in time");
+        }
+    }
+
+    async fn record_all(&self, test: &Range<i64>) {
         let count = self.recording.lock().observed.len();
         for position in 0..count {
             self.record_throttling(position, test).await;
@@ -111,21 +115,25 @@ impl Prometheus {
 
     /// If there is no data, records why, and returns an empty list. `subject`: what to call the query then.
     async fn ask(&self, url: &str, subject: &str) -> Vec<TimeSeries> {
-        let why = match timeout(ANSWER_WITHIN, self.get(url)).await {
-            Ok(Ok((_status, Response { data: Some(data), .. }))) => {
+        let problem = match self.get(url).await {
+            Ok((_status, Response { data: Some(data), .. })) => {
                 if !data.result.is_empty() {
                     return data.result;
                 }
                 format!("has no data for {subject}")
             }
-            Ok(Ok((status, failure))) => self.refusal_text(status, failure, subject),
-            Ok(Err(error)) => format!("cannot be reached: {}", in_short(&error)),
-            Err(_too_late) => format!("did not answer within {} s", ANSWER_WITHIN.as_secs()),
+            Ok((status, failure)) => self.refusal_text(status, failure, subject),
+            Err(error) => format!("cannot be reached: {}", in_short(&error)),
         };
-        let name = self.cluster.qualify(&self.service.to_string());
-        let problem = clean_text(&format!("Prometheus {name} {why}"));
-        self.recording.lock().prometheus_problems.insert(problem);
+        self.record_problem(&problem);
         Vec::new()
+    }
+
+    /// `problem`: the end of a sentence about Prometheus, such as `cannot be reached`.
+    fn record_problem(&self, problem: &str) {
+        let name = self.cluster.qualify(&self.service.to_string());
+        let sentence = clean_text(&format!("Prometheus {name} {problem}"));
+        self.recording.lock().prometheus_problems.insert(sentence);
     }
 
     /// The end of a sentence about Prometheus, such as `rejected the query …`.

@@ -54,13 +54,15 @@ impl ObservedPods {
 }
 
 impl Recording {
-    /// Whether metrics-server works, but has not yet reported on some pods up to this time.
+    /// Whether some pods or their metrics up to this time are still missing, and can be expected.
     pub fn awaits_metrics(&self, wanted_until: i64) -> bool {
         for observed in &self.observed {
+            let has_problem =
+                observed.watch_problem.is_some() || observed.metrics_problem.is_some();
             let is_behind = observed
                 .measured_until
                 .is_some_and(|until| until < wanted_until);
-            if is_behind && observed.metrics_problem.is_none() && observed.are_listed {
+            if !has_problem && (is_behind || !observed.are_listed) {
                 return true;
             }
         }

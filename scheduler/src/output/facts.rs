@@ -7,6 +7,7 @@ use crate::units::{bytes_text, number_text};
 
 /// Something that the user should know about a test, such as `k6` with the text `v2.2.0`.
 pub struct Fact {
+    /// Also the name of a property in `junit.xml`, so it must not change.
     pub name: &'static str,
     pub text: String,
     /// Whether the text is a URL to link to.
@@ -25,7 +26,7 @@ pub fn short_facts(tested: &Tested) -> Vec<Fact> {
 pub fn facts(tested: &Tested) -> Vec<Fact> {
     let pipeline = &tested.pipeline;
     let mut facts = short_facts(tested);
-    add_if_known(&mut facts, "limits per runner", limits(tested));
+    add_if_known(&mut facts, "limits of a runner", limits(tested));
     add_if_known(&mut facts, "variables", joined(&tested.variables));
     add_if_known(&mut facts, "commit", pipeline.commit.clone().unwrap_or_default());
     if let Some(address) = &pipeline.address {

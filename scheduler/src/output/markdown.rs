@@ -44,6 +44,7 @@ fn figures_table(figures: &[Figure]) -> String {
 
 /// The first rows of a table. Empty if the table is only for the HTML report.
 fn short_table(table: &Table) -> String {
+    // The Markdown is as short as the log, so it shows the same rows.
     let shown = table.rows_in_log.min(MOST_ROWS).min(table.rows.len());
     if shown == 0 {
         return String::new();
@@ -96,7 +97,7 @@ fn short_lines(lines: &[Line]) -> String {
     for same_mark in lines.chunk_by(|one, other| one.mark == other.mark) {
         text += "\n";
         for Line { mark, text: line } in same_mark.iter().take(MOST_LINES) {
-            // Only the line about the runners has no mark. It is a paragraph instead of a list item.
+            // A line without a mark is a paragraph instead of a list item.
             let bullet = if mark.is_empty() { String::new() } else { format!("- {mark} ") };
             text += &format!("{bullet}{}\n", escape(line));
         }
@@ -150,8 +151,8 @@ fn escape(text: &str) -> String {
     escaped.replace("www.", "www&#46;")
 }
 
-/// Whether Markdown may treat a character between these two as markup. The text is never at the start of a line,
-/// where more characters would be markup.
+/// Whether Markdown may treat a character between these two as markup. This does not cover the characters that
+/// are markup only at the start of a line.
 fn may_be_markup(before: Option<char>, char: char, after: Option<char>) -> bool {
     let follows_word = before.is_some_and(char::is_alphanumeric);
     let precedes_word = after.is_some_and(char::is_alphanumeric);

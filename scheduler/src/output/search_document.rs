@@ -119,7 +119,7 @@ fn table_of_trials(search: &Search, directory: &Path) -> Table {
     let mut rows = Vec::new();
     for trial in &search.trials {
         // Such as `, when cart had no CPU left`, or empty.
-        let target_shortages = target_text(trial);
+        let target_shortages = target_text(search, trial);
         let cells = vec![
             format!("Trial {}: {}{}", trial.number, trial_text(trial), target_shortages),
             share_text(trial.part.share()),

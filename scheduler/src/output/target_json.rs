@@ -23,10 +23,13 @@ pub fn target_fields(summary: &Summary, target: &TargetActivity) -> Value {
 }
 
 fn workload_fields(workload: &Workload) -> Value {
-    let at_cpu_limit = workload.longest_time_at_cpu_limit();
+    let mut at_cpu_limit = Vec::new();
+    for time in &workload.times_at_cpu_limit {
+        at_cpu_limit.push(json!({"from": time.from, "to": time.is_end_known.then_some(time.to)}));
+    }
     json!({
         "name": workload.name,
-        "atCpuLimit": at_cpu_limit.map(|time| json!({"from": time.from, "to": time.is_end_known.then_some(time.to)})),
+        "atCpuLimit": at_cpu_limit,
         "cpu": usage_fields(&workload.cpu),
         "memory": usage_fields(&workload.memory),
         "throttled": workload.throttling.highest().map(|reading| reading.value),

@@ -6,13 +6,15 @@
 use super::threshold_limits::{Figure, Limit, limit};
 use crate::observe::{EventKind, Reading};
 use crate::result::{Event, Query, SAME_MOMENT_SECONDS, Summary, TimeAtLimit, Workload};
-use crate::units::{counted, duration_text, number_text};
+use crate::units::{clock_text, counted, duration_text, number_text};
 
 /// Comes before the lines.
 pub const TARGET_TITLE: &str = "At the same time in the target";
 
 /// How many workloads get a line.
 const MOST_WORKLOADS: usize = 8;
+/// How many separate times at the CPU limit a line lists.
+const MOST_TIMES: usize = 3;
 /// Some throttling is normal. Kubernetes' usual alert, CPUThrottlingHigh, begins at this share of the periods.
 const MUCH_THROTTLING: f64 = 0.25;
 
@@ -21,16 +23,18 @@ pub fn target_lines(summary: &Summary) -> Vec<String> {
     let Some(target) = &summary.target else {
         return Vec::new();
     };
-    let mut shown = Vec::from_iter(
-        target
-            .workloads
-            .iter()
-            .filter(|workload| stands_out(workload)),
-    );
-    // The busiest workload always gets a line, because it also helps to know that none was near its limit.
-    if let Some(busiest) = target.busiest_in_cpu() {
-        shown.retain(|workload| workload.name != busiest.name);
-        shown.insert(0, busiest);
+    // These two always get a line, because it also helps to know that nothing was near its limit. They differ if, for
+    // example, a busy application has no CPU limit, and its idle sidecar has one.
+    let always_shown = [target.busiest_in_cpu(), target.largest_in_cpu()];
+    let mut shown: Vec<&Workload> = Vec::new();
+    let others = target
+        .workloads
+        .iter()
+        .filter(|workload| stands_out(workload));
+    for workload in always_shown.into_iter().flatten().chain(others) {
+        if !shown.iter().any(|other| other.name == workload.name) {
+            shown.push(workload);
+        }
     }
     // Workloads in trouble come first. `false` is sorted before `true`, and the others keep their order.
     shown.sort_by_key(|workload| !is_in_trouble(workload));
@@ -65,13 +69,10 @@ fn is_in_trouble(workload: &Workload) -> bool {
 
 fn workload_line(summary: &Summary, workload: &Workload) -> String {
     let mut sentences = Vec::new();
-    let at_cpu_limit = workload.longest_time_at_cpu_limit();
-    if let Some(time) = at_cpu_limit {
-        sentences.push(at_cpu_limit_text(summary, workload, time));
-    }
+    sentences.extend(at_cpu_limit_text(summary, workload));
     sentences.extend(near_memory_limit_text(workload));
     sentences.extend(events_texts(&workload.events));
-    if at_cpu_limit.is_none() {
+    if workload.times_at_cpu_limit.is_empty() {
         sentences.extend(below_cpu_limit_text(workload));
     }
     sentences.extend(throttling_text(workload));
@@ -82,28 +83,40 @@ fn workload_line(summary: &Summary, workload: &Workload) -> String {
     format!("{}: {}", workload.name, sentences.join(". "))
 }
 
-/// `at its CPU limit of 100m from 0:21 to 0:52 (2 of 3 pods); p(95) passed 200ms at 0:25`
-fn at_cpu_limit_text(summary: &Summary, workload: &Workload, time: TimeAtLimit) -> String {
-    let cpu = &workload.cpu;
-    let cpu_limit = cpu
-        .highest()
-        .and_then(|highest| highest.limit)
-        .unwrap_or_default();
-    let mut text = format!("at its CPU limit of {} from {}", cpu_text(cpu_limit), clock(time.from));
-    if time.is_end_known {
-        text += &format!(" to {}", clock(time.to));
+/// `at its CPU limit of 100m from 0:21 to 0:52 (2 of 3 pods); p(95) passed 200ms at 0:25`. `None` if it never was.
+fn at_cpu_limit_text(summary: &Summary, workload: &Workload) -> Option<String> {
+    let Workload { cpu, times_at_cpu_limit: times, .. } = workload;
+    let pods = cpu.count_pods_between(times.first()?.from, times.last()?.to);
+    let cpu_limit = cpu_text(cpu.highest()?.limit?);
+    let mut text = format!("at its CPU limit of {cpu_limit} {}", times_text(times));
+    if pods > 1 {
+        text += &format!(" ({} of {pods} pods)", cpu.count_pods_at_limit());
     }
-    if cpu.count_pods() > 1 {
-        text += &format!(" ({} of {} pods)", cpu.count_pods_at_limit(), cpu.count_pods());
-    }
-    if let Some(missed) = first_threshold_missed_during(summary, time) {
+    if let Some(missed) = first_threshold_missed_during(summary, times) {
         text += &format!("; {missed}");
     }
-    text
+    Some(text)
 }
 
-/// `p(95) passed 200ms at 0:25`. `None` if no threshold on latency or failures was missed during this time.
-fn first_threshold_missed_during(summary: &Summary, time: TimeAtLimit) -> Option<String> {
+/// `from 0:21 to 0:52 and from 1:30`
+fn times_text(times: &[TimeAtLimit]) -> String {
+    let mut texts = Vec::new();
+    for time in times.iter().take(MOST_TIMES) {
+        let from = clock_text(time.from);
+        texts.push(if time.is_end_known {
+            format!("from {from} to {}", clock_text(time.to))
+        } else {
+            format!("from {from}")
+        });
+    }
+    if times.len() > MOST_TIMES {
+        texts.push(counted(times.len() - MOST_TIMES, "more time"));
+    }
+    texts.join(" and ")
+}
+
+/// `p(95) passed 200ms at 0:25`. `None` if no threshold on latency or failures was missed during these times.
+fn first_threshold_missed_during(summary: &Summary, times: &[TimeAtLimit]) -> Option<String> {
     let mut misses = Vec::new();
     for limit in summary.thresholds.iter().filter_map(limit) {
         let timeline = &summary.merged_for(limit.threshold).live_figures.timeline;
@@ -112,12 +125,13 @@ fn first_threshold_missed_during(summary: &Summary, time: TimeAtLimit) -> Option
         };
         let missed_from = missed.start as i64;
         let missed_to = missed.end as i64;
-        if missed_from < time.to && time.from < missed_to {
+        let overlaps = |time: &TimeAtLimit| missed_from < time.to && time.from < missed_to;
+        if times.iter().any(overlaps) {
             misses.push((missed_from, limit));
         }
     }
     let (second, limit) = misses.iter().min_by_key(|(second, _limit)| *second)?;
-    Some(format!("{} at {}", passed_text(limit), clock(*second)))
+    Some(format!("{} at {}", passed_text(limit), clock_text(*second)))
 }
 
 /// `p(95) passed 200ms`, `p(95) of /orders in checkout passed 1s`, or `failed requests passed 1%`
@@ -175,7 +189,7 @@ fn near_memory_limit_text(workload: &Workload) -> Option<String> {
     Some(format!(
         "memory at {share} of its limit of {} at {}",
         memory_text(limit),
-        clock(measured_at)
+        clock_text(measured_at)
     ))
 }
 
@@ -201,7 +215,7 @@ fn events_texts(events: &[Event]) -> Vec<String> {
 /// `killed for memory and restarted at 1:01`, or `pod added at 0:59, ready at 1:12`
 pub fn event_text(event: &Event) -> String {
     let what = kind_text(event.kind);
-    let at = clock(event.second);
+    let at = clock_text(event.second);
     let recovery = match event.kind {
         EventKind::KilledForMemory | EventKind::Exited(_) => "restarted",
         EventKind::NotReady => "ready again",
@@ -215,7 +229,7 @@ pub fn event_text(event: &Event) -> String {
     if is_at_once && event.kind != EventKind::NotReady {
         format!("{what} and {recovery} at {at}")
     } else {
-        format!("{what} at {at}, {recovery} at {}", clock(recovered))
+        format!("{what} at {at}, {recovery} at {}", clock_text(recovered))
     }
 }
 
@@ -232,9 +246,9 @@ fn repeated_event_text(events: &[&Event]) -> String {
         kind => format!("{} {count} times", kind_text(kind)),
     };
     if first.second == last.second {
-        format!("{what} at {}", clock(first.second))
+        format!("{what} at {}", clock_text(first.second))
     } else {
-        format!("{what} from {} to {}", clock(first.second), clock(last.second))
+        format!("{what} from {} to {}", clock_text(first.second), clock_text(last.second))
     }
 }
 
@@ -254,23 +268,11 @@ fn query_line(query: &Query) -> Option<String> {
     let (labels, highest_series) = query.series.first()?;
     let highest = highest_series.highest()?;
     let value = number_text(highest.value);
-    let mut line = format!("{}: highest value {value} at {}", query.text, clock(highest.to));
+    let mut line = format!("{}: highest value {value} at {}", query.text, clock_text(highest.to));
     if query.series.len() > 1 {
         line += &format!(" ({labels})");
     }
     Some(line)
-}
-
-/// A time after the start as a stopwatch shows it: `0:21` or `1:02:03`.
-fn clock(second: i64) -> String {
-    let hours = second / 3600;
-    let minutes = second / 60 % 60;
-    let seconds = second % 60;
-    if hours == 0 {
-        format!("{minutes}:{seconds:02}")
-    } else {
-        format!("{hours}:{minutes:02}:{seconds:02}")
-    }
 }
 
 fn percent_text(share: f64) -> String {

@@ -42,10 +42,7 @@ pub struct Member {
 
 impl Jobs {
     /// Fails if these Jobs cannot run one test together.
-    ///
-    /// `members` must be grouped by cluster, so that the test's name lists each cluster only once.
     pub fn new(mut members: Vec<Member>) -> Result<Self, Error> {
-        // Build the name while the members are still grouped by cluster.
         let test_name = display_name(&members);
         let scripts: BTreeSet<_> = members.iter().map(Member::script).collect();
         let has_several_scripts = scripts.len() > 1;
@@ -133,6 +130,7 @@ fn display_name(members: &[Member]) -> String {
     let namespace = members[0].cluster.job.namespace().unwrap_or_default();
     let mut name = format!("{word} {} in {namespace}", jobs.join(", "));
     let mut clusters = Vec::from_iter(members.iter().filter_map(Member::cluster_name));
+    clusters.sort();
     clusters.dedup();
     if !clusters.is_empty() && members.len() > 1 {
         name += &format!(" of {}", clusters.join(", "));

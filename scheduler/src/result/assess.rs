@@ -160,6 +160,7 @@ impl Assessment {
 
     /// Adds the runners that ended without a result, and what they had reported before.
     fn add_unfinished(&mut self, runners: &[RunnerName], outcome: &Outcome) {
+        // This adds their partial results to `results`, and returns a description of each of these runners.
         self.unfinished = add_partial_results(&mut self.results, runners, &outcome.reported);
         for runner in &self.unfinished {
             let text = if runner.has_partial_result {
@@ -240,6 +241,7 @@ fn why_thresholds_cannot_be_merged(result: &RunnerResult) -> Vec<String> {
             "its thresholds were evaluated for this runner only, and not for all together, because `k6 archive` failed: {reason}"
         ));
     }
+    // An agent leaves out a metric only if it has infinite samples, which JSON cannot hold.
     for metric in &result.missing_metrics {
         reasons.push(format!(
             "the thresholds on {metric} cannot be evaluated for all runners together, because it has infinite values"
@@ -295,6 +297,7 @@ fn assess_end(
         let shows_details = count_ended_by_threshold(outcome) <= MAX_RUNNERS_WITH_DETAILS;
         let text = early_end_text(result, shows_details);
         let finding = Finding::about(&runner.name, ExitReason::ThresholdFailed, text);
+        // With `is_failed_test`, `--find-limit` blames the target, and not the runner.
         return Some(Finding { is_failed_test: true, ..finding });
     }
     if let Status::Ended(end) = &runner.status

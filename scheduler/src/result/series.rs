@@ -91,15 +91,28 @@ impl Series {
             .count()
     }
 
-    /// The pod that used the most over the whole test.
+    /// How many pods have a reading for some of the time from `from` to `to`.
+    pub fn count_pods_between(&self, from: i64, to: i64) -> usize {
+        let overlaps = |reading: &Reading| reading.from < to && from < reading.to;
+        self.by_pod
+            .values()
+            .filter(|readings| readings.iter().any(overlaps))
+            .count()
+    }
+
+    /// The pod with the most readings at its limit, or else the one that used the most over the whole test.
     pub fn busiest_pod(&self) -> Option<&str> {
         let mut busiest = None;
-        let mut highest_total = f64::NEG_INFINITY;
+        let mut highest_rank = (0, f64::NEG_INFINITY);
         for (pod, readings) in &self.by_pod {
+            let at_limit = readings
+                .iter()
+                .filter(|reading| reading.is_at_limit())
+                .count();
             let total: f64 = readings.iter().map(Reading::total).sum();
-            if total > highest_total {
+            if (at_limit, total) > highest_rank {
                 busiest = Some(pod.as_str());
-                highest_total = total;
+                highest_rank = (at_limit, total);
             }
         }
         busiest

@@ -7,11 +7,15 @@ use std::ops::Range;
 use protocol::clean::clean_text;
 
 use super::series::Series;
-use super::time_at_limit::{TimeAtLimit, longest_without_break, times_at_limit};
+use super::time_at_limit::{TimeAtLimit, joined, times_at_limit};
 use crate::observe::{EventKind, ObservedPods, PodEvent, PodRecord, QueryResult, Recording};
+use crate::units::clock_text;
 
 /// Kubernetes cuts its times to whole seconds, so two things that happen together can seem this far apart.
 pub const SAME_MOMENT_SECONDS: i64 = 2;
+
+/// metrics-server measures at least once a minute, so a longer time without any reading is worth a note.
+const LONGEST_USUAL_GAP_SECONDS: i64 = 90;
 
 #[derive(Debug, Default)]
 pub struct TargetActivity {
@@ -29,8 +33,8 @@ pub struct Workload {
     pub name: String,
     /// In CPUs.
     pub cpu: Series,
-    /// When a pod was at its CPU limit.
-    times_at_cpu_limit: Vec<TimeAtLimit>,
+    /// When at least one pod was at its CPU limit. Sorted, with breaks in between.
+    pub times_at_cpu_limit: Vec<TimeAtLimit>,
     /// In bytes.
     pub memory: Series,
     /// The share of the kernel's scheduling periods in which the container was throttled.
@@ -77,9 +81,16 @@ impl TargetActivity {
     /// The workload that was at its CPU limit for the longest time, or else came closest to it.
     pub fn busiest_in_cpu(&self) -> Option<&Workload> {
         self.highest_by(|workload| {
-            let at_limit = workload.longest_time_at_cpu_limit().unwrap_or_default();
-            Some((at_limit.seconds(), workload.cpu.highest_rank()?))
+            let times = workload.times_at_cpu_limit.iter();
+            let seconds_at_limit: i64 = times.map(|time| time.seconds()).sum();
+            // The second number only breaks a tie.
+            Some((seconds_at_limit, workload.cpu.highest_rank()?))
         })
+    }
+
+    /// The workload that used the most CPU, whatever its limit.
+    pub fn largest_in_cpu(&self) -> Option<&Workload> {
+        self.highest_by(|workload| Some(workload.cpu.highest()?.value))
     }
 
     /// A workload that was killed for memory, or else the one that came closest to its memory limit.
@@ -109,11 +120,6 @@ impl TargetActivity {
 }
 
 impl Workload {
-    /// The longest uninterrupted time in which at least one pod was at its CPU limit.
-    pub fn longest_time_at_cpu_limit(&self) -> Option<TimeAtLimit> {
-        longest_without_break(&self.times_at_cpu_limit)
-    }
-
     /// The first pod in which the container was killed for memory.
     pub fn pod_killed_for_memory(&self) -> Option<&str> {
         let mut events = self.events.iter();
@@ -186,6 +192,7 @@ impl Workloads {
     fn into_sorted(self) -> Vec<Workload> {
         let mut workloads = Vec::new();
         for mut workload in self.by_name.into_values() {
+            workload.times_at_cpu_limit = joined(workload.times_at_cpu_limit);
             workload.events.sort();
             // Two `--observe` options may select the same pod.
             workload.events.dedup();
@@ -242,12 +249,43 @@ fn note(observed: &ObservedPods, test: &Range<i64>) -> Option<String> {
     if observed.metrics_problem.is_some() {
         return observed.metrics_problem.clone();
     }
-    let mut readings = observed.containers().flat_map(|container| &container.cpu);
-    if readings.any(|reading| Series::is_during(reading, test)) {
-        return None;
+    let gap = longest_gap(observed, test);
+    if gap.end - gap.start > LONGEST_USUAL_GAP_SECONDS {
+        let from = clock_text(gap.start - test.start);
+        let to = clock_text(gap.end - test.start);
+        return Some(format!(
+            "the CPU and memory of {name} are unknown from {from} to {to}: metrics-server had no data, or tminus was \
+             not running"
+        ));
     }
-    Some(format!(
-        "metrics-server did not measure {name} during the test. It measures only every 15 to 60 s, so it can miss \
-         short tests"
-    ))
+    if gap == *test {
+        return Some(format!(
+            "metrics-server did not measure {name} during the test. It measures only every 15 to 60 s, so it can miss \
+             short tests"
+        ));
+    }
+    None
+}
+
+/// The longest part of the test for which no container has a reading, in Unix time.
+fn longest_gap(observed: &ObservedPods, test: &Range<i64>) -> Range<i64> {
+    let mut covered = Vec::new();
+    for reading in observed.containers().flat_map(|container| &container.cpu) {
+        if Series::is_during(reading, test) {
+            covered.push(reading.from..reading.to);
+        }
+    }
+    covered.sort_by_key(|time| time.start);
+    // This empty time ends the last gap.
+    covered.push(test.end..test.end);
+
+    let mut longest = 0..0;
+    let mut covered_until = test.start;
+    for time in covered {
+        if time.start - covered_until > longest.end - longest.start {
+            longest = covered_until..time.start;
+        }
+        covered_until = covered_until.max(time.end);
+    }
+    longest
 }

@@ -9,6 +9,9 @@ use std::ops::Range;
 use super::series::Series;
 use crate::observe::Reading;
 
+/// The estimates are too rough to show a break of this many seconds.
+const LONGEST_IGNORED_BREAK: i64 = 5;
+
 /// In seconds after the start of the test.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct TimeAtLimit {
@@ -74,6 +77,11 @@ fn seconds_at_limit_in_nearest(adjacent: &[Reading]) -> i64 {
         return seconds;
     }
     let measured = share(nearest);
+    let is_dip = further.first().is_some_and(Reading::is_at_limit);
+    if is_dip {
+        // There are readings at the limit on both sides. Each side gets half of the time.
+        return (measured * seconds as f64 / 2.0).round() as i64;
+    }
     let expected = expected_share(further);
     if measured <= expected {
         return 0;
@@ -87,9 +95,8 @@ fn seconds_at_limit_in_nearest(adjacent: &[Reading]) -> i64 {
 /// readings next to it. `neighbours`: the nearest first.
 fn expected_share(neighbours: &[Reading]) -> f64 {
     match neighbours {
+        // Without readings, assume that the container was idle.
         [] => 0.0,
-        // The reading lies between two at the limit, so nothing shows how low the dip was.
-        [nearest, ..] if nearest.is_at_limit() => 0.0,
         [only] => share(only),
         [nearest, second, ..] => {
             // Under a ramp, each reading is higher than the one before, without any jump.
@@ -103,24 +110,22 @@ fn share(reading: &Reading) -> f64 {
     reading.share_of_limit().unwrap_or(0.0)
 }
 
-/// The longest time that these cover without a break. `None` if there are none.
-pub fn longest_without_break(times: &[TimeAtLimit]) -> Option<TimeAtLimit> {
-    let mut sorted = times.to_vec();
-    sorted.sort_by_key(|time| time.from);
-    let mut current = *sorted.first()?;
-    let mut longest = current;
-    for time in sorted {
-        if time.from > current.to {
-            // There is a break before this time.
-            current = time;
-        } else if time.to >= current.to {
-            current = TimeAtLimit { from: current.from, ..time };
-        }
-        if current.seconds() >= longest.seconds() {
-            longest = current;
+/// Joins times that overlap or nearly touch. The result is sorted.
+pub fn joined(mut times: Vec<TimeAtLimit>) -> Vec<TimeAtLimit> {
+    times.sort_by_key(|time| time.from);
+    let mut joined: Vec<TimeAtLimit> = Vec::new();
+    for time in times {
+        match joined.last_mut() {
+            Some(last) if time.from <= last.to + LONGEST_IGNORED_BREAK => {
+                if time.to >= last.to {
+                    last.to = time.to;
+                    last.is_end_known = time.is_end_known;
+                }
+            }
+            _ => joined.push(time),
         }
     }
-    Some(longest)
+    joined
 }
 
 #[cfg(test)]
@@ -135,23 +140,24 @@ mod tests {
     fn the_time_at_the_limit_extends_into_the_readings_around_it() {
         // Each reading covers 15 s, and the first one begins 10 s before the test. -1 is a missing reading.
         for (case, percentages, expected) in [
-            ("below the limit", vec![0, 89, 89], None),
-            ("only before the test", vec![100, 5, 5], None),
+            ("below the limit", vec![0, 89, 89], vec![]),
+            ("only before the test", vec![100, 5, 5], vec![]),
             (
                 "a jump within a reading",
                 vec![10, 10, 70, 100, 40, 10],
-                Some(time(25, 55, true)),
+                vec![time(25, 55, true)],
             ),
-            ("a jump between two readings", vec![80, 80, 79, 100], Some(time(35, 50, false))),
-            ("a ramp", vec![20, 50, 80, 100, 100], Some(time(35, 65, false))),
-            ("from the start", vec![40, 100, 104, 0], Some(time(0, 35, true))),
-            ("missing data", vec![0, 60, -1, 100, -1, 5], Some(time(35, 50, false))),
+            ("a jump between two readings", vec![80, 80, 79, 100], vec![time(35, 50, false)]),
+            ("a ramp", vec![20, 50, 80, 100, 100], vec![time(35, 65, false)]),
+            ("from the start", vec![40, 100, 104, 0], vec![time(0, 35, true)]),
+            ("missing data", vec![0, 60, -1, 100, -1, 5], vec![time(35, 50, false)]),
             (
                 "a peak, and then for longer",
                 vec![0, 99, 0, 0, 90, 100],
-                Some(time(50, 80, false)),
+                vec![time(5, 20, true), time(50, 80, false)],
             ),
-            ("a dip", vec![0, 100, 85, 100], Some(time(5, 50, false))),
+            ("a break", vec![0, 100, 40, 100], vec![time(5, 23, true), time(32, 50, false)]),
+            ("a dip", vec![0, 100, 85, 100], vec![time(5, 50, false)]),
         ] {
             let mut readings = Vec::new();
             for (from, percent) in (990..).step_by(15).zip(percentages) {
@@ -161,13 +167,13 @@ mod tests {
                 }
             }
             let times = times_at_limit(&readings, &(1000..1100));
-            assert_eq!(longest_without_break(&times), expected, "{case}");
+            assert_eq!(joined(times.to_vec()), expected, "{case}");
         }
     }
 
     #[test]
     fn the_times_of_several_pods_are_joined() {
         let times = [time(20, 40, false), time(50, 60, true), time(10, 25, true)];
-        assert_eq!(longest_without_break(&times), Some(time(10, 40, false)));
+        assert_eq!(joined(times.to_vec()), vec![time(10, 40, false), time(50, 60, true)]);
     }
 }

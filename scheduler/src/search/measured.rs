@@ -113,17 +113,15 @@ impl Measurements {
     }
 }
 
-/// Names at most one workload for CPU, and one for memory. The trial's own result lists all.
 fn target_shortages(target: &TargetActivity) -> Vec<TargetShortage> {
     let mut shortages = Vec::new();
-    if let Some(busiest) = target.busiest_in_cpu()
-        && busiest.cpu.count_pods_at_limit() > 0
-    {
-        shortages.push(TargetShortage::AtCpuLimit(busiest.name.clone()));
-    }
-    let mut workloads = target.workloads.iter();
-    if let Some(killed) = workloads.find(|workload| workload.was_killed_for_memory()) {
-        shortages.push(TargetShortage::KilledForMemory(killed.name.clone()));
+    for workload in &target.workloads {
+        if !workload.times_at_cpu_limit.is_empty() {
+            shortages.push(TargetShortage::AtCpuLimit(workload.name.clone()));
+        }
+        if workload.was_killed_for_memory() {
+            shortages.push(TargetShortage::KilledForMemory(workload.name.clone()));
+        }
     }
     shortages
 }

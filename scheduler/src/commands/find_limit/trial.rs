@@ -71,7 +71,7 @@ impl Supervisor for TrialRun {
                 "the script has no thresholds to show when a load is too high: add one, such as --threshold \
                  'http_req_duration: p(95)<500'",
             )?;
-            // The parts can differ if the user's manifest sets TMINUS_LOAD itself.
+            // The parts can differ if the user sets TMINUS_LOAD, for example with `-e`.
             check(
                 load.part == self.part,
                 format!("{} generates {} of the load, not {}", runner.name, load.part, self.part),
@@ -215,7 +215,7 @@ mod tests {
             ("0.4.0", None, "leave out --execution-segment"),
             (VERSION, None, "leave out --execution-segment"),
             (VERSION, load("1/16", false), "the script has no thresholds"),
-            // The manifest sets TMINUS_LOAD itself.
+            // The user sets TMINUS_LOAD.
             (VERSION, load("1/2", true), "a generates 1/2 of the load, not 1/16"),
         ] {
             let checked = check_runner(version, scaled_load);

@@ -209,6 +209,7 @@ fn limit_lines(
             name: threshold.with_script(&threshold.expression),
             colour,
             value: limit.value(),
+            // The chart shades the intervals in which the threshold was missed.
             missed: limit.missed(timeline),
         });
     }

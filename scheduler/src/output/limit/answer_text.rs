@@ -4,9 +4,12 @@
 
 use crate::search::{
     Answer, Bound, Ending, Failing, Failure, LoadUnit, MissingRunner, Search, TargetShortage,
-    Trial, Verdict, Weakness,
+    Trial, Verdict, Weakness, lightest_that_holds,
 };
 use crate::units::number_text;
+
+/// How many of the target's shortages a sentence names.
+const MOST_TARGET_SHORTAGES: usize = 3;
 
 /// Whether the answer is good, bad or incomplete.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -96,27 +99,35 @@ fn target_at_failing_load(search: &Search) -> String {
     for trial in &search.trials {
         let failed_at_same_load =
             trial.part == failed.part && matches!(trial.verdict, Verdict::Fails(_));
-        if failed_at_same_load && !trial.measured.target_shortages.is_empty() {
-            return target_text(trial);
+        let text = target_text(search, trial);
+        if failed_at_same_load && !text.is_empty() {
+            return text;
         }
     }
     String::new()
 }
 
 /// What the target lacked during a trial, such as `, when cart had no CPU left`. Empty if nothing is known.
-pub fn target_text(trial: &Trial) -> String {
+pub fn target_text(search: &Search, trial: &Trial) -> String {
+    // Leave out what the target lacks even under the lightest load, such as CPU for a worker that is always busy.
+    let lightest = lightest_that_holds(&search.trials);
+    let always_lacking = lightest.map_or(&[][..], |lightest| &lightest.measured.target_shortages);
     let mut texts = Vec::new();
     for shortage in &trial.measured.target_shortages {
+        if always_lacking.contains(shortage) {
+            continue;
+        }
         texts.push(match shortage {
             TargetShortage::AtCpuLimit(name) => format!("{name} had no CPU left"),
             TargetShortage::KilledForMemory(name) => format!("{name} was killed for memory"),
         });
     }
     if texts.is_empty() {
-        String::new()
-    } else {
-        format!(", when {}", texts.join(" and "))
+        return String::new();
     }
+    // The trial's own report lists all of them.
+    texts.truncate(MOST_TARGET_SHORTAGES);
+    format!(", when {}", texts.join(" and "))
 }
 
 /// Why the search ended before it found the maximum load. None if it found it, or is still running.
@@ -396,6 +407,10 @@ mod tests {
         ] {
             let mut search = search(&trials, Some(Ending::Complete));
             search.trials[trial].measured.target_shortages = shortages;
+            for trial in &mut search.trials {
+                let always_busy = TargetShortage::AtCpuLimit("worker".to_owned());
+                trial.measured.target_shortages.push(always_busy);
+            }
             let answer = answer_text(&search);
             assert!(answer.contains(&format!("fails at {expected}")), "{answer}");
         }

@@ -22,7 +22,7 @@ pub fn trial_line(search: &Search) -> String {
     // A load that does not hold is tried a second time, to confirm the result.
     let is_repeated = trial.verdict != Verdict::Holds && repeats_earlier_result(trial, earlier);
     let twice = if is_repeated { "  (twice)" } else { "" };
-    let target_shortages = target_text(trial);
+    let target_shortages = target_text(search, trial);
     // `part` is the fraction of the script's load that the trial ran with.
     let share = share_text(trial.part.share());
     text += &format!("  {share:>8}  {load:>14}  {p95:>9}   {verdict}{target_shortages}{twice}\n");

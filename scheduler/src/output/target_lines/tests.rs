@@ -89,6 +89,12 @@ fn the_lines_say_what_was_measured_and_no_more() {
             vec!["cart: at its CPU limit of 100m from 0:06 to 0:21 (1 of 2 pods)"],
         ),
         (
+            vec![pod("cart", &[Some(1), Some(100), None, Some(100), Some(100)], &[])],
+            vec![
+                "cart: at its CPU limit of 100m from 0:21 and from 0:51; p(95) passed 200ms at 0:25",
+            ],
+        ),
+        (
             // These events were before the test and after it.
             vec![
                 pod("cart", &[Some(9)], &[(Added, -60, None), (Removed, 99, None)]),
@@ -146,6 +152,10 @@ fn a_test_without_metrics_gets_a_note() {
     assert!(without.notes[0].starts_with("metrics-server did not measure shop"));
     let with = TargetActivity::new(&recording(vec![pod("cart", &[Some(1)], &[])]), &TEST);
     assert!(with.notes.is_empty());
+    let in_part = TargetActivity::new(&recording(vec![pod("cart", &[Some(1)], &[])]), &(-480..30));
+    assert!(
+        in_part.notes[0].starts_with("the CPU and memory of shop are unknown from 0:00 to 8:06")
+    );
 }
 
 #[test]
