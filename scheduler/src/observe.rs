@@ -16,6 +16,7 @@ use std::rc::Rc;
 use std::sync::MutexGuard;
 use std::time::Duration;
 
+use chrono::Utc;
 use futures_util::future::join_all;
 use kube::Client;
 use tokio::task::JoinSet;
@@ -92,6 +93,7 @@ pub struct Observation {
 impl Observation {
     pub fn start(options: &ObserveOptions, clusters: &[ObservedCluster]) -> Self {
         let recording = SharedRecording::default();
+        recording.lock().began_at = Utc::now().timestamp();
         let mut tasks = JoinSet::new();
         let mut prometheus = Vec::new();
         for cluster in clusters {

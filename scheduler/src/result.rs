@@ -22,6 +22,7 @@ mod series;
 mod start_spread;
 mod summary;
 mod target_activity;
+mod target_notes;
 mod tested;
 mod thresholds;
 mod time_at_limit;

@@ -58,7 +58,7 @@ const CASES: &[Case] = &[
         options: &["--runners=2", "--min-load=100%"],
         variables: &[],
         code: 0,
-        says: &["made: 100% of 6\n", "✓ passed, but 6 of 6 checks failed\n"],
+        says: &["completed...: 100% of 6\n", "✓ passed, but 6 of 6 checks failed\n"],
     },
     // The script itself says how many checks may fail.
     Case {

@@ -10,11 +10,12 @@ use kube::runtime::watcher::{Event, watcher};
 use kube::{Api, ResourceExt};
 use protocol::clean::clean_text;
 use protocol::store::kubernetes::{in_short, watch_config};
-use protocol::warn_if_it_lasts;
+use protocol::{warn_if_it_lasts, warn_once};
 use tokio::time::{sleep, timeout};
 
 use super::ObservedCluster;
 use super::pod_metrics::PodMetricsList;
+use super::pod_record::PodRecord;
 use super::recording::{ObservedPods, SharedRecording};
 use crate::cli::PodSelection;
 
@@ -89,15 +90,23 @@ impl PodFollower {
     fn record(&self, event: Event<Pod>) {
         self.change(|observed| match event {
             Event::InitApply(pod) | Event::Apply(pod) | Event::Delete(pod) => {
-                observed
-                    .pods
-                    .entry(pod.name_any())
-                    .or_default()
-                    .update(&pod);
+                let is_in_first_list = !observed.are_listed;
+                let record = observed.pods.entry(pod.name_any()).or_insert_with(|| {
+                    if is_in_first_list {
+                        PodRecord::of_existing(&pod)
+                    } else {
+                        PodRecord::default()
+                    }
+                });
+                record.update(&pod);
             }
             Event::InitDone => {
                 observed.are_listed = true;
                 observed.watch_problem = None;
+                if observed.pods.is_empty() {
+                    // This is probably a typo, which the user wants to know about before a long test.
+                    warn_once(observed.no_pods_text());
+                }
             }
             // kube is about to list the pods.
             Event::Init => {}

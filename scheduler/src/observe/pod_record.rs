@@ -28,8 +28,9 @@ pub struct PodRecord {
 #[derive(Debug, Default, PartialEq, Eq)]
 enum Life {
     #[default]
-    NeverReady,
-    HasBeenReady,
+    Starting,
+    /// The pod has been ready, or it existed before the observation began.
+    ShouldBeReady,
     /// The pod has finished, or is being removed. It is normal that it becomes unready, and that its containers stop.
     Ending,
 }
@@ -76,8 +77,8 @@ pub enum EventKind {
     Exited(i32),
     Evicted,
     NotReady,
-    Added,
     Removed,
+    Added,
 }
 
 impl EventKind {
@@ -87,23 +88,26 @@ impl EventKind {
 }
 
 impl PodRecord {
+    /// For a pod that existed before the observation began. It is worth knowing if it is not ready.
+    pub fn of_existing(pod: &Pod) -> Self {
+        let life = if is_of_job(pod) { Life::Starting } else { Life::ShouldBeReady };
+        Self { uid: pod.metadata.uid.clone(), life, ..Self::default() }
+    }
+
     /// Adds what this state of the pod shows. Adding a state twice changes nothing.
     pub fn update(&mut self, pod: &Pod) {
         if self.uid != pod.metadata.uid {
             self.uid.clone_from(&pod.metadata.uid);
-            self.life = Life::NeverReady;
+            self.life = Life::Starting;
         }
         if self.life == Life::Ending {
             return;
         }
         let workload = workload_name(pod);
         self.update_containers(pod, &workload);
-        // The pods of Jobs come and go all the time, and often finish before they are ready.
-        let is_of_job = pod
-            .owner_references()
-            .iter()
-            .any(|owner| owner.kind == "Job");
-        if !is_of_job && let Some(created_at) = unix_time(&pod.metadata.creation_timestamp) {
+        if !is_of_job(pod)
+            && let Some(created_at) = unix_time(&pod.metadata.creation_timestamp)
+        {
             self.add_event(EventKind::Added, &workload, created_at);
         }
         if let Some((kind, at)) = removal(pod) {
@@ -146,11 +150,11 @@ impl PodRecord {
             return;
         };
         if ready.status == "True" {
-            self.life = Life::HasBeenReady;
+            self.life = Life::ShouldBeReady;
             self.set_recovered(since, |event| {
                 matches!(event.kind, EventKind::Added | EventKind::NotReady)
             });
-        } else if self.life == Life::HasBeenReady {
+        } else if self.life == Life::ShouldBeReady {
             self.add_event(EventKind::NotReady, workload, since);
         }
     }
@@ -269,6 +273,12 @@ fn removal(pod: &Pod) -> Option<(EventKind, i64)> {
     Some((EventKind::Removed, deadline.saturating_sub(grace_seconds.max(0))))
 }
 
+/// The pods of Jobs come and go all the time, and often finish before they are ready.
+fn is_of_job(pod: &Pod) -> bool {
+    let mut owners = pod.owner_references().iter();
+    owners.any(|owner| owner.kind == "Job")
+}
+
 fn has_finished(pod: &Pod) -> bool {
     let phase = pod
         .status
@@ -352,6 +362,14 @@ mod tests {
         }
         let gibibyte = Some(1_073_741_824.0);
         assert_eq!(found, [("cart", Some(0.1), gibibyte), ("cart (proxy)", Some(2.0), gibibyte)]);
+    }
+
+    #[test]
+    fn a_pod_that_is_already_unready_has_an_event() {
+        let pod = pod(&[with_condition("Ready", "False", 5)]);
+        let mut record = PodRecord::of_existing(&pod);
+        record.update(&pod);
+        assert_eq!((record.events[1].kind, record.events[1].at), (NotReady, 5));
     }
 
     #[test]

@@ -7,6 +7,8 @@ use super::pod_record::{ContainerRecord, PodRecord, Reading};
 
 #[derive(Default)]
 pub struct Recording {
+    /// When the observation began, by this machine's clock.
+    pub began_at: i64,
     /// One for each `--observe` in each cluster.
     pub observed: Vec<ObservedPods>,
     /// One for each `--query` in each cluster.
@@ -47,6 +49,10 @@ pub struct QueryResult {
 }
 
 impl ObservedPods {
+    pub fn no_pods_text(&self) -> String {
+        format!("--observe found no pods in {}. To check: {}", self.name, self.list_command)
+    }
+
     /// The containers of all pods.
     pub fn containers(&self) -> impl Iterator<Item = &ContainerRecord> {
         self.pods.values().flat_map(|pod| pod.containers.values())

@@ -46,6 +46,10 @@ pub fn target_lines(summary: &Summary) -> Vec<String> {
     if shown.len() > MOST_WORKLOADS {
         lines.push(format!("and {} more (summary.json lists all)", shown.len() - MOST_WORKLOADS));
     }
+    let calm = target.workloads.len() - shown.len();
+    if calm > 0 {
+        lines.push(format!("nothing notable in {}", counted(calm, "other workload")));
+    }
     lines.extend(target.queries.iter().filter_map(query_line));
     lines
 }
@@ -222,6 +226,12 @@ pub fn event_text(event: &Event) -> String {
         EventKind::Added => "ready",
         EventKind::Evicted | EventKind::Removed => return format!("{what} at {at}"),
     };
+    if event.kind == EventKind::NotReady && event.second == 0 {
+        let end = event
+            .recovered_second
+            .map_or("the end".to_owned(), clock_text);
+        return format!("not ready from the start to {end}");
+    }
     let Some(recovered) = event.recovered_second else {
         return format!("{what} at {at}, and not {recovery} by the end");
     };

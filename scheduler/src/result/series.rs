@@ -54,11 +54,13 @@ impl Series {
         }
     }
 
-    /// Whether at least half of a reading's time is within the test. Otherwise it mostly shows an idle target, or the
-    /// previous trial of a search.
+    /// Whether a reading shows the test, although some of its time may be before or after it.
     pub fn is_during(reading: &Reading, test: &Range<i64>) -> bool {
         let seconds_within = reading.to.min(test.end) - reading.from.max(test.start);
-        seconds_within > 0 && 2 * seconds_within >= reading.to - reading.from
+        let share_within = seconds_within as f64 / (reading.to - reading.from).max(1) as f64;
+        // Idle time outside the test lowers an average. A reading at the limit contains no such time.
+        let required_share = if reading.is_at_limit() { 0.5 } else { 0.8 };
+        share_within >= required_share
     }
 
     pub fn is_empty(&self) -> bool {

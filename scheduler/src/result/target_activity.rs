@@ -7,15 +7,12 @@ use std::ops::Range;
 use protocol::clean::clean_text;
 
 use super::series::Series;
+use super::target_notes::target_notes;
 use super::time_at_limit::{TimeAtLimit, joined, times_at_limit};
 use crate::observe::{EventKind, ObservedPods, PodEvent, PodRecord, QueryResult, Recording};
-use crate::units::clock_text;
 
 /// Kubernetes cuts its times to whole seconds, so two things that happen together can seem this far apart.
 pub const SAME_MOMENT_SECONDS: i64 = 2;
-
-/// metrics-server measures at least once a minute, so a longer time without any reading is worth a note.
-const LONGEST_USUAL_GAP_SECONDS: i64 = 90;
 
 #[derive(Debug, Default)]
 pub struct TargetActivity {
@@ -64,18 +61,19 @@ impl TargetActivity {
     /// `test`: its start and its end, in Unix time.
     pub fn new(recording: &Recording, test: &Range<i64>) -> Self {
         let mut workloads = Workloads::default();
-        let mut notes = Vec::new();
         for observed in &recording.observed {
             workloads.prefix = prefix(observed, &recording.observed);
             for (name, pod) in &observed.pods {
                 workloads.add_pod(&clean_text(name), pod, test);
             }
-            notes.extend(note(observed, test));
         }
-        notes.extend(recording.prometheus_problems.iter().cloned());
         let queries = recording.query_results.iter();
         let queries = queries.map(|result| Query::new(result, test)).collect();
-        Self { workloads: workloads.into_sorted(), queries, notes }
+        Self {
+            workloads: workloads.into_sorted(),
+            queries,
+            notes: target_notes(recording, test),
+        }
     }
 
     /// The workload that was at its CPU limit for the longest time, or else came closest to it.
@@ -171,9 +169,14 @@ impl Workloads {
         }
         for event in &pod.events {
             let is_during_test = (test.start..=test.end + SAME_MOMENT_SECONDS).contains(&event.at);
-            if is_during_test && !is_unready_because_of_stop(event, &pod.events) {
+            let is_shown = if is_during_test {
+                !is_unready_because_of_stop(event, &pod.events)
+            } else {
+                is_still_unready_at(test.start, event, &pod.events)
+            };
+            if is_shown {
                 self.get(&event.workload).events.push(Event {
-                    second: event.at - test.start,
+                    second: (event.at - test.start).max(0),
                     kind: event.kind,
                     pod: name.to_owned(),
                     recovered_second: event.recovered_at.map(|at| at - test.start),
@@ -216,6 +219,18 @@ fn is_unready_because_of_stop(event: &PodEvent, events_of_pod: &[PodEvent]) -> b
     stops.any(|stop| (event.at - stop.at).abs() <= SAME_MOMENT_SECONDS)
 }
 
+/// Whether `event` is an earlier loss of readiness that still lasts at this time.
+fn is_still_unready_at(time: i64, event: &PodEvent, events_of_pod: &[PodEvent]) -> bool {
+    let has_recovered = event
+        .recovered_at
+        .is_some_and(|recovered_at| recovered_at <= time);
+    let is_gone = events_of_pod.iter().any(|other| {
+        let is_removal = matches!(other.kind, EventKind::Removed | EventKind::Evicted);
+        is_removal && (event.at..=time).contains(&other.at)
+    });
+    event.kind == EventKind::NotReady && event.at < time && !has_recovered && !is_gone
+}
+
 /// What distinguishes the workloads of these pods from others with the same name, such as `eu/shop/`.
 fn prefix(observed: &ObservedPods, all: &[ObservedPods]) -> String {
     let mut prefix = String::new();
@@ -229,63 +244,4 @@ fn prefix(observed: &ObservedPods, all: &[ObservedPods]) -> String {
         prefix += &format!("{}/", observed.namespace);
     }
     prefix
-}
-
-/// Why something is unknown about these pods. `None` if nothing is missing.
-fn note(observed: &ObservedPods, test: &Range<i64>) -> Option<String> {
-    let name = &observed.name;
-    if observed.watch_problem.is_some() {
-        return observed.watch_problem.clone();
-    }
-    if !observed.are_listed {
-        return Some(format!("the API server did not list the pods of {name} in time"));
-    }
-    if observed.pods.is_empty() {
-        return Some(format!(
-            "--observe found no pods in {name}. To check: {}",
-            observed.list_command
-        ));
-    }
-    if observed.metrics_problem.is_some() {
-        return observed.metrics_problem.clone();
-    }
-    let gap = longest_gap(observed, test);
-    if gap.end - gap.start > LONGEST_USUAL_GAP_SECONDS {
-        let from = clock_text(gap.start - test.start);
-        let to = clock_text(gap.end - test.start);
-        return Some(format!(
-            "the CPU and memory of {name} are unknown from {from} to {to}: metrics-server had no data, or tminus was \
-             not running"
-        ));
-    }
-    if gap == *test {
-        return Some(format!(
-            "metrics-server did not measure {name} during the test. It measures only every 15 to 60 s, so it can miss \
-             short tests"
-        ));
-    }
-    None
-}
-
-/// The longest part of the test for which no container has a reading, in Unix time.
-fn longest_gap(observed: &ObservedPods, test: &Range<i64>) -> Range<i64> {
-    let mut covered = Vec::new();
-    for reading in observed.containers().flat_map(|container| &container.cpu) {
-        if Series::is_during(reading, test) {
-            covered.push(reading.from..reading.to);
-        }
-    }
-    covered.sort_by_key(|time| time.start);
-    // This empty time ends the last gap.
-    covered.push(test.end..test.end);
-
-    let mut longest = 0..0;
-    let mut covered_until = test.start;
-    for time in covered {
-        if time.start - covered_until > longest.end - longest.start {
-            longest = covered_until..time.start;
-        }
-        covered_until = covered_until.max(time.end);
-    }
-    longest
 }

@@ -40,11 +40,13 @@ pub fn times_at_limit(readings: &[Reading], test: &Range<i64>) -> Vec<TimeAtLimi
         let later = adjacent_readings(reading, readings[index + 1..].iter());
         let from = reading.from - seconds_at_limit_in_nearest(&earlier);
         let to = reading.to + seconds_at_limit_in_nearest(&later);
-        let drops_below_limit = later.first().is_some_and(|next| !next.is_at_limit());
+        let drops_below_limit = later
+            .first()
+            .is_some_and(|next| !next.is_at_limit() && Series::is_during(next, test));
         times.push(TimeAtLimit {
             from: from.max(test.start) - test.start,
             to: to.min(test.end) - test.start,
-            is_end_known: drops_below_limit && to < test.end,
+            is_end_known: drops_below_limit,
         });
     }
     times

@@ -3,6 +3,7 @@
 use protocol::{ExitMeaning, Kind, RunnerName, Shortage};
 
 use super::failures::{FailedShares, Failure};
+use crate::observe::EventKind;
 use crate::result::{MeasuredByRunner, RunnerRow, Summary, TargetActivity, Threshold};
 
 /// If k6 uses more than this share of the CPU time, a CPU shortage is blamed on the load, not on other programs.
@@ -45,6 +46,7 @@ pub struct Measurements {
 pub enum TargetShortage {
     AtCpuLimit(String),
     KilledForMemory(String),
+    NotReady(String),
 }
 
 /// A runner that did not generate its load.
@@ -121,6 +123,13 @@ fn target_shortages(target: &TargetActivity) -> Vec<TargetShortage> {
         }
         if workload.was_killed_for_memory() {
             shortages.push(TargetShortage::KilledForMemory(workload.name.clone()));
+        }
+        if workload
+            .events
+            .iter()
+            .any(|event| event.kind == EventKind::NotReady)
+        {
+            shortages.push(TargetShortage::NotReady(workload.name.clone()));
         }
     }
     shortages

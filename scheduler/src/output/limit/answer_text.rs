@@ -120,6 +120,7 @@ pub fn target_text(search: &Search, trial: &Trial) -> String {
         texts.push(match shortage {
             TargetShortage::AtCpuLimit(name) => format!("{name} had no CPU left"),
             TargetShortage::KilledForMemory(name) => format!("{name} was killed for memory"),
+            TargetShortage::NotReady(name) => format!("{name} was not ready"),
         });
     }
     if texts.is_empty() {

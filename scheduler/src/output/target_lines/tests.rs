@@ -81,6 +81,7 @@ fn the_lines_say_what_was_measured_and_no_more() {
             vec![pod("cart", &overloaded, &killed), pod("db", &calm, &[])],
             vec![
                 "cart: at its CPU limit of 100m from 0:21; p(95) passed 200ms at 0:25. Killed for memory and restarted at 1:01",
+                "nothing notable in 1 other workload",
             ],
         ),
         (
@@ -95,6 +96,17 @@ fn the_lines_say_what_was_measured_and_no_more() {
             ],
         ),
         (
+            vec![
+                pod("cart", &[], &[(KilledForMemory, -7, None), (NotReady, -7, None)]),
+                pod("db", &[], &[(NotReady, -3, Some(6)), (NotReady, -9, Some(-5))]),
+                pod("web", &[], &[(NotReady, -9, None), (Removed, -5, None)]),
+            ],
+            vec![
+                "cart: not ready from the start to the end",
+                "db: not ready from the start to 0:06",
+            ],
+        ),
+        (
             // These events were before the test and after it.
             vec![
                 pod("cart", &[Some(9)], &[(Added, -60, None), (Removed, 99, None)]),
@@ -102,6 +114,7 @@ fn the_lines_say_what_was_measured_and_no_more() {
             ],
             vec![
                 "db: CPU at most 40% of its limit of 100m on average; short bursts may still have been throttled",
+                "nothing notable in 1 other workload",
             ],
         ),
         (
@@ -155,6 +168,16 @@ fn a_test_without_metrics_gets_a_note() {
     let in_part = TargetActivity::new(&recording(vec![pod("cart", &[Some(1)], &[])]), &(-480..30));
     assert!(
         in_part.notes[0].starts_with("the CPU and memory of shop are unknown from 0:00 to 8:06")
+    );
+}
+
+#[test]
+fn an_observation_that_began_late_gets_a_note() {
+    let late = Recording { began_at: 20, ..recording(vec![pod("cart", &[Some(1)], &[])]) };
+    let notes = TargetActivity::new(&late, &TEST).notes;
+    assert_eq!(
+        notes,
+        ["the target was not observed before 0:20, so earlier events may be missing"]
     );
 }
 
