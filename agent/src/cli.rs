@@ -104,7 +104,7 @@ pub struct RunOptions {
     /// How long to wait for a message from tminus
     #[arg(value_name = "TIME", long, value_parser = humantime::parse_duration, default_value = "30m")]
     pub deadline: Duration,
-    /// How long k6 is allowed to take to stop before it is killed
+    /// How long to wait for k6 to stop before killing it
     #[arg(value_name = "TIME", long, value_parser = humantime::parse_duration, default_value = "20s")]
     pub grace: Duration,
     /// Stop k6 if it generates load for longer than this

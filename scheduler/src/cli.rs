@@ -69,7 +69,7 @@ pub enum Command {
 /// Where a command finds the runners: in Kubernetes Jobs, or through a directory that they share with tminus.
 #[derive(Debug, Clone, Args)]
 pub struct PlaceOptions {
-    /// The Kubernetes Job whose pods are the runners. Repeat it for one load test with several Jobs
+    /// The Kubernetes Job whose pods are the runners. Repeat it if the load test consists of several Jobs
     #[arg(
         value_name = "NAME",
         long = "job",

@@ -12,7 +12,7 @@ pub struct ClustersOptions {
     /// The Job's namespace [default: from the kubeconfig]
     #[arg(value_name = "NAME", short, long)]
     pub namespace: Option<String>,
-    /// The kubeconfig context [default: the current one]. Repeat it for one load test in several clusters
+    /// The kubeconfig context [default: the current one]. Repeat it to run one load test across several clusters
     #[arg(value_name = "NAME", long = "context")]
     contexts: Vec<String>,
 }

@@ -27,7 +27,8 @@ pub struct RunOptions {
     /// [default: from the manifest, or 1]
     #[arg(value_name = "N", long)]
     pub runners: Option<RunnerCounts>,
-    /// The Job to run, if the manifest contains several. Can be repeated [default: all that run k6, at the same time]
+    /// The Job to run, if the manifest contains several. Can be repeated [default: every Job that runs k6, all started
+    /// together]
     #[arg(value_name = "NAME", long = "job")]
     pub jobs: Vec<String>,
     /// The Job's name [default: from the script's name or the manifest]
@@ -49,7 +50,7 @@ pub struct RunOptions {
     /// cpu=100m,memory=128Mi]
     #[arg(long, value_name = "NAME=AMOUNT,…", value_delimiter = ',', value_parser = parse_resource)]
     pub requests: Vec<Resource>,
-    /// Resource limits of each pod, or cpu=none for no CPU limit [default: from the manifest, or cpu=2,memory=2Gi]
+    /// Resource limits for each pod, or cpu=none for no CPU limit [default: from the manifest, or cpu=2,memory=2Gi]
     #[arg(long, value_name = "NAME=AMOUNT,…", value_delimiter = ',', value_parser = parse_resource)]
     pub limits: Vec<Resource>,
     /// Replace a Job with the same name even if it is still running

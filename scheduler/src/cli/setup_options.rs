@@ -19,7 +19,7 @@ pub struct SetupOptions {
     /// The service account that the runners use
     #[arg(value_name = "NAME", long, default_value = "tminus-agent")]
     pub service_account: String,
-    /// Set the quotas for load tests with up to this many runners [default: 100; an existing quota is not changed]
+    /// Size the quotas for load tests with up to this many runners [default: 100; an existing quota is not changed]
     #[arg(value_name = "N", long)]
     pub runners: Option<u32>,
     /// Add a quota for pods, CPU and memory, with room for two load tests whose runners each stay within these limits,
