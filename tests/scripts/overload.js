@@ -1,12 +1,13 @@
-// For tests/jobs/overloaded-shop.yaml: a light load, too much from 0:15 to 1:00, and a memory leak at 1:02.
+// For tests/jobs/overloaded-shop.yaml: a light load, too much from 0:15 to 1:30, and a memory leak at 1:32.
+// The overload is this long because metrics-server loses up to half a minute before a restart.
 import http from 'k6/http';
 import { sleep } from 'k6';
 
 export const options = {
   scenarios: {
-    light: { executor: 'constant-arrival-rate', rate: 1, duration: '70s', preAllocatedVUs: 5 },
-    heavy: { executor: 'constant-vus', vus: 12, startTime: '15s', duration: '45s' },
-    leak: { executor: 'per-vu-iterations', exec: 'leak', startTime: '62s' },
+    light: { executor: 'constant-arrival-rate', rate: 1, duration: '100s', preAllocatedVUs: 5 },
+    heavy: { executor: 'constant-vus', vus: 12, startTime: '15s', duration: '75s' },
+    leak: { executor: 'per-vu-iterations', exec: 'leak', startTime: '92s' },
   },
   thresholds: { http_req_duration: ['p(95)<200'] },
 };

@@ -83,10 +83,10 @@ fn an_overloaded_target_is_named_with_the_seconds(pipeline: &NamedTempFile) {
     assert_eq!(cart["name"], "cart");
     let second = |value: &Value| value.as_i64().unwrap_or_else(|| panic!("{cart}"));
 
-    // The heavy load takes from 15 s to 60 s. The estimate is mostly right to a few seconds, but on a busy machine it is
+    // The heavy load takes from 15 s to 90 s. The estimate is mostly right to a few seconds, but on a busy machine it is
     // only certain to be within one of the kubelet's measurements.
     let at_limit_from = second(&cart["atCpuLimit"][0]["from"]);
-    assert!((1..=35).contains(&at_limit_from), "{cart}");
+    assert!((1..=45).contains(&at_limit_from), "{cart}");
     assert!(cart["throttled"].as_f64().is_some_and(|share| share > 0.5), "{cart}");
 
     assert_eq!(cart["events"][0]["kind"], "killedForMemory", "{cart}");
