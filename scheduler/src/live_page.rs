@@ -46,7 +46,9 @@ impl LivePage {
     fn write(&mut self, outcome: &Outcome, progress: &str) {
         let results = results_so_far(&outcome.reported, &outcome.runners);
         let mut summary = summarize_so_far(outcome, progress, &results);
-        if let Some(test_period) = summary.time_of_test() {
+        if self.target.is_wanted()
+            && let Some(test_period) = summary.time_of_test()
+        {
             summary.target = Some(TargetActivity::new(&self.target.recording(), &test_period));
         }
         output::write_live(&summary, &self.directory);

@@ -9,8 +9,8 @@ use kube::core::Request;
 use kube::runtime::watcher::{Event, watcher};
 use kube::{Api, ResourceExt};
 use protocol::clean::clean_text;
-use protocol::store::kubernetes::{in_short, watch_config};
-use protocol::{warn_if_it_lasts, warn_once};
+use protocol::store::kubernetes::{in_short, pause_after_watch_error, watch_config};
+use protocol::{StoreError, warn_if_it_lasts, warn_once};
 use tokio::time::{sleep, timeout};
 
 use super::ObservedCluster;
@@ -21,7 +21,6 @@ use crate::cli::PodSelection;
 
 /// metrics-server keeps only the latest measurement, and may replace it after 10 s.
 const READ_METRICS_EVERY: Duration = Duration::from_secs(4);
-const WATCH_AGAIN_AFTER: Duration = Duration::from_secs(2);
 /// A watch that cannot start reports an error at least this often. One that works may be silent for much longer.
 const WATCH_FAILS_WITHIN: Duration = Duration::from_secs(15);
 
@@ -78,8 +77,12 @@ impl PodFollower {
             match timeout(WATCH_FAILS_WITHIN, events.next()).await {
                 Ok(Some(Ok(event))) => self.record(event),
                 Ok(Some(Err(error))) => {
-                    self.record_watch_error(&error);
-                    sleep(WATCH_AGAIN_AFTER).await;
+                    // This returns no error if a running watch was only interrupted, which is normal.
+                    if let Some(StoreError::Kubernetes(cause)) =
+                        pause_after_watch_error(error).await
+                    {
+                        self.record_watch_error(&cause);
+                    }
                 }
                 Ok(None) => unreachable!("kube restarts a watch for ever"),
                 Err(_silence) => self.change(|observed| observed.watch_problem = None),
@@ -113,12 +116,7 @@ impl PodFollower {
         });
     }
 
-    fn record_watch_error(&self, error: &kube::runtime::watcher::Error) {
-        use kube::runtime::watcher::Error::{InitialListFailed, WatchStartFailed};
-        let (InitialListFailed(error) | WatchStartFailed(error)) = error else {
-            // It is normal for a running watch to be interrupted. It resumes where it stopped.
-            return;
-        };
+    fn record_watch_error(&self, error: &kube::Error) {
         let why = match status_code(error) {
             Some(403) => self.no_permission(),
             _ => clean_text(&in_short(error)),

@@ -119,7 +119,7 @@ impl Assessment {
         }
         let mut appeared = 0;
         for runner in &outcome.runners {
-            // `Unexpected` stands for a report that does not come from any of the test's runners.
+            // `Unexpected` means a report that does not come from any of the test's runners.
             if runner.status != Status::Unexpected {
                 appeared += 1;
             }

@@ -52,7 +52,9 @@ pub fn times_at_limit(readings: &[Reading], test: &Range<i64>) -> Vec<TimeAtLimi
     times
 }
 
-/// Up to three readings that follow `origin` without a gap, in either direction. `others`: the nearest first.
+/// The readings that follow `origin` without a gap, in either direction. `others`: the nearest first.
+///
+/// The estimate needs at most three: the one to split, and two more that show the trend.
 fn adjacent_readings<'a>(
     origin: &Reading,
     others: impl Iterator<Item = &'a Reading>,
@@ -69,6 +71,8 @@ fn adjacent_readings<'a>(
     adjacent
 }
 
+/// How many seconds of the nearest reading the container also spent at its limit.
+///
 /// `adjacent`: the readings on one side of a reading at the limit, the nearest first.
 fn seconds_at_limit_in_nearest(adjacent: &[Reading]) -> i64 {
     let Some((nearest, further)) = adjacent.split_first() else {

@@ -16,7 +16,7 @@ use super::local_agent::signal_with_children;
 
 /// Reacts to Ctrl-Z and to a closed terminal. Never returns.
 ///
-/// `agents`: the runners' tminus-agent processes, each of which has started a k6.
+/// `agents`: the runners' tminus-agent processes. Each has started k6.
 pub async fn follow_terminal(agents: Vec<Pid>) {
     tokio::join!(follow_ctrl_z(agents), end_when_stderr_is_closed());
 }
