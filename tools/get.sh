@@ -14,6 +14,7 @@ readonly RELEASED=(
     0.3.0=09ef553f3ecae16c4bf747d8ed9c7177c083764e
     0.4.0=d4201a80a5140d450c70ba7ef4f99376916c6aa5
     0.5.0=ae097293ee2afa0c98279ae88c676549bd211ee9
+    0.6.0=fb9e808364c478349756abc1e13b7484fd59764f
 )
 
 # get DIRECTORY RECIPE [ARG]…: calls the function RECIPE to fill .tools/DIRECTORY, if there is no such directory yet.
@@ -41,32 +42,35 @@ k6() {
     expect "k6 v$K6" "$1/bin/k6" version
 }
 
-# released DIRECTORY VERSION COMMIT: builds both programs of a released version from the history of this repository.
+# released DIRECTORY VERSION COMMIT PROFILE: builds both programs of a released version from this repository's history.
 #
 # The programs are static, so that they also run in the images of tests/cluster.sh.
 released() {
     local host
     host=$(rustc --print host-tuple)
+    ! grep -q "^version = \"$2\"" Cargo.toml || fail "$2 is released: raise the version in Cargo.toml"
+    git cat-file -e "$3" || fail 'the history of this repository is missing: git fetch --unshallow'
     mkdir "$1/source"
-    git archive "$3" | tar --extract --directory "$1/source" ||
-        fail 'the history of this repository is missing: git fetch --unshallow'
-    # In the usual target directory, another build could replace these programs by today's before they are copied.
-    RUSTFLAGS='-C target-feature=+crt-static' CARGO_PROFILE_DEV_DEBUG=none cargo build --quiet --locked \
-        --manifest-path "$1/source/Cargo.toml" --target-dir target/released --target "$host" \
-        --package tminus-agent --package tminus-scheduler
-    cp "target/released/$host/debug/"tminus-{agent,scheduler} "$1"
+    git archive "$3" | tar --extract --directory "$1/source"
+    # Share the compiled dependencies with today's programs, but not the place of the finished ones.
+    RUSTFLAGS='-C target-feature=+crt-static' CARGO_BUILD_BUILD_DIR=$PWD/target CARGO_PROFILE_DEV_DEBUG=none \
+        cargo build --quiet --locked --manifest-path "$1/source/Cargo.toml" --target-dir "$1/source/target" \
+        --profile "$4" --target "$host" --package tminus-agent --package tminus-scheduler
+    cp "$1/source/target/$host/"*/tminus-{agent,scheduler} "$1"
     rm -r "$1/source"
     expect "tminus-agent $2" "$1/tminus-agent" --version
-    echo "$3" >"$1/commit"
 }
 
-# get_released VERSION COMMIT: gets the programs of a released version, and prints their directory.
+# get_released VERSION: gets the programs of a released version, and prints their directory.
 get_released() {
-    local directory=.tools/released-$1
-    # Programs from another commit are built again.
-    [[ $(cat "$directory/commit" 2>/dev/null) == "$2" ]] || rm -rf "$directory"
-    get "released-$1" released "$1" "$2"
-    echo "$directory"
+    for release in "${RELEASED[@]}"; do
+        if [[ ${release%=*} == "$1" ]]; then
+            get "released-$1" released "$1" "${release#*=}" dev
+            echo ".tools/released-$1"
+            return
+        fi
+    done
+    fail "$1 is not one of the released versions: ${RELEASED[*]%=*}"
 }
 
 kubernetes() {
@@ -185,8 +189,13 @@ for tool in "$@"; do
         k6) get "k6-$K6" k6 && echo ".tools/k6-$K6/bin/k6" ;;
         released)
             for release in "${RELEASED[@]}"; do
-                get_released "${release%=*}" "${release#*=}"
+                get_released "${release%=*}"
             done
+            ;;
+        released-*) get_released "${tool#released-}" ;;
+        last-release-optimized)
+            last=${RELEASED[-1]}
+            get "optimized-${last%=*}" released "${last%=*}" "${last#*=}" release && echo ".tools/optimized-${last%=*}"
             ;;
         chronyd) get chrony chronyd && echo .tools/chrony/usr/sbin/chronyd ;;
         faketime) get faketime faketime && echo .tools/faketime ;;

@@ -67,6 +67,11 @@ impl Reporter {
         self.change(|report| report.reason = Some(reason.to_owned()));
     }
 
+    /// How long after the start time this runner is due to resume k6.
+    pub fn offset(&self) -> Duration {
+        self.report.borrow().offset
+    }
+
     /// Changes the report. [`keep_publishing`](Self::keep_publishing) notices that, and publishes it.
     pub fn change(&self, change: impl FnOnce(&mut Report)) {
         self.report.send_modify(change);
@@ -211,13 +216,14 @@ impl Reporter {
         let first_load = &self.samples.figures().first_load;
         let load_began_at = first_load.began_at().map(|time| time + clock_offset);
         let answered_at = first_load.answered_at().map(|time| time + clock_offset);
+        let running_since = first_load.running_since().map(|time| time + clock_offset);
 
-        // The error must hold for all three times, so add how far the clock can have drifted until the last one.
+        // The error must hold for all these times, so add how far the clock can have drifted until the last one.
         let last_time = answered_at.or(load_began_at).unwrap_or(at);
         let since_resume = last_time - at;
         let drift = largest_drift(since_resume).to_std().unwrap_or_default();
         let clock_error = resumed_at.error().map(|error| error + drift);
-        Some(Start { at, clock_error, load_began_at, answered_at })
+        Some(Start { at, clock_error, load_began_at, answered_at, running_since })
     }
 }
 

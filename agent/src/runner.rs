@@ -130,8 +130,11 @@ async fn run_k6(
     let resumed_at = ResumedAt::default();
     let reporter =
         Reporter::new(options, store.clone(), clock.clone(), samples.clone(), resumed_at.clone());
-    // With `--find-limit`, the scheduler needs to know which part of the script's load this runner generates.
-    reporter.change(|report| report.scaled_load = test.scaled_load(options));
+    reporter.change(|report| {
+        // With `--find-limit`, the scheduler needs to know which part of the script's load this runner generates.
+        report.scaled_load = test.scaled_load(options);
+        report.arrivals = Some(test.arrivals(options));
+    });
     // A single local runner waits before it starts k6, so that k6 is barely paused and behaves as without tminus.
     if options.is_only_runner()
         && let Err(end) = wait_for_start_time(&reporter, &notices, signals).await
@@ -312,6 +315,8 @@ impl Runner<'_> {
 
         // The scheduler publishes the start plan once enough runners are ready.
         let plan = self.wait_for_plan().await?;
+        let offset = self.choose_offset(&plan);
+        self.reporter.change(|report| report.offset = offset);
         // An armed runner knows its start time, and starts even if it can no longer reach the store.
         self.reporter.set_phase(Phase::Armed);
         Ok(plan)

@@ -41,7 +41,7 @@ pub use live_figures::{LiveFigures, OTHERS};
 pub use load_part::LoadPart;
 pub use measurements::{Check, Kind, Metric, RunnerResult, checks, keep_worst_checks, percent_of};
 pub use names::{RunnerName, StageName};
-pub use plan::{LatePolicy, Plan, SharedSetup};
+pub use plan::{LatePolicy, MAX_OFFSET, Offsets, Plan, SharedSetup};
 pub use program::{Output, warn_if_it_lasts, warn_of_runner, warn_once};
 pub use report::{Phase, RENEW_EVERY, Report, ScaledLoad, Start, report_interval_during_load};
 pub use script_summary::{Content, ScriptSummary};

@@ -4,6 +4,7 @@
 //! Each result contains about 250 percentiles of each Trend, so that `tminus` can calculate the percentiles over all
 //! runners.
 
+mod arrivals;
 mod checks;
 mod longest_load;
 mod made_with;
@@ -17,6 +18,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
+pub use arrivals::{Arrivals, first_iteration_due};
 pub use checks::{Check, checks, in_one_group, is_in_one_group, keep_worst_checks};
 pub use longest_load::{longest_load, planned_duration};
 pub use made_with::MadeWith;

@@ -1,12 +1,16 @@
 //! The start plan: how the scheduler (the `tminus` command) tells the runners when to start. Each test stage, such as a
 //! warm-up or the main test, has its own.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use chrono::{DateTime, Utc};
 use serde::{Deserialize, Serialize};
 
 use crate::RunnerName;
+
+/// No runner starts later than this after the start time, however low its arrival rate is.
+pub const MAX_OFFSET: Duration = Duration::from_secs(1);
 
 /// When and how a stage's runners start. A start plan never changes once it is published.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -50,6 +54,45 @@ pub struct Plan {
     /// [`Report::packed_recent`](crate::Report::packed_recent). Schedulers before version 0.5 cannot read that.
     #[serde(default)]
     pub reads_packed_figures: bool,
+    /// Empty if the runners have no arrival rate, or if the user wants bursts.
+    #[serde(default, skip_serializing_if = "Offsets::is_empty")]
+    pub offsets: Offsets,
+}
+
+/// How long after the start time each runner resumes k6, so that the arrivals of all runners interleave. They are
+/// stored in microseconds, which keeps the start plan of 1,000 runners at about 30 kB.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Offsets(BTreeMap<RunnerName, u32>);
+
+impl Offsets {
+    pub fn set(&mut self, runner: RunnerName, offset: Duration) {
+        self.0
+            .insert(runner, offset.min(MAX_OFFSET).as_micros() as u32);
+    }
+
+    /// None if the runner has no arrival rate, or was not ready when the start plan was made.
+    pub fn of(&self, runner: &RunnerName) -> Option<Duration> {
+        let microseconds = *self.0.get(runner)?;
+        Some(Duration::from_micros(microseconds.into()).min(MAX_OFFSET))
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// Zero if all runners start at the start time.
+    pub fn largest(&self) -> Duration {
+        let offsets = self.0.keys().filter_map(|runner| self.of(runner));
+        offsets.max().unwrap_or_default()
+    }
+
+    pub fn rename_runners(&mut self, new_name: impl Fn(&RunnerName) -> RunnerName) {
+        let renamed = self
+            .0
+            .iter()
+            .map(|(runner, offset)| (new_name(runner), *offset));
+        self.0 = renamed.collect();
+    }
 }
 
 /// What a runner does if it is ready only after the start time.

@@ -8,9 +8,11 @@ use chrono::{DateTime, Utc};
 use serde::{Deserialize, Serialize};
 
 use crate::clean::{clean_count, clean_texts, first_clean_line};
-use crate::measurements::{deflate, inflate};
+use crate::measurements::{Arrivals, deflate, inflate};
 use crate::store::{MOST_PARTS, decode};
-use crate::{Interval, LoadPart, Plan, RunnerName, StageName, StoreError, VERSION, is_plausible};
+use crate::{
+    Interval, LoadPart, MAX_OFFSET, Plan, RunnerName, StageName, StoreError, VERSION, is_plausible,
+};
 
 /// How many seconds of live metrics are kept when a report is read. A real agent sends only the last 12.
 const MAX_RECENT_SECONDS: usize = 60;
@@ -88,6 +90,12 @@ pub struct Report {
     /// 0.4 cannot do that, and never set it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub scaled_load: Option<ScaledLoad>,
+    /// The beat of this runner's arrival rates. None in reports up to 0.6.0, whose agents cannot start at an offset.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub arrivals: Option<Arrivals>,
+    /// How long after the start time this runner is due to resume k6. Zero until it knows the start time.
+    #[serde(default, skip_serializing_if = "Duration::is_zero")]
+    pub offset: Duration,
     /// The [`RunnerResult`](crate::RunnerResult), packed into a text. Only a runner's last report contains it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub result: Option<String>,
@@ -144,6 +152,10 @@ pub struct Start {
     /// requests, and in reports up to 0.5.0.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub answered_at: Option<DateTime<Utc>>,
+    /// When k6 really got going: the beginning of its first iteration, minus the `startTime` of its scenario. None if
+    /// it is unknown when that iteration was due, until an iteration has finished, and in reports up to 0.6.0.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub running_since: Option<DateTime<Utc>>,
 }
 
 impl Start {
@@ -152,6 +164,7 @@ impl Start {
         self.clock_error = self.clock_error.map(|error| error.min(LARGEST_CLOCK_ERROR));
         self.load_began_at = self.load_began_at.filter(|time| is_plausible(*time));
         self.answered_at = self.answered_at.filter(|time| is_plausible(*time));
+        self.running_since = self.running_since.filter(|time| is_plausible(*time));
     }
 }
 
@@ -211,6 +224,10 @@ impl Report {
         if let Some(reason) = &mut self.reason {
             *reason = first_clean_line(reason);
         }
+        if let Some(arrivals) = &mut self.arrivals {
+            arrivals.clean();
+        }
+        self.offset = self.offset.min(MAX_OFFSET);
         self.requests = clean_count(self.requests);
         self.failed_requests = clean_count(self.failed_requests);
         self.iterations = self.iterations.map(clean_count);

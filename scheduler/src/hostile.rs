@@ -229,6 +229,7 @@ fn report() -> Value {
         clock_error: Some(Duration::ZERO),
         load_began_at: Some(samples::start_at()),
         answered_at: Some(samples::start_at()),
+        running_since: Some(samples::start_at()),
     };
     let report = Report {
         phase: Phase::Finished,
@@ -241,6 +242,7 @@ fn report() -> Value {
         setup_parts: Some(1),
         summary_parts: Some(1),
         iterations: Some(9),
+        offset: Duration::from_millis(9),
         ..Report::new(&StageName::main(), &"a".into())
     };
     let mut report = json!(report);

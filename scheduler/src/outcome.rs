@@ -53,6 +53,11 @@ impl Outcome {
         started.count()
     }
 
+    /// Whether offsets spread the runners' arrivals. Latencies are then lower than with bursts.
+    pub fn is_interleaved(&self) -> bool {
+        self.runners.iter().any(|runner| !runner.offset().is_zero())
+    }
+
     /// How many runners should run this script. `script_name` is `None` if all runners have the same one.
     pub fn wanted_for(&self, script_name: Option<&str>) -> usize {
         for script in &self.scripts {

@@ -118,6 +118,18 @@ impl Runner {
         self.report.as_ref()?.start
     }
 
+    /// How long after the start time the runner is due to start, so that its arrivals interleave with the others'.
+    pub fn offset(&self) -> Duration {
+        self.report
+            .as_ref()
+            .map_or(Duration::ZERO, |report| report.offset)
+    }
+
+    /// When the runner is due to start: at the start time, plus its offset.
+    pub fn due_at(&self, plan: &Plan) -> DateTime<Utc> {
+        plan.start_at + self.offset()
+    }
+
     /// Whether the runner started the test.
     ///
     /// `plan`: the start plan, which contains the start time. `None` if `tminus` has not published one.
@@ -147,7 +159,7 @@ impl Runner {
         let was_waiting_for_start_time = report.phase == Phase::Armed;
         // Some exit codes rule out that the test began, such as the one for a runner that came too late.
         let may_have_made_load = end.meaning().can_follow_a_load();
-        was_waiting_for_start_time && may_have_made_load && ended_at > plan.start_at
+        was_waiting_for_start_time && may_have_made_load && ended_at > self.due_at(plan)
     }
 
     /// Whether a threshold with abortOnFail stopped the runner's k6 early.

@@ -105,6 +105,13 @@ pub struct Trial {
 }
 
 impl Search {
+    /// Whether offsets spread the runners' arrivals.
+    pub fn is_interleaved(&self) -> bool {
+        self.trials
+            .iter()
+            .any(|trial| trial.measured.is_interleaved)
+    }
+
     /// A trial's load, in the search's unit. For a trial that does not hold, this is the intended load. The measured
     /// one would be too low, because an overloaded target slows the runners down.
     pub fn load(&self, trial: &Trial) -> f64 {

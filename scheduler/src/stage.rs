@@ -8,6 +8,7 @@
 mod follow;
 mod gather;
 mod handle_summary;
+mod interleave;
 pub mod progress;
 pub mod quorum;
 mod runner_slots;

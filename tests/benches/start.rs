@@ -1,22 +1,24 @@
-//! How far apart six pods start: by tminus, and by a loop of `kubectl exec … k6 resume`, which is what one does without it.
-//! Also what the results of tminus say of that. `make bench` runs this on a real cluster.
+//! How far apart six pods start: by tminus, by its last release, and by a loop of `kubectl exec … k6 resume`, which is
+//! what one does without it. `make bench` runs this on a real cluster.
 
+use std::env;
+use std::path::Path;
 use std::process::Command;
 use std::thread::available_parallelism;
 use std::time::Duration;
 
-use serde_json::Value;
 use tminus_tests::run::summary;
-use tminus_tests::{Job, Run, until};
+use tminus_tests::{Job, Process, Run, number, program, project, script, until};
 
 const PODS: usize = 6;
 const ROUNDS: usize = 10;
 
 fn main() {
-    // Unlike the pods of tests, these have the node to themselves. Without K6, both kinds have k6 v1: v2 has no `k6 resume`.
-    let tminus = Job::new("tminus", 2)
-        .without_warm_up()
-        .with("cpu: 10m", "cpu: 250m");
+    let released = project().join(env::var_os("TMINUS_LAST_RELEASE").expect("run `make bench`"));
+    let today = program("tminus-agent").with_file_name("");
+    // Unlike the pods of tests, these have the node to themselves. `tminus run` creates its own Job in this namespace.
+    let tminus = Job::new("tminus", 2);
+    // This needs k6 v1, because v2 has no `k6 resume`.
     let plain = Job::new("plain", 2)
         .without_warm_up()
         .with("cpu: 10m", "cpu: 250m")
@@ -26,19 +28,17 @@ fn main() {
         .with("name: TMINUS_RUN ", "name: TMINUS_RUNNER ")
         .with("metadata.labels['batch.kubernetes.io/controller-uid']", "metadata.name");
 
-    let (mut by_tminus, mut by_loop) = (Vec::new(), Vec::new());
-    // What the results say: how far apart the first requests were, and within which time all runners had an answer.
-    let (mut first_requests, mut first_answers) = (Vec::new(), Vec::new());
+    let mut by_today = Vec::new();
+    let mut by_release = Vec::new();
+    let mut by_loop = Vec::new();
     for round in 1..=ROUNDS {
         eprintln!("round {round} of {ROUNDS}");
-        by_tminus.push(spread(&tminus, || {
-            let options = ["start", "--wait", "--output", "json"];
-            let output = tminus.scheduler(&options).ends_with(0);
-            let said = &summary(&output)["tminus"]["spread"];
-            first_requests.push(milliseconds(&said["measured"]));
-            first_answers.push(milliseconds(&said["answered"]));
+        by_today.push(spread(&tminus, || run_with(&today, &tminus)));
+        by_release.push(spread(&tminus, || run_with(&released, &tminus)));
+        by_loop.push(spread(&plain, || {
+            plain.create();
+            resume_one_by_one(&plain);
         }));
-        by_loop.push(spread(&plain, || resume_one_by_one(&plain)));
     }
 
     let cores = available_parallelism().map_or(1, usize::from);
@@ -46,15 +46,9 @@ fn main() {
         "From the first to the last of {PODS} pods' first requests, on one node with {cores} cores"
     );
     println!("{:36} {:>8} {:>8} {:>8}", "ms", "median", "least", "most");
-    let mut as_said = 0;
-    for (seen, until_answered) in by_tminus.iter().zip(&first_answers) {
-        as_said += usize::from(seen <= until_answered);
-    }
-    print_row("tminus-scheduler start", by_tminus);
-    print_row("  first requests, by its result", first_requests);
-    print_row("  until all answers, by its result", first_answers);
+    print_row("tminus", by_today);
+    print_row("its last release", by_release);
     print_row("loop of kubectl exec … k6 resume", by_loop);
-    println!("In {as_said} of {ROUNDS} starts, the first requests came before all answers.");
 
     println!("From the start time to the first request of a single runner");
     println!("{:36} {:>8} {:>8} {:>8}", "ms", "median", "least", "most");
@@ -73,16 +67,25 @@ fn delay_of_first_request(vus: &str) -> Duration {
     let mut scheduler = run.start(&["--runners", "1", "--wait", "--output", "json"]);
     run.agent("a", &[&format!("K6_VUS={vus}")]).ends_with(0);
     let output = scheduler.ends_with(0);
-    milliseconds(&summary(&output)["tminus"]["runners"][0]["lateness"])
+    let milliseconds = number(&summary(&output)["tminus"]["runners"][0]["lateness"]);
+    Duration::from_secs_f64(milliseconds / 1e3)
 }
 
-fn milliseconds(value: &Value) -> Duration {
-    Duration::from_secs_f64(value.as_f64().expect("the result has it") / 1e3)
+/// Runs a script without an arrival rate, with both programs from this directory.
+fn run_with(programs: &Path, job: &Job) {
+    let mut command = Command::new(programs.join("tminus-scheduler"));
+    command
+        .arg("run")
+        .arg(script("load.js"))
+        .args(["--name", &job.name, "-n", &job.name, "--runners", &PODS.to_string()])
+        .args(["--ntp", "10.89.0.1", "--requests", "cpu=250m"])
+        .args(["-e", "DURATION=2s", "-e", &format!("TARGET={}", job.target.url)])
+        .env("TMINUS_AGENT", programs.join("tminus-agent"));
+    Process::start(&mut command).ends_with(0);
 }
 
-/// Creates the Job, has its pods started, and removes them, so that they do not disturb the next ones.
+/// Has the Job's pods started, and removes them, so that they do not disturb the next ones.
 fn spread(job: &Job, start: impl FnOnce()) -> Duration {
-    job.create();
     start();
     let first_requests = until("the load of all pods", || {
         let pods = job.pods().into_iter();

@@ -85,6 +85,11 @@ impl Clusters {
         kubectl(&[&place[..], arguments].concat())
     }
 
+    /// The target of all tests in both clusters.
+    pub fn target() -> &'static Target {
+        &SHARED_TARGET.0
+    }
+
     /// When each pod of a cluster has made its requests, without those of setup() and teardown().
     pub fn loads(&self, cluster: &str) -> Vec<Vec<Instant>> {
         let names = self.kubectl(cluster, &["get", "pods", "-o", "name"]);

@@ -5,6 +5,7 @@ pub mod daemon;
 pub mod forgetful;
 pub mod job;
 pub mod limited;
+pub mod local;
 pub mod logins;
 pub mod monitoring;
 pub mod ntp;
@@ -19,10 +20,13 @@ use std::path::PathBuf;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
+use serde_json::Value;
+
 pub use clusters::Clusters;
 pub use daemon::Daemon;
 pub use job::Job;
 pub use limited::{Limited, Overload};
+pub use local::Local;
 pub use logins::Logins;
 pub use process::Process;
 pub use random::Random;
@@ -47,6 +51,36 @@ pub fn until<T>(what: &str, mut find: impl FnMut() -> Option<T>) -> T {
         assert!(began.elapsed() < LIMIT, "waited in vain for {what}");
         sleep(Duration::from_millis(20));
     }
+}
+
+/// The number in a field of a result. Comparing the `Option` of `as_f64` instead would let a missing field pass,
+/// because `None` is less than any number.
+///
+/// # Panics
+/// If it is not a number.
+#[track_caller]
+pub fn number(field: &Value) -> f64 {
+    field
+        .as_f64()
+        .unwrap_or_else(|| panic!("{field} is not a number"))
+}
+
+/// Calls `start` until its runners reach the target within 100 ms of each other. A busy machine can delay any one
+/// start, but a loop that resumes the runners one by one is never that fast.
+///
+/// # Panics
+/// After five slower starts.
+#[track_caller]
+pub fn assert_best_start_is_together(mut start: impl FnMut() -> Duration) {
+    let mut spreads = Vec::new();
+    for _ in 0..5 {
+        let spread = start();
+        if spread <= Duration::from_millis(100) {
+            return;
+        }
+        spreads.push(spread);
+    }
+    panic!("the runners started this far apart: {spreads:?}");
 }
 
 /// The directory of this repository.

@@ -60,6 +60,11 @@ impl Process {
         status.code().unwrap_or_else(signal)
     }
 
+    /// For a program that ends by itself, but may take longer than [`code`](Self::code) waits.
+    pub fn wait_however_long_it_takes(&mut self) {
+        let _ = self.child.wait();
+    }
+
     /// Waits for its end, and returns the most memory that it has needed, in kB.
     #[track_caller]
     pub fn most_memory_until_end(&mut self) -> usize {

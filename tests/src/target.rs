@@ -70,6 +70,23 @@ impl Target {
         *last - *first
     }
 
+    /// The share of a path's requests that come in a burst: after less than a third of the gap that one k6 with this
+    /// `rate` per second leaves.
+    ///
+    /// # Panics
+    /// If the path got too few requests to tell.
+    #[track_caller]
+    pub fn share_in_bursts(&self, path: &str, rate: f64) -> f64 {
+        let mut times = self.requests(path);
+        times.sort();
+        assert!(times.len() >= 8, "{path} got {} requests", times.len());
+        let third_of_gap = Duration::from_secs_f64(1.0 / rate / 3.0);
+        let in_bursts = times
+            .windows(2)
+            .filter(|pair| pair[1] - pair[0] < third_of_gap);
+        in_bursts.count() as f64 / times.len() as f64
+    }
+
     /// Whether no runner has made load.
     pub fn is_idle(&self) -> bool {
         self.loads().is_empty()

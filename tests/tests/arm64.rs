@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use tminus_tests::job::{kubectl, try_kubectl};
 use tminus_tests::run::summary;
-use tminus_tests::{Process, Target, program, until};
+use tminus_tests::{Process, Target, number, program, until};
 
 const NODE: &str = "10.89.0.1";
 const SCRIPT: &str = "
@@ -62,7 +62,7 @@ fn a_job_on_mixed_nodes_has_one_start_and_one_result() {
     }
     let summary = summary(&run.ends_with(0));
     assert_eq!(summary["tminus"]["started"], 6, "{summary}");
-    assert!(summary["tminus"]["spread"]["atMost"].as_f64() < Some(1000.0), "{summary}");
+    assert!(number(&summary["tminus"]["spread"]["atMost"]) < 1000.0, "{summary}");
     assert!(summary["metrics"]["http_reqs"]["count"].as_u64() > Some(100), "{summary}");
     kubectl(&["delete", "namespace", "mixed", "--wait=false"]);
     kubectl(&["delete", "node", "other"]);

@@ -4,10 +4,10 @@ use std::fs;
 
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
-use serde_json::Value;
+use serde_json::{Value, json};
 use tminus_tests::job::kubectl;
 use tminus_tests::run::summary;
-use tminus_tests::{Job, Logins, project, until};
+use tminus_tests::{Job, Logins, assert_best_start_is_together, number, project, until};
 
 const START: [&str; 2] = ["start", "--wait"];
 
@@ -33,10 +33,10 @@ fn all_stages_start_at_once_in_each_pod_and_nothing_outlives_the_job() {
     assert_eq!(names, ["warmup", "main"]);
     for stage in &stages {
         assert_eq!(stage["tminus"]["started"], 6, "{output}");
-        assert!(stage["tminus"]["spread"]["atMost"].as_f64() < Some(1000.0), "{output}");
+        assert!(number(&stage["tminus"]["spread"]["atMost"]) < 1000.0, "{output}");
     }
-    let said = stages[0]["tminus"]["spread"]["answered"].as_f64();
-    assert!(Some(seen) <= said, "{seen} ms, {output}");
+    let said = number(&stages[0]["tminus"]["spread"]["answered"]);
+    assert!(seen <= said, "{seen} ms, {output}");
     for pod in job.pods() {
         assert!(!job.target.requests(&format!("/load/{pod}")).is_empty(), "{pod}");
     }
@@ -51,6 +51,33 @@ fn all_stages_start_at_once_in_each_pod_and_nothing_outlives_the_job() {
         let left = job.get(&["leases,configmaps", "-o", "name"]);
         (!left.contains("tminus-")).then_some(())
     });
+}
+
+#[test]
+fn six_pods_reach_the_target_together() {
+    let mut starts = 0;
+    assert_best_start_is_together(|| {
+        starts += 1;
+        let job = Job::new(&format!("together-{starts}"), 1).without_warm_up();
+        job.create();
+        job.scheduler(&START).ends_with(0);
+        assert_eq!(job.target.loads().len(), 6);
+        job.target.spread()
+    });
+}
+
+#[test]
+fn pods_without_an_index_take_turns() {
+    let job = Job::new("turns", 4)
+        .without_warm_up()
+        .with("completionMode: Indexed", "");
+    let script = fs::read_to_string(project().join("tests/scripts/arrivals.js"));
+    let patch = json!({"data": {"script.js": script.expect("it is there")}}).to_string();
+    kubectl(&["-n", &job.name, "patch", "configmap", "turns-script", "--patch", &patch]);
+    job.create();
+    let output = job.scheduler(&START).ends_with(0);
+    let share = job.target.share_in_bursts("/1", 6.0);
+    assert!(share < 0.3, "{share} of the requests came in bursts: {output}");
 }
 
 /// With its own manifest, and the commands of its documentation.

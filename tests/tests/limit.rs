@@ -7,7 +7,7 @@ use nix::sys::signal::Signal;
 use serde_json::Value;
 use tempfile::TempDir;
 use tminus_tests::run::summary;
-use tminus_tests::{Limited, Overload, Process, k6, program, released, script, until};
+use tminus_tests::{Limited, Overload, Process, k6, number, program, released, script, until};
 
 /// A search with two runners, whose scripts ask for 400 requests per second together.
 struct Search {
@@ -121,7 +121,8 @@ fn a_load_of_which_much_is_refused_does_not_hold() {
         let found = &summary["tminus"]["limit"];
         let answer = found["answer"].as_str().unwrap_or_default();
         assert!(answer.contains(why), "{answer}");
-        assert!(found["holds"].as_f64().unwrap_or_default() < 1.3 * limit, "{answer}");
+        assert!(found["holds"].is_null() == (code == 99), "{answer}");
+        assert!(code == 99 || number(&found["holds"]) < 1.3 * limit, "{answer}");
         assert!(found["fails"].as_f64() > Some(0.7 * limit), "{answer}");
     }
 }

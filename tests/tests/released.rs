@@ -16,7 +16,7 @@ use std::process::Command;
 
 use tminus_tests::{Process, Run, program, project, released};
 
-use Version::{Today, V0_2, V0_3, V0_4, V0_5};
+use Version::{Today, V0_2, V0_3, V0_4, V0_5, V0_6};
 
 /// The version of a program that takes part in a test.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -25,13 +25,14 @@ enum Version {
     V0_3,
     V0_4,
     V0_5,
+    V0_6,
     /// The programs that were built from this source.
     Today,
 }
 
 /// The released versions whose programs work together with today's. Those of 0.1 do not, so only its options are tested
 /// here, and its Job in `kubernetes.rs`.
-const RELEASED: [Version; 4] = [V0_2, V0_3, V0_4, V0_5];
+const RELEASED: [Version; 5] = [V0_2, V0_3, V0_4, V0_5, V0_6];
 
 impl Version {
     /// None for today's version.
@@ -41,6 +42,7 @@ impl Version {
             V0_3 => Some("0.3.0"),
             V0_4 => Some("0.4.0"),
             V0_5 => Some("0.5.0"),
+            V0_6 => Some("0.6.0"),
             Today => None,
         }
     }

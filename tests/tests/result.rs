@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use serde_json::Value;
 use tminus_tests::run::summary;
-use tminus_tests::{Process, Target, k6, program, script};
+use tminus_tests::{Process, Target, k6, number, program, script};
 
 /// Slower for one runner than for the other, and orders take longer.
 fn latency(path: &str) -> Duration {
@@ -85,8 +85,8 @@ fn the_merged_result_matches_all_samples() {
             let method = threshold["method"].as_str().expect("it has one");
             let p = method.trim_matches(|char: char| !char.is_ascii_digit());
             let truth = percentile(&all, p.parse().expect("it is a percentile"));
-            let bounds: Vec<_> = (0..3).map(|n| threshold["measured"][n].as_f64()).collect();
-            assert!(bounds[0] <= Some(truth) && Some(truth) <= bounds[2], "{truth}: {threshold}");
+            let bounds: Vec<_> = (0..3).map(|n| number(&threshold["measured"][n])).collect();
+            assert!(bounds[0] <= truth && truth <= bounds[2], "{truth}: {threshold}");
             judged += 1;
         }
         assert_eq!(judged, 4, "{summary}");

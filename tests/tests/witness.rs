@@ -1,12 +1,10 @@
-//! What the result of a load is worth: whether a runner has measured itself, how far apart the runners started, and whether
-//! anybody waits for it.
+//! What the result of a load is worth: whether a runner has measured itself, and whether anybody waits for it.
 
 use std::fs;
 use std::process::Command;
 use std::thread::available_parallelism;
 use std::time::Duration;
 
-use tminus_tests::run::summary;
 use tminus_tests::{Process, Run, Target, k6, program, script};
 
 /// That a runner with enough CPU time says nothing is not tested here: this machine may be busy with something else.
@@ -62,27 +60,4 @@ fn a_result_that_nobody_waits_for_is_named_with_the_way_to_get_it() {
         .start(&[&["--runners", "1"], &awaited[..]].concat())
         .ends_with(99);
     assert!(!output.contains("warning"), "{output}");
-}
-
-/// The target cannot get a request before k6 sends it, nor after k6 has the answer. So this holds on a busy machine, too.
-#[test]
-fn the_target_gets_the_first_requests_when_the_result_says() {
-    let folder = tempfile::tempdir().expect("there is room");
-    let target = Target::start("127.0.0.1:0", |_| Duration::ZERO).expect("it listens");
-    let mut scheduler = Command::new(program("tminus-scheduler"));
-    scheduler
-        .args(["local", "--runners", "4", "--lead", "1s", "--output", "json", "--dir"])
-        .arg(folder.path())
-        .arg("--")
-        .arg(k6())
-        .arg("run")
-        .arg(script("load.js"))
-        .env("TARGET", &target.url);
-    let output = Process::start(&mut scheduler).ends_with(0);
-    let spread = &summary(&output)["tminus"]["spread"];
-
-    assert_eq!(target.loads().len(), 4);
-    let seen = target.spread().as_secs_f64() * 1e3;
-    assert!(Some(seen) <= spread["answered"].as_f64(), "{seen} ms, {spread}");
-    assert!(spread["measured"].as_f64() <= spread["answered"].as_f64(), "{spread}");
 }

@@ -1,7 +1,9 @@
 //! Finds out when k6 actually began to generate load. That is a few milliseconds after the start time, because k6 first
 //! has to start its VUs and connect to the target.
 
-use chrono::{DateTime, Utc};
+use std::time::Duration;
+
+use chrono::{DateTime, TimeDelta, Utc};
 
 use super::selection::Tags;
 
@@ -13,6 +15,8 @@ pub struct FirstLoad {
     /// When k6 got its first response. By then, the load had certainly reached the target.
     answer_received: Option<i64>,
     iteration_began: Option<i64>,
+    /// How long after k6 is resumed its first iteration is due. None if that is unknown.
+    iteration_due_after: Option<Duration>,
 }
 
 /// The activity whose duration a sample measures. The sample's time and that duration show when the activity began.
@@ -27,9 +31,10 @@ pub enum LoadSample {
 impl LoadSample {
     /// Classifies a sample by its metric and tags. None if it cannot show when the load began.
     pub fn of(metric: &str, tags: &impl Tags) -> Option<Self> {
-        // k6 puts the samples of setup() into this group. They are not part of the load, and setup() may take a
-        // different time in each runner.
-        if tags.get("group") == "::setup" {
+        // k6 puts the samples of setup() and teardown() into these groups. They are not part of the load, and may take
+        // a different time in each runner.
+        let outermost_group = tags.get("group").split("::").nth(1);
+        if matches!(outermost_group, Some("setup" | "teardown")) {
             return None;
         }
         // The HTTP status 0 means that no response arrived, so the target may never have received the request.
@@ -46,6 +51,10 @@ impl LoadSample {
 }
 
 impl FirstLoad {
+    pub fn new(iteration_due_after: Option<Duration>) -> Self {
+        Self { iteration_due_after, ..Self::default() }
+    }
+
     /// Call this for every sample, not only the first, because the request that began first may finish after others.
     ///
     /// `time`: the sample's time, in ns since 1970.
@@ -74,6 +83,16 @@ impl FirstLoad {
         Some(DateTime::from_timestamp_nanos(nanoseconds))
     }
 
+    /// When k6 really got going: the beginning of its first iteration, minus the wait that the script plans before it.
+    /// Unlike the first request, this does not depend on what the iteration does. None until one has finished.
+    pub fn running_since(&self) -> Option<DateTime<Utc>> {
+        let iteration_began = self.iteration_began?;
+        // An earlier request belongs to an iteration that has not finished.
+        let began = iteration_began.min(self.request_sent.unwrap_or(i64::MAX));
+        let planned_wait = TimeDelta::from_std(self.iteration_due_after?).ok()?;
+        DateTime::from_timestamp_nanos(began).checked_sub_signed(planned_wait)
+    }
+
     /// When k6 got its first response. None if there was none yet.
     pub fn answered_at(&self) -> Option<DateTime<Utc>> {
         Some(DateTime::from_timestamp_nanos(self.answer_received?))
@@ -94,7 +113,7 @@ mod tests {
     fn the_first_request_may_end_after_others_and_counts_more_than_an_iteration() {
         let nanoseconds = |milliseconds: i64| milliseconds * 1_000_000;
         let time = |milliseconds| Some(DateTime::from_timestamp_nanos(nanoseconds(milliseconds)));
-        let mut first_load = FirstLoad::default();
+        let mut first_load = FirstLoad::new(Some(Duration::from_millis(1)));
         assert_eq!(first_load.began_at(), None);
 
         first_load.add(LoadSample::Iteration, nanoseconds(9), 8.0);
@@ -106,5 +125,6 @@ mod tests {
         first_load.add(LoadSample::WebSocket, nanoseconds(3), 5.0);
         assert_eq!(first_load.began_at(), time(2));
         assert_eq!(first_load.answered_at(), time(7));
+        assert_eq!(first_load.running_since(), time(0));
     }
 }

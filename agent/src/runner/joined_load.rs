@@ -48,7 +48,8 @@ impl Runner<'_> {
         let resumed_at = self.reporter.resumed_at.get()?;
         let began_at = resumed_at.best_guess();
         // A runner that started slightly early missed nothing: the negative difference converts to None.
-        let missed = (began_at - plan.start_at).to_std().ok()?;
+        let due_at = plan.start_at + self.reporter.offset();
+        let missed = (began_at - due_at).to_std().ok()?;
         let test_duration = planned_duration(&self.test.script.options)?;
         let is_late = missed > plan.late_tolerance;
         // Exclude a duration of zero, because `share_of_time` divides by it.

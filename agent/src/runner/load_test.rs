@@ -5,7 +5,9 @@ use std::net::{SocketAddr, ToSocketAddrs};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use protocol::measurements::{MadeWith, has_arrival_rate, longest_load, planned_duration};
+use protocol::measurements::{
+    Arrivals, MadeWith, first_iteration_due, has_arrival_rate, longest_load, planned_duration,
+};
 use protocol::{K6Command, ScaledLoad, StandardInput};
 use serde_json::Value;
 use tracing::info;
@@ -253,6 +255,26 @@ impl LoadTest {
             planned_milliseconds: planned_duration(&self.script.options)
                 .map(|duration| duration.as_millis() as u64),
         })
+    }
+
+    /// The beat of the arrival rates that must be interleaved with those of other runners.
+    pub fn arrivals(&self, options: &RunOptions) -> Arrivals {
+        if options.split {
+            // k6 interleaves its execution segments itself.
+            return Arrivals::default();
+        }
+        let share_of_load = Part::of_runner(options).map(Part::share);
+        Arrivals::of_script(&self.script.options, share_of_load)
+    }
+
+    /// How long after k6 is resumed its first iteration is due. None if only k6 knows that.
+    pub fn first_iteration_due(&self, options: &RunOptions) -> Option<Duration> {
+        let has_execution_segment = Part::of_runner(options).is_some();
+        let runs_setup_first = self.setup == Setup::K6 && self.script.wants_setup();
+        if has_execution_segment || runs_setup_first {
+            return None;
+        }
+        first_iteration_due(&self.script.options)
     }
 
     /// The k6 version, the variables and the CPU and memory limits that this runner uses. The result shows them.

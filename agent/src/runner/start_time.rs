@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use chrono::{DateTime, Utc};
 use protocol::{LatePolicy, Plan, Published};
+use rand::random_range;
 use tokio::time::{sleep, timeout};
 
 use super::Runner;
@@ -69,8 +70,22 @@ impl Runner<'_> {
         }
     }
 
-    /// Measures the clock once more, and resumes k6 at the start time.
+    /// How long after the start time this runner resumes k6, so that its arrivals fall between those of the others.
+    pub(super) fn choose_offset(&self, plan: &Plan) -> Duration {
+        if let Some(offset) = plan.offsets.of(&self.options.runner) {
+            return offset;
+        }
+        match self.test.arrivals(self.options).offset_range() {
+            // The others interleave, but this runner became ready too late to get an offset. With a random one, at
+            // least it does not keep the same beat as all other latecomers.
+            Some(range) if !plan.offsets.is_empty() => range.mul_f64(random_range(0.0..1.0)),
+            _ => Duration::ZERO,
+        }
+    }
+
+    /// Measures the clock once more, and resumes k6 at the start time, plus this runner's offset.
     pub(super) async fn resume_k6_at_start_time(&self, plan: Plan) -> Result<(), EndReason> {
+        // All runners measure their clocks at the same time, so that none does while another one starts.
         self.sleep_until(plan.start_at - LAST_MEASUREMENT_LEAD_TIME)
             .await?;
         if self.time_until(plan.start_at)? > MIN_TIME_TO_MEASURE {
@@ -82,12 +97,14 @@ impl Runner<'_> {
         let now = self.clock.now()?;
         let time_until_start = plan.start_at - now.best_guess();
         let start_on_machine_clock = now.machine_time + time_until_start;
+        // The time series of all runners begin at the same start time, whatever their offsets are.
         self.count_metrics_from(start_on_machine_clock);
+        let resume_at = plan.start_at + self.reporter.offset();
         let trigger = Trigger {
             k6: self.k6.api.address,
             clock: self.clock.measurement()?,
             max_error: self.clock.max_error,
-            plan,
+            plan: Plan { start_at: resume_at, ..plan },
             spin: self.options.spin,
             marker: self.test.marker.clone(),
             resumed_at: self.reporter.resumed_at.clone(),
@@ -101,7 +118,7 @@ impl Runner<'_> {
         let mut figures = self.samples.figures();
         figures.over_time.set_start(start.timestamp_millis());
         // k6 is still paused, so any requests so far came from setup(), and none of them is the test's first.
-        figures.first_load = FirstLoad::default();
+        figures.first_load = FirstLoad::new(self.test.first_iteration_due(self.options));
     }
 
     /// Sleeps until the clock shows `time`, or up to 250 ms longer.

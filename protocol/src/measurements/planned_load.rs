@@ -122,7 +122,7 @@ pub fn seconds(duration: &Value) -> Option<f64> {
 
 /// The part of the load that the option `executionSegment` makes k6 generate: 0.25 for `1/4:1/2`. None if it is not
 /// set.
-fn execution_segment(options: &Value) -> Option<f64> {
+pub(super) fn execution_segment(options: &Value) -> Option<f64> {
     let (from, to) = options["executionSegment"].as_str()?.split_once(':')?;
     Some(fraction(to)? - fraction(from)?)
 }

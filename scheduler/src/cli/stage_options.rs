@@ -38,6 +38,9 @@ pub struct StageOptions {
     /// Start at a fixed time, such as 2030-01-31T12:00:00Z
     #[arg(value_name = "TIME", long, value_parser = parse_time)]
     pub at: Option<DateTime<Utc>>,
+    /// Let runners with an arrival rate keep the same beat, so that their requests arrive in bursts
+    #[arg(long)]
+    pub no_interleave: bool,
     /// If a runner is not ready at the start time: `refuse` = exit with an error, `join` = start anyway, `skip` = exit
     /// with 0, without running the test [default: skip in a warm-up, otherwise refuse]
     #[arg(value_name = "POLICY", long)]

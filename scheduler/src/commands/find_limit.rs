@@ -297,8 +297,9 @@ where
         // The history groups results by test and stage. Searches have a stage name of their own, so that they are
         // compared only with other searches.
         let stage = limit::search_json::STAGE;
-        // A search has no single load, so earlier searches are not filtered by load.
-        let load = LoadToCompare::default();
+        // A search has no single load, so earlier searches are not filtered by its size.
+        let is_interleaved = self.search.is_interleaved();
+        let load = LoadToCompare { is_interleaved, ..LoadToCompare::default() };
         let baselines = history.baselines(options, &self.search.test_name, stage, &load);
         // Compare before writing the files and the history, because both contain the difference.
         self.search.difference = self.compare(&baselines, options.baseline_fail);

@@ -247,6 +247,7 @@ fn summarize(run: &mut Run<impl Place>, history: &History, wait_for: WaitFor) ->
         planned_iterations: assessment.made_load.map(|load| load.planned),
         vus: vus_to_compare(&assessment),
         failed_share: assessment.merged.value("http_req_failed", "rate"),
+        is_interleaved: outcome.is_interleaved(),
     };
     // Find the earlier runs to compare this one with.
     let baselines = history.baselines(options, &outcome.test_name, &outcome.stage, &load);

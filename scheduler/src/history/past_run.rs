@@ -24,6 +24,8 @@ pub struct LoadToCompare {
     pub vus: Option<f64>,
     /// The share of HTTP requests that failed.
     pub failed_share: Option<f64>,
+    /// Whether offsets spread the runners' arrivals.
+    pub is_interleaved: bool,
 }
 
 pub struct PastRun {
@@ -89,7 +91,12 @@ impl PastRun {
         {
             return false;
         }
-        self.has_same_load(load)
+        self.is_interleaved() == load.is_interleaved && self.has_same_load(load)
+    }
+
+    /// Whether offsets spread the runners' arrivals, which lowers latencies. They never did up to 0.6.0.
+    pub fn is_interleaved(&self) -> bool {
+        self.summary["tminus"]["interleaved"] == true
     }
 
     /// Whether both runs had about the same load. True if one of the loads is unknown.
@@ -158,9 +165,12 @@ mod tests {
             // In the earlier run, half of the requests failed.
             (None, None, None, Some(0.0), false),
         ] {
-            let load = LoadToCompare { planned_iterations, vus, failed_share };
+            let load =
+                LoadToCompare { planned_iterations, vus, failed_share, is_interleaved: false };
             let is_comparable = run(planned_before).is_comparable(&load);
             assert_eq!(is_comparable, is_same, "{planned_before:?} {load:?}");
         }
+        let interleaved = LoadToCompare { is_interleaved: true, ..LoadToCompare::default() };
+        assert!(!run(None).is_comparable(&interleaved));
     }
 }

@@ -91,8 +91,9 @@ fn tminus_fields(summary: &Summary) -> Value {
         "wanted": summary.wanted,
         "started": summary.started,
         "runners": summary.runners,
-        // How far apart the runners started.
+        // How far from their plans the runners started.
         "spread": summary.spread,
+        "interleaved": summary.is_interleaved,
         "problems": complete_problems(summary),
         "notes": notes(summary),
         // The runners that ended without reporting a result.

@@ -256,6 +256,7 @@ fn rename_runners(plan: &mut Plan, new_name: impl Fn(&RunnerName) -> RunnerName)
     for runner in &mut plan.runners_for_script_summaries {
         *runner = new_name(runner);
     }
+    plan.offsets.rename_runners(new_name);
 }
 
 impl Place for Jobs {

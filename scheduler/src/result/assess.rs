@@ -391,7 +391,7 @@ fn early_end_text(result: &Result<RunnerResult, String>, shows_details: bool) ->
     format!("ended early{time} by {}", thresholds.join(", and "))
 }
 
-/// How long after the start time a runner started. None if that was not too late.
+/// How much later than it was due a runner started. None if that was not too late.
 fn too_late_by(runner: &Runner, plan: &Plan, outcome: &Outcome) -> Option<TimeDelta> {
     let lateness = lateness(runner, plan)?;
     // A runner that is alone cannot fall behind any others.

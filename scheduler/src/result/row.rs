@@ -22,6 +22,13 @@ pub struct RunnerRow {
     /// Whether the runner started the test. This is true even if it was killed before it could report its start.
     #[serde(skip)]
     pub has_started: bool,
+    /// How long after the start time the runner was due to start, so that its arrivals interleave with the others'.
+    pub offset: f64,
+    /// How much later than planned k6 got going. None if the runner did not report its start.
+    ///
+    /// This is measured at the first iteration. If the runner does not know when that was due, it is measured when the
+    /// runner told k6 to start.
+    pub behind_plan: Option<f64>,
     /// How long after the start time the runner began to generate load. None if it did not report its start.
     ///
     /// The load begins with the first request, or with the first iteration if the test sends no requests. If the runner
@@ -115,6 +122,7 @@ impl RunnerRow {
             cluster: runner.cluster.clone(),
             script: runner.script.clone(),
             has_started,
+            offset: runner.offset().as_secs_f64() * 1e3,
             status,
             has_problem: has_problem(runner, outcome),
             ..Self::default()
@@ -126,6 +134,8 @@ impl RunnerRow {
             && let Some(plan) = &outcome.plan
         {
             let k6_resumed_at = start.at;
+            let running_since = start.running_since.unwrap_or(k6_resumed_at);
+            row.behind_plan = Some(milliseconds_after_start(running_since, plan) - row.offset);
             let load_began_at = start.load_began_at.unwrap_or(k6_resumed_at);
             row.lateness = Some(milliseconds_after_start(load_began_at, plan));
             if let Some(answered_at) = start.answered_at {
@@ -172,10 +182,8 @@ pub fn was_aborted_because_of_another(runner: &Runner, outcome: &Outcome) -> boo
     end.meaning() == ExitMeaning::Aborted && has_runner_caused_abort
 }
 
-/// How long after the start time a runner told its paused k6 to start. None if the runner did not report its start.
-///
-/// [`RunnerRow::lateness`] is slightly longer, because it extends to the first request.
+/// How much later than it was due a runner told its paused k6 to start. None if it did not report its start.
 pub fn lateness(runner: &Runner, plan: &Plan) -> Option<TimeDelta> {
     let start = runner.reported_start()?;
-    Some(start.at - plan.start_at)
+    Some(start.at - runner.due_at(plan))
 }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use chrono::{DateTime, TimeDelta, Utc};
-use protocol::{LatePolicy, Phase, Plan, Report, RunnerResult, StageName, Start, VERSION};
+use protocol::{LatePolicy, Offsets, Phase, Plan, Report, RunnerResult, StageName, Start, VERSION};
 use serde_json::Value;
 
 use super::assess::assess_runners;
@@ -31,6 +31,7 @@ pub fn plan() -> Plan {
         runner_for_summary: None,
         runners_for_script_summaries: Vec::new(),
         reads_packed_figures: true,
+        offsets: Offsets::default(),
     }
 }
 

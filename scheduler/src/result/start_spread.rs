@@ -1,39 +1,37 @@
-//! How far apart the runners of a test stage started.
+//! How far from their plans the runners of a test stage started.
 
 use serde::Serialize;
 
 use super::row::RunnerRow;
 
-/// How far apart the runners started, in milliseconds. A runner's start is its first request, or its first iteration if
-/// the test sends no requests.
+/// How far from their plans the runners started, in milliseconds.
 #[derive(Debug, Clone, Copy, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Spread {
-    /// From the first runner's first request to the last runner's, by their own clocks.
+    /// By their own clocks, no runner was further from its plan, and no two were further apart than planned.
     pub measured: f64,
-    /// The largest possible spread if the clocks are wrong. None if their errors are unknown.
+    /// The same if the clocks are as wrong as they can be. None if their errors are unknown.
     pub at_most: Option<f64>,
-    /// From the earliest request until every runner had its first response, including any known clock errors. This
-    /// bounds how far apart the first requests reached the target. None unless every runner reported a response.
+    /// From the earliest request until every runner had its first response, without the offsets, and including any
+    /// known clock errors. This bounds how far apart the first requests reached the target, apart from the offsets.
+    /// None unless every runner reported a response.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub answered: Option<f64>,
 }
 
-/// Calculates how far apart the runners started. None if no runner reported its start.
+/// Calculates how far from their plans the runners started. None if no runner reported its start.
 ///
 /// `share_a_clock`: whether all runners are on one machine. The spread is then exact, even if the clock is wrong.
 pub fn spread(runners: &[RunnerRow], share_a_clock: bool) -> Option<Spread> {
     let mut reported_starts = Range::default();
     // The same starts, each widened by its runner's clock error.
     let mut possible_starts = Range::default();
-    // From the earliest possible start to the latest possible first response.
+    // From the earliest possible request to the latest possible first response.
     let mut until_answered = Range::default();
     let mut are_clock_errors_known = true;
     let mut have_all_answers = true;
     for runner in runners {
-        // `lateness` is when the runner started, and `first_answer` when it got its first response. Both are in
-        // milliseconds since the common start time.
-        let Some(start) = runner.lateness else {
+        let Some(behind_plan) = runner.behind_plan else {
             continue;
         };
         let known_clock_error = if share_a_clock { Some(0.0) } else { runner.clock_error };
@@ -41,15 +39,19 @@ pub fn spread(runners: &[RunnerRow], share_a_clock: bool) -> Option<Spread> {
             are_clock_errors_known = false;
         }
         let clock_error = known_clock_error.unwrap_or(0.0);
-        let earliest_start = start - clock_error;
-        let latest_start = start + clock_error;
-        reported_starts.include(start);
-        possible_starts.include(earliest_start);
-        possible_starts.include(latest_start);
-        until_answered.include(earliest_start);
-        match runner.first_answer {
-            Some(first_answer) => until_answered.include(first_answer + clock_error),
-            None => have_all_answers = false,
+        // The plan itself is 0. Without it, runners that are all equally late would seem to be on time.
+        reported_starts.include(0.0);
+        reported_starts.include(behind_plan);
+        possible_starts.include(0.0);
+        possible_starts.include(behind_plan - clock_error);
+        possible_starts.include(behind_plan + clock_error);
+        if let Some(first_request) = runner.lateness
+            && let Some(first_answer) = runner.first_answer
+        {
+            until_answered.include(first_request - runner.offset - clock_error);
+            until_answered.include(first_answer - runner.offset + clock_error);
+        } else {
+            have_all_answers = false;
         }
     }
     Some(Spread {
@@ -86,8 +88,11 @@ mod tests {
 
     #[test]
     fn the_spread_includes_the_errors_of_the_clocks() {
-        let row =
-            |lateness, clock_error| RunnerRow { lateness, clock_error, ..RunnerRow::default() };
+        let row = |behind_plan, clock_error| RunnerRow {
+            behind_plan,
+            clock_error,
+            ..RunnerRow::default()
+        };
         let expected = |measured, at_most| Some(Spread { measured, at_most, answered: None });
         let on_many_machines = |rows: &[RunnerRow]| spread(rows, false);
         let on_one_machine = |rows: &[RunnerRow]| spread(rows, true);
@@ -95,24 +100,26 @@ mod tests {
         let not_started = row(None, None);
         let mut rows =
             vec![row(Some(1.0), Some(0.5)), not_started.clone(), row(Some(3.0), Some(0.25))];
-        assert_eq!(on_many_machines(&rows), expected(2.0, Some(2.75)));
+        assert_eq!(on_many_machines(&rows), expected(3.0, Some(3.25)));
 
-        let with_unknown_error = row(Some(0.5), None);
+        let with_unknown_error = row(Some(-0.5), None);
         rows.push(with_unknown_error);
-        assert_eq!(on_many_machines(&rows), expected(2.5, None));
-        assert_eq!(on_one_machine(&rows), expected(2.5, Some(2.5)));
+        assert_eq!(on_many_machines(&rows), expected(3.5, None));
+        assert_eq!(on_one_machine(&rows), expected(3.5, Some(3.5)));
         assert_eq!(on_one_machine(&[not_started]), None);
     }
 
     #[test]
     fn the_target_gets_a_request_before_its_answer() {
         let row = |lateness, first_answer| RunnerRow {
+            behind_plan: Some(0.0),
             lateness: Some(lateness),
             first_answer,
             clock_error: Some(0.5),
             ..RunnerRow::default()
         };
-        let mut rows = vec![row(1.0, Some(9.0)), row(3.0, Some(4.0))];
+        let mut rows =
+            vec![row(1.0, Some(9.0)), RunnerRow { offset: 100.0, ..row(103.0, Some(104.0)) }];
         let answered = |rows: &[RunnerRow], share_a_clock| spread(rows, share_a_clock)?.answered;
         assert_eq!(answered(&rows, true), Some(8.0));
         assert_eq!(answered(&rows, false), Some(9.0));

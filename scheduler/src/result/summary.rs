@@ -48,8 +48,10 @@ pub struct Summary {
     pub clusters: Vec<Group>,
     /// What the runners of each script measured. Empty if all have the same one.
     pub scripts: Vec<Group>,
-    /// How far apart the runners started. None if no runner reported its start.
+    /// How far from their plans the runners started. None if no runner reported its start.
     pub spread: Option<Spread>,
+    /// Whether offsets spread the runners' arrivals.
+    pub is_interleaved: bool,
     /// What the user should know about the runners and the result.
     pub findings: Vec<Finding>,
     /// What went wrong with the stage as a whole.
@@ -467,6 +469,7 @@ fn summary_without_results(outcome: &Outcome, state: State, runners: Vec<RunnerR
         wanted: outcome.wanted,
         started: outcome.count_started(),
         spread: spread(&runners, outcome.share_a_clock),
+        is_interleaved: outcome.is_interleaved(),
         runners,
         clusters: Vec::new(),
         scripts: Vec::new(),

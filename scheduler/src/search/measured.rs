@@ -35,6 +35,8 @@ pub struct Measurements {
     pub shortage: Option<Shortage>,
     /// Whether other programs kept the runners' CPUs busy. Latencies may then be too high.
     pub had_busy_neighbours: bool,
+    /// Whether offsets spread the runners' arrivals.
+    pub is_interleaved: bool,
     /// The first runner whose load was missing. `None` if all runners generated theirs.
     pub missing_runner: Option<MissingRunner>,
     /// The resources that the target ran short of. Empty without `--observe`.
@@ -100,6 +102,7 @@ impl Measurements {
             left_out_share: dropped / (iterations + dropped).max(1.0),
             had_busy_neighbours: !due_to_others.is_empty(),
             shortage: due_to_load.first().copied(),
+            is_interleaved: summary.is_interleaved,
             missing_runner: first_missing_runner(summary),
             target_shortages: summary
                 .target

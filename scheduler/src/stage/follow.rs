@@ -15,6 +15,7 @@ use crate::machine_time::machine_now;
 use crate::place::Place;
 use crate::runner::{Runner, Status};
 use crate::terminal;
+use crate::units::duration_text;
 
 /// How often to print a new progress line if the output goes to a log instead of a terminal.
 const LOG_EVERY: Duration = Duration::from_secs(30);
@@ -117,7 +118,14 @@ impl<P: Place> Run<P> {
             let start_at = plan.start_at.to_rfc3339_opts(SecondsFormat::Millis, true);
             let ready = plan.runners;
             let wanted = terminal::runners(self.outcome.wanted);
+            let largest_offset = plan.offsets.largest();
             self.say(&format!("starts at {start_at} with {ready} of {wanted}"));
+            if !largest_offset.is_zero() {
+                let largest = duration_text(largest_offset.as_secs_f64() * 1e3);
+                self.say(&format!(
+                    "the runners take turns like one big k6: they start up to {largest} apart"
+                ));
+            }
         }
     }
 

@@ -8,13 +8,13 @@ use std::collections::HashSet;
 use std::time::Duration;
 
 use chrono::{DateTime, SubsecRound, Utc};
-use protocol::{LatePolicy, Notice, Plan, Published, RENEW_EVERY, VERSION, warn_once};
+use protocol::{LatePolicy, Notice, Offsets, Plan, Published, RENEW_EVERY, VERSION, warn_once};
 use tokio::time::{sleep, timeout};
 use tracing::info;
 
 use super::handle_summary::choose_runner_for_summary;
 use super::quorum::{Verdict, count_awaiting_setup, count_ready};
-use super::{ConditionTimer, Run, progress, setup_turns};
+use super::{ConditionTimer, Run, interleave, progress, setup_turns};
 use crate::error::Error;
 use crate::machine_time::machine_now;
 use crate::place::{Place, Publishing};
@@ -112,7 +112,7 @@ impl<P: Place> Run<P> {
                     supervisor.check_runners(&self.outcome)?;
                 }
                 if let Some(plan) = self.publish_plan(scheduler_judges_thresholds).await? {
-                    self.warn_of_agents_that_cannot_share_setup();
+                    self.warn_of_old_agents();
                     return Ok(plan);
                 }
             } else if has_enough_runners {
@@ -154,9 +154,15 @@ impl<P: Place> Run<P> {
         self.show_progress(&line, log_every);
     }
 
-    fn warn_of_agents_that_cannot_share_setup(&mut self) {
+    fn warn_of_old_agents(&mut self) {
         for note in setup_turns::notes_on_old_agents(&self.outcome.runners, &self.published) {
             self.say(&note);
+        }
+        if !self.options.no_interleave {
+            for note in interleave::notes_on_old_agents(&self.outcome.runners) {
+                // Only once, because this is the same in each trial of `--find-limit`.
+                warn_once(note);
+            }
         }
     }
 
@@ -264,13 +270,19 @@ impl<P: Place> Run<P> {
     /// Publishes the plan. Returns the plan that applies, which may be another scheduler's. `None` if the caller must
     /// try again, because the runners' time is not known yet or the API server does not answer in time.
     async fn publish_plan(&self, scheduler_judges_thresholds: bool) -> Result<Option<Plan>, Error> {
+        // Do this before reading the time, so that it does not shorten the lead.
+        let offsets = if self.options.no_interleave {
+            Offsets::default()
+        } else {
+            interleave::choose_offsets(&self.outcome.runners)
+        };
         let Some(now) = self.now_for_runners() else {
             return Ok(None);
         };
         // The lead is the time from now until the start.
         let lead = self.options.lead.max(LEAST_LEAD);
         let start_at = self.choose_start_time(now, lead)?;
-        let plan = self.make_plan(start_at, scheduler_judges_thresholds);
+        let plan = self.make_plan(start_at, offsets, scheduler_judges_thresholds);
         let stage = &self.outcome.stage;
         info!(%stage, start_at = %plan.start_at, runners = plan.runners, "plan");
 
@@ -314,7 +326,12 @@ impl<P: Place> Run<P> {
         Ok((now + lead).trunc_subsecs(3))
     }
 
-    fn make_plan(&self, start_at: DateTime<Utc>, scheduler_judges_thresholds: bool) -> Plan {
+    fn make_plan(
+        &self,
+        start_at: DateTime<Utc>,
+        offsets: Offsets,
+        scheduler_judges_thresholds: bool,
+    ) -> Plan {
         let runners = &self.outcome.runners;
         // These runners must not start, because their clocks disagree with the others.
         let mut wrong_clocks = Vec::new();
@@ -348,6 +365,7 @@ impl<P: Place> Run<P> {
             runners_for_script_summaries,
             // Runners can compress the metrics in their reports. Schedulers before 0.5 could not read that.
             reads_packed_figures: true,
+            offsets,
         }
     }
 

@@ -14,7 +14,7 @@ use tempfile::{NamedTempFile, TempDir};
 use tminus_tests::project;
 use tminus_tests::target::read_request;
 
-use crate::Version::{self, Today, V0_2, V0_3, V0_4, V0_5};
+use crate::Version::{self, Today, V0_2, V0_3, V0_4, V0_5, V0_6};
 use crate::words;
 
 /// What the server answers to a command that asks for the Job `load-test` in the namespace `load-test`.
@@ -24,7 +24,7 @@ const LOAD_TEST_IN_DEFAULT: &str = "/namespaces/default/jobs/load-test is forbid
 
 /// The columns are the version that a command line is for, the command line, its exit code, and words that are in the first
 /// line of its output.
-const COMMAND_LINES: [(Version, &str, i32, &str); 32] = [
+const COMMAND_LINES: [(Version, &str, i32, &str); 35] = [
     // From the documentation of 0.2.0.
     (V0_2, "run -f examples/job.yaml -n load-test", 69, LOAD_TEST),
     (V0_2, "run -f job.yaml -n load-test --results results/", 69, LOAD_TEST),
@@ -110,6 +110,20 @@ const COMMAND_LINES: [(Version, &str, i32, &str); 32] = [
         LOAD_TEST,
     ),
     (V0_5, "setup -n load-test", 0, "{"),
+    // From the documentation of 0.6.0.
+    (
+        V0_6,
+        "run examples/checkout.js --runners 6 -n load-test -e TARGET=http://target --split",
+        69,
+        "/jobs/checkout is forbidden",
+    ),
+    (
+        V0_6,
+        "run -f job.yaml -n load-test --history history/ --baseline-fail 10%",
+        69,
+        LOAD_TEST,
+    ),
+    (V0_6, "setup -n load-test", 0, "{"),
     // Mistakes that are refused without asking the cluster.
     (V0_2, "run -f typo.yaml -n load-test", 64, "typo.yaml"),
     (V0_2, "run -f examples/target.yaml -n load-test", 64, "one Job"),

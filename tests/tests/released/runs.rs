@@ -5,9 +5,9 @@ use std::path::PathBuf;
 
 use serde_json::Value;
 use tminus_tests::run::summary;
-use tminus_tests::{Run, until};
+use tminus_tests::{Run, script, until};
 
-use crate::Version::{self, Today, V0_2, V0_3, V0_4, V0_5};
+use crate::Version::{self, Today, V0_2, V0_3, V0_4, V0_5, V0_6};
 use crate::{RELEASED, words};
 
 /// A run of two runners, `a` and `b`, that have ended without an error.
@@ -97,6 +97,20 @@ fn agents_of_today_take_part_in_a_released_run() {
     for released in RELEASED {
         assert_one_result(released, [released, Today]);
     }
+}
+
+#[test]
+fn an_agent_that_cannot_interleave_starts_at_the_start_time_and_is_named_once() {
+    let mut run = Run::default();
+    let mut scheduler = run.start(&words("--runners 2 --lead 1s --wait --output json"));
+    let _today = run.agent_with(&script("arrivals.js"), "a", &[]);
+    run.agent = V0_6.program("tminus-agent");
+    let _old = run.agent_with(&script("arrivals.js"), "b", &[]);
+    let output = scheduler.ends_with(0);
+    let note = "b: has tminus-agent 0.6.0, which cannot interleave arrivals";
+    assert_eq!(output.matches(note).count(), 1, "{output}");
+    let runners = &summary(&output)["tminus"]["runners"];
+    assert_eq!([&runners[0]["offset"], &runners[1]["offset"]], [500.0, 0.0], "{output}");
 }
 
 #[test]

@@ -41,6 +41,7 @@ pub fn render(search: &Search) -> Value {
             "subject": search.test_name,
             "stage": STAGE,
             "startAt": search.start_at,
+            "interleaved": search.is_interleaved(),
             "limit": {
                 "unit": search.unit.name(),
                 "holds": answer.holds.as_ref().map(|bound| bound.load),

@@ -1,0 +1,57 @@
+//! `tminus local` in an empty directory, with a target of its own.
+
+use std::os::unix::fs::symlink;
+use std::path::Path;
+use std::process::Command;
+use std::time::Duration;
+use std::{env, fs};
+
+use tempfile::TempDir;
+
+use crate::run::add_options;
+use crate::{Process, Target, k6, program};
+
+pub struct Local {
+    /// The working directory, which is also that for temporary files.
+    pub directory: TempDir,
+    pub target: Target,
+}
+
+impl Default for Local {
+    fn default() -> Self {
+        Self::with_latency(|_path| Duration::ZERO)
+    }
+}
+
+impl Local {
+    /// `latency`: how long the target takes to answer a path.
+    ///
+    /// # Panics
+    /// If this machine has no room for the directory, or no port for the target.
+    pub fn with_latency(latency: fn(&str) -> Duration) -> Self {
+        let directory = TempDir::new().expect("there is room");
+        // For the `PATH`. The program in `K6` may have any name.
+        fs::create_dir(directory.path().join("bin")).expect("there is room");
+        symlink(k6(), directory.path().join("bin/k6")).expect("there is room");
+        Self {
+            directory,
+            target: Target::start("127.0.0.1:0", latency).expect("it listens"),
+        }
+    }
+
+    /// Starts `tminus local SCRIPT…`. `options` are separated by spaces, and those with a `=` are variables.
+    pub fn start(&self, scripts: &[&Path], options: &str) -> Process {
+        let mut path = vec![self.directory.path().join("bin")];
+        path.extend(env::split_paths(&env::var_os("PATH").unwrap_or_default()));
+        let mut command = Command::new(program("tminus"));
+        command
+            .args(["local", "--dir", "out"])
+            .args(scripts)
+            .env("PATH", env::join_paths(path).expect("no directory has a colon"))
+            .env("TARGET", &self.target.url)
+            .env("TMPDIR", self.directory.path())
+            .current_dir(&self.directory);
+        add_options(&mut command, &Vec::from_iter(options.split_whitespace()));
+        Process::start(&mut command)
+    }
+}
