@@ -12,6 +12,7 @@
 # Pods reach the node, and its NTP server, at 10.89.0.1. The images are tminus-k6:1, tminus-scheduler:1, k6 alone under the
 # name of its real image, shop-load-tests:1 with an entrypoint that runs k6, and busybox:1. In them, k6 is the program $K6, or
 # else the one of `make test`; tminus is from $TMINUS_PROGRAMS. $TMINUS_AGENT is the agent that `tminus run` brings along.
+# $KUBERNETES chooses another version than that of tools/get.sh, such as 1.29.4.
 # If $TMINUS_ARM64 is the directory of `tools/get.sh arm64`, there is also grafana/k6:arm64, whose programs are emulated.
 set -euo pipefail
 root=$(realpath "$(dirname "$0")/..")
@@ -149,11 +150,14 @@ RUN ["/bin/busybox", "--install", "-s", "/bin"]
 ENV PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
 CMD ["sleep", "infinity"]
 DOCKERFILE
-    mkdir k6
-    cp "${K6:-$k6}" k6/k6
+    mkdir -p k6/usr/bin
+    cp "$k6" k6/usr/bin/k6
+    # conda-forge's k6 uses no libraries, but is started by the dynamic loader.
+    readelf --program-headers "$k6" | sed -n 's/.*program interpreter: \(.*\)]/\1/p' |
+        xargs -r cp --parents --dereference -t k6
     build k6:1 k6 - <<'DOCKERFILE'
 FROM busybox:1
-COPY k6 /usr/bin/k6
+COPY . /
 USER 12345:12345
 ENTRYPOINT ["k6"]
 DOCKERFILE
@@ -265,7 +269,7 @@ cgroupRoot: /${TMINUS_CLUSTER##*/}
 enforceNodeAllocatable: []
 # The machine may have swap and cgroups of version 1, and root may have fewer rights than usual.
 failSwapOn: false
-failCgroupV1: false
+$(kubelet --help | grep fail-cgroupv1 >/dev/null && echo "failCgroupV1: false")
 oomScoreAdj: 0
 featureGates: {KubeletInUserNamespace: true}
 # There is no DNS, but without a server's address each pod gets a warning.

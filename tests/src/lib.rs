@@ -17,6 +17,8 @@ pub mod target;
 
 use std::env;
 use std::path::PathBuf;
+use std::process::Command;
+use std::sync::LazyLock;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
@@ -130,17 +132,18 @@ pub fn released(version: &str, name: &str) -> PathBuf {
     program
 }
 
-/// The real k6.
+/// The real k6: the one in `K6`, or else the one that `tools/get.sh` chooses.
 ///
 /// # Panics
-/// If it is not there.
+/// If there is none.
 pub fn k6() -> PathBuf {
-    let k6 = match env::var_os("K6") {
-        Some(k6) => PathBuf::from(k6),
-        None => project().join(".tools/k6-1.1.0/bin/k6"),
-    };
-    assert!(k6.is_file(), "there is no {}: run `tools/get.sh k6`", k6.display());
-    k6
+    static K6: LazyLock<PathBuf> = LazyLock::new(|| {
+        let mut get = Command::new(project().join("tools/get.sh"));
+        let found = get.arg("k6").output().expect("it is part of this project");
+        assert!(found.status.success(), "{}", String::from_utf8_lossy(&found.stderr));
+        project().join(String::from_utf8_lossy(&found.stdout).trim_end())
+    });
+    K6.clone()
 }
 
 /// A k6 script of the tests, such as `load.js`.
