@@ -9,12 +9,11 @@ BUILD_STATIC := RUSTFLAGS='-C target-feature=+crt-static' cargo build $(LOCKED) 
 	--package tminus-agent --package tminus-scheduler
 
 # With --package instead of --workspace, cargo would build many dependencies a second time, with fewer features.
-TEST_IN_CLUSTER := cargo test $(LOCKED) --workspace \
-	--test kubernetes --test kubernetes_away --test kubernetes_events --test jobs --test recipes --test targets_in_cluster \
-	--test hostile_in_cluster
-TEST_IN_CLUSTERS := cargo test $(LOCKED) --workspace --test clusters
-TEST_FAULTS := cargo test $(LOCKED) --workspace --test faults
-TEST_FAULTS_IN_CLUSTERS := cargo test $(LOCKED) --workspace --test faults_in_clusters
+CARGO_TEST := cargo test $(LOCKED) --workspace
+# Most tests wait for k6 most of the time, so more of them run at once than there are cores.
+TEST_THREADS ?= 8
+# The released versions that `make test-compatibility` tests. CI takes the oldest and the newest.
+RELEASES ?= $(shell tools/get.sh list-releases)
 # Runs the command that follows it in a test cluster, whose images have the static programs.
 IN_CLUSTER := TMINUS_PROGRAMS=target/$(HOST)/debug tests/cluster.sh
 # The same beside a second cluster.
@@ -30,7 +29,7 @@ FUZZ_TESTS := agent/clock::ntp::tests::any_answer_is_read_or_refused \
 
 .PHONY: help
 help: ## Lists these commands
-	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "make %-14s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
+	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "make %-18s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
 .PHONY: demo
 demo: ## Starts four real k6 runners at the same instant on this machine
@@ -47,43 +46,55 @@ dist: build ## Packs both programs and the examples for any Linux: tminus-VERSIO
 		tools/dist.sh "$$programs" linux-$(ARCH) target/$(HOST)/release/tminus-scheduler; fi
 
 .PHONY: test
-test: ## Runs the tests on this machine, with the real k6 and chronyd; with another k6: K6=/path/to/k6
-	@tools/get.sh k6 chronyd faketime released >/dev/null
-	cargo build --workspace $(LOCKED)
-	cargo test --workspace $(LOCKED)
+test: ## Runs the unit tests, and both programs with the real k6 and chronyd; with another k6: K6=/path/to/k6
+	@tools/get.sh chronyd faketime >/dev/null
+	@"$$(tools/get.sh k6)" version
+	cargo build $(LOCKED) --workspace --bins --tests
+	$(CARGO_TEST) --tests -- --test-threads $(TEST_THREADS)
+
+.PHONY: test-unit
+test-unit: ## Runs only the unit tests, which need nothing but Rust
+	$(CARGO_TEST) --lib --bins
+
+.PHONY: test-compatibility
+test-compatibility: ## Runs today's programs with released ones, built from the git history; only some: RELEASES="0.2.0 0.6.0"
+	@echo "testing with the releases $(RELEASES)"
+	@tools/get.sh k6 $(RELEASES:%=released-%) >/dev/null
+	cargo build $(LOCKED) --workspace --bins --test compatibility
+	TMINUS_RELEASES="$(RELEASES)" $(CARGO_TEST) --test compatibility -- --test-threads 4
 
 .PHONY: test-cluster
-test-cluster: ## Runs the tests on a real Kubernetes, as root; building it takes some ten minutes, once
+test-cluster: ## Runs the tests on a real Kubernetes, as root; with another version: KUBERNETES=1.29.4
 	@tools/get.sh metrics-server prometheus >/dev/null
 	$(BUILD_STATIC)
-	$(TEST_IN_CLUSTER) --no-run
-	$(IN_CLUSTER) $(TEST_IN_CLUSTER) --offline -- --test-threads 3
-	$(TEST_IN_CLUSTERS) --no-run
-	$(IN_CLUSTERS) $(TEST_IN_CLUSTERS) --offline -- --test-threads 3
+	cargo build $(LOCKED) --workspace --bins --test cluster
+	$(IN_CLUSTER) $(CARGO_TEST) --test cluster --offline -- --test-threads 4 \
+		--skip api_server_away:: --skip target:: --skip two_clusters:: --skip arm64::
+	$(IN_CLUSTER) $(CARGO_TEST) --test cluster --offline -- --test-threads 3 target::
+	$(IN_CLUSTER) $(CARGO_TEST) --test cluster --offline -- api_server_away::
+	$(IN_CLUSTERS) $(CARGO_TEST) --test cluster --offline -- --test-threads 3 two_clusters::
 	$(MAKE) faults
 
 .PHONY: test-nodes
 test-nodes: ## Runs one load test in pods for amd64 and, emulated, for arm64, on a real Kubernetes, as root
 	$(BUILD_STATIC)
 	mkdir -p target/nodes
-	cp target/$(HOST)/debug/tminus-scheduler target/nodes
+	cp target/$(HOST)/debug/tminus target/$(HOST)/debug/tminus-scheduler target/nodes
 	@# Both agents come along, and would be too large with what only a debugger needs.
 	strip -o target/nodes/tminus-agent target/$(HOST)/debug/tminus-agent
 	cp "$$(CARGO_PROFILE_DEV_STRIP=symbols tools/build.sh arm64 --package tminus-agent $(LOCKED))/tminus-agent" \
 		target/nodes/tminus-agent-arm64
-	cargo test $(LOCKED) --workspace --test arm64 --no-run
+	$(CARGO_TEST) --test cluster --no-run
 	TMINUS_ARM64=.tools/arm64 TMINUS_PROGRAMS=target/nodes \
-		tests/cluster.sh cargo test $(LOCKED) --workspace --test arm64 --offline
+		tests/cluster.sh $(CARGO_TEST) --test cluster --offline -- arm64::
 
 .PHONY: faults
 faults: ## Runs load tests under random faults on a real Kubernetes, as root: TMINUS_ROUNDS=10, TMINUS_SEED=…
 	@tools/get.sh faketime >/dev/null
-	cargo build --workspace $(LOCKED)
 	$(BUILD_STATIC)
-	$(TEST_FAULTS) --no-run
-	$(IN_CLUSTER) $(TEST_FAULTS) --offline -- --nocapture
-	$(TEST_FAULTS_IN_CLUSTERS) --no-run
-	$(IN_CLUSTERS) $(TEST_FAULTS_IN_CLUSTERS) --offline -- --nocapture
+	cargo build $(LOCKED) --workspace --bins --test faults
+	$(IN_CLUSTER) $(CARGO_TEST) --test faults --offline -- --nocapture one_cluster::
+	$(IN_CLUSTERS) $(CARGO_TEST) --test faults --offline -- --nocapture two_clusters::
 
 .PHONY: fuzz
 fuzz: ## Looks for input that makes a program panic: SECONDS=60 of each kind
@@ -98,7 +109,7 @@ bench: build ## Measures what tminus costs k6, and on a real Kubernetes, as root
 	TMINUS_PROGRAMS=target/$(HOST)/release cargo bench $(LOCKED) --package tminus-tests --bench figures --bench interleaving --bench limit
 	TMINUS_LAST_RELEASE=$$(tools/get.sh last-release-optimized) TMINUS_PROGRAMS=target/$(HOST)/release tests/cluster.sh \
 		cargo bench $(LOCKED) --package tminus-tests --bench start --bench scale --offline
-	cargo build $(LOCKED) --package tminus-tests
+	cargo build $(LOCKED) --workspace --bins --tests
 	TMINUS_PROGRAMS=target/$(HOST)/release tests/clusters.sh \
 		cargo bench $(LOCKED) --package tminus-tests --bench clusters --offline
 

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Runs a command as tests/cluster.sh does, beside a second cluster of the same kind. Needs what `cargo test` has built.
 #
-#   tests/clusters.sh cargo test --package tminus-tests --test clusters --offline
+#   tests/clusters.sh cargo test --workspace --test cluster --offline -- two_clusters::
 #
 # Both clusters have the same addresses, each in a network of its own. What they share is $TMINUS_OTHER_CLUSTER. This
 # directory has

@@ -2,8 +2,8 @@
 # Puts the programs that the demo, the tests and the checks need below .tools/, and prints their paths.
 # It gets each program once: what is already there stays as it is.
 #
-# usage: tools/get.sh k6|released[-VERSION]|last-release-optimized|chronyd|faketime|kubernetes|metrics-server|prometheus|
-#                     etcd|containerd|node|arm64|cargo-deny|cargo-bolero
+# usage: tools/get.sh k6|list-releases|released-VERSION|last-release-optimized|chronyd|faketime|kubernetes|
+#                     metrics-server|prometheus|etcd|containerd|node|arm64|cargo-deny|cargo-bolero
 #
 # K6=/path/to/k6 replaces k6, and KUBERNETES=1.29.4 chooses another of conda-forge's versions of Kubernetes.
 set -euo pipefail
@@ -232,11 +232,7 @@ fail() {
 for tool in "$@"; do
     case $tool in
         k6) get_k6 ;;
-        released)
-            for release in "${RELEASED[@]}"; do
-                get_released "${release%=*}"
-            done
-            ;;
+        list-releases) echo "${RELEASED[@]%=*}" ;;
         released-*) get_released "${tool#released-}" ;;
         last-release-optimized)
             last=${RELEASED[-1]}

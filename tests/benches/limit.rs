@@ -49,7 +49,7 @@ fn main() {
 /// Searches with two runners.
 fn search(target: Limited) -> Found {
     let folder = tempfile::tempdir().expect("there is room");
-    let mut command = Command::new(program("tminus-scheduler"));
+    let mut command = Command::new(program("tminus"));
     command
         .args(["local", "--runners", "2", "--find-limit", "--dir", "out", "--"])
         .arg(k6())

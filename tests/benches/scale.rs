@@ -66,7 +66,7 @@ fn record() -> Vec<Report> {
         .stdout(Stdio::null())
         .stderr(Stdio::null());
     let mut agent = Process::start(&mut agent);
-    let mut scheduler = Command::new(program("tminus-scheduler"));
+    let mut scheduler = Command::new(program("tminus"));
     let mut scheduler =
         Process::start(
             scheduler

@@ -103,9 +103,9 @@ impl Job {
         self.command(&[options, &["--job", &self.name]].concat())
     }
 
-    /// tminus-scheduler, as it runs in a pipeline.
+    /// tminus, as it runs in a pipeline.
     pub fn command(&self, options: &[&str]) -> Process {
-        let mut command = Command::new(program("tminus-scheduler"));
+        let mut command = Command::new(program("tminus"));
         command.args(options).args(["-n", &self.name]);
         command.env("KUBECONFIG", &self.kubeconfig_path);
         Process::start(&mut command)

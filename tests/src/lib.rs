@@ -117,21 +117,6 @@ pub fn program(name: &str) -> PathBuf {
     panic!("there is no {name}: run `cargo build --workspace` first")
 }
 
-/// A program of a released version, such as `0.2.0`.
-///
-/// # Panics
-/// If it was not built before the tests.
-pub fn released(version: &str, name: &str) -> PathBuf {
-    let directory = project().join(format!(".tools/released-{version}"));
-    let program = directory.join(name);
-    assert!(
-        program.is_file(),
-        "there is no {}: run `tools/get.sh released`",
-        program.display()
-    );
-    program
-}
-
 /// The real k6: the one in `K6`, or else the one that `tools/get.sh` chooses.
 ///
 /// # Panics

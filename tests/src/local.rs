@@ -39,8 +39,12 @@ impl Local {
         }
     }
 
-    /// Starts `tminus local SCRIPT…`. `options` are separated by spaces, and those with a `=` are variables.
     pub fn start(&self, scripts: &[&Path], options: &str) -> Process {
+        Process::start(&mut self.command(scripts, options))
+    }
+
+    /// `tminus local SCRIPT…`. `options` are separated by spaces, and those with a `=` are variables.
+    pub fn command(&self, scripts: &[&Path], options: &str) -> Command {
         let mut path = vec![self.directory.path().join("bin")];
         path.extend(env::split_paths(&env::var_os("PATH").unwrap_or_default()));
         let mut command = Command::new(program("tminus"));
@@ -52,6 +56,6 @@ impl Local {
             .env("TMPDIR", self.directory.path())
             .current_dir(&self.directory);
         add_options(&mut command, &Vec::from_iter(options.split_whitespace()));
-        Process::start(&mut command)
+        command
     }
 }

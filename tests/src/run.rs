@@ -33,7 +33,7 @@ impl Default for Run {
             directory: tempfile::tempdir().expect("there is room"),
             target: Target::start("127.0.0.1:0", |_| Duration::ZERO).expect("it listens"),
             agent: program("tminus-agent"),
-            scheduler: program("tminus-scheduler"),
+            scheduler: program("tminus"),
         }
     }
 }

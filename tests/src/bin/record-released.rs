@@ -4,7 +4,7 @@
 //! The run has two runners, figures over time, and one setup() for both. As root:
 //!
 //! ```console
-//! $ tools/get.sh released && cargo build --workspace
+//! $ tools/get.sh released-VERSION && cargo build --workspace
 //! $ TMINUS_PROGRAMS=.tools/released-VERSION tests/cluster.sh target/debug/record-released tests/released/VERSION
 //! ```
 

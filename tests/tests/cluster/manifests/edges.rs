@@ -1,0 +1,242 @@
+//! Manifests with what is rare, and what is left of their Jobs when their run is over.
+
+use std::io::{BufRead, BufReader, Write};
+use std::net::TcpListener;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::thread;
+
+use tminus_tests::job::{kubectl, try_kubectl};
+use tminus_tests::{program, project, until};
+
+use super::run;
+
+/// A manifest in `tests/jobs/edges`, whose namespace has the same name.
+struct Edge {
+    manifest: &'static str,
+    options: &'static [&'static str],
+    code: i32,
+    /// A part of what the scheduler says.
+    says: &'static str,
+    /// Arguments for kubectl, and a part of what it prints then.
+    shows: (&'static [&'static str], &'static str),
+}
+
+const EDGES: [Edge; 15] = [
+    Edge {
+        manifest: "second-k6",
+        options: &[],
+        code: 78,
+        says: "starts k6 more than once",
+        shows: (&["logs", "job/second-k6", "-c", "k6"], "the end"),
+    },
+    Edge {
+        manifest: "named-twice",
+        options: &[],
+        code: 0,
+        says: "",
+        shows: (&["logs", "job/named-twice", "-c", "k6"], "X is new"),
+    },
+    Edge {
+        manifest: "stage-names",
+        options: &[],
+        code: 0,
+        says: r#""stage":"init-abort""#,
+        shows: (&["logs", "job/stage-names", "-c", "k6"], "X is"),
+    },
+    Edge {
+        manifest: "operator",
+        options: &[],
+        code: 0,
+        says: r#""iterations":{"count":7"#,
+        shows: (
+            &["get", "pods", "-l", "app=k6,k6_cr=operator,runner=true", "-o", "name"],
+            "pod/",
+        ),
+    },
+    Edge {
+        manifest: "operator-in-image",
+        options: &[],
+        code: 0,
+        says: "",
+        shows: (&["logs", "job/operator-in-image", "-c", "k6"], "X is 1 2"),
+    },
+    Edge {
+        manifest: "several",
+        options: &[
+            "--job=nightly",
+            "--image=grafana/k6:2.2.0",
+            "-e=X=$5 (new)",
+            "--",
+            "--iterations=4",
+        ],
+        code: 0,
+        says: r#""iterations":{"count":4"#,
+        shows: (&["logs", "job/nightly", "-c", "k6"], "X is $5 (new)"),
+    },
+    Edge {
+        manifest: "several",
+        options: &["--job=nightly", "--image=grafana/k6:2.2.0", "--replace"],
+        code: 0,
+        says: "",
+        shows: (&["get", "jobs", "-l", "team=shop", "-o", "name"], "job.batch/nightly"),
+    },
+    Edge {
+        manifest: "completions",
+        options: &[],
+        code: 0,
+        says: "runs one test with 1 runner",
+        shows: (
+            &["get", "pods", "-o", "jsonpath=pods: {.items[*].status.phase}."],
+            "pods: Succeeded.",
+        ),
+    },
+    Edge {
+        manifest: "one-fits",
+        options: &["--max-wait=20s"],
+        code: 75,
+        says: "waiting up to 1 more min",
+        // That of the pod which had a node.
+        shows: (&["logs", "-l", "app=one-fits", "-c", "k6"], "aborted"),
+    },
+    Edge {
+        manifest: "failed-warm-up",
+        options: &[],
+        code: 99,
+        says: "stage warmup failed, so no other stage starts",
+        shows: (&["logs", "job/failed-warm-up", "-c", "warmup"], "thresholds"),
+    },
+    Edge {
+        manifest: "failed-warm-up",
+        options: &["--on-failure=continue", "--replace"],
+        code: 99,
+        says: r#""stage":"main""#,
+        shows: (&["logs", "job/failed-warm-up", "-c", "k6"], "X is"),
+    },
+    Edge {
+        manifest: "first-day",
+        options: &[],
+        code: 0,
+        says: r#""iterations":{"count":1,"#,
+        shows: (&["get", "configmap", "settings", "-o", "jsonpath={.data}"], r#"{"K6_VUS":"1"}"#),
+    },
+    Edge {
+        manifest: "small-quota",
+        options: &[],
+        code: 75,
+        says: "must specify limits.cpu for: k6,tminus-agent: set them with",
+        shows: (&["get", "job", "small-quota", "-o", "name"], "small-quota"),
+    },
+    Edge {
+        manifest: "small-quota",
+        options: &["--limits=cpu=500m", "--replace"],
+        code: 75,
+        says: "not enough for all runners",
+        // That of a pod for which there was room.
+        shows: (&["logs", "-l", "job-name=small-quota", "-c", "k6"], "aborted"),
+    },
+    Edge {
+        manifest: "sidecar",
+        options: &[],
+        code: 0,
+        says: "still running holder. To stop them: kubectl delete job sidecar -n sidecar",
+        shows: (&["get", "pods", "-o", "jsonpath={.items[*].status.phase}"], "Running"),
+    },
+];
+
+impl Edge {
+    fn check(&self) {
+        let folder = project().join("tests/jobs/edges");
+        let file = |name: &str| {
+            folder
+                .join(format!("{name}.yaml"))
+                .to_string_lossy()
+                .into_owned()
+        };
+        let (script, manifest) = (file("script"), file(self.manifest));
+        let namespace = self.manifest;
+        let name = format!("{namespace} {:?}", self.options);
+        let files = ["-f", &script, "-f", &manifest, "-n", namespace];
+        let output = run(&[&files[..], self.options].concat()).ends_with(self.code);
+        assert!(output.contains(self.says), "{name}: {output}");
+        assert!(!output.contains("WARN"), "{name}: {output}");
+
+        let (arguments, expected) = self.shows;
+        until(&format!("{expected} in {arguments:?} of {name}"), || {
+            let shown = try_kubectl(&[&["-n", namespace], arguments].concat());
+            shown
+                .is_ok_and(|shown| shown.contains(expected))
+                .then_some(())
+        });
+        until(&format!("no pod to wait in {name}"), || {
+            let pending = ["get", "pods", "--field-selector=status.phase=Pending", "-o", "name"];
+            kubectl(&[&["-n", namespace], &pending[..]].concat())
+                .is_empty()
+                .then_some(())
+        });
+    }
+}
+
+#[test]
+fn rare_manifests_run_and_leave_no_pod_that_waits() {
+    // Rows with the same manifest run one after another.
+    let rows_by_manifest = EDGES.chunk_by(|edge, next| edge.manifest == next.manifest);
+    let rows_by_manifest: Vec<&[Edge]> = rows_by_manifest.collect();
+    for some in rows_by_manifest.chunks(4) {
+        thread::scope(|scope| {
+            for rows in some {
+                scope.spawn(|| {
+                    let namespace = rows[0].manifest;
+                    kubectl(&["create", "namespace", namespace]);
+                    if namespace == "operator" {
+                        let level = "pod-security.kubernetes.io/enforce=restricted";
+                        kubectl(&["label", "namespace", namespace, level]);
+                    }
+                    if namespace == "first-day" {
+                        // The manifest no longer has the second variable.
+                        let old = ["--from-literal=K6_VUS=1", "--from-literal=K6_ITERATIONS=3"];
+                        let create = ["-n", namespace, "create", "configmap", "settings"];
+                        kubectl(&[&create[..], &old, &["--save-config"]].concat());
+                    }
+                    rows.iter().for_each(Edge::check);
+                    if namespace == "sidecar" {
+                        // The next run replaces a Job whose run is over.
+                        rows.iter().for_each(Edge::check);
+                    }
+                    kubectl(&["delete", "namespace", namespace, "--wait=false"]);
+                });
+            }
+        });
+    }
+}
+
+#[test]
+fn a_proxy_is_not_asked_where_no_proxy_names_the_api_server() {
+    // This proxy refuses everything.
+    let listener = TcpListener::bind("127.0.0.1:0").expect("there is a port");
+    let proxy = format!("http://{}", listener.local_addr().expect("it has one"));
+    let asked = Arc::new(AtomicUsize::new(0));
+    let counted = asked.clone();
+    thread::spawn(move || {
+        for mut client in listener.incoming().flatten() {
+            counted.fetch_add(1, Ordering::Relaxed);
+            let _ = BufReader::new(&client).read_line(&mut String::new());
+            let _ = client.write_all(b"HTTP/1.1 403 Forbidden\r\ncontent-length: 0\r\n\r\n");
+        }
+    });
+    for (no_proxy, is_asked) in [
+        ("10.96.0.1", false),
+        ("localhost, 10.96.0.0/16,", false),
+        ("10.97.0.0/16", true),
+    ] {
+        let before = asked.load(Ordering::Relaxed);
+        let mut command = std::process::Command::new(program("tminus"));
+        command.args(["abort", "--job", "none", "-n", "default"]);
+        command.env("HTTPS_PROXY", &proxy).env("NO_PROXY", no_proxy);
+        let output = command.output().expect("it can be run");
+        let error = String::from_utf8_lossy(&output.stderr);
+        let was_asked = asked.load(Ordering::Relaxed) > before;
+        assert_eq!(was_asked, is_asked, "{no_proxy}: {error}");
+        assert_eq!(error.contains("from the proxy"), is_asked, "{no_proxy}: {error}");
+    }
+}

@@ -1,0 +1,136 @@
+//! The shell lines of docs/pipelines.md, as they stand, on a real cluster.
+
+use std::fs;
+use std::path::Path;
+use std::process::Command;
+use std::time::Duration;
+
+use tempfile::TempDir;
+use tminus_tests::job::kubectl;
+use tminus_tests::{Target, program, project};
+
+/// The namespace that the page has.
+const NAMESPACE: &str = "load-test";
+/// The namespace of the CronJob on the page.
+const NIGHTLY: &str = "load-test-nightly";
+
+/// The lines with a `$ ` in front, and what follows them until the end of the block.
+fn console_lines(page: &str) -> String {
+    let mut lines = String::new();
+    let mut is_console = false;
+    for line in page.lines() {
+        if line.starts_with("```") {
+            is_console = line == "```console";
+        } else if is_console {
+            lines += line.strip_prefix("$ ").unwrap_or(line);
+            lines.push('\n');
+        }
+    }
+    lines
+}
+
+/// The commands of the steps: `sh '…'` in Jenkins, `run: …` at GitHub, and items of lists at GitLab.
+fn steps(page: &str) -> Vec<String> {
+    let mut steps = Vec::new();
+    let mut is_recipe = false;
+    for line in page.lines() {
+        if line.starts_with("```") {
+            is_recipe = line == "```yaml" || line == "```groovy";
+        }
+        let line = line.trim();
+        let of_jenkins = line
+            .strip_prefix("sh '")
+            .and_then(|rest| rest.strip_suffix('\''));
+        let of_github = line
+            .strip_prefix("run: ")
+            .or_else(|| line.strip_prefix("- run: "));
+        let of_gitlab = line.strip_prefix("- ").filter(|item| {
+            let item = item.trim_start_matches('\'');
+            ["tminus ", "if [", "curl ", "jq "]
+                .iter()
+                .any(|program| item.starts_with(program))
+        });
+        if is_recipe && let Some(step) = of_jenkins.or(of_github).or(of_gitlab) {
+            steps.push(step.trim_matches('\'').to_owned());
+        }
+    }
+    steps
+}
+
+/// Runs lines in a shell, as a pipeline does.
+fn run(lines: &str, folder: &Path, variables: &[(&str, &str)]) {
+    let scheduler = program("tminus");
+    let programs = scheduler.parent().expect("it is in a folder").display();
+    let search_path = std::env::var("PATH").expect("it is set");
+    let output = Command::new("bash")
+        .args(["-euc", lines])
+        .current_dir(folder)
+        .env("PATH", format!("{programs}:{search_path}"))
+        .envs(variables.iter().copied())
+        .output()
+        .expect("there is a bash");
+    let said = String::from_utf8_lossy(&output.stderr);
+    assert!(
+        output.status.success(),
+        "{lines}: {said}{}",
+        String::from_utf8_lossy(&output.stdout)
+    );
+}
+
+#[test]
+fn the_recipes_work_as_they_stand() {
+    let page = fs::read_to_string(project().join("docs/pipelines.md")).expect("it is shipped");
+    let folder = TempDir::new().expect("there is room");
+    let folder = folder.path();
+    let target = Target::start("10.89.0.1:0", |_| Duration::ZERO).expect("it listens");
+    let job = fs::read_to_string(project().join("examples/job.yaml")).expect("it is shipped");
+    // The cloud's time servers are no business of a test.
+    let job = job
+        .replace("http://target", &target.url)
+        .replace("env: [", "env: [{name: TMINUS_NTP, value: 10.89.0.1}, ")
+        .replace("duration: '30s'", "duration: '2s'");
+    fs::write(folder.join("job.yaml"), job).expect("there is room");
+    let script = format!(
+        "import http from 'k6/http'; open('users.csv'); export default () => {{ http.get('{}/nightly'); }}",
+        target.url
+    );
+    fs::write(folder.join("script.js"), script).expect("there is room");
+    fs::write(folder.join("users.csv"), "user,password").expect("there is room");
+
+    let lines = console_lines(&page)
+        .replace("registry.example.com/tminus-scheduler:VERSION", "tminus-scheduler:1")
+        .replace("args: [run,", "args: [run, --ntp, 10.89.0.1,");
+    run(&lines, folder, &[]);
+    let steps = steps(&page);
+    // Three runs, what follows them, and two messages.
+    assert_eq!(steps.len(), 9, "{steps:#?}");
+    let path = |name: &str| folder.join(name).to_string_lossy().into_owned();
+    let (kubeconfig, job_summary) = (path("pipeline.kubeconfig"), path("job-summary.md"));
+    let content = fs::read_to_string(&kubeconfig).expect("the first lines have written it");
+    let webhook = format!("{}/chat", target.url);
+    let variables = [
+        ("KUBECONFIG", &*kubeconfig),
+        ("CONTENT", &content),
+        ("GITHUB_STEP_SUMMARY", &job_summary),
+        ("CI_JOB_STATUS", "canceled"),
+        ("GITLAB_TOKEN", "a-token"),
+        ("CI_API_V4_URL", &target.url),
+        ("CI_PROJECT_ID", "7"),
+        ("CI_MERGE_REQUEST_IID", "8"),
+        ("CHAT_WEBHOOK", &webhook),
+    ];
+    for step in &steps {
+        run(step, folder, &variables);
+    }
+    for path in ["/projects/7/merge_requests/8/notes", "/chat"] {
+        assert_eq!(target.requests(path).len(), 1, "{path}");
+    }
+    let complete = ["wait", "--for=condition=Complete", "--timeout=60s", "job/try"];
+    kubectl(&[&["-n", NIGHTLY], &complete[..]].concat());
+    assert_eq!(target.requests("/nightly").len(), 6);
+    let summary = fs::read_to_string(&job_summary).expect("a step has written it");
+    assert!(summary.starts_with("### ✓ Job load-test"), "{summary}");
+    assert!(folder.join("history/history.html").exists());
+    let of_pipeline = format!("{NAMESPACE}-pipeline");
+    kubectl(&["delete", "namespace", NAMESPACE, &of_pipeline, NIGHTLY, "--wait=false"]);
+}

@@ -1,0 +1,402 @@
+//! Load tests in the pods of a real cluster, with the manifests and images that are shipped.
+
+use std::fs;
+
+use nix::sys::signal::{Signal, kill};
+use nix::unistd::Pid;
+use serde_json::{Value, json};
+use tminus_tests::job::kubectl;
+use tminus_tests::run::summary;
+use tminus_tests::{Job, Logins, assert_best_start_is_together, number, project, until};
+
+const START: [&str; 2] = ["start", "--wait"];
+
+#[test]
+fn all_stages_start_at_once_in_each_pod_and_nothing_outlives_the_job() {
+    let name = "all";
+    // No runner alone makes so many requests, and that must fail neither its pod nor the next stage.
+    let enough = "name: ENOUGH, value: '100'}\n            - {name: K6_ITERATIONS, value: '50'}\n            \
+                  - {name: DURATION";
+    let job = Job::new(name, 60).with("name: DURATION", enough);
+    job.create();
+    let mut scheduler = job.scheduler(&["start", "--wait", "--output", "json"]);
+    let output = scheduler.ends_with(0);
+    // The first requests are those of the warm-up.
+    let seen = job.target.spread().as_secs_f64() * 1e3;
+    let stages = output.lines().filter(|line| line.starts_with('{'));
+    let stages = stages.map(|line| serde_json::from_str(line).expect("it is JSON"));
+    let stages: Vec<Value> = stages.collect();
+    let names: Vec<_> = stages
+        .iter()
+        .map(|stage| &stage["tminus"]["stage"])
+        .collect();
+    assert_eq!(names, ["warmup", "main"]);
+    for stage in &stages {
+        assert_eq!(stage["tminus"]["started"], 6, "{output}");
+        assert!(number(&stage["tminus"]["spread"]["atMost"]) < 1000.0, "{output}");
+    }
+    let said = number(&stages[0]["tminus"]["spread"]["answered"]);
+    assert!(seen <= said, "{seen} ms, {output}");
+    for pod in job.pods() {
+        assert!(!job.target.requests(&format!("/load/{pod}")).is_empty(), "{pod}");
+    }
+    kubectl(&["-n", name, "wait", "--for=condition=Complete", "--timeout=60s", "job", name]);
+    // A second call shows the result again.
+    let again = job
+        .scheduler(&["start", "--wait", "--stage=main", "--output=json"])
+        .ends_with(0);
+    assert_eq!(summary(&again)["tminus"]["startAt"], stages[1]["tminus"]["startAt"]);
+    kubectl(&["-n", name, "delete", "job", name]);
+    until("the Leases and the ConfigMap to go with their Job", || {
+        let left = job.get(&["leases,configmaps", "-o", "name"]);
+        (!left.contains("tminus-")).then_some(())
+    });
+}
+
+#[test]
+fn six_pods_reach_the_target_together() {
+    let mut starts = 0;
+    assert_best_start_is_together(|| {
+        starts += 1;
+        let job = Job::new(&format!("together-{starts}"), 1).without_warm_up();
+        job.create();
+        job.scheduler(&START).ends_with(0);
+        assert_eq!(job.target.loads().len(), 6);
+        job.target.spread()
+    });
+}
+
+#[test]
+fn pods_without_an_index_take_turns() {
+    let job = Job::new("turns", 4)
+        .without_warm_up()
+        .with("completionMode: Indexed", "");
+    let script = fs::read_to_string(project().join("tests/scripts/arrivals.js"));
+    let patch = json!({"data": {"script.js": script.expect("it is there")}}).to_string();
+    kubectl(&["-n", &job.name, "patch", "configmap", "turns-script", "--patch", &patch]);
+    job.create();
+    let output = job.scheduler(&START).ends_with(0);
+    let share = job.target.share_in_bursts("/1", 6.0);
+    assert!(share < 0.3, "{share} of the requests came in bursts: {output}");
+}
+
+/// With its own manifest, and the commands of its documentation.
+#[test]
+fn the_job_of_0_1_runs_again() {
+    let job = Job::of("tests/released/0.1/job.yaml", "first", 2);
+    job.create();
+    let run = ["--stage", "warmup", "--stage", "main", "--wait", "--grace-period", "30s"];
+    let output = job.scheduler(&[&["start"], &run[..]].concat()).ends_with(0);
+    for stage in ["warmup", "main"] {
+        assert!(output.contains(&format!("{stage}: 6 of 6 runners")), "{output}");
+    }
+    let status = job.scheduler(&["status"]).ends_with(0);
+    assert!(
+        status.contains("main: start time") && status.contains("6 runners: finished"),
+        "{status}"
+    );
+    job.scheduler(&["abort", "--why", "the end"]).ends_with(0);
+}
+
+#[test]
+fn a_plain_job_is_run_by_one_command() {
+    let job = Job::new("run", 1);
+    let directory = tempfile::tempdir().expect("there is room");
+    let file = directory.path().join("job.yaml");
+    let example = fs::read_to_string(project().join("examples/job.yaml")).expect("it is shipped");
+    let example = example
+        .replace("http://target", &job.target.url)
+        .replace("env: [", "env: [{name: TMINUS_NTP, value: 10.89.0.1}, ")
+        .replace("vus: 10,", "vus: 3,")
+        .replace("duration: '30s'", "iterations: 9");
+    fs::write(&file, example).expect("there is room");
+    let run = |options: &[&str]| {
+        let file = file.to_string_lossy();
+        job.command(&[&["run", "--output", "json", "-f", &file], options].concat())
+    };
+    let split = summary(&run(&["--split"]).ends_with(0));
+    assert_eq!(split["metrics"]["iterations"]["count"], 9);
+    // A Job that is over or aborted is replaced, and one that runs is not.
+    let mut again = run(&["--lead", "30s"]);
+    job.wait_for(3, "main", "armed");
+    let refused = run(&[]).ends_with(64);
+    assert!(refused.contains("--replace"), "{refused}");
+    again.signal(Signal::SIGTERM);
+    again.ends_with(76);
+    assert_eq!(summary(&run(&[]).ends_with(0))["metrics"]["iterations"]["count"], 27);
+}
+
+#[test]
+fn the_scripts_own_report_comes_back_from_the_cluster() {
+    let job = Job::new("report", 1);
+    let results = tempfile::tempdir().expect("there is room");
+    let script = project().join("tests/scripts/handle_summary/report.js");
+    let options = ["--runners", "3", "--ntp", "10.89.0.1", "--setup", "once"];
+    let (script, directory) = (script.to_string_lossy(), results.path().to_string_lossy());
+    let run = ["run", &*script, "--results", &*directory];
+    // Its thresholds fail.
+    let output = job.command(&[&run[..], &options].concat()).ends_with(99);
+    assert!(output.contains("18 iterations of all"), "{output}");
+    let files = results.path().join("main/handleSummary");
+    assert_eq!(fs::read(files.join("bytes.bin")).expect("it is there"), [255, 255, 0]);
+    let data = fs::read(files.join("data.json")).expect("it is there");
+    let data: Value = serde_json::from_slice(&data).expect("it is JSON");
+    assert_eq!(data["metrics"]["orders"]["values"]["count"], 36);
+    assert_eq!(data["setup_data"]["user"], "a");
+}
+
+#[test]
+fn a_job_that_cannot_start_ends_the_wait_with_the_cause() {
+    let cases = [
+        ("no-image", "image: tminus-k6:1", "image: tminus-k6:typo", 75, "tminus-k6:typo"),
+        (
+            "no-agent",
+            "image: tminus-k6:1",
+            "image: grafana/k6:2.2.0",
+            75,
+            "without tminus-agent",
+        ),
+        (
+            "no-entry",
+            "args: [run,",
+            "command: [k6]\n          args: [run,",
+            64,
+            "remove its `command:`",
+        ),
+        ("no-script", "/scripts/script.js", "/scripts/typo.js", 255, "typo.js"),
+        (
+            "no-config",
+            "configMap: {name: no-config",
+            "configMap: {name: typo",
+            75,
+            "not found",
+        ),
+        ("no-run", "name: TMINUS_RUN", "name: SOMETHING_ELSE", 64, "TMINUS_RUN"),
+        (
+            "no-time",
+            "TMINUS_NTP, value: 10.89.0.1",
+            "TMINUS_NTP, value: 10.89.0.1:9",
+            71,
+            "no NTP server responds",
+        ),
+        (
+            "no-rights",
+            "serviceAccountName: tminus-agent",
+            "serviceAccountName: default",
+            69,
+            "forbidden",
+        ),
+    ];
+    let jobs: Vec<_> = cases
+        .iter()
+        .map(|(name, text, instead, ..)| {
+            let job = Job::new(name, 3).with(text, instead);
+            job.create();
+            let scheduler = job.scheduler(&START);
+            (job, scheduler)
+        })
+        .collect();
+    for ((name, _, _, code, says), (_job, mut scheduler)) in cases.into_iter().zip(jobs) {
+        let output = scheduler.ends_with(code);
+        assert!(output.contains(says), "{name}: {output}");
+        assert!(output.lines().count() < 20, "{name}: {output}");
+    }
+}
+
+#[test]
+fn a_pipeline_that_lacks_a_right_is_told_so() {
+    let job = Job::new("no-update", 3).without_warm_up();
+    let without_update = r#"[{"op": "replace", "path": "/rules/0/verbs", "value": ["get", "list", "watch", "create"]}]"#;
+    let patch = ["patch", "role", "tminus-scheduler", "--type=json", "-p", without_update];
+    kubectl(&[&["-n", &job.name], &patch[..]].concat());
+    job.create();
+    let output = job.scheduler(&START).ends_with(69);
+    assert!(output.contains("cannot update resource"), "{output}");
+    // Nobody can tell the runners that they wait in vain.
+    let failed = ["wait", "--for=condition=Failed", "--timeout=60s", "job", &job.name];
+    kubectl(&[&["-n", &job.name], &failed[..]].concat());
+}
+
+#[test]
+fn a_pod_that_is_missing_is_named_with_the_reason() {
+    let job = Job::new("quota", 3);
+    kubectl(&["-n", &job.name, "create", "quota", "few", "--hard=pods=2"]);
+    job.create();
+    let scheduler = job.scheduler(&START);
+    until("the reason", || scheduler.output().contains("exceeded quota").then_some(()));
+    kubectl(&["-n", &job.name, "delete", "job", &job.name]);
+    let mut scheduler = scheduler;
+    let output = scheduler.ends_with(75);
+    assert!(output.contains("the Job was deleted"), "{output}");
+}
+
+#[test]
+fn a_cancelled_pipeline_ends_the_load() {
+    let job = Job::new("cancelled", 60);
+    job.create();
+    let mut scheduler = job.scheduler(&["start", "--wait", "--stage", "warmup"]);
+    job.wait_for(6, "warmup", "running");
+    scheduler.signal(Signal::SIGTERM);
+    let output = scheduler.ends_with(76);
+    assert!(output.contains("stopping 6 runners"), "{output}");
+    assert!(
+        job.pods()
+            .iter()
+            .all(|pod| !job.target.requests(&format!("/teardown/{pod}")).is_empty())
+    );
+}
+
+/// The node's processes are those of this machine.
+fn kill_container(pod: &str) {
+    let processes = fs::read_dir("/proc").expect("Linux has it").flatten();
+    let agent = processes.filter_map(|process| {
+        let read = |file: &str| fs::read(process.path().join(file)).unwrap_or_default();
+        let (line, variables) = (read("cmdline"), read("environ"));
+        let is_ours = line.starts_with(b"/usr/local/bin/tminus-agent")
+            && String::from_utf8_lossy(&variables).contains(&format!("HOSTNAME={pod}"));
+        is_ours.then(|| process.file_name().to_str()?.parse().ok())?
+    });
+    // It has a child of the same name, which ends k6 with it.
+    let agent = Pid::from_raw(agent.min().expect("it runs"));
+    kill(agent, Signal::SIGKILL).expect("it runs");
+}
+
+#[test]
+fn a_container_that_is_started_again_makes_no_second_load() {
+    let job = Job::new("restarted", 10)
+        .with("restartPolicy: Never", "restartPolicy: OnFailure")
+        .with("backoffLimitPerIndex: 0", "backoffLimit: 6")
+        .with("podFailurePolicy:", "# ")
+        .with("rules: [{action: Ignore, onPodConditions: [{type: DisruptionTarget}]}]", "");
+    job.create();
+    let mut scheduler = job.scheduler(&["start", "--wait", "--stage", "warmup"]);
+    job.wait_for(6, "warmup", "running");
+    let pod = &job.pods()[0];
+    // Of an indexed Job, the last part of a pod's name is not in its host name.
+    kill_container(pod.rsplit_once('-').map_or(pod, |(host, _)| host));
+    // The code is 78 if the container was started again before the others have ended, which the kubelet decides, and else
+    // that of the killed process.
+    let code = scheduler.code();
+    let output = scheduler.output();
+    assert!([78, 137].contains(&code), "{code}: {output}");
+    assert!(output.contains(pod) && output.contains("OnFailure"), "{output}");
+    assert_eq!(job.target.requests(&format!("/setup/{pod}")).len(), 1);
+}
+
+/// What the scheduler says of a run that loses a pod during its warm-up.
+fn output_without_a_pod(name: &str, seconds: u32, lose: fn(&Job, &str)) -> String {
+    let job = Job::new(name, seconds);
+    job.create();
+    let mut scheduler = job.scheduler(&START);
+    job.wait_for(6, "warmup", "running");
+    lose(&job, &job.pods()[0]);
+    assert_ne!(scheduler.code(), 0);
+    scheduler.output()
+}
+
+#[test]
+fn a_pod_that_is_not_replaced_is_not_waited_for() {
+    let output = output_without_a_pod("deleted", 5, |job, pod| {
+        kubectl(&["-n", &job.name, "delete", "pod", pod]);
+    });
+    assert!(output.contains("does not replace it"), "{output}");
+}
+
+#[test]
+fn a_pod_that_was_evicted_is_replaced() {
+    let output = output_without_a_pod("evicted", 8, |job, pod| {
+        job.evict(pod).expect("nothing protects it");
+    });
+    assert!(output.contains("pod evicted from its node"), "{output}");
+    // The one that replaces it comes too late for the warm-up, and takes part in main.
+    assert!(output.contains("main: 6 of 6 runners"), "{output}");
+}
+
+#[test]
+fn no_pod_comes_back_after_the_end_of_the_run() {
+    let job = Job::new("gone", 60)
+        .without_warm_up()
+        .with("parallelism: 6", "parallelism: 1")
+        .with("completions: 6", "completions: 1");
+    job.create();
+    let mut scheduler = job.scheduler(&START);
+    job.wait_for(1, "main", "running");
+    job.evict(&job.pods()[0]).expect("nothing protects it");
+    let output = scheduler.ends_with(78);
+    assert!(output.contains("pod evicted from its node"), "{output}");
+    until("the end of the Job", || {
+        let job = job.get(&["job", &job.name, "-o", "jsonpath={.status.conditions[*].type}"]);
+        job.contains("Failed").then_some(())
+    });
+}
+
+/// Kueue suspends a Job, resumes it, and suspends it again if another one is more important.
+#[test]
+fn a_job_runs_when_its_queue_lets_it_even_if_the_login_has_ended_by_then() {
+    let mut job = Job::new("queued", 2)
+        .without_warm_up()
+        .with("metadata: {", "metadata: {labels: {kueue.x-k8s.io/queue-name: shop}, ")
+        .with("parallelism: 6", "suspend: true\n  parallelism: 2")
+        .with("completions: 6", "completions: 2");
+    let logins = Logins::new("queued-pipeline", "tminus-scheduler");
+    job.kubeconfig_path = logins.kubeconfig();
+    job.create();
+    let suspend = |suspend: bool| {
+        let change = format!(r#"{{"spec": {{"suspend": {suspend}}}}}"#);
+        kubectl(&["-n", &job.name, "patch", "job", &job.name, "-p", &change]);
+    };
+    let mut scheduler = job.scheduler(&START);
+    until("the queue", || {
+        scheduler
+            .output()
+            .contains("in the queue shop")
+            .then_some(())
+    });
+    assert_eq!(logins.count(), 1);
+    logins.end();
+    until("another login", || (logins.count() == 2).then_some(()));
+
+    suspend(false);
+    until("the pods", || (job.pods().len() == 2).then_some(()));
+    suspend(true);
+    until("the end of the pods", || job.pods().is_empty().then_some(()));
+    suspend(false);
+    let output = scheduler.ends_with(0);
+    assert!(output.contains("2 of 2 runners"), "{output}");
+    assert_eq!(logins.count(), 2, "{output}");
+}
+
+#[test]
+fn a_runner_that_is_throttled_says_so() {
+    let job = Job::new("throttled", 8)
+        .without_warm_up()
+        .with("requests: {cpu: 10m", "limits: {cpu: 100m}, requests: {cpu: 10m")
+        .with("name: DURATION", "name: K6_VUS, value: '40'}\n            - {name: DURATION")
+        .with("parallelism: 6", "parallelism: 1")
+        .with("completions: 6", "completions: 1");
+    job.create();
+    let output = job.scheduler(&START).ends_with(0);
+    assert!(
+        output.contains("had to wait for a CPU") && output.contains("CPU limit of 100m"),
+        "{output}"
+    );
+}
+
+#[test]
+fn a_deleted_job_leaves_the_figures_up_to_then() {
+    let job = Job::new("deleted-job", 60).without_warm_up();
+    job.create();
+    let folder = tempfile::tempdir().expect("there is room");
+    let results = folder.path().to_string_lossy();
+    let mut scheduler = job.scheduler(&["start", "--wait", "--results", &results]);
+    let page = || fs::read_to_string(folder.path().join("main/report.html")).unwrap_or_default();
+    until("the first figures", || page().contains("<svg").then_some(()));
+    kubectl(&["-n", &job.name, "delete", "job", &job.name, "--wait=false"]);
+    let output = scheduler.ends_with(78);
+    assert!(
+        output.contains("the Job was deleted") && output.contains("http_reqs"),
+        "{output}"
+    );
+    assert!(output.contains("only its requests, failures, latencies"), "{output}");
+    assert!(page().contains("<svg"), "{}", page());
+}

@@ -1,0 +1,67 @@
+//! What an old agent cannot do is said in one line, and never passes unchecked.
+
+use tminus_tests::run::summary;
+use tminus_tests::{Local, Process, Run, script};
+
+use crate::Version::{self, V0_4, V0_6};
+use crate::{tested_releases, words};
+
+/// The tested releases that `is_old` accepts.
+fn releases(is_old: impl Fn(Version) -> bool) -> Vec<Version> {
+    let mut versions = tested_releases();
+    versions.retain(|version| is_old(*version));
+    assert!(!versions.is_empty(), "RELEASES must include the oldest release");
+    versions
+}
+
+/// Starts two runners with this version's agent.
+fn start(local: &Local, version: Version, name: &str, options: &[&str]) -> Process {
+    let mut command = local.command(&[&script(name)], "--runners 2");
+    command.arg("--agent").arg(version.program("tminus-agent")).args(options);
+    Process::start(&mut command)
+}
+
+#[test]
+fn an_agent_that_cannot_interleave_starts_at_the_start_time() {
+    for version in releases(|version| version <= V0_6) {
+        let mut run = Run::default();
+        let mut scheduler = run.start(&words("--runners 2 --lead 2s --wait --output json"));
+        let _today = run.agent_with(&script("arrivals.js"), "a", &[]);
+        run.agent = version.program("tminus-agent");
+        let _old = run.agent_with(&script("arrivals.js"), "b", &[]);
+        let output = scheduler.ends_with(0);
+        let number = version.number().expect("it is released");
+        let note = format!("b: has tminus-agent {number}, which cannot interleave arrivals");
+        assert_eq!(output.matches(&note).count(), 1, "{output}");
+        let runners = &summary(&output)["tminus"]["runners"];
+        assert_eq!([&runners[0]["offset"], &runners[1]["offset"]], [500.0, 0.0], "{output}");
+    }
+}
+
+#[test]
+fn an_added_threshold_is_evaluated_if_the_agent_measures_its_metric() {
+    for version in releases(|version| version < V0_4) {
+        // Each of the two runners makes 3 requests.
+        for (threshold, expected) in [
+            ("http_reqs: count<6", "count of http_reqs is 6, not <6"),
+            ("http_reqs{name:shop}: count>=6", "was not evaluated: the metric was not measured"),
+        ] {
+            let local = Local::default();
+            let options = ["--threshold", threshold];
+            let output = start(&local, version, "three-requests.js", &options).ends_with(99);
+            assert!(output.contains(expected), "{version:?}, {threshold}: {output}");
+        }
+    }
+}
+
+#[test]
+fn an_agent_that_cannot_scale_its_load_prevents_a_search() {
+    for version in releases(|version| version < V0_4) {
+        let local = Local::default();
+        let output = start(&local, version, "arrivals.js", &["--find-limit"]).ends_with(64);
+        let number = version.number().expect("it is released");
+        let expected = format!("runner-1 has tminus-agent {number}, which cannot scale its load");
+        assert!(output.contains(&expected), "{output}");
+        assert!(local.target.requests("/1").is_empty());
+    }
+}

@@ -1,0 +1,291 @@
+//! Load tests to which something random happens. What holds all the same is in `Round::check`.
+//!
+//! `make faults` runs them in a cluster. TMINUS_ROUNDS says how many, and TMINUS_SEED repeats those of that seed.
+
+mod place;
+
+use std::collections::BTreeSet;
+use std::fs::{self, File};
+use std::io::{self, Read};
+use std::mem;
+use std::sync::mpsc;
+use std::thread::{self, sleep};
+use std::time::{Duration, Instant, SystemTime};
+
+use chrono::{DateTime, TimeDelta, Utc};
+use nix::sys::signal::{Signal, kill};
+use nix::unistd::Pid;
+use tminus_tests::{Daemon, Process, Random, random, until};
+
+use place::Place;
+
+const SIDE_BY_SIDE: usize = 10;
+const RUNNERS: usize = 2;
+/// Of each runner, in some five seconds. Who makes more has made its load twice.
+const REQUESTS: usize = 200;
+/// With a larger one, no runner starts.
+const CLOCK_ERROR: TimeDelta = TimeDelta::milliseconds(50);
+const STARTS_AT: &str = "main: starts at ";
+const FIRST_POD: &str = "pod --wait=false -l batch.kubernetes.io/job-completion-index=0";
+
+type Fault = (&'static str, fn(&mut Round));
+
+const ANYWHERE: [Fault; 7] = [
+    ("k6 is killed", Round::kill_k6),
+    ("k6 is stopped for a while", |round| round.pause("k6")),
+    ("an agent is killed", Round::kill_agent),
+    ("an agent is stopped for a while", |round| round.pause("tminus-agent")),
+    ("the scheduler is killed", |round| round.scheduler.signal(Signal::SIGKILL)),
+    ("the scheduler is killed and run again", Round::run_scheduler_again),
+    ("the scheduler is stopped for a while", |round| round.pause("tminus")),
+];
+const IN_PODS: [Fault; 5] = [
+    ("a pod is deleted", |round| round.delete(FIRST_POD)),
+    ("a pod is evicted", |round| drop(round.place.evict_pod())),
+    ("the Leases are deleted", |round| round.delete("lease --all")),
+    ("the ConfigMap is deleted", |round| round.delete("configmap tminus-RUN")),
+    ("a pod's shared memory is full", Round::fill_disk),
+];
+const ON_THIS_MACHINE: [Fault; 3] = [
+    ("an agent is killed and run again", Round::run_agent_again),
+    ("a clock is set", Round::set_clock),
+    ("the disk is full", Round::fill_disk),
+];
+
+struct Round {
+    seed: u64,
+    random: Random,
+    began: Instant,
+    place: Place,
+    scheduler: Process,
+    /// What the schedulers have written that were killed before it.
+    output: String,
+    faults: Vec<String>,
+}
+
+impl Round {
+    fn new(seed: u64) -> Self {
+        let mut random = Random::new(seed);
+        let place = if random.below(4) == 0 {
+            Place::machine()
+        } else {
+            Place::pods(seed)
+        };
+        Self {
+            seed,
+            random,
+            began: Instant::now(),
+            scheduler: place.scheduler(),
+            place,
+            output: String::new(),
+            faults: Vec::new(),
+        }
+    }
+
+    fn run(mut self) {
+        let here = if let Place::Pods(..) = self.place {
+            &IN_PODS[..]
+        } else {
+            &ON_THIS_MACHINE
+        };
+        let faults = [&ANYWHERE, here].concat();
+        self.wait_for_a_moment();
+        for _ in 0..=self.random.below(2) {
+            let (name, happens) = faults[self.random.below(faults.len())];
+            self.faults
+                .push(format!("{name} after {:.1?}", self.began.elapsed()));
+            happens(&mut self);
+            sleep(self.random.seconds(6));
+        }
+        let code = self.scheduler.code();
+        self.check(code);
+        let (faults, lasted) = (self.faults.join(", "), self.began.elapsed());
+        println!("round {}: {faults}; exit code {code} after {lasted:.1?}", self.seed);
+    }
+
+    /// What holds whatever has happened.
+    fn check(&self, code: i32) {
+        until("the end of all agents and k6", || {
+            (self.processes("tminus-agent").is_empty() && self.processes("k6").is_empty())
+                .then_some(())
+        });
+        let output = self.scheduler.output();
+        let said = self.output.lines().chain(output.lines());
+        let said = said.filter_map(|line| line.strip_prefix(STARTS_AT)?.split(' ').next());
+        let all = said.map(str::to_owned).chain(self.place.start_time());
+        let starts: BTreeSet<DateTime<Utc>> = all
+            .map(|start| start.parse().expect("it is a time"))
+            .collect();
+        assert!(starts.len() <= 1, "several start times: {starts:?}");
+
+        let loads = self.place.target().loads();
+        for (runner, requests) in &loads {
+            assert!(requests.len() <= REQUESTS, "{runner} has made its load twice");
+            let first = DateTime::<Utc>::from(SystemTime::now() - requests[0].elapsed());
+            let ended_by_threshold = starts
+                .first()
+                .is_some_and(|start| first < *start - CLOCK_ERROR);
+            assert!(!ended_by_threshold, "{runner} has made load at {first}, before {starts:?}");
+        }
+        let is_whole = loads.len() == RUNNERS && loads.values().all(|it| it.len() == REQUESTS);
+        assert!(is_whole || code != 0, "the exit code is 0, and load is missing");
+        assert!(!output.contains('✗') || code != 0, "the exit code is 0 in spite of a problem");
+    }
+
+    /// Some time between the start of the first k6 and the end of the load.
+    fn wait_for_a_moment(&mut self) {
+        let moment = self.random.below(3);
+        until("a moment", || {
+            let has_come = match moment {
+                0 => !self.processes("k6").is_empty(),
+                1 => self.scheduler.output().contains(STARTS_AT),
+                _ => !self.place.target().is_idle(),
+            };
+            // It may not come while the API server is away.
+            (has_come || self.began.elapsed() > Duration::from_secs(40)).then_some(())
+        });
+        sleep(self.random.seconds(5));
+    }
+
+    /// Those of this round: the environment of agents and k6 names their run.
+    fn processes(&self, program: &str) -> Vec<Pid> {
+        if program == "tminus" {
+            return vec![self.scheduler.id()];
+        }
+        let mark = self.place.mark();
+        let ours = fs::read_dir("/proc")
+            .expect("Linux has it")
+            .flatten()
+            .filter(|process| {
+                let read = |file| fs::read(process.path().join(file)).unwrap_or_default();
+                read("comm").trim_ascii_end() == program.as_bytes()
+                    && String::from_utf8_lossy(&read("environ")).contains(&mark)
+            });
+        ours.filter_map(|it| Some(Pid::from_raw(it.file_name().to_str()?.parse().ok()?)))
+            .collect()
+    }
+
+    fn pick(&mut self, program: &str) -> Option<Pid> {
+        let processes = self.processes(program);
+        processes
+            .get(self.random.below(processes.len().max(1)))
+            .copied()
+    }
+
+    fn kill_k6(&mut self) {
+        let _ = self.pick("k6").map(|k6| kill(k6, Signal::SIGKILL));
+    }
+
+    /// First it stops its k6, which could end by itself otherwise before anybody sees that it has outlived its agent.
+    fn kill_agent(&mut self) {
+        let Some(agent) = self.pick("tminus-agent") else {
+            return;
+        };
+        let children = fs::read_to_string(format!("/proc/{agent}/task/{agent}/children"));
+        for child in children.unwrap_or_default().split_whitespace() {
+            let _ = kill(Pid::from_raw(child.parse().expect("it is a number")), Signal::SIGSTOP);
+        }
+        let _ = kill(agent, Signal::SIGKILL);
+    }
+
+    fn pause(&mut self, program: &str) {
+        if let Some(process) = self.pick(program) {
+            let _ = kill(process, Signal::SIGSTOP);
+            sleep(self.random.seconds(15));
+            let _ = kill(process, Signal::SIGCONT);
+        }
+    }
+
+    fn run_scheduler_again(&mut self) {
+        self.scheduler.signal(Signal::SIGKILL);
+        let killed = mem::replace(&mut self.scheduler, self.place.scheduler());
+        self.output += &killed.output();
+    }
+
+    fn run_agent_again(&mut self) {
+        let number = self.random.below(RUNNERS);
+        self.place.run_agent_again(number);
+    }
+
+    fn set_clock(&mut self) {
+        let (number, ahead) = (self.random.below(RUNNERS + 1), self.random.below(600) as i64 - 300);
+        self.place.set_clock(number, ahead);
+    }
+
+    fn fill_disk(&mut self) {
+        let Some(agent) = self.pick("tminus-agent") else {
+            return;
+        };
+        let file = File::create(self.place.disk(agent).join("full"));
+        let _ = file.and_then(|mut file| io::copy(&mut io::repeat(0).take(100 << 20), &mut file));
+    }
+
+    fn delete(&mut self, what: &str) {
+        self.place.kubectl(&format!("delete {what}"));
+    }
+}
+
+impl Drop for Round {
+    fn drop(&mut self) {
+        if thread::panicking() {
+            let (faults, output) = (self.faults.join(", "), self.scheduler.output());
+            eprintln!("round {} has failed: {faults}\n{}{output}", self.seed, self.output);
+        }
+    }
+}
+
+/// The API server is killed, or its connections go silent, for up to a minute.
+fn disturb_api_server(signal: Signal, after: Duration, lasting: Duration) {
+    let server = Daemon("kube-apiserver");
+    sleep(after);
+    server.signal(signal);
+    sleep(lasting);
+    match signal {
+        Signal::SIGSTOP => server.signal(Signal::SIGCONT),
+        _ => server.start(),
+    }
+    // These wait for up to a minute before they ask again, in which no pod of the next rounds would start.
+    for daemon in ["kube-controller-manager", "kube-scheduler", "kubelet"].map(Daemon) {
+        daemon.signal(Signal::SIGKILL);
+        daemon.start();
+    }
+}
+
+/// Returns how many of them have failed.
+fn side_by_side(seeds: &[u64]) -> usize {
+    println!("TMINUS_SEED={} TMINUS_ROUNDS={}:", seeds[0], seeds.len());
+    let mut random = Random::new(!seeds[0]);
+    let signal = [None, Some(Signal::SIGKILL), Some(Signal::SIGSTOP)][random.below(3)];
+    let (after, lasting) = (random.seconds(15), random.seconds(60));
+    let (setting_up, set_up) = mpsc::channel::<()>();
+    thread::scope(|scope| {
+        let start = |seed: &u64| {
+            let (seed, setting_up) = (*seed, setting_up.clone());
+            scope.spawn(move || {
+                let round = Round::new(seed);
+                drop(setting_up);
+                round.run();
+            })
+        };
+        let rounds: Vec<_> = seeds.iter().map(start).collect();
+        drop(setting_up);
+        // Returns when all of them have dropped theirs.
+        let _ = set_up.recv();
+        if let Some(signal) = signal {
+            println!("the API server gets {signal} in {after:.1?}, for {lasting:.1?}");
+            disturb_api_server(signal, after, lasting);
+        }
+        rounds
+            .into_iter()
+            .filter_map(|round| round.join().err())
+            .count()
+    })
+}
+
+#[test]
+fn whatever_happens_the_load_is_made_once_and_on_time_or_not_at_all() {
+    let seeds = random::seeds(10);
+    let rounds = seeds.len();
+    let failed: usize = seeds.chunks(SIDE_BY_SIDE).map(side_by_side).sum();
+    assert_eq!(failed, 0, "so many of {rounds} rounds have failed");
+}

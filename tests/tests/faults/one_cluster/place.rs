@@ -1,0 +1,167 @@
+//! Where the runners of a round are, and what can only happen there.
+
+use std::fs;
+use std::path::PathBuf;
+use std::process::Command;
+
+use nix::sys::signal::Signal;
+use nix::unistd::Pid;
+use serde_json::Value;
+use tminus_tests::job::try_kubectl;
+use tminus_tests::ntp::faketime;
+use tminus_tests::{Job, Process, Run, Target, until};
+
+use super::{REQUESTS, RUNNERS};
+
+/// How long an agent waits for a scheduler.
+const DEADLINE: &str = "40s";
+
+pub enum Place {
+    /// The pods of a Job, with its UID.
+    Pods(Job, String),
+    /// Agents with a small disk of their own.
+    Machine(Run, [Process; RUNNERS]),
+}
+use Place::{Machine, Pods};
+
+impl Place {
+    pub fn pods(seed: u64) -> Self {
+        let variables = format!(
+            "- {{name: K6_ITERATIONS, value: '{REQUESTS}'}}\n            \
+             - {{name: TMINUS_DEADLINE, value: {DEADLINE}}}\n            - {{name: DURATION"
+        );
+        let job = Job::new(&format!("fault-{seed}"), 0)
+            .without_warm_up()
+            .with("parallelism: 6", &format!("parallelism: {RUNNERS}"))
+            .with("completions: 6", &format!("completions: {RUNNERS}"))
+            .with("tminus-k6:1", "tminus-k6:v1")
+            .with("- {name: DURATION", &variables);
+        job.create();
+        let run = job.get(&["job", &job.name, "-o", "jsonpath={.metadata.uid}"]);
+        Pods(job, run)
+    }
+
+    pub fn machine() -> Self {
+        let run = Run::default();
+        let mut mount = Command::new("mount");
+        mount
+            .args(["-t", "tmpfs", "-o", "size=4m", "tmpfs"])
+            .arg(run.directory.path());
+        assert!(mount.status().expect("it is on the PATH").success());
+        let agents = [0, 1].map(|number| start_agent(&run, number));
+        Machine(run, agents)
+    }
+
+    pub fn scheduler(&self) -> Process {
+        match self {
+            Pods(job, _) => job.scheduler(&["start", "--wait", "--max-wait", "60s"]),
+            Machine(run, _) => {
+                let clock = clock_variables(run, RUNNERS);
+                let mut options = vec!["--wait", "--max-wait", "60s", "--runners", "2"];
+                options.extend(clock.iter().map(String::as_str));
+                run.start(&options)
+            }
+        }
+    }
+
+    pub fn target(&self) -> &Target {
+        match self {
+            Pods(job, _) => &job.target,
+            Machine(run, _) => &run.target,
+        }
+    }
+
+    /// What stands in the environment of each agent and k6, and in no other one.
+    pub fn mark(&self) -> String {
+        match self {
+            Pods(_, run) => run.clone(),
+            Machine(run, _) => run.directory.path().display().to_string(),
+        }
+    }
+
+    /// The start time that stands in the end.
+    pub fn start_time(&self) -> Option<String> {
+        let plan = match self {
+            Pods(..) => until("the API server", || {
+                self.kubectl("get configmap tminus-RUN --ignore-not-found -o jsonpath={.data.main}")
+            }),
+            Machine(run, _) => {
+                fs::read_to_string(run.directory.path().join("r/published/main")).ok()?
+            }
+        };
+        let plan: Value = serde_json::from_str(&plan).ok()?;
+        Some(plan["startAt"].as_str()?.to_owned())
+    }
+
+    /// None if the API server is away, or refuses it. RUN stands for the run.
+    pub fn kubectl(&self, command: &str) -> Option<String> {
+        let Pods(job, run) = self else { return None };
+        let command = format!("--request-timeout=5s -n {} {command}", job.name).replace("RUN", run);
+        try_kubectl(&command.split(' ').collect::<Vec<_>>()).ok()
+    }
+
+    pub fn evict_pod(&self) -> Option<String> {
+        let Pods(job, _) = self else { return None };
+        let pods = self.kubectl("get pods -o name")?;
+        job.evict(pods.lines().next()?.strip_prefix("pod/")?).ok()
+    }
+
+    /// The disk on which an agent keeps its files.
+    pub fn disk(&self, agent: Pid) -> PathBuf {
+        match self {
+            Pods(..) => format!("/proc/{agent}/root/dev/shm").into(),
+            Machine(run, _) => run.directory.path().to_owned(),
+        }
+    }
+
+    pub fn run_agent_again(&mut self, number: usize) {
+        if let Machine(run, agents) = self {
+            agents[number].signal(Signal::SIGKILL);
+            agents[number].code();
+            agents[number] = start_agent(run, number);
+        }
+    }
+
+    /// Lets a wall clock be so many seconds ahead from now on: that of an agent, or after them the scheduler's.
+    pub fn set_clock(&self, number: usize, ahead: i64) {
+        if let Machine(run, _) = self {
+            let draft = run.directory.path().join("draft");
+            let written = fs::write(&draft, format!("{ahead:+}"));
+            // The disk may be full.
+            let _ = written.and_then(|()| fs::rename(draft, clock(run, number)));
+        }
+    }
+}
+
+impl Drop for Place {
+    fn drop(&mut self) {
+        if let Machine(run, _) = self {
+            let _ = Command::new("umount")
+                .arg("--lazy")
+                .arg(run.directory.path())
+                .status();
+        }
+    }
+}
+
+fn start_agent(run: &Run, number: usize) -> Process {
+    let (clock, requests) = (clock_variables(run, number), format!("K6_ITERATIONS={REQUESTS}"));
+    // The cluster's node has a time server.
+    let mut options = vec!["--ntp", "10.89.0.1", "--deadline", DEADLINE, &requests];
+    options.extend(clock.iter().map(String::as_str));
+    run.agent(&number.to_string(), &options)
+}
+
+/// The file that says how far a program's wall clock is ahead.
+fn clock(run: &Run, number: usize) -> PathBuf {
+    run.directory.path().join(format!("clock-{number}"))
+}
+
+fn clock_variables(run: &Run, number: usize) -> [String; 4] {
+    [
+        format!("LD_PRELOAD={}", faketime().display()),
+        format!("FAKETIME_TIMESTAMP_FILE={}", clock(run, number).display()),
+        "FAKETIME_NO_CACHE=1".to_owned(),
+        "FAKETIME_DONT_FAKE_MONOTONIC=1".to_owned(),
+    ]
+}

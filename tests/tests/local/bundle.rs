@@ -1,0 +1,295 @@
+//! Which files `tminus run` packs for the pods of a script: those that the script reads, and no secrets.
+//! There is no cluster, only a small API server on loopback, which keeps what would be created.
+
+mod api_server;
+mod created_job;
+mod unpacking;
+
+use std::fs;
+use std::io::{ErrorKind, Write};
+use std::net::TcpListener;
+use std::os::unix::fs::symlink;
+use std::path::Path;
+use std::process::{Command, Stdio};
+
+use api_server::{ApiServer, Trouble};
+use tempfile::TempDir;
+use tminus_tests::{Process, k6, program, project};
+
+#[test]
+fn a_script_takes_along_what_it_reads_and_nothing_that_it_mentions() {
+    let expected = [
+        "load/main.js",
+        "load/products/de.json",
+        "load/products/fr.json",
+        "shared/shop.js",
+        "shared/users.csv",
+    ];
+    let with_k6 = folder_with_k6();
+    for folder_on_path in [Some(&with_k6), None] {
+        let Packed { files, output } = pack("main.js", folder_on_path, Trouble::None);
+        assert_eq!(files, expected, "{output}");
+        assert!(output.contains("plus 4 files that the script uses ("), "{output}");
+        for file in &files {
+            // The script runs in `load`. Files in that folder are listed without it, and others with their whole paths.
+            let name = file.strip_prefix("load/").unwrap_or(file);
+            let is_listed = output
+                .lines()
+                .any(|line| line.starts_with("  ") && line.ends_with(name));
+            // The user knows that the script itself comes along.
+            let is_script = name == "main.js";
+            assert_eq!(is_listed, !is_script, "{name}: {output}");
+        }
+    }
+}
+
+/// Its CSV file is opened by a module of k6, and not by the usual `open()`.
+#[test]
+fn the_example_with_test_data_takes_its_file_along() {
+    let with_k6 = folder_with_k6();
+    let folder = tempfile::tempdir().expect("there is room");
+    for (example, name) in [("login.js", "main.js"), ("users.csv", "users.csv")] {
+        let example = project().join("examples").join(example);
+        fs::copy(example, folder.path().join(name)).expect("there is room");
+    }
+    for folder_on_path in [Some(&with_k6), None] {
+        let server = ApiServer::start(Trouble::None, None);
+        let mut command = scheduler("main.js", folder.path(), folder_on_path, &server);
+        let output = Process::start(&mut command).ends_with(69);
+        assert_eq!(packed_files(&server), ["main.js", "users.csv"], "{output}");
+    }
+}
+
+#[test]
+fn what_grants_access_stays_here_and_other_files_from_outside_are_named() {
+    let with_k6 = folder_with_k6();
+    let folder = tempfile::tempdir().expect("there is room");
+    let repository = folder.path().join("repository");
+    fs::create_dir_all(repository.join(".git")).expect("there is room");
+    fs::write(folder.path().join("users.csv"), "ann").expect("there is room");
+    fs::write(repository.join("credentials.json"), "{}").expect("there is room");
+    fs::write(repository.join(".env"), "PASSWORD=a").expect("there is room");
+    fs::write(folder.path().join("login.json"), r#"{"token": "a"}"#).expect("there is room");
+    symlink("../users.csv", repository.join("link.csv")).expect("there is room");
+    let (with, without) = (Some(&with_k6), None);
+    for (path, folder_on_path, code, says) in [
+        ("../users.csv", with, 69, "uses files from outside"),
+        ("../users.csv", without, 69, "uses files from outside"),
+        ("link.csv", with, 64, "which is a link to"),
+        ("link.csv", without, 64, "which is a link to"),
+        (".env", with, 64, "(PASSWORD)"),
+        (".env", without, 64, "To send it anyway: --allow-file .env"),
+        ("../login.json", with, 64, "(token)"),
+        ("../login.json", without, 64, "(token)"),
+        ("credentials.json", with, 64, "GOOGLE_APPLICATION_CREDENTIALS points to it"),
+        ("credentials.json", without, 64, "GOOGLE_APPLICATION_CREDENTIALS points to it"),
+        ("../../KUBECONFIG", with, 64, "gives this machine access to a cluster"),
+        ("../../KUBECONFIG", without, 64, "gives this machine access to a cluster"),
+        // In a pod, this is another file. But k6 runs the script here first, which could then tell its pods what it has
+        // read.
+        ("/tmp/KUBECONFIG", with, 64, "gives this machine access to a cluster"),
+        ("/tmp/KUBECONFIG", without, 69, "created the Job main"),
+    ] {
+        let server = ApiServer::start(Trouble::None, None);
+        let kubeconfig = server.kubeconfig.path().file_name().expect("it has one");
+        let path = path.replace("KUBECONFIG", &kubeconfig.to_string_lossy());
+        let script = format!("open('{path}'); export default () => {{}}");
+        fs::write(repository.join("main.js"), script).expect("there is room");
+        let mut command = scheduler("main.js", &repository, folder_on_path, &server);
+        command
+            .env("GOOGLE_APPLICATION_CREDENTIALS", repository.join("credentials.json"))
+            .env("SCRIPT", repository.join("main.js"));
+        let output = Process::start(&mut command).ends_with(code);
+        assert!(output.contains(says), "{path}: {output}");
+        assert_eq!(server.job().is_some(), code == 69, "{path}: {output}");
+    }
+}
+
+#[test]
+fn a_file_with_secrets_comes_along_if_the_user_names_it() {
+    let with_k6 = folder_with_k6();
+    let folder = tempfile::tempdir().expect("there is room");
+    let code = "open('./.env'); export default () => {}";
+    fs::write(folder.path().join("main.js"), code).expect("there is room");
+    fs::write(folder.path().join(".env"), "PASSWORD=a").expect("there is room");
+    fs::write(folder.path().join("secrets.env"), "token=a").expect("there is room");
+
+    let server = ApiServer::start(Trouble::None, None);
+    let mut command = scheduler("main.js", folder.path(), Some(&with_k6), &server);
+    command.args(["--allow-file", ".env", "--", "--secret-source=file=secrets.env"]);
+    let output = Process::start(&mut command).ends_with(69);
+    assert_eq!(packed_files(&server), [".env", "main.js", "secrets.env"], "{output}");
+}
+
+#[test]
+fn extensions_from_the_internet_are_named_and_can_be_forbidden() {
+    let with_k6 = folder_with_k6();
+    let folder = tempfile::tempdir().expect("there is room");
+    let code = "import 'k6/x/faker'; export default () => {}";
+    fs::write(folder.path().join("main.js"), code).expect("there is room");
+    for (options, is_forbidden) in [(&[][..], false), (&["--no-extensions"], true)] {
+        let server = ApiServer::start(Trouble::None, None);
+        let mut command = scheduler("main.js", folder.path(), Some(&with_k6), &server);
+        let output = Process::start(command.args(options)).ends_with(69);
+        assert_eq!(output.contains("k6/x/faker"), !is_forbidden, "{output}");
+        let job = server.job().expect("it was created").to_string();
+        let variable = r#"{"name":"K6_AUTO_EXTENSION_RESOLUTION","value":"false"}"#;
+        assert_eq!(job.contains(variable), is_forbidden, "{job}");
+    }
+}
+
+#[test]
+fn k6_reports_its_use_only_if_the_manifest_says_so() {
+    let folder = tempfile::tempdir().expect("there is room");
+    let file = folder.path().join("job.yaml");
+    for (variables, value) in
+        [("[]", "true"), ("[{name: K6_NO_USAGE_REPORT, value: 'false'}]", "false")]
+    {
+        let manifest = format!(
+            "{{apiVersion: batch/v1, kind: Job, metadata: {{name: a}}, spec: {{template: {{spec: \
+             {{containers: [{{name: k6, image: k6, args: [run, a.js], env: {variables}}}]}}}}}}}}"
+        );
+        fs::write(&file, manifest).expect("there is room");
+        let server = ApiServer::start(Trouble::None, None);
+        let mut command = Command::new(program("tminus"));
+        command
+            .args(["run", "-n", "test", "--agent", "/bin/true", "-f"])
+            .arg(&file)
+            .env("KUBECONFIG", server.kubeconfig.path());
+        let output = Process::start(&mut command).ends_with(69);
+        let job = server.job().expect("it was created");
+        let variables = &job["spec"]["template"]["spec"]["containers"][0]["env"];
+        let variables = variables.as_array().expect("it has some");
+        let mut values = variables
+            .iter()
+            .filter(|it| it["name"] == "K6_NO_USAGE_REPORT");
+        assert_eq!(values.next().expect("it is set")["value"], value, "{output}");
+        assert!(values.next().is_none());
+    }
+}
+
+/// Otherwise, a script could send away what it reads here.
+#[test]
+fn a_script_has_no_network_where_the_job_is_created() {
+    let proxy = TcpListener::bind("127.0.0.1:0").expect("there is a port");
+    proxy.set_nonblocking(true).expect("it is open");
+    let address = proxy.local_addr().expect("it has one");
+    let folder = tempfile::tempdir().expect("there is room");
+    let code = "import 'https://module.invalid/a.js'; open('./users.csv'); export default () => {}";
+    fs::write(folder.path().join("main.js"), code).expect("there is room");
+    fs::write(folder.path().join("users.csv"), "ann").expect("there is room");
+
+    let server = ApiServer::start(Trouble::None, None);
+    let with_k6 = folder_with_k6();
+    let mut command = scheduler("main.js", folder.path(), Some(&with_k6), &server);
+    command.env("HTTPS_PROXY", format!("http://{address}"));
+    let output = Process::start(&mut command).ends_with(69);
+    assert_eq!(packed_files(&server), ["main.js", "users.csv"], "{output}");
+    let connection = proxy.accept().map_err(|error| error.kind());
+    assert!(matches!(connection, Err(ErrorKind::WouldBlock)), "{connection:?}");
+}
+
+#[test]
+fn files_that_only_a_runner_can_tell_come_along_as_far_as_they_are_here() {
+    let with_k6 = folder_with_k6();
+    for folder_on_path in [Some(&with_k6), None] {
+        let packed = pack("part.js", folder_on_path, Trouble::None);
+        let expected = ["part.js", "products/de.json", "products/fr.json"];
+        assert_eq!(packed.files, expected, "{}", packed.output);
+    }
+}
+
+#[test]
+fn an_api_server_that_is_busy_or_loses_an_answer_is_asked_again() {
+    for trouble in [Trouble::Refused(429), Trouble::Refused(503), Trouble::Unanswered] {
+        let Packed { files, output } = pack("part.js", None, trouble);
+        assert_eq!(files.len(), 3, "{trouble:?}: {output}");
+        assert!(output.contains("created the Job part"), "{trouble:?}: {output}");
+    }
+}
+
+/// A folder that has k6 under its usual name, for the PATH. The tests may run a k6 with another name.
+fn folder_with_k6() -> TempDir {
+    let folder = tempfile::tempdir().expect("there is room");
+    symlink(k6(), folder.path().join("k6")).expect("there is room");
+    folder
+}
+
+struct Packed {
+    /// The files that the pods would get, sorted.
+    files: Vec<String>,
+    /// What the scheduler wrote to the terminal.
+    output: String,
+}
+
+/// Has the scheduler run a script in the folder `load`.
+///
+/// `folder_on_path`: the only folder in the PATH, or none.
+fn pack(script: &str, folder_on_path: Option<&TempDir>, trouble: Trouble) -> Packed {
+    let server = ApiServer::start(trouble, None);
+    let folder = project().join("tests/scripts/bundle/load");
+    let mut command = scheduler(script, &folder, folder_on_path, &server);
+    // When the Job is created, the API server refuses all further requests: no access to the cluster.
+    let output = Process::start(&mut command).ends_with(69);
+    Packed { files: packed_files(&server), output }
+}
+
+/// The command that runs a script in a folder. `folder_on_path`: as for `pack`.
+fn scheduler(
+    script: &str,
+    folder: &Path,
+    folder_on_path: Option<&TempDir>,
+    server: &ApiServer,
+) -> Command {
+    let path = match folder_on_path {
+        Some(folder) => folder.path(),
+        None => Path::new(""),
+    };
+    let mut command = Command::new(program("tminus"));
+    command
+        .args(["run", script, "--verbose", "-e", "TARGET=http://127.0.0.1:1", "-n", "test"])
+        // No pod will run the agent, so any small file will do.
+        .args(["--agent", "main.js"])
+        .current_dir(folder)
+        .env("KUBECONFIG", server.kubeconfig.path())
+        .env("PATH", path);
+    command
+}
+
+/// The files of the script that the ConfigMaps bring.
+fn packed_files(server: &ApiServer) -> Vec<String> {
+    let mut files = Vec::new();
+    for name in names_in_package(server) {
+        // The agent is in the archive, too, but not in this folder.
+        if let Some(file) = name.strip_prefix("files/") {
+            files.push(file.to_owned());
+        }
+    }
+    files
+}
+
+/// Unpacks the ConfigMaps as a pod does, and lists all files that they bring.
+fn names_in_package(server: &ApiServer) -> Vec<String> {
+    let mut list = Command::new("sh")
+        .args(["-c", "base64 --decode | tar --list --gzip"])
+        .stdin(Stdio::piped())
+        .stdout(Stdio::piped())
+        .spawn()
+        .expect("every system has them");
+    let mut archive = list.stdin.take().expect("it is piped");
+    for map in server.config_maps() {
+        let name = map["metadata"]["name"].as_str().expect("it has one");
+        let part = map["binaryData"][name].as_str().expect("it has one");
+        archive.write_all(part.as_bytes()).expect("it is read");
+    }
+    // Only then, `base64` sees the end of its input.
+    drop(archive);
+
+    let list = list.wait_with_output().expect("it runs");
+    let mut names: Vec<String> = String::from_utf8_lossy(&list.stdout)
+        .lines()
+        .map(str::to_owned)
+        .collect();
+    names.sort();
+    names
+}

@@ -1,0 +1,125 @@
+//! What `run` asks the API server to create, and what it refuses before that.
+
+use std::fs;
+use std::process::Command;
+
+use serde_json::json;
+use tminus_tests::{Process, program, project};
+
+use super::api_server::{ApiServer, Trouble};
+
+/// Has the scheduler run something with these options, in the folder of `part.js`.
+fn run(server: &ApiServer, options: &[&str]) -> Process {
+    let mut command = Command::new(program("tminus"));
+    command
+        .arg("run")
+        .args(options)
+        // No pod will run the agent, so any small file will do.
+        .args(["-n", "test", "--agent", "main.js"])
+        .current_dir(project().join("tests/scripts/bundle/load"))
+        .env("KUBECONFIG", server.kubeconfig.path());
+    Process::start(&mut command)
+}
+
+#[test]
+fn the_pods_of_a_script_are_taken_where_policies_are_strict() {
+    let server = ApiServer::start(Trouble::None, None);
+    // When the Job is created, the API server refuses all further requests: no access to the cluster.
+    let output = run(&server, &["part.js", "--requests", "cpu=500m"]).ends_with(69);
+    assert!(
+        output.contains("each runner can use up to cpu=2,memory=2Gi; change this with --limits"),
+        "{output}"
+    );
+    let job = server.job().expect("it was created");
+    let pod = &job["spec"]["template"]["spec"];
+    assert_eq!(job["metadata"]["name"], "part");
+    let annotations = &job["spec"]["template"]["metadata"]["annotations"];
+    assert_eq!(annotations["karpenter.sh/do-not-disrupt"], "true");
+    assert_eq!(annotations["cluster-autoscaler.kubernetes.io/safe-to-evict"], "false");
+    assert_eq!(pod["enableServiceLinks"], false);
+    assert_eq!(pod["nodeSelector"], json!({"kubernetes.io/os": "linux"}));
+    let security = json!({"runAsNonRoot": true, "seccompProfile": {"type": "RuntimeDefault"}});
+    assert_eq!(pod["securityContext"], security);
+    assert_eq!(pod["imagePullSecrets"], json!([{"name": "of-default"}, {"name": "of-runners"}]));
+    let requests = json!({"cpu": "500m", "memory": "128Mi"});
+    for container in [&pod["initContainers"][0], &pod["containers"][0]] {
+        assert_eq!(container["resources"]["requests"], requests, "{container}");
+        assert_eq!(container["resources"]["limits"]["memory"], "2Gi", "{container}");
+        let security = &container["securityContext"];
+        assert_eq!(security["readOnlyRootFilesystem"], true, "{container}");
+        assert_eq!(security["runAsUser"], json!(null), "{container}");
+    }
+}
+
+#[test]
+fn the_user_names_the_job_and_changes_its_pods() {
+    let server = ApiServer::start(Trouble::None, None);
+    let changes = "{metadata: {labels: {team: shop}}, spec: {nodeSelector: {pool: load}}}";
+    let options = ["part.js", "--name", "shop-part", "--pod", changes];
+    let output = run(&server, &options).ends_with(69);
+    let job = server.job().expect("it was created");
+    assert_eq!(job["metadata"]["name"], "shop-part", "{output}");
+    let labels = json!({"team": "shop"});
+    assert_eq!(job["metadata"]["labels"], labels);
+    let template = &job["spec"]["template"];
+    assert_eq!(template["metadata"]["labels"], labels);
+    let nodes = json!({"kubernetes.io/os": "linux", "pool": "load"});
+    assert_eq!(template["spec"]["nodeSelector"], nodes);
+    for map in server.config_maps() {
+        assert_eq!(map["metadata"]["labels"], labels);
+    }
+}
+
+#[test]
+fn a_printed_manifest_has_the_files_of_the_script_and_runs() {
+    let server = ApiServer::start(Trouble::None, None);
+    let options = ["part.js", "--runners", "2", "--split", "--dry-run", "-e", "X=$3"];
+    let mut printing = run(&server, &options);
+    let manifest = printing.ends_with(0);
+    assert!(server.job().is_none() && server.config_maps().is_empty());
+    for text in ["kind: ConfigMap", "products/de.json", "/scripts/part.js", "TMINUS_SPLIT"] {
+        assert!(manifest.contains(text), "{text}: {manifest}");
+    }
+
+    // This API server takes no ConfigMaps of a manifest.
+    let (_config_map, job) = manifest
+        .split_once("\n---\n")
+        .expect("there are two objects");
+    let folder = tempfile::tempdir().expect("there is room");
+    let file = folder.path().join("job.yaml");
+    fs::write(&file, job).expect("there is room");
+    let output = run(&server, &["-f", &file.to_string_lossy()]).ends_with(69);
+    assert!(output.contains("created the Job part with 2 runners"), "{output}");
+    let job = server.job().expect("it was created");
+    let arguments = &job["spec"]["template"]["spec"]["containers"][0]["args"];
+    assert_eq!(*arguments, json!(["run", "/scripts/part.js", "--env=X=$$3"]));
+}
+
+#[test]
+fn what_kubectl_refuses_is_refused_before_anything_is_changed() {
+    let container = json!({"name": "k6", "image": "k6", "args": ["run", "a.js"]});
+    let pod = json!({"spec": {"containers": [container]}});
+    let job = json!({"apiVersion": "batch/v1", "kind": "Job", "metadata": {"name": "load"}, "spec": {"template": pod}});
+    let metadata = json!({"name": "script", "namespace": "b"});
+    let map = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata});
+    let folder = tempfile::tempdir().expect("there is room");
+    let file = folder.path().join("job.json");
+    let path = file.to_string_lossy();
+    for (objects, options, says) in [
+        (
+            vec![&job, &map],
+            vec!["-f", &path],
+            "ConfigMap script specifies the namespace b, but -n specifies test",
+        ),
+        (vec![&job], vec![&*path], "is a manifest: `run -f"),
+        (vec![&job], vec!["-f", "part.js"], "is a script: `run part.js`"),
+        (vec![&job], vec!["-f", &path, "--limits", "cpu"], "write it like cpu=500m"),
+    ] {
+        let list = json!({"apiVersion": "v1", "kind": "List", "items": objects});
+        fs::write(&file, list.to_string()).expect("there is room");
+        let server = ApiServer::start(Trouble::None, None);
+        let output = run(&server, &options).ends_with(64);
+        assert!(output.contains(says), "{output}");
+        assert!(server.job().is_none() && server.config_maps().is_empty());
+    }
+}

@@ -1,0 +1,172 @@
+//! `--find-limit` finds the highest load that holds, whatever the target does above it, and says nothing that is not
+//! known.
+
+use std::process::Command;
+
+use nix::sys::signal::Signal;
+use serde_json::Value;
+use tempfile::TempDir;
+use tminus_tests::run::summary;
+use tminus_tests::{Limited, Overload, Process, k6, number, program, script, until};
+
+/// A search with two runners, whose scripts ask for 400 requests per second together.
+struct Search {
+    process: Process,
+    _folder: TempDir,
+}
+
+impl Search {
+    fn start(target: Limited, options: &[&str]) -> Self {
+        Self::start_script("limit.js", &[], target, options)
+    }
+
+    fn start_script(
+        name: &str,
+        variables: &[(&str, &str)],
+        target: Limited,
+        options: &[&str],
+    ) -> Self {
+        let folder = TempDir::new().expect("there is room");
+        let url = target.start("127.0.0.1:0").expect("it listens");
+        let mut command = Command::new(program("tminus"));
+        command
+            .args(["local", "--runners", "2", "--find-limit=10%", "--output", "json"])
+            .args(options)
+            .arg("--")
+            .arg(k6())
+            .arg("run")
+            .arg(script(name))
+            .env("TARGET", url)
+            .env("DURATION", "4s")
+            .envs(variables.iter().copied())
+            .current_dir(&folder);
+        Self { process: Process::start(&mut command), _folder: folder }
+    }
+
+    /// How many trials the table has so far.
+    fn trials(&self) -> usize {
+        let output = self.process.output();
+        let is_trial = |line: &&str| line.contains("% ") && line.contains("/s");
+        output.lines().filter(is_trial).count()
+    }
+
+    /// Waits for the end of the search, which may take some minutes.
+    #[track_caller]
+    fn ends_with(&mut self, code: i32) -> Value {
+        let mut trials = 0;
+        while !self.process.output().contains("\n{") {
+            until("another trial, or the end", || {
+                let is_over = self.process.output().contains("\n{");
+                (self.trials() > trials || is_over).then_some(())
+            });
+            trials = self.trials();
+        }
+        summary(&self.process.ends_with(code))
+    }
+}
+
+#[test]
+fn the_limit_is_found_whatever_the_target_does_above_it() {
+    let steep = Limited::new(80.0, Overload::Queue);
+    let soft = Limited::new(80.0, Overload::Slower);
+    let refuses = Limited::new(80.0, Overload::Refuse);
+    // After trials with 25, 50 and 100 requests per second, it becomes slower.
+    let tires = Limited { limit: 150.0, later: Some((705, 60.0)), ..steep };
+    let searches = [
+        ("steep", steep, 80.0, "http_req_duration p(95)<200"),
+        ("soft", soft, 80.0, "http_req_duration p(95)<200"),
+        ("refuses", refuses, 80.0, "http_req_failed rate<0.01"),
+        ("tires", tires, 60.0, "http_req_duration p(95)<200"),
+    ];
+    let searches = searches.map(|(name, target, limit, why)| {
+        (name, Search::start(target, &["--trials", "40"]), limit, why)
+    });
+    for (name, mut search, limit, why) in searches {
+        let summary = search.ends_with(0);
+        let found = &summary["tminus"]["limit"];
+        let holds = found["holds"].as_f64().expect("a light load holds");
+        let fails = found["fails"].as_f64().expect("a high load fails");
+        // On a busy machine, requests come in bursts, and 4 s are short. `make bench` tells how precise an answer is.
+        let is_found = holds < 1.3 * limit && fails > 0.7 * limit && fails - holds < 0.11 * fails;
+        assert!(is_found, "{name}: {found}");
+        let answer = found["answer"].as_str().unwrap_or_default();
+        assert!(answer.contains(why), "{name}: {answer}");
+        let says_that_more_held_before = answer.contains("held at first");
+        assert_eq!(says_that_more_held_before, name == "tires", "{name}: {answer}");
+        // The files have the figures of the best trial, so that the next search can be compared with this one.
+        let rate = summary["metrics"]["http_reqs"]["rate"].as_f64();
+        assert!(rate.is_some_and(|rate| rate > 0.8 * holds), "{name}: {summary}");
+    }
+}
+
+#[test]
+fn a_load_of_which_much_is_refused_does_not_hold() {
+    // It answers the first request, and refuses all others.
+    let refuses_from_the_start = 0.001;
+    let mut searches = Vec::new();
+    for (noticed_by, limit, code, why) in [
+        ("requests", 80.0, 0, "% of the requests failed"),
+        ("checks", 80.0, 0, "% of the checks failed"),
+        ("exceptions", 80.0, 0, "% of the iterations threw an exception"),
+        ("test", 80.0, 0, "exit code 110: test run was marked as failed"),
+        ("requests", refuses_from_the_start, 99, "does not hold even "),
+    ] {
+        let target = Limited::new(limit, Overload::Refuse);
+        let variables = [("NOTICED_BY", noticed_by)];
+        let search = Search::start_script("refused.js", &variables, target, &[]);
+        searches.push((search, limit, code, why));
+    }
+    for (mut search, limit, code, why) in searches {
+        let summary = search.ends_with(code);
+        let found = &summary["tminus"]["limit"];
+        let answer = found["answer"].as_str().unwrap_or_default();
+        assert!(answer.contains(why), "{answer}");
+        assert!(found["holds"].is_null() == (code == 99), "{answer}");
+        assert!(code == 99 || number(&found["holds"]) < 1.3 * limit, "{answer}");
+        assert!(found["fails"].as_f64() > Some(0.7 * limit), "{answer}");
+    }
+}
+
+#[test]
+fn a_runner_that_can_open_no_more_connections_says_nothing_about_the_target() {
+    let folder = TempDir::new().expect("there is room");
+    let target = Limited::new(10_000.0, Overload::Queue);
+    // With the whole load, k6 has 100 users with a connection each.
+    let mut command = Command::new("sh");
+    command
+        .args(["-c", r#"ulimit -n 60 && exec "$0" "$@""#])
+        .arg(program("tminus"))
+        .args(["local", "--runners", "1", "--find-limit=50%", "--output", "json", "--"])
+        .arg(k6())
+        .args(["run", "--quiet"])
+        .arg(script("refused.js"))
+        .env("TARGET", target.start("127.0.0.1:0").expect("it listens"))
+        .env("DURATION", "1s")
+        .env("NOTICED_BY", "requests")
+        .current_dir(&folder);
+    let output = Process::start(&mut command).ends_with(78);
+    let answer = summary(&output)["tminus"]["limit"]["answer"].to_string();
+    let expected = "a runner reached its limit of open files";
+    assert!(answer.contains("holds at least") && answer.contains(expected), "{answer}");
+}
+
+#[test]
+fn what_was_found_is_told_after_a_signal() {
+    let mut search = Search::start(Limited::new(1000.0, Overload::Queue), &[]);
+    until("two trials", || (search.trials() >= 2).then_some(()));
+    search.process.signal(Signal::SIGINT);
+    let summary = search.ends_with(76);
+    let answer = summary["tminus"]["limit"]["answer"].to_string();
+    assert!(
+        answer.contains("holds at least") && answer.contains("it was stopped"),
+        "{answer}"
+    );
+}
+
+#[test]
+fn a_search_that_cannot_find_anything_makes_no_load() {
+    let target = Limited::new(1000.0, Overload::Queue);
+    let mut search = Search::start_script("steady.js", &[], target, &[]);
+    let output = search.process.ends_with(64);
+    assert!(output.contains("--threshold 'http_req_duration: p(95)<500'"), "{output}");
+}

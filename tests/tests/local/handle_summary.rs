@@ -1,0 +1,152 @@
+//! With several runners, the script's handleSummary() also gets the figures of all of them. What it returns then is
+//! shown, and its files are in the folder of the results.
+
+use std::fs;
+use std::os::unix::fs::symlink;
+use std::path::Path;
+use std::process::{Command, Output, Stdio};
+
+use serde_json::Value;
+use tempfile::TempDir;
+use tminus_tests::{k6, program, script};
+
+/// Runs `k6 run` with `report.js`. `runners`: 0 for plain k6.
+fn run(folder: &Path, runners: usize, variables: &[(&str, &str)]) -> Output {
+    // The script also writes to the folder above its own.
+    let work = folder.join("work");
+    fs::create_dir_all(&work).expect("there is room");
+    let mut command = Command::new(k6());
+    if runners > 0 {
+        command = Command::new(program("tminus"));
+        command
+            .args(["local", "--runners", &runners.to_string(), "--dir", "out", "--results", "out"])
+            .arg("--")
+            .arg(k6());
+    }
+    command
+        .arg("run")
+        .arg(script("handle_summary").join("report.js"))
+        .current_dir(work)
+        .env("K6_NO_USAGE_REPORT", "true")
+        .envs(variables.iter().copied())
+        .stdin(Stdio::null())
+        .output()
+        .expect("the program is there")
+}
+
+fn data(path: &Path) -> Value {
+    let json = fs::read(path).unwrap_or_else(|error| panic!("{}: {error}", path.display()));
+    serde_json::from_slice(&json).expect("it is JSON")
+}
+
+/// What is the same in any number of runners: all but numbers, and whether a threshold holds.
+fn shape(value: &Value) -> Value {
+    match value {
+        Value::Object(fields) => {
+            let fields = fields
+                .iter()
+                .map(|(name, field)| (name.clone(), shape(field)));
+            Value::Object(fields.collect())
+        }
+        Value::Array(items) => items.iter().map(shape).collect(),
+        Value::Number(_) => "a number".into(),
+        Value::Bool(_) => "true or false".into(),
+        other => other.clone(),
+    }
+}
+
+#[test]
+fn handle_summary_gets_the_sum_of_all_runners_in_the_shape_of_k6() {
+    let folder = TempDir::new().expect("there is room");
+    run(folder.path(), 0, &[]);
+    let of_k6 = data(&folder.path().join("work/data.json"));
+
+    let output = run(folder.path(), 3, &[]);
+    let stdout = String::from_utf8_lossy(&output.stdout);
+    assert!(stdout.starts_with("18 iterations of all\n"), "{stdout}");
+    let files = folder.path().join("work/out/handleSummary");
+    let of_all = data(&files.join("data.json"));
+    let metrics_of_k6 = of_k6["metrics"].as_object().expect("it has them");
+    for (name, metric) in metrics_of_k6 {
+        assert_eq!(shape(&of_all["metrics"][name]), shape(metric), "{name}");
+    }
+    for part in ["root_group", "options", "state", "setup_data"] {
+        assert_eq!(shape(&of_all[part]), shape(&of_k6[part]), "{part}");
+    }
+    for (path, expected) in [
+        ("/metrics/orders/values/count", 36),
+        ("/metrics/basket{kind:large}/values/count", 18),
+        ("/metrics/checks/values/passes", 36),
+        ("/metrics/checks/values/fails", 18),
+        ("/root_group/groups/0/checks/1/fails", 18),
+    ] {
+        assert_eq!(of_all.pointer(path), Some(&expected.into()), "{path}: {of_all}");
+    }
+    // The threshold holds in each runner, and not for all together.
+    let of_orders = "/metrics/orders/thresholds/count<13/ok";
+    assert_eq!(of_k6.pointer(of_orders), Some(&true.into()));
+    assert_eq!(of_all.pointer(of_orders), Some(&false.into()));
+
+    assert_eq!(fs::read(files.join("bytes.bin")).expect("it is there"), [255, 255, 0]);
+    assert_eq!(fs::read(files.join("report.html")).expect("it is there"), b"<html>");
+}
+
+#[test]
+fn a_path_of_handle_summary_does_not_lead_out_of_the_results() {
+    let folder = TempDir::new().expect("there is room");
+    let absolute = folder.path().join("absolute");
+    fs::create_dir(&absolute).expect("there is room");
+    let path = absolute.to_string_lossy();
+    run(folder.path(), 2, &[("ABSOLUTE", &path)]);
+    let files = folder.path().join("work/out/handleSummary");
+    let inside = files.join(path.trim_start_matches('/')).join("report.html");
+    assert!(inside.exists(), "{}", inside.display());
+}
+
+#[test]
+fn links_below_the_results_are_not_followed() {
+    for (link, leads_to) in [
+        ("handleSummary/report.html", "outside/keep.txt"),
+        ("handleSummary", "outside"),
+        ("summary.json", "outside/keep.txt"),
+        ("report.html.new", "outside/keep.txt"),
+        ("runner-1.log", "outside/keep.txt"),
+    ] {
+        let folder = TempDir::new().expect("there is room");
+        let outside = folder.path().join("outside");
+        fs::create_dir(&outside).expect("there is room");
+        fs::write(outside.join("keep.txt"), "mine").expect("there is room");
+        // The folder of the results may be a link itself.
+        let results = folder.path().join("results");
+        let link = results.join(link);
+        fs::create_dir_all(link.parent().expect("it has one")).expect("there is room");
+        symlink(folder.path().join(leads_to), &link).expect("there is room");
+        fs::create_dir(folder.path().join("work")).expect("there is room");
+        symlink(&results, folder.path().join("work/out")).expect("there is room");
+
+        let output = run(folder.path(), 2, &[]);
+        let stderr = String::from_utf8_lossy(&output.stderr);
+        assert!(data(&results.join("summary.json")).is_object(), "{stderr}");
+        let kept = fs::read(outside.join("keep.txt")).expect("it is there");
+        assert_eq!(kept, b"mine", "{}: {stderr}", link.display());
+        let files = fs::read_dir(&outside).expect("it is there");
+        assert_eq!(files.count(), 1, "{}: {stderr}", link.display());
+    }
+}
+
+#[test]
+fn an_exception_in_handle_summary_costs_only_the_scripts_own_report() {
+    let folder = TempDir::new().expect("there is room");
+    let output = run(folder.path(), 2, &[("FAILS_FOR", "all")]);
+    let stderr = String::from_utf8_lossy(&output.stderr);
+    assert!(stderr.contains("handleSummary() failed: Error: no such template"), "{stderr}");
+    let result = data(&folder.path().join("work/out/summary.json"));
+    assert_eq!(result["metrics"]["orders"]["count"], 24);
+    // The thresholds on `payment` and `basket` fail, with or without a report.
+    assert_eq!(output.status.code(), Some(99), "{stderr}");
+
+    // If it fails only for single runners, the whole test still has its report.
+    let output = run(folder.path(), 2, &[("FAILS_FOR", "runner-1")]);
+    let stdout = String::from_utf8_lossy(&output.stdout);
+    assert!(stdout.starts_with("12 iterations of all\n"), "{stdout}");
+}

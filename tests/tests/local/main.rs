@@ -1,0 +1,31 @@
+//! Both programs on this machine, with the real k6 and chronyd: `make test`.
+
+mod added_thresholds;
+mod agent;
+mod bundle;
+mod clock;
+mod commands;
+mod endings;
+mod find_limit;
+mod forged_reports;
+mod handle_summary;
+mod history;
+mod home_directory;
+mod interleaving;
+mod killed_runner;
+mod long_tests;
+mod manual;
+mod merged_result;
+mod over_time;
+mod plain_k6_answers;
+mod random_scripts;
+mod script_environment;
+mod script_output;
+mod setup_once;
+mod several_scripts;
+mod split;
+mod start_command;
+mod start_precision;
+mod test_data;
+mod verdict;
+mod warnings;

@@ -1,0 +1,231 @@
+//! What the result and the page tell of the time between start and end, against all samples, and of earlier runs.
+
+use std::fs;
+use std::path::Path;
+use std::process::Command;
+use std::time::Duration;
+
+use chrono::{DateTime, Utc};
+use serde_json::Value;
+use tempfile::TempDir;
+use tminus_tests::run::summary;
+use tminus_tests::{Process, Target, k6, program, script, until};
+
+/// Another one for each runner.
+fn latency(path: &str) -> Duration {
+    let runner = path
+        .bytes()
+        .last()
+        .map_or(0, |runner| u64::from(runner - b'0'));
+    Duration::from_millis(10 * runner + if path.contains("slow") { 100 } else { 0 })
+}
+
+fn slow(_: &str) -> Duration {
+    Duration::from_millis(500)
+}
+
+fn scheduler(
+    folder: &TempDir,
+    target: &str,
+    runners: &str,
+    script_name: &str,
+    options: &[&str],
+) -> Command {
+    let mut command = Command::new(program("tminus"));
+    command
+        .args(["local", "--dir", "out", "--lead", "1s", "--runners", runners])
+        .args(options);
+    command
+        .arg("--")
+        .arg(k6())
+        .arg("run")
+        .arg(script(script_name))
+        .args(["--out", "json=samples.json"]);
+    command
+        .env("TARGET", target)
+        .env("DURATION", "2s")
+        .current_dir(folder);
+    command
+}
+
+/// When each request ended, in seconds after the start, and how long it took.
+fn samples(folder: &Path, start_at: DateTime<Utc>) -> Vec<(f64, f64)> {
+    let files = (1..=3).map(|runner| folder.join(format!("samples.runner-{runner}.json")));
+    let text: String = files
+        .map(|file| fs::read_to_string(file).expect("k6 has written it"))
+        .collect();
+    let points = text.lines().filter_map(|line| {
+        let line: Value = serde_json::from_str(line).expect("k6 writes JSON");
+        let is_meant = line["metric"] == "http_req_duration" && line["type"] == "Point";
+        let time: DateTime<Utc> = line["data"]["time"].as_str()?.parse().ok()?;
+        is_meant
+            .then(|| Some(((time - start_at).as_seconds_f64(), line["data"]["value"].as_f64()?)))?
+    });
+    points.collect()
+}
+
+#[test]
+fn each_moment_has_the_percentiles_of_all_runners() {
+    let (folder, target) = (
+        tempfile::tempdir().expect("there is room"),
+        Target::start("127.0.0.1:0", latency),
+    );
+    let target = target.expect("it listens").url;
+    let mut output = Process::start(&mut scheduler(
+        &folder,
+        &target,
+        "3",
+        "slows-down.js",
+        &["--output", "json"],
+    ));
+    let summary = &summary(&output.ends_with(0))["tminus"];
+    let start_at = summary["startAt"]
+        .as_str()
+        .expect("it started")
+        .parse()
+        .expect("it is a time");
+    let samples = samples(folder.path(), start_at);
+    let moments = summary["overTime"].as_array().expect("there are some");
+    let counted: u64 = moments
+        .iter()
+        .filter_map(|it| it["requests"].as_u64())
+        .sum();
+    assert_eq!(counted, samples.len() as u64);
+    for (second, moment) in moments.iter().enumerate().take(7) {
+        for (method, percent) in [("med", 0.5), ("p(95)", 0.95), ("p(99)", 0.99)] {
+            // k6 sends its figures at any part of a second, so each moment may be a little early or late.
+            let truths = [-0.3, 0.0, 0.3].map(|shift| {
+                let from = second as f64 + shift;
+                let within = samples
+                    .iter()
+                    .filter(|(at, _)| (from..from + 1.0).contains(at));
+                let mut took: Vec<_> = within.map(|(_, took)| *took).collect();
+                took.sort_by(f64::total_cmp);
+                [-0.01, 0.01]
+                    .map(|more| took[((percent + more) * (took.len() - 1) as f64) as usize])
+            });
+            let truths = truths.concat();
+            let measured = moment[method].as_f64().expect("there were requests");
+            let (least, most) = (
+                truths.iter().copied().fold(f64::MAX, f64::min),
+                truths.iter().copied().fold(0.0, f64::max),
+            );
+            // A bucket is 9% wide.
+            let is_right = (0.9 * least..=1.1 * most).contains(&measured);
+            assert!(is_right, "second {second}, {method}: {measured}, and really {truths:?}");
+        }
+    }
+}
+
+#[test]
+fn the_page_is_there_while_the_test_runs() {
+    let (folder, target) = (
+        tempfile::tempdir().expect("there is room"),
+        Target::start("127.0.0.1:0", latency),
+    );
+    let target = target.expect("it listens").url;
+    let read =
+        |name: &str| fs::read_to_string(folder.path().join("out").join(name)).unwrap_or_default();
+    // The page is written every 5 s, and the first figures come after as long.
+    let mut run =
+        Process::start(scheduler(&folder, &target, "2", "slows-down.js", &[]).env("LOAD", "15s"));
+    until("the figures of a running test", || {
+        let page = read("report.html");
+        (page.contains("is running")
+            && page.contains("http-equiv=\"refresh\"")
+            && page.contains("<path"))
+        .then_some(())
+    });
+    assert_eq!(read("summary.json"), "");
+    run.ends_with(0);
+    let page = read("report.html");
+    for text in ["slows-down.js", "passed", "POST orders", "GET products", "runner-2"] {
+        assert!(page.contains(text), "{text}: {page}");
+    }
+    assert!(!page.contains("http-equiv=\"refresh\"") && !page.contains("style=\""), "{page}");
+    // Nothing of this stays beside a run that fails.
+    let mut failing = scheduler(&folder, &target, "2", "fails-in-init.js", &["--results", "out"]);
+    Process::start(&mut failing).ends_with(107);
+    assert!(!read("report.html").contains("POST orders"));
+}
+
+#[test]
+fn outputs_of_the_user_keep_their_figures_and_the_page_has_them_too() {
+    let folder = tempfile::tempdir().expect("there is room");
+    let target = Target::start("127.0.0.1:0", latency).expect("it listens");
+    let mut command = scheduler(&folder, &target.url, "2", "load.js", &["--output=json"]);
+    command
+        .args(["--out=experimental-prometheus-rw", "--out=csv=rows.csv"])
+        .env("K6_PROMETHEUS_RW_SERVER_URL", format!("{}/write", target.url));
+    let summary = summary(&Process::start(&mut command).ends_with(0));
+    let mut requests = 0;
+    let over_time = summary["tminus"]["overTime"].as_array();
+    for interval in over_time.expect("it is a list") {
+        requests += interval["requests"].as_u64().expect("it is a number");
+        assert!(interval["requests"] == 0 || interval["p(95)"].is_number(), "{interval}");
+    }
+    // The requests of setup() are not in the load.
+    assert!(requests > 40, "{summary:#}");
+    assert!(!target.requests("/write").is_empty());
+    assert!(folder.path().join("rows.runner-2.csv").exists());
+}
+
+#[test]
+fn a_target_that_is_down_is_named() {
+    let folder = tempfile::tempdir().expect("there is room");
+    let mut output = Process::start(&mut scheduler(
+        &folder,
+        "http://127.0.0.1:9",
+        "1",
+        "load.js",
+        &["--setup", "k6"],
+    ));
+    assert!(output.ends_with(0).contains("connection refused"));
+}
+
+/// The names of all tests in a file. Those of requests are left out, as each target has another URL.
+fn names(junit: &str) -> Vec<&str> {
+    let cases = junit.split("<testcase ").skip(1);
+    cases
+        .filter_map(|case| case.split_once(" time="))
+        .map(|(name, _)| name)
+        .filter(|name| !name.contains("http://"))
+        .collect()
+}
+
+#[test]
+fn a_run_is_compared_with_earlier_ones() {
+    let folder = tempfile::tempdir().expect("there is room");
+    let [usual, slow] = [latency, slow].map(|latency| {
+        Target::start("127.0.0.1:0", latency)
+            .expect("it listens")
+            .url
+    });
+    let run = |target: &str, options: &[&str], code| {
+        let output = Process::start(&mut scheduler(&folder, target, "1", "load.js", options))
+            .ends_with(code);
+        let results = folder.path().join("out");
+        let junit = fs::read_to_string(results.join("junit.xml")).expect("it is written");
+        fs::copy(results.join("summary.json"), folder.path().join("before.json"))
+            .expect("it is written");
+        (output, junit)
+    };
+    run(&usual, &[], 0);
+    let compare = ["--baseline", "before.json", "--baseline-fail", "300%"];
+    let (_, same) = run(&usual, &compare, 0);
+    let (output, worse) = run(&slow, &compare, 99);
+    assert!(
+        output.contains("COMPARED WITH EARLIER RUNS") && output.contains("http_req_duration p(95)"),
+        "{output}"
+    );
+    assert_eq!(names(&same), names(&worse));
+    assert!(worse.contains("<failure") && !same.contains("<failure"), "{worse}");
+    let mut wrong = Process::start(&mut scheduler(
+        &folder,
+        &usual,
+        "1",
+        "load.js",
+        &["--baseline", "samples.json"],
+    ));
+    assert!(wrong.ends_with(64).contains("--baseline"));
+}

@@ -1,0 +1,174 @@
+//! One runner of tminus beside plain k6, with random scripts: the same exit code, counts and thresholds.
+//! TMINUS_ROUNDS=200 makes it long, and TMINUS_SEED repeats one.
+
+use std::fs;
+use std::path::Path;
+use std::process::{Command, Stdio};
+use std::thread;
+
+use serde_json::{Value, json};
+use tminus_tests::random::{self, Random};
+use tminus_tests::run::summary;
+use tminus_tests::{Process, k6, program};
+
+/// What is measured depends on the number of an iteration alone.
+const SCRIPT: &str = "
+import { check } from 'k6';
+import { Counter, Gauge, Rate, Trend } from 'k6/metrics';
+import exec from 'k6/execution';
+
+const [sold, good, took, stock] = [new Counter('sold'), new Rate('good'), new Trend('took', true), new Gauge('stock')];
+export const options = OPTIONS;
+export const setup = () => ({ first: 3 });
+export default function (data) {
+  const n = exec.scenario.iterationInTest;
+  const tags = { kind: n % 3 ? 'a' : 'b' };
+  sold.add(1 + (n % 4), tags);
+  good.add(n % 5 > 0, tags);
+  took.add(((n * 37) % 101) + 0.5, tags);
+  stock.add(7);
+  check(data, { 'setup has run': (it) => it && it.first === 3 }, tags);
+}
+";
+const SUMMARIES: [&str; 4] = [
+    "",
+    "export const handleSummary = () => ({});",
+    "export const handleSummary = (data) => { delete data.metrics.took; return {}; };",
+    "export const handleSummary = (data) => { for (const it of Object.values(data.metrics)) delete it.thresholds; return {}; };",
+];
+
+fn options(random: &mut Random) -> Value {
+    let iterations = 4 + random.below(40);
+    let executor = random.one_of(&["shared-iterations", "per-vu-iterations"]);
+    let scenario =
+        json!({"executor": executor, "vus": 1 + random.below(4), "iterations": iterations});
+    let mut options = json!({"scenarios": {"shop": scenario}, "thresholds": {}});
+    for _ in 0..random.below(5) {
+        let (metric, methods, most) = random.one_of(&[
+            ("sold", &["count"][..], 200),
+            ("sold{kind:a}", &["count"], 100),
+            ("good", &["rate"], 1),
+            ("good{kind:b}", &["rate"], 1),
+            ("good{kind:nobody}", &["rate"], 1),
+            ("checks", &["rate"], 1),
+            ("took", &["avg", "min", "med", "max", "p(95)", "p(99.9)"], 110),
+            ("took{kind:a}", &["avg", "p(50)"], 110),
+            ("stock", &["value"], 14),
+            ("iterations", &["count"], 80),
+        ]);
+        let limit = most as f64 * random.below(11) as f64 / 10.0;
+        let expression =
+            format!("{}{}{limit}", random.one_of(methods), random.one_of(&["<", ">", "<=", ">="]));
+        let threshold = random.one_of(&["plain", "object"]);
+        let threshold = if threshold == "plain" {
+            json!(expression)
+        } else {
+            json!({"threshold": expression})
+        };
+        options["thresholds"][metric] = json!([threshold]);
+    }
+    match random.below(4) {
+        0 => options["noSetup"] = json!(true),
+        1 => options["summaryTrendStats"] = json!(["avg", "p(99)", "count"]),
+        2 => options["tags"] = json!({"team": "shop", "empty": ""}),
+        _ => {}
+    }
+    options
+}
+
+fn is_same(seed: u64) -> bool {
+    let mut random = Random::new(seed);
+    let folder = tempfile::tempdir().expect("there is room");
+    let options = options(&mut random);
+    let ending = random.one_of(&SUMMARIES);
+    let script = SCRIPT.replace("OPTIONS", &options.to_string()) + ending;
+    fs::write(folder.path().join("script.js"), &script).expect("there is room");
+    let flags = random.one_of(&[
+        &[][..],
+        &["--quiet"],
+        &["-e", "A=B"],
+        &["--no-thresholds"],
+        &["--no-teardown=true"],
+    ]);
+
+    let mut plain = Command::new(k6());
+    plain.arg("run").args(flags).args([
+        "script.js",
+        "--address",
+        "",
+        "--summary-export",
+        "plain.json",
+    ]);
+    plain
+        .current_dir(&folder)
+        .stdout(Stdio::null())
+        .stderr(Stdio::null());
+    let code = plain
+        .status()
+        .expect("it is there")
+        .code()
+        .expect("nobody kills it");
+    let mut ours = Command::new(program("tminus"));
+    ours.args(["local", "--runners", "1", "--lead", "1s", "--output", "json", "--"])
+        .arg(k6())
+        .arg("run");
+    let mut ours = Process::start(ours.args(flags).arg("script.js").current_dir(&folder));
+    let (our_code, output) = (ours.code(), ours.output());
+
+    // Without a handleSummary(), k6 exports what it has measured.
+    let difference = if ending.is_empty() {
+        difference(folder.path(), &output)
+    } else {
+        None
+    };
+    let is_same = code == our_code && difference.is_none();
+    if !is_same {
+        eprintln!(
+            "TMINUS_SEED={seed} {flags:?}: {code}, and {our_code} with tminus; {difference:?}\n{script}\n{output}"
+        );
+    }
+    is_same
+}
+
+/// The first metric that is not the same.
+fn difference(folder: &Path, output: &str) -> Option<String> {
+    let plain = fs::read(folder.join("plain.json")).expect("k6 has written it");
+    let plain: Value = serde_json::from_slice(&plain).expect("it is JSON");
+    let ours = &summary(output)["metrics"];
+    let deterministic = ["sold", "good", "took", "stock", "checks", "iterations"];
+    let metrics = plain["metrics"].as_object().expect("there are some").iter();
+    let mut metrics =
+        metrics.filter(|(name, _)| deterministic.iter().any(|it| name.starts_with(it)));
+    metrics.find_map(|(name, metric)| {
+        let is_same = |(field, value): (&String, &Value)| match (
+            value.as_f64(),
+            ours[name][field].as_f64(),
+        ) {
+            // The time that a run takes is not the same.
+            _ if field == "rate" => true,
+            (Some(value), Some(ours)) => (value - ours).abs() <= 1e-3 * value.abs(),
+            (None, _) => *value == ours[name][field],
+            // A column that the script has asked for stands on the terminal.
+            (Some(_), None) => true,
+        };
+        let is_same = metric.as_object().into_iter().flatten().all(is_same);
+        (!is_same).then(|| format!("{name}: {metric}, and {} with tminus", ours[name]))
+    })
+}
+
+#[test]
+fn random_scripts_have_the_same_result() {
+    let seeds = random::seeds(8);
+    let failed: usize = thread::scope(|scope| {
+        let parts: Vec<_> = seeds.chunks(seeds.len().div_ceil(4)).collect();
+        let parts = parts
+            .into_iter()
+            .map(|seeds| scope.spawn(|| seeds.iter().filter(|seed| !is_same(**seed)).count()));
+        let parts: Vec<_> = parts.collect();
+        parts
+            .into_iter()
+            .map(|part| part.join().expect("it does not panic"))
+            .sum()
+    });
+    assert_eq!(failed, 0, "so many of {} scripts", seeds.len());
+}

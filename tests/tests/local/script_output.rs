@@ -1,0 +1,156 @@
+//! What a script prints, logs and writes is where plain k6 would put it, though `tminus local` runs it.
+
+use std::fs;
+use std::path::Path;
+use std::process::{Command, Stdio};
+
+use serde_json::Value;
+use tempfile::TempDir;
+use tminus_tests::{k6, program, script};
+
+/// What a command has written.
+struct Written {
+    stdout: String,
+    stderr: String,
+}
+
+/// A folder with the folders into which `prints.js` writes.
+struct Folder {
+    parent: TempDir,
+}
+
+impl Folder {
+    fn new() -> Self {
+        let parent = TempDir::new().expect("there is room");
+        for folder in ["work", "reports", "absolute"] {
+            fs::create_dir(parent.path().join(folder)).expect("there is room");
+        }
+        Self { parent }
+    }
+
+    /// Runs `k6 run` with these flags and a script of `script_output`. `runners`: 0 for plain k6.
+    fn run(&self, runners: usize, options: &[&str], flags: &[&str], name: &str) -> Written {
+        let mut command = Command::new(k6());
+        if runners > 0 {
+            command = Command::new(program("tminus"));
+            command.args(["local", "--runners", &runners.to_string(), "--dir", "out"]);
+            command.args(options).arg("--").arg(k6());
+        }
+        let output = command
+            .arg("run")
+            .args(flags)
+            .arg(script("script_output").join(name))
+            .current_dir(self.parent.path().join("work"))
+            .env("ABSOLUTE", self.parent.path().join("absolute"))
+            .env("K6_NO_USAGE_REPORT", "true")
+            .env("NO_COLOR", "1")
+            .stdin(Stdio::null())
+            .output()
+            .expect("the program is there");
+        let text = |bytes| String::from_utf8(bytes).expect("it is UTF-8");
+        let written = Written { stdout: text(output.stdout), stderr: text(output.stderr) };
+        assert!(output.status.success(), "{}{}", written.stdout, written.stderr);
+        written
+    }
+
+    /// The names of the files in a folder.
+    fn files(&self, folder: impl AsRef<Path>) -> Vec<String> {
+        let mut names = Vec::new();
+        for file in fs::read_dir(self.parent.path().join(folder)).expect("it is there") {
+            let file = file.expect("it is there");
+            if file.path().is_file() {
+                names.push(file.file_name().to_string_lossy().into_owned());
+            }
+        }
+        names.sort();
+        names
+    }
+}
+
+/// What the script has said in each line, without the time and the form that k6's log gives it.
+fn lines_of_script(text: &str) -> Vec<&str> {
+    let mut lines = Vec::new();
+    for line in text.lines() {
+        if let Some((_, said)) = line.split_once("own:") {
+            lines.push(said.split('"').next().unwrap_or_default());
+        }
+    }
+    lines
+}
+
+#[test]
+fn a_single_runner_says_what_plain_k6_says() {
+    for flags in [
+        &["-e", "REPORT=table"][..],
+        &["-e", "REPORT=json", "--log-format=raw"],
+        &["-e", "REPORT=table", "--log-format=json", "--quiet"],
+        &["-e", "REPORT=none"],
+    ] {
+        let plain = Folder::new().run(0, &[], flags, "prints.js");
+        let ours = Folder::new().run(1, &[], flags, "prints.js");
+        for (plain, ours) in [(&plain.stdout, &ours.stdout), (&plain.stderr, &ours.stderr)] {
+            assert_eq!(lines_of_script(ours), lines_of_script(plain), "{flags:?}: {ours}");
+        }
+    }
+}
+
+#[test]
+fn a_report_in_json_is_whole() {
+    let ours = Folder::new().run(1, &[], &["-q", "-e", "REPORT=json"], "prints.js");
+    let mut values = serde_json::Deserializer::from_str(&ours.stdout).into_iter::<Value>();
+    let report = values.next().expect("it comes first").expect("it is JSON");
+    assert_eq!(report["own:"][1], "b");
+}
+
+#[test]
+fn only_the_result_is_on_standard_output_if_it_is_json() {
+    let options = ["--output", "json"];
+    let ours = Folder::new().run(1, &options, &["-e", "REPORT=table"], "prints.js");
+    assert!(
+        ours.stderr
+            .contains("\n  own: first line\n\n  own: ✓ last line\n")
+    );
+    let result: Value = serde_json::from_str(&ours.stdout).expect("it is one line of JSON");
+    assert_eq!(result["metrics"]["iterations"]["count"], 2);
+}
+
+#[test]
+fn several_runners_name_the_logs_that_say_more() {
+    let ours = Folder::new().run(2, &[], &["-e", "REPORT=table"], "prints.js");
+    assert!(ours.stderr.contains("runner-*.log in out"), "{}", ours.stderr);
+    // The summary of the script is there once, for the whole test.
+    assert_eq!(ours.stdout.matches("own: first line").count(), 1, "{}", ours.stdout);
+
+    let folder = Folder::new();
+    let ours = folder.run(2, &[], &[], "is-silent.js");
+    assert!(!ours.stderr.contains(".log in out"), "{}", ours.stderr);
+    assert!(!ours.stdout.contains("RESULTS OF THIS RUNNER"), "{}", ours.stdout);
+}
+
+#[test]
+fn a_warning_about_the_shape_of_the_test_is_shown_once() {
+    for flags in [&["--vus", "2"][..], &["--vus", "2", "--log-format", "raw"]] {
+        let count = |written: &Written| written.stderr.matches("overrides scenarios").count();
+        // k6 v1 does not warn.
+        let expected = count(&Folder::new().run(0, &[], flags, "is-silent.js"));
+        for runners in [1, 3] {
+            let ours = Folder::new().run(runners, &[], flags, "is-silent.js");
+            assert_eq!(count(&ours), expected, "{runners} {flags:?}: {}", ours.stderr);
+        }
+    }
+}
+
+#[test]
+fn files_are_where_the_script_wants_them() {
+    for (runners, names) in [(1, &[""][..]), (2, &[".runner-1", ".runner-2"])] {
+        let folder = Folder::new();
+        let ours = folder.run(runners, &[], &["-e", "REPORT=none"], "prints.js");
+        for (place, file) in [("", "above"), ("reports", "beside"), ("absolute", "absolute")] {
+            let expected: Vec<_> = names
+                .iter()
+                .map(|name| format!("{file}{name}.txt"))
+                .collect();
+            assert_eq!(folder.files(place), expected, "{}", ours.stderr);
+        }
+    }
+}

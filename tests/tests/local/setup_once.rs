@@ -1,0 +1,142 @@
+//! `--setup once`: one setup() and one teardown() for all runners, and a threshold that ends the whole test.
+
+use std::fs;
+use std::path::Path;
+use std::process::Command;
+use std::time::{Duration, Instant};
+
+use nix::sys::signal::{Signal, kill};
+use nix::unistd::Pid;
+use serde_json::Value;
+use tempfile::TempDir;
+use tminus_tests::run::summary;
+use tminus_tests::{Process, Target, k6, program, script, until};
+
+struct Run {
+    scheduler: Process,
+    target: Target,
+    folder: TempDir,
+}
+
+impl Run {
+    fn start(name: &str, options: &[&str]) -> Self {
+        let target = Target::start("127.0.0.1:0", |_| Duration::ZERO).expect("it listens");
+        let folder = TempDir::new().expect("there is room");
+        let mut command = Command::new(program("tminus"));
+        command
+            .args(["local", "--runners", "3", "--output", "json", "--dir", "out"])
+            .args(options);
+        command
+            .arg("--")
+            .arg(k6())
+            .arg("run")
+            .arg(script(name))
+            .env("TARGET", &target.url)
+            // The runners share a directory there.
+            .env("TMPDIR", folder.path());
+        let scheduler = Process::start(command.current_dir(&folder));
+        Self { scheduler, target, folder }
+    }
+
+    /// The report of the runner that has run setup().
+    fn chosen(&self, phase: &str) -> String {
+        until(phase, || {
+            let mut entries = fs::read_dir(self.folder.path()).ok()?.flatten();
+            let shared =
+                entries.find(|it| it.file_name().to_string_lossy().starts_with("tminus-"))?;
+            let reports = fs::read_dir(shared.path().join("run/reports"))
+                .ok()?
+                .flatten();
+            let reports = reports
+                .filter_map(|it| serde_json::from_slice::<Value>(&fs::read(it.path()).ok()?).ok());
+            let mut chosen =
+                reports.filter(|it| it["setupParts"].as_u64() > Some(0) && it["phase"] == phase);
+            Some(chosen.next()?["runner"].as_str()?.to_owned())
+        })
+    }
+
+    /// Kills the agent of a runner, and its k6 with it.
+    fn kill(&self, runner: &str) {
+        let folder = self.folder.path().to_string_lossy().into_owned();
+        let processes = fs::read_dir("/proc").expect("Linux has it").flatten();
+        let agent = processes.filter_map(|process| {
+            let line = fs::read(process.path().join("cmdline")).ok()?;
+            let line = String::from_utf8_lossy(&line).replace('\0', " ");
+            let is_agent = Path::new(line.split(' ').next()?).ends_with("tminus-agent");
+            let is_its =
+                is_agent && line.contains(&folder) && line.contains(&format!("--runner {runner} "));
+            is_its.then(|| process.file_name().to_str()?.parse().ok())?
+        });
+        agent.for_each(|id| kill(Pid::from_raw(id), Signal::SIGKILL).expect("it runs"));
+    }
+
+    /// When something was asked for, whichever runner it was.
+    fn times(&self, what: &str) -> Vec<Instant> {
+        let of_runner = |runner: u32| self.target.requests(&format!("/{what}/runner-{runner}"));
+        let mut all: Vec<_> = (1..=3).flat_map(of_runner).collect();
+        all.sort();
+        all
+    }
+}
+
+#[test]
+fn setup_and_teardown_run_once_however_many_runners_there_are() {
+    #[derive(Debug, PartialEq)]
+    enum Event {
+        Nothing,
+        Abort,
+        /// The runner that has run setup() is killed.
+        Lost(&'static str),
+    }
+    let few = ["--setup", "once", "--min-runners", "2", "--wait-for-others", "2s"];
+    // What happens, with the code of the run and how often teardown() runs.
+    for (event, code, teardowns) in [
+        (Event::Nothing, 0, 1),
+        (Event::Abort, 76, 1),
+        (Event::Lost("ready"), 78, 1),
+        (Event::Lost("running"), 137, 0),
+    ] {
+        let lead = if event == Event::Lost("ready") { "6s" } else { "2s" };
+        let mut run = Run::start("load.js", &[&few[..], &["--lead", lead]].concat());
+        match event {
+            Event::Nothing => {}
+            Event::Abort => {
+                run.chosen("running");
+                run.scheduler.signal(Signal::SIGTERM);
+            }
+            Event::Lost(phase) => run.kill(&run.chosen(phase)),
+        }
+        let (ended, output) = (run.scheduler.code(), run.scheduler.output());
+        assert_eq!(ended, code, "{event:?}: {output}");
+        let (setups, loads, ends) = (run.times("setup"), run.times("load"), run.times("teardown"));
+        assert_eq!((setups.len(), ends.len()), (1, teardowns), "{event:?}: {output}");
+        assert!(setups[0] < loads[0], "{event:?}: setup() comes first");
+        assert!(
+            ends.first() > loads.last() || ends.is_empty(),
+            "{event:?}: teardown() comes last"
+        );
+        assert_eq!(output.contains("teardown() did not run"), teardowns == 0, "{output}");
+    }
+}
+
+#[test]
+fn a_threshold_with_abort_on_fail_ends_the_test() {
+    // With `--setup once`, it is the first runner that waits for the others to run teardown().
+    for (options, started_by_all) in [
+        (&[][..], false),
+        (&["--setup", "once"], false),
+        (&["--on-failure", "continue"], true),
+    ] {
+        let mut run =
+            Run::start("answers/abort-on-fail-by-log.js", &[&["--lead", "1s"], options].concat());
+        let output = run.scheduler.ends_with(99);
+        let summary = summary(&output);
+        let codes = summary["tminus"]["runners"]
+            .as_array()
+            .expect("there are some")
+            .iter();
+        let codes: Vec<_> = codes.map(|runner| runner["exitCode"].as_u64()).collect();
+        assert_eq!(codes[1] == Some(0), started_by_all, "{output}");
+        assert!(output.contains("aborted by the threshold ok rate>0.5"), "{output}");
+    }
+}

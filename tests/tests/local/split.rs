@@ -1,0 +1,42 @@
+//! One script's load, dealt out to several runners.
+
+use std::fs;
+use std::process::Command;
+
+use serde_json::Value;
+use tminus_tests::run::summary;
+use tminus_tests::{Process, k6, program, script};
+
+#[test]
+fn several_runners_make_the_load_of_one() {
+    for (options, iterations) in [(&["--split"][..], 20), (&[], 60)] {
+        let directory = tempfile::tempdir().expect("there is room");
+        let mut command = Command::new(program("tminus"));
+        command.args(["local", "--runners", "3", "--lead", "1s", "--output", "json"]);
+        command
+            .args(options)
+            .arg("--dir")
+            .arg(directory.path())
+            .arg("--")
+            .arg(k6());
+        command
+            .arg("run")
+            .arg(script("shared.js"))
+            .args(["--out", "json=samples.json"]);
+        let summary = summary(&Process::start(command.current_dir(&directory)).ends_with(0));
+        assert_eq!(summary["metrics"]["iterations"]["count"], iterations);
+        // Each knows its part of the test data.
+        for index in 0..3 {
+            let share = &summary["metrics"][format!("runner_{index}_of_3")]["count"];
+            assert!(share.as_u64() > Some(0), "{summary}");
+        }
+        let samples = fs::read_to_string(directory.path().join("samples.runner-2.json"));
+        let samples = samples.expect("k6 has written it");
+        let point = samples
+            .lines()
+            .find(|line| line.contains(r#""metric":"iterations","type":"Point""#));
+        let point: Value = serde_json::from_str(point.expect("there is one")).expect("it is JSON");
+        assert_eq!(point["data"]["tags"]["runner"], "runner-2");
+        assert_eq!(point["data"]["tags"]["team"], "shop");
+    }
+}

@@ -1,0 +1,204 @@
+//! The scheduler: when a stage starts, and what is said of it.
+
+use std::fs;
+use std::process::Command;
+use std::thread;
+
+use nix::sys::signal::Signal;
+use tminus_tests::run::summary;
+use tminus_tests::{Process, Run, k6, program, script, until};
+
+const JSON: [&str; 2] = ["--output", "json"];
+
+#[test]
+fn there_is_one_start_time_whatever_the_schedulers_do() {
+    let run = Run::default();
+    let options = ["--runners", "2", "--lead", "4s", "--wait", "--output", "json"];
+    let mut schedulers: Vec<_> = (0..3).map(|_| run.start(&options)).collect();
+    let mut agents = ["a", "b"].map(|runner| run.agent(runner, &[]));
+    run.wait_for("a", "armed");
+    schedulers.remove(0).signal(Signal::SIGKILL);
+    schedulers.push(run.start(&options));
+    let starts = schedulers.iter_mut().map(|scheduler| {
+        let summary = summary(&scheduler.ends_with(0));
+        summary["tminus"]["startAt"].clone()
+    });
+    let starts: Vec<_> = starts.collect();
+    assert!(starts.iter().all(|start| start == &starts[0]), "{starts:?}");
+    agents.iter_mut().for_each(|agent| drop(agent.ends_with(0)));
+    // The result of a run that is over can be asked for again.
+    let again = summary(&run.start(&options).ends_with(0));
+    assert_eq!(again["tminus"]["startAt"], starts[0]);
+    assert!(again["metrics"]["http_reqs"]["count"].as_u64() > Some(0));
+}
+
+#[test]
+fn the_minimum_is_enough_after_a_while() {
+    let run = Run::default();
+    let options = ["--runners", "3", "--min-runners", "2", "--wait-for-others", "2s", "--wait"];
+    // One that fails before the start is no reason to abort the others.
+    let options = [&options[..], &["--on-failure", "abort"], &JSON].concat();
+    let mut scheduler = run.start(&options);
+    run.agent_with(&script("fails-in-init.js"), "c", &[])
+        .ends_with(107);
+    let mut agents = ["a", "b"].map(|runner| run.agent(runner, &[]));
+    agents.iter_mut().for_each(|agent| drop(agent.ends_with(0)));
+    let summary = summary(&scheduler.ends_with(78));
+    assert_eq!(summary["tminus"]["started"], 2);
+}
+
+#[test]
+fn runners_are_aborted_when_no_start_comes() {
+    for (options, code) in [
+        (&["--runners", "2", "--max-wait", "3s"][..], 75),
+        (&["--runners", "1", "--at", "2026-01-01T00:00:00Z"], 75),
+    ] {
+        let run = Run::default();
+        let mut scheduler = run.start(options);
+        let mut agent = run.agent("a", &[]);
+        scheduler.ends_with(code);
+        agent.ends_with(76);
+        assert_eq!(run.load_of("a"), 0);
+    }
+}
+
+#[test]
+fn an_abort_ends_the_run() {
+    let run = Run::default();
+    let mut scheduler = run.start(&["--runners", "1", "--lead", "1s", "--wait"]);
+    let mut agent = run.agent("a", &["DURATION=60s"]);
+    run.wait_for("a", "running");
+    run.abort().ends_with(0);
+    agent.ends_with(76);
+    scheduler.ends_with(76);
+    assert_eq!(run.target.requests("/teardown/a").len(), 1);
+}
+
+#[test]
+fn a_run_that_is_over_cannot_be_aborted() {
+    let run = Run::default();
+    let mut scheduler = run.start(&["--runners", "1", "--lead", "1s", "--wait"]);
+    run.agent("a", &[]).ends_with(0);
+    scheduler.ends_with(0);
+    let output = run.abort().ends_with(0);
+    assert!(output.contains("nothing to abort"), "{output}");
+    let status = run.status().ends_with(0);
+    assert!(status.contains("main: start time"), "{status}");
+}
+
+#[test]
+fn a_failed_warm_up_leaves_a_result_of_the_main_load() {
+    let run = Run::default();
+    let results = run.directory.path().join("results");
+    let directory = results.to_string_lossy();
+    let options = ["--runners", "1", "--wait", "--stage", "warmup,main", "--results", &directory];
+    let mut scheduler = run.start(&options);
+    run.agent("a", &["--stage", "warmup", "ENOUGH=100000"])
+        .ends_with(0);
+    scheduler.ends_with(99);
+    let text = fs::read_to_string(results.join("main/summary.md")).expect("it is there");
+    assert!(text.contains("main did not start: stage warmup failed"), "{text}");
+}
+
+#[test]
+fn a_closed_terminal_ends_the_load_unless_nohup_has_started_it() {
+    for (shell, code) in [(r#"exec "$0" "$@""#, 76), (r#"trap '' HUP; exec "$0" "$@""#, 0)] {
+        let run = Run::default();
+        let directory = run.directory.path().join("local");
+        let mut command = Command::new("sh");
+        command
+            .env("TARGET", &run.target.url)
+            .env("DURATION", "4s")
+            .args(["-c", shell])
+            .arg(program("tminus"))
+            .args(["local", "--runners", "1", "--dir"])
+            .arg(&directory)
+            .arg("--")
+            .arg(k6())
+            .arg("run")
+            .arg(script("load.js"));
+        let mut local = Process::start(&mut command);
+        until("the load", || (run.load_of("runner-1") > 0).then_some(()));
+        local.signal(Signal::SIGHUP);
+        local.ends_with(code);
+    }
+}
+
+#[test]
+fn the_fault_of_a_script_is_the_code_of_the_run() {
+    let directory = tempfile::tempdir().expect("there is room");
+    // Also where the log cannot be written.
+    let mut command = Command::new("sh");
+    command
+        .args(["-c", r#"exec "$0" "$@" 2>/dev/full"#])
+        .arg(program("tminus"));
+    command
+        .args(["local", "--runners", "3", "--dir"])
+        .arg(directory.path());
+    command
+        .arg("--")
+        .arg(k6())
+        .arg("run")
+        .arg(script("fails-in-setup.js"));
+    let output = Process::start(&mut command).ends_with(107);
+    assert!(output.contains("no account"), "{output}");
+}
+
+#[test]
+fn another_scheduler_goes_on_after_any_write_of_one_that_is_killed() {
+    let is_replaced_after = |key: &str| {
+        let run = Run::default();
+        let mut agents = ["a", "b"].map(|runner| run.agent(runner, &["--setup", "once"]));
+        let options = ["--runners", "2", "--lead", "2s", "--wait"];
+        let killed = run.start(&options);
+        let written = run.directory.path().join("r/published").join(key);
+        until(key, || written.exists().then_some(()));
+        killed.signal(Signal::SIGKILL);
+        let output = run.start(&options).ends_with(0);
+        assert!(output.contains("2 of 2 runners"), "{key}: {output}");
+        agents.iter_mut().for_each(|agent| drop(agent.ends_with(0)));
+        let times = |what: &str| {
+            ["a", "b"].map(|runner| run.target.requests(&format!("/{what}/{runner}")).len())
+        };
+        assert!(times("load").iter().all(|count| *count > 0), "{key}: {output}");
+        assert_eq!(
+            [times("setup"), times("teardown")].map(|it| it[0] + it[1]),
+            [1, 1],
+            "{key}: {output}"
+        );
+    };
+    thread::scope(|scope| {
+        for key in [
+            "main.max-wait",
+            "main.setup-0",
+            "main.setup-data",
+            "main",
+            "main.teardown",
+            "main.over",
+        ] {
+            scope.spawn(move || is_replaced_after(key));
+        }
+    });
+}
+
+#[test]
+fn another_scheduler_ends_if_all_runners_are_silent_since_before() {
+    let run = Run::default();
+    let options = ["--runners", "1", "--lead", "1s", "--wait"];
+    let killed = run.start(&options);
+    let agent = run.agent("a", &["DURATION=60s"]);
+    run.wait_for("a", "running");
+    killed.signal(Signal::SIGKILL);
+    agent.signal(Signal::SIGSTOP);
+    let output = run.start(&options).ends_with(78);
+    assert!(output.contains("stopped reporting"), "{output}");
+}
+
+#[test]
+fn a_shell_completes_the_name_by_which_the_program_was_asked() {
+    for name in ["tminus", "tminus-scheduler"] {
+        let mut command = Command::new(program(name));
+        let completion = Process::start(command.args(["completion", "bash"])).ends_with(0);
+        assert!(completion.contains(&format!(" default {name}\n")), "{completion}");
+    }
+}

@@ -1,0 +1,277 @@
+//! A green result means what its reader thinks: the last lines say what k6 lets pass, and why a run has failed.
+
+use std::fs;
+use std::path::Path;
+use std::process::Command;
+use std::time::Duration;
+
+use serde_json::Value;
+use tempfile::TempDir;
+use tminus_tests::{Process, Target, k6, program, script};
+
+struct Case {
+    script: &'static str,
+    /// Options of `tminus local`.
+    options: &'static [&'static str],
+    /// Variables of the script.
+    variables: &'static [(&'static str, &'static str)],
+    code: i32,
+    /// Texts in the output.
+    says: &'static [&'static str],
+}
+
+const TWO_RUNNERS: &[&str] = &["--runners=2"];
+const ONE_RUNNER: &[&str] = &["--runners=1"];
+
+const CASES: &[Case] = &[
+    // The load is not what the script plans.
+    Case {
+        script: "asks-for-too-much",
+        options: TWO_RUNNERS,
+        variables: &[("EXECUTOR", "rate")],
+        code: 0,
+        says: &["% of 400", " of 400 planned iterations", "✓ passed, but completed "],
+    },
+    Case {
+        script: "asks-for-too-much",
+        options: &["--runners=2", "--split", "--min-load=50%"],
+        variables: &[("EXECUTOR", "rate")],
+        code: 99,
+        says: &[" of 200 planned iterations", "% of the planned iterations, not 50%"],
+    },
+    Case {
+        script: "asks-for-too-much",
+        options: &["--runners=2", "--min-load=1%"],
+        variables: &[("EXECUTOR", "shared")],
+        code: 0,
+        says: &[" of 400 planned iterations", "✓ passed, but completed "],
+    },
+    Case {
+        script: "asks-for-too-much",
+        options: &["--runners=1", "--min-load=95%"],
+        variables: &[("EXECUTOR", "shared"), ("WITH_VUS", "yes")],
+        code: 99,
+        says: &[" of 200 planned iterations", "% of the planned iterations, not 95%"],
+    },
+    Case {
+        script: "fails-checks",
+        options: &["--runners=2", "--min-load=100%"],
+        variables: &[],
+        code: 0,
+        says: &["completed...: 100% of 6\n", "✓ passed, but 6 of 6 checks failed\n"],
+    },
+    // The script itself says how many checks may fail.
+    Case {
+        script: "fails-checks",
+        options: ONE_RUNNER,
+        variables: &[("JUDGED", "yes")],
+        code: 0,
+        says: &["✓ passed: 1 of 1 threshold holds\n"],
+    },
+    // k6 takes 0 for the value of a Trend without samples.
+    Case {
+        script: "misspells-a-tag",
+        options: TWO_RUNNERS,
+        variables: &[("THRESHOLD", "p(95)<500")],
+        code: 0,
+        says: &[
+            "? waiting{shop:bern}",
+            "passed: 1 of 2 thresholds holds, but waiting{shop:bern} has no samples\n",
+        ],
+    },
+    Case {
+        script: "misspells-a-tag",
+        options: ONE_RUNNER,
+        variables: &[("THRESHOLD", "p(95)>5")],
+        code: 99,
+        says: &["p(95) of waiting{shop:bern} is 0, not >5\n"],
+    },
+    // Both thresholds hold over all runners.
+    Case {
+        script: "one-runner-is-bad",
+        options: &["--runners=2", "--on-failure=continue"],
+        variables: &[],
+        code: 99,
+        says: &[
+            "exit code 99: runner-2: ended early after ",
+            " s by broken rate<0.6, which was 100.00%\n",
+        ],
+    },
+    Case {
+        script: "one-runner-is-bad",
+        options: &["--runners=4", "--on-failure=continue"],
+        variables: &[],
+        code: 99,
+        says: &["3 runners: ended early by broken rate<0.6\n"],
+    },
+    // The only threshold holds, and is not the reason.
+    Case {
+        script: "aborts-itself",
+        options: TWO_RUNNERS,
+        variables: &[],
+        code: 108,
+        says: &["✗ failed with exit code 108: runner-1, runner-2: test aborted: no shop is open"],
+    },
+    Case {
+        script: "wants-rows-in-seconds",
+        options: TWO_RUNNERS,
+        variables: &[],
+        code: 0,
+        says: &[
+            "iterations{scenario:default}: 4 ",
+            "iteration_duration{scenario:default}\n",
+            "   0.20s    0.20s",
+        ],
+    },
+    Case {
+        script: "near-its-limit",
+        options: ONE_RUNNER,
+        variables: &[],
+        code: 0,
+        says: &["✓ passed: 3 of 3 thresholds hold\n"],
+    },
+    Case {
+        script: "fails-at-once",
+        options: TWO_RUNNERS,
+        variables: &[],
+        code: 0,
+        says: &["http_req_duration{expected_response:true}\n"],
+    },
+    // k6 counts iterations with an exception like all others.
+    Case {
+        script: "throws",
+        options: TWO_RUNNERS,
+        variables: &[],
+        code: 0,
+        says: &["✓ passed, but 6 of 8 iterations threw an exception\n"],
+    },
+    Case {
+        script: "throws",
+        options: TWO_RUNNERS,
+        variables: &[("K6_LOG_FORMAT", "json")],
+        code: 0,
+        says: &["✓ passed, but 6 of 8 iterations threw an exception\n"],
+    },
+    // 20 orders in 2 s of setup(), and some 10 in 2 s of load.
+    Case {
+        script: "orders-in-setup",
+        options: TWO_RUNNERS,
+        variables: &[],
+        code: 99,
+        says: &["/s, not >20/s\n"],
+    },
+    // A `--min-load` that cannot be checked.
+    Case {
+        script: "../load",
+        options: &["--runners=1", "--min-load=95%"],
+        variables: &[("DURATION", "1s")],
+        code: 0,
+        says: &[
+            "! --min-load was not checked, because the script does not set a number of iterations\n",
+        ],
+    },
+];
+
+fn start(case: &Case, target: &Target, folder: &Path) -> Process {
+    let mut command = Command::new(program("tminus"));
+    command
+        .args(["local", "--lead=1s", "--dir=out"])
+        .args(case.options)
+        .arg("--")
+        .arg(k6())
+        .args(["run", "--quiet"])
+        .arg(script("verdict").join(case.script).with_extension("js"))
+        .env("TARGET", &target.url)
+        .envs(case.variables.iter().copied())
+        .current_dir(folder);
+    Process::start(&mut command)
+}
+
+/// `/slow` answers later than all others.
+fn target() -> Target {
+    let latency = |path: &str| Duration::from_millis(if path == "/slow" { 30 } else { 0 });
+    Target::start("127.0.0.1:0", latency).expect("it listens")
+}
+
+#[test]
+fn the_last_lines_say_what_the_result_is_worth() {
+    let target = target();
+    let mut wrong = Vec::new();
+    // A few at once, as most of them only wait.
+    for cases in CASES.chunks(4) {
+        let mut started = Vec::new();
+        for case in cases {
+            let folder = TempDir::new().expect("there is room");
+            started.push((case, start(case, &target, folder.path()), folder));
+        }
+        for (case, mut run, _folder) in started {
+            let code = run.code();
+            let output = run.output();
+            let says_all = case.says.iter().all(|text| output.contains(text));
+            if code != case.code || !says_all {
+                let Case { script, variables, says, .. } = case;
+                wrong.push(format!("{script} {variables:?}: {code}, and not {says:?}\n{output}"));
+            }
+        }
+    }
+    assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+}
+
+/// The rate of a Counter of `ends-itself`. `runner`: the command that comes before k6.
+fn rate_of_orders(runner: &[&str], end: &str) -> f64 {
+    let folder = TempDir::new().expect("there is room");
+    let file = if runner.is_empty() { "summary.json" } else { "out/summary.json" };
+    let mut command = Command::new(k6());
+    if !runner.is_empty() {
+        command = Command::new(program("tminus"));
+        command.args(runner).args(["--dir=out", "--"]).arg(k6());
+    }
+    command.args(["run", "--quiet"]);
+    if runner.is_empty() {
+        command.arg("--summary-export=summary.json");
+    }
+    command
+        .arg(script("verdict/ends-itself.js"))
+        .env("END", end)
+        .current_dir(&folder);
+    Process::start(&mut command).code();
+    let summary = fs::read(folder.path().join(file)).expect("it is written");
+    let summary: Value = serde_json::from_slice(&summary).expect("it is JSON");
+    let rate = &summary["metrics"]["orders"]["rate"];
+    rate.as_f64().expect("it is a number")
+}
+
+/// k6 divides by the time of setup(), the load and teardown(). How long it waits after that does not count.
+#[test]
+fn rates_are_those_of_k6_however_the_load_ends() {
+    for end in ["abort", "fail", "in time"] {
+        let expected = rate_of_orders(&[], end);
+        for setup in ["--setup=early", "--setup=once"] {
+            let rate = rate_of_orders(&["local", "--runners=1", setup], end);
+            let difference = (rate / expected - 1.0).abs();
+            assert!(difference < 0.2, "{end}, {setup}: {rate}, with k6 alone {expected}");
+        }
+    }
+}
+
+#[test]
+fn programs_read_how_much_of_the_load_was_made() {
+    let folder = TempDir::new().expect("there is room");
+    // The first one plans 400 iterations.
+    start(&CASES[0], &target(), folder.path()).ends_with(0);
+    let read = |file: &str| fs::read_to_string(folder.path().join("out").join(file));
+
+    let summary = read("summary.json").expect("it is written");
+    let summary: Value = serde_json::from_str(&summary).expect("it is JSON");
+    let load = &summary["tminus"]["load"];
+    assert_eq!(load["planned"], 400.0, "{summary}");
+    assert_eq!(load["made"].as_f64(), summary["metrics"]["iterations"]["count"].as_f64());
+
+    let junit = read("junit.xml").expect("it is written");
+    let (_, test) = junit
+        .split_once("the planned load was made")
+        .expect("there is a test for it");
+    let message = format!(r#"<skipped message="{} of 400 planned iterations"/>"#, load["made"]);
+    let message = message.replace(".0 ", " ");
+    assert!(test.contains(&message), "{junit}");
+}

@@ -1,0 +1,63 @@
+//! What the result of a load is worth: whether a runner has measured itself, and whether anybody waits for it.
+
+use std::fs;
+use std::process::Command;
+use std::thread::available_parallelism;
+use std::time::Duration;
+
+use tminus_tests::{Process, Run, Target, k6, program, script};
+
+/// That a runner with enough CPU time says nothing is not tested here: this machine may be busy with something else.
+#[test]
+fn a_runner_without_cpu_time_left_says_so() {
+    let folder = tempfile::tempdir().expect("there is room");
+    let target = Target::start("127.0.0.1:0", |_| Duration::ZERO).expect("it listens");
+    let cpus = available_parallelism().expect("Linux tells it").get();
+    let mut scheduler = Command::new(program("tminus"));
+    scheduler
+        .args(["local", "--runners", "1", "--lead", "1s", "--dir"])
+        .arg(folder.path())
+        .arg("--")
+        .arg(k6())
+        .arg("run")
+        .arg(script("calculates.js"))
+        .env("TARGET", target.url)
+        .env("VUS", (4 * cpus).to_string());
+    let output = Process::start(&mut scheduler).ends_with(0);
+    // It had no CPU left, or had to wait for one if others need them as well.
+    let has_said_so = output.contains("runner-1: had ") && output.contains("CPU");
+    assert!(has_said_so && output.contains("latencies may be too high"), "{output}");
+}
+
+/// Without `--wait`, the scheduler ends when the load begins. It did so with 0 in 0.3.0, whatever was wanted of the result.
+#[test]
+fn a_result_that_nobody_waits_for_is_named_with_the_way_to_get_it() {
+    let run = Run::default();
+    let directory = run.directory.path().to_str().expect("it has a plain name");
+    let results = format!("{directory}/results");
+    let earlier = format!("{directory}/earlier.json");
+    let metrics = r#"{"metrics": {"http_req_duration": {"p(95)": 0.001}}}"#;
+    fs::write(&earlier, metrics).expect("there is room");
+    let awaited =
+        ["--wait", "--results", &results, "--baseline", &earlier, "--baseline-fail", "1%"];
+
+    let mut agent = run.agent("a", &[]);
+    for (options, missing) in [
+        (&awaited[3..], Some("nothing is compared")),
+        (&awaited[1..3], Some("the files in --results contain no metrics")),
+        (&[], None),
+    ] {
+        let output = run
+            .start(&[&["--runners", "1"], options].concat())
+            .ends_with(0);
+        let what = format!("{options:?}: {output}");
+        assert_eq!(output.contains("--wait"), missing.is_some(), "{what}");
+        assert!(output.contains(missing.unwrap_or_default()), "{what}");
+    }
+    agent.ends_with(0);
+    // The result is still there for whoever asks as the warning says.
+    let output = run
+        .start(&[&["--runners", "1"], &awaited[..]].concat())
+        .ends_with(99);
+    assert!(!output.contains("warning"), "{output}");
+}
