@@ -334,7 +334,7 @@ impl Runner<'_> {
         let are_options_unknown = self.test.script.unknown_because.is_some();
         if are_options_unknown {
             // The agent could not read the script's thresholds, so any that k6 has are unknown to it.
-            let has_thresholds = self.k6.api.has_thresholds().await;
+            let has_thresholds = self.k6.api.may_have_thresholds().await;
             self.has_unknown_thresholds.set(has_thresholds);
         }
         Ok(())

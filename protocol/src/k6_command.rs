@@ -161,9 +161,9 @@ impl K6Command {
         }
     }
 
-    /// Makes k6 read the output of `k6 archive` from its standard input.
-    pub fn read_archive_from_input(&mut self) {
-        self.set_script("-".into());
+    /// Makes k6 run the output of `k6 archive` in place of the script.
+    pub fn set_archive(&mut self, path: OsString) {
+        self.set_script(path);
         // Drop the user's `--type=js`, which would make k6 read the archive as JavaScript. This affects only the words
         // that `with_action` returns, not `self.words`.
         self.flags.retain(|flag| flag.name != "type");

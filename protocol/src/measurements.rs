@@ -73,6 +73,9 @@ pub struct RunnerResult {
     /// metric with infinite values, for example.
     #[serde(rename = "unjudged", skip_serializing_if = "Vec::is_empty")]
     pub missing_metrics: Vec<String>,
+    /// The metrics that are missing from `metrics` because their types are unknown. None if there are none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub unknown_types: Option<UnknownTypes>,
     /// Why the runner could not read the script's thresholds. They then cannot be evaluated over all runners, but only
     /// by each k6 process. None if there was no such problem.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -85,7 +88,22 @@ pub struct RunnerResult {
     pub left_out: Option<String>,
 }
 
+/// Metrics and submetrics whose type, such as Counter or Rate, a runner could not learn from k6.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct UnknownTypes {
+    pub metrics: Vec<String>,
+    pub reason: String,
+}
+
 impl RunnerResult {
+    pub fn is_type_unknown(&self, metric: &str) -> bool {
+        match &self.unknown_types {
+            Some(unknown) => unknown.metrics.iter().any(|name| name == metric),
+            None => false,
+        }
+    }
+
     /// The resources that the runner was short of, such as CPU time. A shortage can inflate the measured latencies.
     pub fn shortages(&self) -> Vec<Shortage> {
         let mut shortages = Vec::new();

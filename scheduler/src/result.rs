@@ -28,6 +28,7 @@ mod thresholds;
 mod time_at_limit;
 mod unfinished;
 mod unit;
+mod unknown_types;
 
 pub use assess::{Assessment, assess_runners};
 pub use baseline::Baseline;

@@ -91,11 +91,11 @@ impl Api {
         self.get("metrics").await
     }
 
-    /// Whether k6 has thresholds. Call this while it is paused.
-    pub async fn has_thresholds(&self) -> bool {
+    /// Whether k6 has thresholds, or does not tell. Call this while it is paused.
+    pub async fn may_have_thresholds(&self) -> bool {
         // A paused k6 always lists `vus` and `vus_max`. Any other metric is listed only if it has a threshold.
         let Some(Value::Array(metrics)) = self.metrics().await else {
-            return false;
+            return true;
         };
         metrics
             .iter()

@@ -4,13 +4,15 @@
 //! user's script. It puts that module into a copy of the archive, where the script finds all its files as usual.
 
 use std::ffi::OsString;
-use std::fs::File;
+use std::fs::{File, Permissions};
 use std::io::{self, BufReader, BufWriter, Read, Seek, Write};
+use std::os::unix::fs::{PermissionsExt, symlink};
 use std::path::{Path, PathBuf};
 
 use protocol::{K6Command, StandardInput, unnamed_file};
 use serde_json::{Value, json};
 use tar::EntryType;
+use tempfile::TempPath;
 
 /// The entry with the test's options.
 pub const METADATA: &str = "metadata.json";
@@ -29,14 +31,28 @@ pub struct Archive {
     script_url: String,
     /// A directory for temporary files.
     folder: PathBuf,
+    /// See [`Archive::input_path`].
+    link_to_input: TempPath,
 }
 
 impl Archive {
-    pub fn new(file: File, script_url: String, folder: &Path) -> Self {
-        Self { file, script_url, folder: folder.to_owned() }
+    pub fn new(file: File, script_url: String, folder: &Path) -> io::Result<Self> {
+        let link = tempfile::Builder::new()
+            .suffix(".tar")
+            .make_in(folder, |path| symlink("/proc/self/fd/0", path))?;
+        let link_to_input = link.into_temp_path();
+        Ok(Self { file, script_url, folder: folder.to_owned(), link_to_input })
     }
 
-    /// Returns an archive in which k6 runs the agent's module. k6 can read it from its standard input.
+    /// The path that makes k6 read an archive from its standard input.
+    ///
+    /// It is not `-`, because k6 v1.2 and v1.3 recognize an archive only by a name that ends in `.tar`. It is a link
+    /// instead of a real file, because an archive contains the environment's secrets, and must not outlive the agent.
+    pub fn input_path(&self) -> &Path {
+        &self.link_to_input
+    }
+
+    /// Returns an archive in which k6 runs the agent's module. It is for k6's standard input.
     ///
     /// - `template`: the module's source code.
     /// - `placeholders`: texts to replace in the template, such as `'RUNNER'`, and their values. They are replaced in
@@ -53,8 +69,10 @@ impl Archive {
         let mut original = &self.file;
         // An earlier call may have read the file to its end.
         original.rewind()?;
-        let empty_file = BufWriter::new(unnamed_file(&self.folder)?);
-        let copy = copy_with_module(BufReader::new(original), &module, empty_file)?;
+        let empty_file = unnamed_file(&self.folder)?;
+        // k6 opens the file again, and may run as another user. Nobody else can open it, because it has no name.
+        empty_file.set_permissions(Permissions::from_mode(0o644))?;
+        let copy = copy_with_module(BufReader::new(original), &module, BufWriter::new(empty_file))?;
         StandardInput::from_file(copy.into_inner()?)
     }
 }
@@ -67,6 +85,7 @@ impl Archive {
 ///   the archive contains the options that they set.
 pub fn command_for_module(
     k6: &K6Command,
+    archive: &Archive,
     action: &str,
     kept_flags: &[&str],
     added_flags: &[&str],
@@ -78,7 +97,7 @@ pub fn command_for_module(
         }
     }
     let mut command = k6.clone();
-    command.set_script("-".into());
+    command.set_archive(archive.input_path().into());
     // `with_action` rebuilds the command. Its callback can replace the values of flags, which is not needed here.
     let keep_value = |_flag: &str, _value: &str| None;
     command.with_action(action, added_flags, &left_out_flags.join(" "), keep_value)

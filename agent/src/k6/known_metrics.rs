@@ -4,6 +4,8 @@
 //! - a fixed list of k6's built-in metrics,
 //! - k6's REST API, which lists the metrics that have samples, but only if k6's summary is enabled,
 //! - for any metric that is still unknown, an extra k6 process that runs the script's init code.
+//!
+//! If all three fail, the type stays unknown. The result then leaves the metric out, and its thresholds fail.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -69,7 +71,11 @@ impl MetricInfo {
 
 /// The metrics whose type is known, by name.
 #[derive(Debug, Clone)]
-pub struct KnownMetrics(pub BTreeMap<String, MetricInfo>);
+pub struct KnownMetrics {
+    pub by_name: BTreeMap<String, MetricInfo>,
+    /// Why k6 could not be asked for the types of the other metrics. None if it could.
+    pub failure: Option<String>,
+}
 
 impl Default for KnownMetrics {
     fn default() -> Self {
@@ -79,21 +85,17 @@ impl Default for KnownMetrics {
                 metrics.insert(name.to_owned(), MetricInfo { kind, contains: contains.to_owned() });
             }
         }
-        Self(metrics)
+        Self { by_name: metrics, failure: None }
     }
 }
 
 impl KnownMetrics {
     pub fn contains(&self, name: &str) -> bool {
-        self.0.contains_key(name)
+        self.by_name.contains_key(name)
     }
 
-    /// A metric's type. An unknown one is treated as a Trend, because that type keeps the most detail.
-    pub fn kind(&self, name: &str) -> Kind {
-        match self.0.get(name) {
-            Some(known) => known.kind,
-            None => Kind::Trend,
-        }
+    pub fn kind(&self, name: &str) -> Option<Kind> {
+        Some(self.by_name.get(name)?.kind)
     }
 
     /// Adds the types in a response from k6's `/v1/metrics`.
@@ -120,7 +122,7 @@ impl KnownMetrics {
     /// `info`: such as `{"type": "trend", "contains": "time"}`. Anything else is ignored.
     fn add(&mut self, name: &str, info: &Value) {
         if let Ok(info) = MetricInfo::deserialize(info) {
-            self.0.insert(name.to_owned(), info);
+            self.by_name.insert(name.to_owned(), info);
         }
     }
 }
@@ -136,7 +138,7 @@ pub fn command_for_kinds(
     let archive_with_module = archive.with_module(KINDS_MODULE, &placeholders)?;
     // `k6 archive` runs the init code without starting a test. The archive that it writes is not needed.
     let discard_archive = ["--archive-out", "/dev/null"];
-    let words = command_for_module(k6, "archive", &FLAGS_FOR_KINDS, &discard_archive);
+    let words = command_for_module(k6, archive, "archive", &FLAGS_FOR_KINDS, &discard_archive);
     // k6 reads the archive from its standard input. `or_nothing` only converts it to a `Stdio` here.
     let archive_as_stdin = archive_with_module.or_nothing()?;
     let mut command = Command::new(&words[0]);
@@ -156,7 +158,8 @@ pub fn kinds_in_log(log: &[u8]) -> io::Result<Value> {
     let log = String::from_utf8_lossy(log);
     let Some((_, answer)) = log.split_once(ANSWER_PREFIX) else {
         // k6 failed before the module could answer, and its log says why.
-        return Err(io::Error::other(log.trim()));
+        let last_line = log.lines().rfind(|line| is_message(line));
+        return Err(io::Error::other(last_line.unwrap_or("k6 gave no reason")));
     };
     // Parse only the first value, because a stack trace follows it.
     let mut values = Deserializer::from_str(answer).into_iter();
@@ -164,6 +167,11 @@ pub fn kinds_in_log(log: &[u8]) -> io::Result<Value> {
         Some(first_value) => Ok(first_value?),
         None => Ok(Value::Null),
     }
+}
+
+/// Whether a line of k6's log is neither empty nor a part of a stack trace.
+fn is_message(line: &str) -> bool {
+    !line.trim().is_empty() && !line.starts_with("\tat ")
 }
 
 #[cfg(test)]
@@ -176,7 +184,22 @@ mod tests {
         let log = format!("a line of the script\n{answer}\n\tat file:///-:27:7(99)\n");
         let mut known = KnownMetrics::default();
         known.add_all(&kinds_in_log(log.as_bytes()).expect("it has an answer"));
-        assert_eq!(known.kind("errors"), Kind::Rate);
-        assert!(kinds_in_log(b"no such file").is_err());
+        assert_eq!(known.kind("errors"), Some(Kind::Rate));
+        assert_eq!(known.kind("orders"), None);
+    }
+
+    #[test]
+    fn a_log_without_an_answer_gives_the_reason() {
+        for (log, reason) in [
+            ("no such file\n", "no such file"),
+            (
+                "a line of the script\nError: no users\n\tat file:///a.js:2:7(9)\n\n",
+                "Error: no users",
+            ),
+            ("", "k6 gave no reason"),
+        ] {
+            let error = kinds_in_log(log.as_bytes()).expect_err("it has no answer");
+            assert_eq!(error.to_string(), reason);
+        }
     }
 }

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use protocol::measurements::UnknownTypes;
 use protocol::{Condition, Kind, Metric, RunnerResult, has_failed, percent_of};
 use serde_json::Value;
 use tracing::warn;
@@ -34,38 +35,35 @@ pub fn runner_result(
     let load_seconds = load_took.as_secs_f64().max(SHORTEST_TEST_SECONDS);
     let chosen_stats = chosen_trend_stats(options);
     let exact_percentiles = percentiles_to_keep_exact(thresholds, chosen_stats.as_deref());
-    let to_metric = |measured: &MetricTotals| {
-        let kind = known_metrics.kind(&measured.selection.metric);
-        reported_metric(measured, kind, load_seconds, &exact_percentiles)
-    };
 
     let mut result = RunnerResult { load_seconds: Some(load_seconds), ..RunnerResult::default() };
-    // Like k6's summary, list every metric in the option `thresholds` even if it has no samples. For a submetric such
-    // as `orders{kind:a}`, list `orders` too. The next loop overwrites the entries that do have samples.
-    for selection in selections(options) {
-        let whole_metric = Selection::parse(&selection.metric);
-        for listed in [whole_metric, selection] {
-            let name = listed.name.clone();
-            let without_samples = MetricTotals::new(listed);
-            result.metrics.insert(name, to_metric(&without_samples));
-        }
-    }
-    let mut metrics_with_infinite_samples = Vec::new();
-    for measured in figures.metrics() {
+    let without_samples = metrics_without_samples(figures, options);
+    let mut metrics_without_type = Vec::new();
+    for measured in figures.metrics().iter().chain(&without_samples) {
         let name = measured.selection.name.clone();
+        let Some(kind) = known_metrics.kind(&measured.selection.metric) else {
+            // The same samples mean something else for each type.
+            metrics_without_type.push(name);
+            continue;
+        };
         if measured.sum.is_finite() {
-            result.metrics.insert(name, to_metric(measured));
+            let metric = reported_metric(measured, kind, load_seconds, &exact_percentiles);
+            result.metrics.insert(name, metric);
         } else {
             // Nothing can be calculated from a sample such as `Infinity`.
             warn!("{name} has infinite samples, so the merged result does not include it");
-            // The loop above may have added it as a metric without samples.
-            result.metrics.remove(&name);
-            metrics_with_infinite_samples.push(name);
         }
     }
-    add_thresholds(&mut result, thresholds, &metrics_with_infinite_samples);
-    let KnownMetrics(info_by_name) = known_metrics;
-    for (name, info) in info_by_name {
+    if !metrics_without_type.is_empty() {
+        let reason = known_metrics
+            .failure
+            .as_deref()
+            .unwrap_or("k6 did not report it");
+        result.unknown_types =
+            Some(UnknownTypes { metrics: metrics_without_type, reason: reason.to_owned() });
+    }
+    add_thresholds(&mut result, thresholds);
+    for (name, info) in &known_metrics.by_name {
         if let Some(unit) = info.unit() {
             result.units.insert(name.clone(), unit.to_owned());
         }
@@ -77,25 +75,35 @@ pub fn runner_result(
     result
 }
 
-/// Records in the result which thresholds failed, and which ones have `abortOnFail`.
-///
-/// `metrics_with_infinite_samples`: their thresholds cannot be evaluated.
-fn add_thresholds(
-    result: &mut RunnerResult,
-    thresholds: &[Threshold],
-    metrics_with_infinite_samples: &[String],
-) {
+/// Like k6's summary, the result lists every metric in the option `thresholds` even if it has no samples. For a
+/// submetric such as `orders{kind:a}`, it lists `orders` too.
+fn metrics_without_samples(figures: &Figures, options: &Value) -> Vec<MetricTotals> {
+    let mut without_samples: Vec<MetricTotals> = Vec::new();
+    for selection in selections(options) {
+        let whole_metric = Selection::parse(&selection.metric);
+        for listed in [whole_metric, selection] {
+            let mut so_far = figures.metrics().iter().chain(&without_samples);
+            if !so_far.any(|metric| metric.selection.name == listed.name) {
+                without_samples.push(MetricTotals::new(listed));
+            }
+        }
+    }
+    without_samples
+}
+
+/// Records in the result which thresholds failed, which ones cannot be evaluated, and which ones have `abortOnFail`.
+fn add_thresholds(result: &mut RunnerResult, thresholds: &[Threshold]) {
     for Threshold { selection, expression, aborts_after, .. } in thresholds {
         let name = selection.name.clone();
-        if metrics_with_infinite_samples.contains(&name) {
+        let Some(metric) = result.metrics.get_mut(&name) else {
             // `tminus` then reports that this threshold cannot be evaluated.
-            result.missing_metrics.push(name);
+            if !result.missing_metrics.contains(&name) {
+                result.missing_metrics.push(name);
+            }
             continue;
-        }
-        if let Some(metric) = result.metrics.get_mut(&name) {
-            let is_failed = has_failed(expression, metric);
-            metric.thresholds.insert(expression.clone(), is_failed);
-        }
+        };
+        let is_failed = has_failed(expression, metric);
+        metric.thresholds.insert(expression.clone(), is_failed);
         let has_abort_on_fail = aborts_after.is_some();
         if has_abort_on_fail {
             let aborting = result.aborting_thresholds.entry(name).or_default();
@@ -119,7 +127,10 @@ pub fn failed_thresholds<'a>(
         let Some(measured) = metrics.find(|measured| measured.selection == *selection) else {
             continue;
         };
-        let kind = known_metrics.kind(&selection.metric);
+        let Some(kind) = known_metrics.kind(&selection.metric) else {
+            // k6 may still report the type. If it never does, the threshold fails in the result.
+            continue;
+        };
         let exact_percentile = percentile_in(expression);
         let metric = reported_metric(measured, kind, load_seconds, exact_percentile.as_slice());
         if has_failed(expression, &metric) {

@@ -52,6 +52,17 @@ impl Script {
     pub fn wants_setup(&self) -> bool {
         self.has_setup && self.options["noSetup"] != true
     }
+
+    /// The archive, or why there is none.
+    pub fn require_archive(&self) -> io::Result<&Archive> {
+        match (&self.archive, &self.unknown_because) {
+            (Some(archive), _) => Ok(archive),
+            (None, Some(reason)) => Err(io::Error::other(format!("`k6 archive` failed: {reason}"))),
+            (None, None) => {
+                Err(io::Error::other("there was not enough disk space for the test's archive"))
+            }
+        }
+    }
 }
 
 /// Makes k6 read the test. Errors in the script are only logged here, because `k6 run` shows them later.
@@ -186,8 +197,9 @@ fn read_archive(archive: &mut ChildStdout, folder: &Path) -> io::Result<Script> 
     }
     // Read to the very end, so that the copy also gets the empty blocks that end a tar file.
     io::copy(&mut reader, &mut io::sink())?;
-    let copy = reader.copy;
-    script.archive = copy.map(|file| Archive::new(file, script_url, folder));
+    if let Some(copy) = reader.copy {
+        script.archive = Archive::new(copy, script_url, folder).ok();
+    }
     Ok(script)
 }
 

@@ -97,7 +97,7 @@ pub async fn summarize(
     let mut added_flags = ADDED_FLAGS.to_vec();
     added_flags.push(&config_flag);
 
-    let words = command_for_module(k6, "run", &KEPT_FLAGS, &added_flags);
+    let words = command_for_module(k6, archive, "run", &KEPT_FLAGS, &added_flags);
     // `module` is an archive, which k6 reads from its standard input.
     let module_as_stdin = module.or_nothing()?;
     let mut command = Command::new(&words[0]);

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use anyhow::{Result, bail};
+use anyhow::Result;
 use protocol::measurements::inflate;
 use protocol::store::DataOf;
 use protocol::{Published, Report, ScriptSummary};
@@ -108,10 +108,7 @@ impl Runner<'_> {
                 *value = "all".to_owned();
             }
         }
-        // k6 runs the script from an archive made before the test, which is missing if there was no disk space for it.
-        let Some(archive) = &self.test.script.archive else {
-            bail!("there was not enough disk space for the test's archive");
-        };
+        let archive = self.test.script.require_archive()?;
         // This adds the variables as `--env` flags if the user has hidden the environment from the script.
         let k6 = with_variables(&self.test.command, &variables);
         let scratch_folder = self.test.folder();

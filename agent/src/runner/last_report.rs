@@ -141,10 +141,17 @@ impl Runner<'_> {
         result
     }
 
-    /// Whether the agent evaluates the thresholds instead of k6, and one of them failed.
+    /// Whether the agent evaluates the thresholds instead of k6, and one of them failed or cannot be evaluated.
     fn agent_finds_failed_threshold(&self, result: &RunnerResult) -> bool {
-        self.test.agent_evaluates_thresholds
-            && (has_failed_threshold(result) || self.has_failed_threshold_on_infinity(result))
+        if !self.test.agent_evaluates_thresholds {
+            return false;
+        }
+        has_failed_threshold(result)
+            || self.has_failed_threshold_on_infinity(result)
+            || result
+                .missing_metrics
+                .iter()
+                .any(|metric| result.is_type_unknown(metric))
     }
 
     /// Whether a threshold failed on a metric that is missing in the result, because one of its samples is `Infinity`.

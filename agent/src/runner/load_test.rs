@@ -8,7 +8,7 @@ use std::time::Duration;
 use protocol::measurements::{MadeWith, has_arrival_rate, longest_load, planned_duration};
 use protocol::{K6Command, ScaledLoad, StandardInput};
 use serde_json::Value;
-use tracing::info;
+use tracing::{info, warn};
 
 use crate::cli::{RunOptions, Setup, Variables};
 use crate::clock::ResumedAt;
@@ -137,9 +137,9 @@ impl LoadTest {
         let k6_command = with_variables(&self.command, &self.variables);
         match types_in_script(&unknown, &k6_command, archive) {
             Ok(kinds) => self.known_metrics.add_all(&kinds),
-            // If the script cannot run, k6 reports that when it is started for the test.
+            // k6 may still report them during the test. If it does not, their thresholds fail at the end.
             Err(error) => {
-                info!("the metric types of {} are unknown: {error}", unknown.join(", "));
+                warn!("the types of {} are unknown: {error}", unknown.join(", "));
                 return Ok(());
             }
         }
@@ -162,7 +162,7 @@ impl LoadTest {
             // Replace `'RUNNER'` in the module's source with the runner's name as a JavaScript string.
             let placeholders = [("'RUNNER'", literal(name))];
             self.standard_input = archive.with_module(RENAME_FILES_MODULE, &placeholders)?;
-            self.command.read_archive_from_input();
+            self.command.set_archive(archive.input_path().into());
         }
         Ok(())
     }

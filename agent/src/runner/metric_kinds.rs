@@ -10,8 +10,8 @@ use tokio::time::sleep;
 use tracing::warn;
 
 use super::{POLL_INTERVAL_DURING_TEST, Runner};
-use crate::k6::archive::Archive;
 use crate::k6::known_metrics::{command_for_kinds, kinds_in_log};
+use crate::k6::thresholds::selections;
 
 const POLL_INTERVAL_FOR_LAST_SAMPLES: Duration = Duration::from_millis(5);
 
@@ -45,38 +45,41 @@ impl Runner<'_> {
             sleep(POLL_INTERVAL_FOR_LAST_SAMPLES).await;
         }
         let unknown = self.unknown_metrics();
-        // Finding the types needs the script's archive. If `k6 archive` produced none, they stay unknown.
-        let Some(archive) = &self.test.script.archive else {
-            return;
-        };
         if unknown.is_empty() {
             return;
         }
-        match self.types_in_script(&unknown, archive).await {
+        match self.types_in_script(&unknown).await {
             Ok(kinds) => self.known_metrics.borrow_mut().add_all(&kinds),
-            Err(error) => warn!("k6 does not report the types of all metrics: {error}"),
+            Err(error) => {
+                warn!("the types of {} are unknown: {error}", unknown.join(", "));
+                self.known_metrics.borrow_mut().failure = Some(error.to_string());
+            }
         }
     }
 
     /// Makes k6 run the script's init code, and log the types of these metrics.
-    async fn types_in_script(&self, metrics: &[String], archive: &Archive) -> io::Result<Value> {
+    async fn types_in_script(&self, metrics: &[String]) -> io::Result<Value> {
+        let archive = self.test.script.require_archive()?;
         let blocking_command = command_for_kinds(metrics, &self.test.command, archive)?;
         let mut command = Command::from(blocking_command);
         let output = command.kill_on_drop(true).output().await?;
         kinds_in_log(&output.stderr)
     }
 
-    /// The names of the metrics that have samples, but no known type.
+    /// The names of the metrics that belong into the result, but have no known type.
     fn unknown_metrics(&self) -> Vec<String> {
-        let known = self.known_metrics.borrow();
-        let figures = self.samples.figures();
-        let mut unknown = Vec::new();
-        for measured in figures.metrics() {
-            let name = &measured.selection.metric;
-            if !known.contains(name) {
-                unknown.push(name.clone());
-            }
+        let mut names = Vec::new();
+        for measured in self.samples.figures().metrics() {
+            names.push(measured.selection.metric.clone());
         }
-        unknown
+        // The result lists these even if they have no samples.
+        for selection in selections(&self.test.script.options) {
+            names.push(selection.metric);
+        }
+        let known = self.known_metrics.borrow();
+        names.retain(|name| !known.contains(name));
+        names.sort();
+        names.dedup();
+        names
     }
 }

@@ -81,6 +81,10 @@ impl RunnerResult {
             clean_texts(expressions);
         }
         clean_texts(&mut self.missing_metrics);
+        if let Some(unknown) = &mut self.unknown_types {
+            clean_texts(&mut unknown.metrics);
+            clean_texts([&mut unknown.reason]);
+        }
         clean_texts(&mut self.thresholds_unknown);
         if let Some(live) = &mut self.live {
             live.clean();
@@ -200,6 +204,9 @@ impl RunnerResult {
             + map_memory(&self.units, String::len)
             + map_memory(&self.aborting_thresholds, |texts| texts_memory(texts))
             + texts_memory(&self.missing_metrics);
+        if let Some(unknown) = &self.unknown_types {
+            sum += texts_memory(&unknown.metrics);
+        }
         if let Some(live) = &self.live {
             sum += map_memory(&live.requests, Interval::memory)
                 + map_memory(&live.failures, no_heap_memory)

@@ -15,6 +15,7 @@ use super::reason::ExitReason;
 use super::row::{RunnerRow, lateness, was_aborted_because_of_another};
 use super::thresholds::{Threshold, confirms_failed_threshold, failed_aborting_thresholds};
 use super::unfinished::{UnfinishedRunner, add_partial_results};
+use super::unknown_types::findings_about_types;
 use crate::outcome::{Outcome, Script};
 use crate::reported_figures::Results;
 use crate::runner::{Runner, RunnerEnd, Status};
@@ -155,6 +156,8 @@ impl Assessment {
                     .push(Finding::about(&runner.name, ExitReason::ThresholdFailed, why));
             }
         }
+        self.findings
+            .extend(findings_about_types(&runner.name, &result));
         self.results.push(result);
     }
 
@@ -241,8 +244,11 @@ fn why_thresholds_cannot_be_merged(result: &RunnerResult) -> Vec<String> {
             "its thresholds were evaluated for this runner only, and not for all together, because `k6 archive` failed: {reason}"
         ));
     }
-    // An agent leaves out a metric only if it has infinite samples, which JSON cannot hold.
+    // An agent leaves out a metric of a known type only if it has infinite samples, which JSON cannot hold.
     for metric in &result.missing_metrics {
+        if result.is_type_unknown(metric) {
+            continue;
+        }
         reasons.push(format!(
             "the thresholds on {metric} cannot be evaluated for all runners together, because it has infinite values"
         ));
