@@ -7,7 +7,7 @@
 use std::rc::Rc;
 use std::time::Duration;
 
-use protocol::store::retry::Patience;
+use protocol::store::retry::{Patience, with_jitter};
 use protocol::{
     Phase, Published, RENEW_EVERY, Report, Start, Store, StoreError, report_interval_during_load,
     warn_once,
@@ -103,7 +103,7 @@ impl Reporter {
                         return error;
                     }
                     warn_once(error);
-                    RETRY_DELAY
+                    with_jitter(RETRY_DELAY)
                 }
             };
             tokio::select! {

@@ -25,7 +25,7 @@ use crate::clean::clean_text;
 use crate::measurements::{deflate, inflate};
 use crate::{Report, RunnerName, StageName, VERSION};
 
-/// How long a runner that knows its start time waits after an error before it reads notices again.
+/// How long a runner that knows its start time waits at most after an error before it reads notices again.
 const READ_AGAIN_AFTER: Duration = Duration::from_secs(2);
 /// In a cluster, runners write their reports and data into the annotations of Lease objects. This is the longest text
 /// for one Lease, in bytes. Kubernetes allows 256 KiB for all of an object's annotations together.
@@ -136,7 +136,7 @@ impl Store {
             if !reader.has_plan() {
                 return error;
             }
-            tokio::time::sleep(READ_AGAIN_AFTER).await;
+            tokio::time::sleep(retry::with_jitter(READ_AGAIN_AFTER)).await;
         }
     }
 

@@ -53,8 +53,6 @@ const OLD_NAME: &str = "tminus-scheduler";
 // takes the thread that spawned them as the parent.
 #[tokio::main(flavor = "current_thread")]
 pub async fn main() -> ExitCode {
-    // This changes the environment variable NO_PROXY, which is safe only before other threads exist.
-    place::proxy::tidy_no_proxy();
     // `--baseline` takes any number of files, so clap would take a script after it for one of them.
     let arguments = with_script_before_baseline(env::args_os());
     let subcommand = arguments.get(1);

@@ -4,6 +4,7 @@
 //! as the start time or an abort. Both belong to a stage, which is a warm-up or the main test.
 
 pub mod cluster;
+mod context_config;
 pub mod flag_files;
 pub mod job_objects;
 pub mod jobs;
@@ -11,7 +12,7 @@ mod known_pods;
 pub mod kubeconfig;
 mod login;
 pub mod machine;
-pub mod proxy;
+mod proxy;
 mod reports;
 mod runner_status;
 

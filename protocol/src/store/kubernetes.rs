@@ -4,6 +4,7 @@
 //! All of a run's notices are in one ConfigMap, `tminus-RUN`. Each report is in its own Lease. All of these objects
 //! belong to the runners' Job, and are deleted with it.
 
+mod client_key;
 pub(super) mod connection;
 
 use std::collections::BTreeMap;
@@ -22,7 +23,7 @@ use kube::{Api, Client, Error, Resource, ResourceExt};
 use serde_json::json;
 use tokio::time::{sleep, timeout};
 
-use super::retry::{Patience, RETRY_AFTER, retry_while_away};
+use super::retry::{Patience, RETRY_AFTER, retry_while_away, with_jitter};
 use super::{DataOf, Entries, NoticeReader, StoreError};
 use crate::{Report, RunnerName, StageName, warn_if_it_lasts};
 use connection::SILENT_FOR;
@@ -188,7 +189,7 @@ impl Store {
                 return Err(error);
             }
             warn_if_it_lasts(error);
-            sleep(RETRY_AFTER).await;
+            sleep(with_jitter(RETRY_AFTER)).await;
         }
     }
 

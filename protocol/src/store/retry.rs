@@ -13,11 +13,11 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
 use super::StoreError;
-use super::kubernetes::connection::in_short;
+use super::kubernetes::connection::{in_short, is_tls_error};
 use crate::warn_if_it_lasts;
 
-/// The pause between two attempts.
-pub(super) const RETRY_AFTER: Duration = Duration::from_millis(500);
+/// The longest pause between two attempts.
+pub(super) const RETRY_AFTER: Duration = Duration::from_millis(750);
 /// How long an API server may be busy while a user waits for a single request.
 const LONGEST_WAIT_IF_BUSY: Duration = Duration::from_secs(60);
 /// How long to retry if the API server does not respond at all. This is shorter, so that a user with a wrong address
@@ -85,6 +85,10 @@ where
 
 /// How long to retry a request that fails with this error.
 fn longest_wait(error: &kube::Error) -> Duration {
+    if is_tls_error(error) {
+        // A rejected certificate would be rejected again.
+        return Duration::ZERO;
+    }
     match error {
         // The API server gets too many requests (429), or has a problem of its own (5xx).
         kube::Error::Api(status) if status.code == 429 || status.code >= 500 => {
@@ -126,8 +130,14 @@ where
             return Err(error);
         }
         warn_if_it_lasts(error);
-        sleep(RETRY_AFTER).await;
+        sleep(with_jitter(RETRY_AFTER)).await;
     }
+}
+
+/// A random pause between half of `longest` and all of it. An outage hits all runners at the same moment, and with
+/// equal pauses, they would all come back at the same moment too.
+pub fn with_jitter(longest: Duration) -> Duration {
+    rand::random_range(longest / 2..=longest)
 }
 
 /// Decides when to give up, because the API server rejects every request.
@@ -160,6 +170,7 @@ impl Patience {
 #[cfg(test)]
 mod tests {
     use std::cell::Cell;
+    use std::collections::BTreeSet;
     use std::future::ready;
 
     use kube::core::Status;
@@ -182,6 +193,24 @@ mod tests {
             assert_eq!(ended.await.is_ok(), attempts == 3, "{code}");
             assert_eq!(tried.get(), attempts, "{code}");
         }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn runners_that_fail_together_do_not_retry_together() {
+        let mut pauses = BTreeSet::new();
+        for _runner in 0..100 {
+            let began = Instant::now();
+            let fail_at_first =
+                || ready(if began.elapsed().is_zero() { Err(answer(503)) } else { Ok(()) });
+            assert!(retry_while_away(fail_at_first).await.is_ok());
+            pauses.insert(began.elapsed());
+        }
+        assert!(pauses.len() > 20, "{pauses:?}");
+        assert!(
+            pauses
+                .iter()
+                .all(|pause| (RETRY_AFTER / 2..=RETRY_AFTER).contains(pause))
+        );
     }
 
     #[tokio::test(start_paused = true)]

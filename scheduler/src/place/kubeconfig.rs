@@ -6,9 +6,9 @@ use std::env;
 use std::path::PathBuf;
 
 use kube::Config;
-use kube::config::{KubeConfigOptions, Kubeconfig, KubeconfigError};
+use kube::config::{Kubeconfig, KubeconfigError};
 
-use super::proxy::set_proxy;
+use super::context_config::config_of_context;
 use crate::error::Error;
 
 /// The address of an API server, and the user's credentials for it.
@@ -19,7 +19,7 @@ pub struct Access {
 }
 
 /// `chosen_context`: the context that the user chose. `None` for the current one.
-pub async fn find_access(chosen_context: Option<&str>) -> Result<Access, Error> {
+pub fn find_access(chosen_context: Option<&str>) -> Result<Access, Error> {
     let kubeconfig = read().map_err(|error| no_cluster(&error.to_string()))?;
     let chosen_or_current = chosen_context.or(kubeconfig.current_context.as_deref());
     let Some(context) = chosen_or_current.map(str::to_owned) else {
@@ -33,15 +33,7 @@ pub async fn find_access(chosen_context: Option<&str>) -> Result<Access, Error> 
              contexts, and --context chooses one",
         ));
     };
-    let options = KubeConfigOptions { context: Some(context.clone()), ..Default::default() };
-    let loaded = Config::from_custom_kubeconfig(kubeconfig.clone(), &options).await;
-    let mut config = loaded.map_err(|error| no_cluster(&error.to_string()))?;
-    if config.default_namespace.is_empty() {
-        // `kubectl config set-context --current --namespace=` leaves an empty name behind.
-        config.default_namespace = "default".to_owned();
-    }
-    // Override kube's choice of proxy, because kube compares `NO_PROXY` with the wrong address.
-    set_proxy(&mut config, &kubeconfig, &context)?;
+    let config = config_of_context(&kubeconfig, &context)?;
     Ok(Access { config, context: Some(context) })
 }
 
@@ -55,7 +47,7 @@ fn in_cluster_access() -> Result<Access, Error> {
     }
 }
 
-fn no_cluster(why: &str) -> Error {
+pub fn no_cluster(why: &str) -> Error {
     Error::Cluster(format!("no cluster is configured: {why}"))
 }
 

@@ -80,7 +80,7 @@ struct Login {
 
 impl Connection {
     async fn open(context: Option<&str>) -> Result<Self, Error> {
-        let access = find_access(context).await?;
+        let access = find_access(context)?;
         let login = Mutex::new(log_in(access.config.clone()).await?);
         Ok(Self { access, login, renewal: tokio::sync::Mutex::default() })
     }
@@ -155,7 +155,7 @@ impl Connection {
         if let Some(context) = &self.access.context {
             // The kubeconfig may contain new credentials by now, for example from `oc login`. Use nothing else from it,
             // because the load test must stay in its cluster, even if the context names another one now.
-            config.auth_info = find_access(Some(context)).await?.config.auth_info;
+            config.auth_info = find_access(Some(context))?.config.auth_info;
         }
         log_in(config).await
     }

@@ -4,9 +4,8 @@
 use std::env;
 use std::net::IpAddr;
 
+use http::Uri;
 use ipnet::IpNet;
-use kube::Config;
-use kube::config::Kubeconfig;
 
 use crate::error::Error;
 
@@ -16,64 +15,41 @@ struct Server<'a> {
     port: u16,
 }
 
-/// Sets the proxy of a configuration that comes from a kubeconfig. This overrides the kube crate's choice, because kube
-/// compares `NO_PROXY` with the proxy's address instead of the API server's.
+/// The proxy for an API server, if it needs one.
 ///
-/// `context`: the context that `config` comes from.
-pub fn set_proxy(config: &mut Config, kubeconfig: &Kubeconfig, context: &str) -> Result<(), Error> {
-    let is_https = config.cluster_url.scheme_str() != Some("http");
+/// `of_kubeconfig`: the cluster's `proxy-url`.
+pub fn proxy_for(server_url: &Uri, of_kubeconfig: Option<String>) -> Result<Option<Uri>, Error> {
+    if let Some(proxy) = of_kubeconfig {
+        return parse_proxy(&proxy, "the kubeconfig").map(Some);
+    }
+    let is_https = server_url.scheme_str() != Some("http");
     let default_port = if is_https { 443 } else { 80 };
     let server = Server {
-        host: config.cluster_url.host().unwrap_or_default(),
-        port: config.cluster_url.port_u16().unwrap_or(default_port),
+        host: server_url.host().unwrap_or_default(),
+        port: server_url.port_u16().unwrap_or(default_port),
     };
-    let variable_name = if is_https { "HTTPS_PROXY" } else { "HTTP_PROXY" };
     let no_proxy = proxy_variable("NO_PROXY").unwrap_or_default();
-    let mut proxy = proxy_of_kubeconfig(kubeconfig, context);
-    let is_exempt = needs_no_proxy(&server, &no_proxy);
-    if proxy.is_none() && !is_exempt {
-        proxy = proxy_variable(variable_name);
+    if needs_no_proxy(&server, &no_proxy) {
+        return Ok(None);
     }
-    config.proxy_url = match proxy {
-        None => None,
-        Some(proxy) => {
-            let url = if proxy.contains("://") { proxy } else { format!("http://{proxy}") };
-            // The message leaves out the URL, because it may contain a password.
-            let to_usage_error = |error| {
-                Error::Usage(format!(
-                    "the proxy in the kubeconfig or in {variable_name} is not a URL: {error}"
-                ))
-            };
-            Some(url.parse().map_err(to_usage_error)?)
-        }
+    let variable_name = if is_https { "HTTPS_PROXY" } else { "HTTP_PROXY" };
+    match proxy_variable(variable_name) {
+        Some(proxy) => parse_proxy(&proxy, variable_name).map(Some),
+        None => Ok(None),
+    }
+}
+
+/// `origin`: where the proxy is set.
+fn parse_proxy(proxy: &str, origin: &str) -> Result<Uri, Error> {
+    let url = match proxy.split_once("://") {
+        None => format!("http://{proxy}"),
+        // For kubectl, both are the same: the proxy resolves the server's name. kube knows only one of them.
+        Some(("socks5h", address)) => format!("socks5://{address}"),
+        Some(_) => proxy.to_owned(),
     };
-    Ok(())
-}
-
-/// Rewrites `NO_PROXY` in a form that kube accepts, for example without the trailing comma of `localhost,`. Its meaning
-/// stays the same, which matters because credential plugins such as `aws` inherit it.
-pub fn tidy_no_proxy() {
-    for name in ["NO_PROXY", "no_proxy"] {
-        let Ok(value) = env::var(name) else {
-            continue;
-        };
-        let tidy = without_empty_entries(&value);
-        if tidy != value {
-            // SAFETY: main() calls this first, when no other thread exists that could read the environment.
-            unsafe { env::set_var(name, tidy) };
-        }
-    }
-}
-
-fn without_empty_entries(no_proxy: &str) -> String {
-    let mut entries: Vec<&str> = no_proxy.split(',').map(str::trim).collect();
-    entries.retain(|entry| !entry.is_empty());
-    // `*` matches every host, so the other entries add nothing.
-    if entries.contains(&"*") {
-        "*".to_owned()
-    } else {
-        entries.join(",")
-    }
+    // The message leaves out the URL, because it may contain a password.
+    url.parse()
+        .map_err(|error| Error::Usage(format!("the proxy in {origin} is not a URL: {error}")))
 }
 
 /// The value of an environment variable whose name may be in upper or lower case. `None` if it is unset or empty.
@@ -86,21 +62,6 @@ fn proxy_variable(name: &str) -> Option<String> {
         }
     }
     None
-}
-
-/// The `proxy-url` of the cluster that a context refers to.
-fn proxy_of_kubeconfig(kubeconfig: &Kubeconfig, context_name: &str) -> Option<String> {
-    let context_entry = kubeconfig
-        .contexts
-        .iter()
-        .find(|entry| entry.name == context_name)?;
-    let cluster_name = &context_entry.context.as_ref()?.cluster;
-    let cluster_entry = kubeconfig
-        .clusters
-        .iter()
-        .find(|entry| entry.name == *cluster_name)?;
-    let proxy = cluster_entry.cluster.as_ref()?.proxy_url.clone()?;
-    if proxy.is_empty() { None } else { Some(proxy) }
 }
 
 /// Whether the API server is on loopback, or `NO_PROXY` names it.
@@ -117,7 +78,8 @@ fn needs_no_proxy(server: &Server, no_proxy: &str) -> bool {
 }
 
 /// Whether an entry of `NO_PROXY` matches a host: `*`, `10.0.0.0/8`, `10.1.2.3:443`, `example.com` including its
-/// subdomains, or `.example.com` and `*.example.com` for subdomains only.
+/// subdomains, or `.example.com` and `*.example.com` for subdomains only. Anything else, such as `<local>` or
+/// `169.254/16`, is no error, but matches no host.
 ///
 /// `address`: `host` as an IP address. `None` if it is a domain name.
 fn matches_entry(host: &str, address: Option<IpAddr>, port: u16, entry: &str) -> bool {
@@ -172,6 +134,10 @@ mod tests {
             ("10.1.2.3", "10.1.2.3:443", true),
             ("10.1.2.3", "10.1.2.3:6443", false),
             ("10.1.2.3", "a.example,*", true),
+            ("10.1.2.3", "169.254/16,<local>,a b,,10.1.2.3", true),
+            ("10.1.2.3", "10.1/16", false),
+            ("10.1.2.3", "<local>", false),
+            ("10.1.2.3", "localhost 10.1.2.3", false),
             ("[fd00::1]", "fd00::/8", true),
             ("[fd00::1]", "[fd00::1]:443", true),
             ("api.example.com", "example.com", true),
@@ -191,14 +157,14 @@ mod tests {
     }
 
     #[test]
-    fn entries_that_kube_refuses_are_left_out() {
-        for (no_proxy, expected) in [
-            ("localhost,", "localhost"),
-            ("a, ,b", "a,b"),
-            ("a,*", "*"),
-            ("a,10.0.0.0/8", "a,10.0.0.0/8"),
+    fn a_proxy_is_spelled_as_for_kubectl() {
+        for (proxy, expected) in [
+            ("proxy:3128", "http://proxy:3128/"),
+            ("https://me:secret@proxy", "https://me:secret@proxy/"),
+            ("socks5h://proxy:1080", "socks5://proxy:1080/"),
         ] {
-            assert_eq!(without_empty_entries(no_proxy), expected);
+            let url = parse_proxy(proxy, "HTTPS_PROXY").expect("it is a URL");
+            assert_eq!(url.to_string(), expected);
         }
     }
 }

@@ -1,24 +1,28 @@
 //! Connections to the API server: how this program detects that a connection is dead, and how it describes errors.
 
+use std::io;
 use std::time::Duration;
 
 use kube::runtime::watcher;
 use kube::{Client, Config, Error};
 use tokio::time::sleep;
 
+use super::client_key;
 use crate::StoreError;
+use crate::store::retry::with_jitter;
 
 /// The API server ends each watch after this time, and a new watch begins. So the API server sends something at least
 /// this often.
 const WATCH_SECONDS: u32 = 10;
 /// A connection counts as dead if the API server sends nothing for this long: the length of a watch, plus a margin.
 pub(super) const SILENT_FOR: Duration = Duration::from_secs(WATCH_SECONDS as u64 + 2);
-/// How long to wait after an error before a watch restarts. By default, kube would wait for up to half a minute, and a
+/// The longest wait after an error before a watch restarts. By default, kube would wait for up to half a minute, and a
 /// runner could miss the start time.
 const WATCH_AGAIN_AFTER: Duration = Duration::from_secs(2);
 
 /// Creates a client that detects a dead connection. By default, kube would wait forever.
 pub fn client(mut config: Config) -> Result<Client, StoreError> {
+    client_key::accept_any_certificate_version();
     config.connect_timeout = Some(Duration::from_secs(5));
     config.read_timeout = Some(SILENT_FOR);
     // Restart `read_timeout` with each write. Otherwise it could expire while a large request is still being sent.
@@ -37,10 +41,12 @@ pub fn in_short(error: &Error) -> String {
         }
         return status.message.clone();
     }
-    // The innermost error is the most specific one, such as `Connection refused`.
-    let mut cause: &dyn std::error::Error = error;
-    while let Some(inner) = cause.source() {
-        cause = inner;
+    let cause = innermost_cause(error);
+    if matches!(error, Error::RustlsTls(_) | Error::InferKubeconfig(_)) {
+        return format!("the certificates or the key for the cluster cannot be used: {cause}");
+    }
+    if is_tls_error(error) {
+        return format!("TLS with the API server failed: {cause}");
     }
     // The HTTP client reports a "tunnel error" if it cannot connect through a proxy.
     let is_proxy_error = cause.to_string().starts_with("tunnel error");
@@ -52,6 +58,26 @@ pub fn in_short(error: &Error) -> String {
     format!("no response {from_whom}: {cause}")
 }
 
+/// Whether the API server did respond, but one side rejected the other, for example because of its certificate.
+pub fn is_tls_error(error: &Error) -> bool {
+    innermost_cause(error).is::<rustls::Error>()
+}
+
+/// The innermost error is the most specific one, such as `Connection refused`.
+fn innermost_cause(error: &Error) -> &(dyn std::error::Error + 'static) {
+    let mut cause: &dyn std::error::Error = error;
+    loop {
+        // An I/O error does not name the error that it wraps as its source.
+        if let Some(wrapped) = cause.downcast_ref().and_then(io::Error::get_ref) {
+            cause = wrapped;
+        } else if let Some(source) = cause.source() {
+            cause = source;
+        } else {
+            return cause;
+        }
+    }
+}
+
 /// The settings for every watch.
 pub fn watch_config() -> watcher::Config {
     watcher::Config::default().timeout(WATCH_SECONDS)
@@ -61,7 +87,7 @@ pub fn watch_config() -> watcher::Config {
 ///
 /// Returns the error if the watch could not begin. Returns `None` if a running watch was interrupted, which is normal.
 pub async fn pause_after_watch_error(error: watcher::Error) -> Option<StoreError> {
-    sleep(WATCH_AGAIN_AFTER).await;
+    sleep(with_jitter(WATCH_AGAIN_AFTER)).await;
     match error {
         watcher::Error::InitialListFailed(cause) | watcher::Error::WatchStartFailed(cause) => {
             Some(cause.into())

@@ -1,0 +1,127 @@
+//! tminus connects wherever kubectl does. The API server is `openssl s_server`, which demands a client certificate.
+
+use std::fs;
+use std::path::Path;
+use std::process::Command;
+
+use serde_json::json;
+use tempfile::TempDir;
+use tminus_tests::{Process, program, until};
+
+/// What the server answers to a client that it has let in.
+const GREETING: &str = "you are logged in";
+/// Nothing can listen on port 0.
+const DEAD_PROXY: &str = "http://127.0.0.1:0";
+
+/// Creates the authority `ca`, and the certificates `server`, `v1` and `v3` that it has signed.
+const CREATE_CERTIFICATES: &str = r#"
+for name in ca server v1 v3; do openssl ecparam -genkey -name prime256v1 -out $name.key; done
+openssl req -x509 -key ca.key -subj /CN=ca -out ca.crt
+sign() {
+    name=$1; shift
+    openssl req -new -key $name.key -subj /CN=$name | openssl x509 -req -CA ca.crt -CAkey ca.key -set_serial 2 -out $name.crt "$@"
+}
+echo subjectAltName=IP:127.0.0.1 >extensions
+sign server -extfile extensions
+sign v3 -extfile extensions
+# OpenSSL creates v1 by default before 3.2, and since then only with this option.
+openssl req -x509v1 -config /dev/null -key v1.key -subj /CN=v1 -CA ca.crt -CAkey ca.key -out v1.crt || sign v1
+openssl x509 -in v1.crt -noout -text | grep 'Version: 1 '
+"#;
+
+struct ApiServer {
+    folder: TempDir,
+    address: String,
+    _process: Process,
+}
+
+impl ApiServer {
+    fn start() -> Self {
+        let folder = TempDir::new().expect("there is room");
+        let mut shell = Command::new("sh");
+        shell
+            .args(["-ec", CREATE_CERTIFICATES])
+            .current_dir(&folder);
+        Process::start(&mut shell).ends_with(0);
+        write_response(folder.path());
+
+        let mut openssl = Command::new("openssl");
+        openssl
+            .args(["s_server", "-HTTP", "-accept", "127.0.0.1:0"])
+            .args(["-cert", "server.crt", "-key", "server.key"])
+            .args(["-CAfile", "ca.crt", "-Verify", "1", "-verify_return_error"])
+            .current_dir(&folder);
+        let process = Process::start(&mut openssl);
+        let address = until("the server's address", || {
+            let output = process.output();
+            let (_, after) = output.split_once("ACCEPT ")?;
+            Some(after.split_once('\n')?.0.to_owned())
+        });
+        Self { folder, address, _process: process }
+    }
+
+    /// `tminus status`, for a user with this certificate and key.
+    fn status(&self, certificate: &str, key: &str) -> Command {
+        let cluster = json!({"server": format!("https://{}", self.address), "certificate-authority": "ca.crt"});
+        let kubeconfig = json!({
+            "current-context": "a",
+            "contexts": [{"name": "a", "context": {"cluster": "a", "user": "a"}}],
+            "clusters": [{"name": "a", "cluster": cluster}],
+            "users": [{"name": "a", "user": {"client-certificate": certificate, "client-key": key}}],
+        });
+        let path = self.folder.path().join("kubeconfig");
+        fs::write(&path, kubeconfig.to_string()).expect("there is room");
+        let mut command = Command::new(program("tminus"));
+        command
+            .args(["status", "--job", "load"])
+            .env("KUBECONFIG", path);
+        command
+    }
+}
+
+/// The server answers with the file that has the request's path.
+fn write_response(folder: &Path) {
+    let jobs = folder.join("apis/batch/v1/namespaces/default/jobs");
+    fs::create_dir_all(&jobs).expect("there is room");
+    let status = json!({"kind": "Status", "status": "Failure", "code": 400, "message": GREETING});
+    let body = status.to_string();
+    let response = format!("HTTP/1.0 400 No\r\ncontent-length: {}\r\n\r\n{body}", body.len());
+    fs::write(jobs.join("load"), response).expect("there is room");
+}
+
+fn output_of(command: &mut Command) -> String {
+    let mut process = Process::start(command);
+    process.code();
+    process.output()
+}
+
+#[test]
+fn a_client_certificate_of_any_version_logs_in() {
+    let server = ApiServer::start();
+    for (certificate, key, expected) in [
+        ("v3.crt", "v3.key", GREETING),
+        ("v1.crt", "v1.key", GREETING),
+        ("v1.crt", "v1.crt", "the certificates or the key for the cluster cannot be used"),
+        ("v1.crt", "v3.key", "TLS with the API server failed"),
+    ] {
+        let output = output_of(&mut server.status(certificate, key));
+        assert!(output.contains(expected), "{certificate} {key}: {output}");
+    }
+}
+
+#[test]
+fn proxy_variables_that_kubectl_ignores_do_no_harm() {
+    let server = ApiServer::start();
+    for (proxy, no_proxy) in [
+        (DEAD_PROXY, "169.254/16"),
+        (DEAD_PROXY, "<local>"),
+        (DEAD_PROXY, "a.example b.example"),
+        (DEAD_PROXY, "localhost,"),
+        ("not a URL", "127.0.0.1"),
+    ] {
+        let mut command = server.status("v3.crt", "v3.key");
+        command.env("HTTPS_PROXY", proxy).env("NO_PROXY", no_proxy);
+        let output = output_of(&mut command);
+        assert!(output.contains(GREETING), "{proxy} {no_proxy}: {output}");
+    }
+}
