@@ -6,6 +6,7 @@
 //! If chronyd or a PTP daemon sets this machine's own clock, that clock is more exact than any NTP server's answer.
 //! Runners then use it unless the servers contradict it, so all pods on a node use the same clock.
 
+mod error_parts;
 mod kernel;
 mod majority;
 mod measurement;
@@ -129,7 +130,11 @@ impl Clock {
         let may_fall_back = self.error_bound == ErrorBound::Preferred;
         if may_fall_back && possible_error(&combined) > self.max_error * 9 / 10 {
             let reason = match combined {
-                Ok(_) => "its error is too large".to_owned(),
+                Ok(measurement) => {
+                    // Leave out the numbers, or the warning would be a new one each time.
+                    let cause = measurement.now().largest_error_part().cause;
+                    format!("its error is too large, mostly from {cause}")
+                }
                 Err(error) => error.to_string(),
             };
             warn_once(format!("this machine's clock is not measured: {reason}"));
@@ -188,6 +193,7 @@ mod tests {
             zero_time: zero_time..=zero_time,
             is_error_known: true,
             is_machine_exact: false,
+            error_parts: error_parts::ErrorParts::default(),
         });
         assert_eq!(clock.choose(Err(ClockError::NoMajority), &previous), previous);
     }

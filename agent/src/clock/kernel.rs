@@ -2,6 +2,7 @@
 
 use chrono::{DateTime, TimeDelta, Utc};
 
+use super::error_parts::ErrorParts;
 use super::measurement::{ClockError, Measurement, read_both_clocks};
 
 /// This day is in the past, so a clock that shows an earlier time was never set.
@@ -26,6 +27,7 @@ pub fn clock_as_it_is() -> Result<Measurement, ClockError> {
         is_error_known: false,
         // This means "prefer this machine's clock": no better one is known, and all runners here share it.
         is_machine_exact: true,
+        error_parts: ErrorParts::default(),
     })
 }
 
@@ -54,6 +56,11 @@ fn largest_error(timex: &libc::timex) -> Option<TimeDelta> {
     if is_timesyncd || is_ptp4l {
         return None;
     }
+    let parts = error_parts(timex);
+    Some(parts.kernel_max_error + parts.pending_correction + MARGIN)
+}
+
+fn error_parts(timex: &libc::timex) -> ErrorParts {
     // The kernel corrects the clock gradually. `offset` is how much of the correction is still to come.
     let is_in_nanoseconds = timex.status & libc::STA_NANO != 0;
     let pending_correction = if is_in_nanoseconds {
@@ -61,7 +68,11 @@ fn largest_error(timex: &libc::timex) -> Option<TimeDelta> {
     } else {
         TimeDelta::microseconds(timex.offset)
     };
-    Some(TimeDelta::microseconds(max_error) + pending_correction.abs() + MARGIN)
+    ErrorParts {
+        kernel_max_error: TimeDelta::microseconds(timex.maxerror),
+        pending_correction: pending_correction.abs(),
+        ..ErrorParts::default()
+    }
 }
 
 /// What the kernel knows about this machine's clock. None if no daemon sets it.
@@ -84,12 +95,28 @@ pub fn measure() -> Result<Measurement, ClockError> {
     let zero_time = *measurement.zero_time.start();
     measurement.zero_time = (zero_time - error)..=(zero_time + error);
     measurement.is_error_known = true;
+    measurement.error_parts = error_parts(&timex);
     Ok(measurement)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::clock::error_parts::Cause;
+
+    #[test]
+    fn the_largest_part_of_the_error_is_named() {
+        for (daemon, largest, offset, cause) in [
+            ("chronyd, 1000 s after its last update", 502_000, 0, Cause::KernelMaxError),
+            ("ntpd, which has just started", 500, -200_000, Cause::PendingCorrection),
+        ] {
+            // SAFETY: all zeroes is a valid timex.
+            let mut timex: libc::timex = unsafe { std::mem::zeroed() };
+            timex.maxerror = largest;
+            timex.offset = offset;
+            assert_eq!(error_parts(&timex).largest().cause, cause, "{daemon}");
+        }
+    }
 
     #[test]
     fn only_a_daemon_that_measures_the_error_is_believed() {

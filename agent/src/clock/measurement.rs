@@ -10,6 +10,8 @@ use std::time::Duration;
 use chrono::{DateTime, TimeDelta, Utc};
 use nix::time::{ClockId, clock_gettime};
 
+use super::error_parts::{ErrorPart, ErrorParts};
+
 /// How much too fast or too slow the raw clock can run, in parts per million. This is the largest drift that Linux is
 /// designed to correct (`MAXFREQ`).
 const DRIFT_PPM: i32 = 500;
@@ -38,8 +40,11 @@ pub enum ClockError {
     UnknownToKernel,
     #[error("this machine's clock says {0}: correct it, or set NTP servers with --ntp")]
     InThePast(DateTime<Utc>),
-    #[error("it may be off by {error:.1?}, but only {max_error:?} is allowed (--max-clock-error)")]
-    TooUncertain { error: Duration, max_error: Duration },
+    #[error(
+        "it may be off by {error:.1?}, but only {max_error:?} is allowed (--max-clock-error). The largest part is \
+         {largest_part}"
+    )]
+    TooUncertain { error: Duration, max_error: Duration, largest_part: ErrorPart },
     #[error("it disagrees with the other runners' clocks: compare them with `tminus-agent clock`")]
     Contradicted,
 }
@@ -56,6 +61,8 @@ pub struct Bounds {
     /// Whether this machine's clock is more exact than the midpoint of `earliest` and `latest`, for example because
     /// chronyd sets it.
     pub is_machine_exact: bool,
+    /// Why `earliest` and `latest` are so far apart.
+    pub error_parts: ErrorParts,
 }
 
 impl Bounds {
@@ -65,7 +72,17 @@ impl Bounds {
         if self.is_machine_exact && is_machine_within_bounds {
             return self.machine_time;
         }
+        self.midpoint()
+    }
+
+    fn midpoint(&self) -> DateTime<Utc> {
         self.earliest + (self.latest - self.earliest) / 2
+    }
+
+    /// What adds the most to [`error`](Self::error).
+    pub fn largest_error_part(&self) -> ErrorPart {
+        let machine_offset = (self.best_guess() - self.midpoint()).abs();
+        ErrorParts { machine_offset, ..self.error_parts }.largest()
     }
 
     /// The largest possible error of the best guess. None if that is unknown.
@@ -84,7 +101,8 @@ impl Bounds {
         if let Some(error) = self.error()
             && error > max_error
         {
-            return Err(ClockError::TooUncertain { error, max_error });
+            let largest_part = self.largest_error_part();
+            return Err(ClockError::TooUncertain { error, max_error, largest_part });
         }
         Ok(self)
     }
@@ -100,6 +118,8 @@ pub struct Measurement {
     pub is_error_known: bool,
     /// See [`Bounds::is_machine_exact`].
     pub is_machine_exact: bool,
+    /// What the error was made of at `made_at`. If measurements were combined, these are the parts of the latest one.
+    pub error_parts: ErrorParts,
 }
 
 impl Measurement {
@@ -113,6 +133,10 @@ impl Measurement {
             is_error_known: self.is_error_known,
             machine_time,
             is_machine_exact: self.is_machine_exact,
+            error_parts: ErrorParts {
+                drift: largest_drift(raw - self.made_at),
+                ..self.error_parts
+            },
         }
     }
 
@@ -181,6 +205,7 @@ fn read(clock: ClockId) -> TimeDelta {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::clock::error_parts::Cause;
 
     /// A measurement that was made `seconds_ago`. It puts the raw clock's zero at `middle` ms after 1970, with an error
     /// of `error` ms.
@@ -191,6 +216,7 @@ mod tests {
             zero_time: time(middle - error)..=time(middle + error),
             is_error_known: true,
             is_machine_exact: false,
+            error_parts: ErrorParts::default(),
         }
     }
 
@@ -201,6 +227,7 @@ mod tests {
         let error = measurement.now().error().expect("it is measured");
         assert!(error >= Duration::from_millis(30), "{error:?}");
         assert!(measurement.now().within(Duration::from_millis(29)).is_err());
+        assert_eq!(measurement.now().largest_error_part().cause, Cause::Drift);
     }
 
     #[test]
@@ -231,6 +258,7 @@ mod tests {
                 is_error_known: true,
                 machine_time: time(machine),
                 is_machine_exact,
+                error_parts: ErrorParts::default(),
             };
             assert_eq!(bounds.best_guess(), time(best_guess));
             assert_eq!(bounds.error(), Some(Duration::from_millis(error)));

@@ -427,6 +427,7 @@ mod tests {
             is_error_known: true,
             machine_time: now,
             is_machine_exact: false,
+            error_parts: Default::default(),
         });
         assert_eq!(read("Run [==] paused\x1b[K\n"), "");
         assert_eq!(read("\r\x1b[J\x1b[2A\x1b[K\n"), "\x1b[K\n");
