@@ -10,7 +10,7 @@ use protocol::measurements::{
 };
 use protocol::{K6Command, ScaledLoad, StandardInput};
 use serde_json::Value;
-use tracing::info;
+use tracing::{info, warn};
 
 use crate::cli::{RunOptions, Setup, Variables};
 use crate::clock::ResumedAt;
@@ -139,9 +139,9 @@ impl LoadTest {
         let k6_command = with_variables(&self.command, &self.variables);
         match types_in_script(&unknown, &k6_command, archive) {
             Ok(kinds) => self.known_metrics.add_all(&kinds),
-            // If the script cannot run, k6 reports that when it is started for the test.
+            // k6 may still report them during the test. If it does not, their thresholds fail at the end.
             Err(error) => {
-                info!("the metric types of {} are unknown: {error}", unknown.join(", "));
+                warn!("the types of {} are unknown: {error}", unknown.join(", "));
                 return Ok(());
             }
         }
@@ -164,7 +164,7 @@ impl LoadTest {
             // Replace `'RUNNER'` in the module's source with the runner's name as a JavaScript string.
             let placeholders = [("'RUNNER'", literal(name))];
             self.standard_input = archive.with_module(RENAME_FILES_MODULE, &placeholders)?;
-            self.command.read_archive_from_input();
+            self.command.set_archive(archive.input_path().into());
         }
         Ok(())
     }
