@@ -1,4 +1,5 @@
-// Two users who ask for a path that names their runner, for as long as DURATION says.
+// Two users who ask for a path that names their runner, for as long as DURATION says. With `until-enough`, they go on
+// until the target answers `enough`.
 import http from 'k6/http';
 import { sleep } from 'k6';
 
@@ -9,9 +10,11 @@ if (__ENV.SLOW === __ENV.TMINUS_RUNNER) {
   for (const end = Date.now() + 2000; Date.now() < end; );
 }
 
+const isUntilEnough = __ENV.DURATION === 'until-enough';
+
 export const options = {
   vus: 2,
-  duration: __ENV.DURATION || '1s',
+  ...(isUntilEnough ? { iterations: 2 } : { duration: __ENV.DURATION || '1s' }),
   thresholds: { http_reqs: [`count>=${__ENV.ENOUGH || 0}`] },
 };
 
@@ -21,8 +24,11 @@ export function setup() {
 }
 
 export default function (data) {
-  http.get(url(data.path));
-  sleep(0.05);
+  let answer;
+  do {
+    answer = http.get(url(data.path)).body;
+    sleep(0.05);
+  } while (isUntilEnough && answer === 'ok');
 }
 
 export function teardown() {

@@ -1,6 +1,7 @@
 //! A program that ends with its test at the latest.
 
 use std::fs;
+use std::io::ErrorKind;
 use std::os::unix::process::ExitStatusExt;
 use std::process::{Child, Command, Stdio};
 
@@ -29,7 +30,11 @@ impl Process {
             .env("K6_NO_USAGE_REPORT", "true")
             .env("NO_COLOR", "1");
         let what = format!("{command:?}");
-        let child = command.spawn();
+        let child = until("the program's file to be closed", || match command.spawn() {
+            // A program that was just copied stays open for a moment in each process that another test was starting.
+            Err(error) if error.kind() == ErrorKind::ExecutableFileBusy => None,
+            started => Some(started),
+        });
         Self {
             child: child.unwrap_or_else(|error| panic!("{what}: {error}")),
             output,

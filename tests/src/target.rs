@@ -4,18 +4,25 @@
 use std::collections::{BTreeSet, HashMap};
 use std::io::{self, BufRead, BufReader, Read, Write};
 use std::net::{TcpListener, TcpStream};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread;
 use std::time::{Duration, Instant};
 
-type Requests = Arc<Mutex<HashMap<String, Vec<Instant>>>>;
-/// The different bodies that each path got.
-type Bodies = Arc<Mutex<HashMap<String, BTreeSet<String>>>>;
-
 pub struct Target {
     pub url: String,
-    requests: Requests,
-    bodies: Bodies,
+    record: Arc<Mutex<Record>>,
+}
+
+#[derive(Default)]
+struct Record {
+    requests: HashMap<String, Vec<Instant>>,
+    /// The different bodies that each path got.
+    bodies: HashMap<String, BTreeSet<String>>,
+    has_had_enough: bool,
+}
+
+fn lock(record: &Mutex<Record>) -> MutexGuard<'_, Record> {
+    record.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 impl Target {
@@ -23,37 +30,51 @@ impl Target {
     pub fn start(address: &str, latency: fn(&str) -> Duration) -> io::Result<Self> {
         let listener = TcpListener::bind(address)?;
         let url = format!("http://{}", listener.local_addr()?);
-        let requests = Requests::default();
-        let bodies = Bodies::default();
-        let (seen, seen_bodies) = (requests.clone(), bodies.clone());
+        let record = Arc::new(Mutex::default());
+        let record_of_server = record.clone();
         thread::spawn(move || {
             for stream in listener.incoming().flatten() {
-                let (seen, seen_bodies) = (seen.clone(), seen_bodies.clone());
-                thread::spawn(move || serve(stream, latency, &seen, &seen_bodies));
+                let record = record_of_server.clone();
+                thread::spawn(move || serve(stream, latency, &record));
             }
         });
-        Ok(Self { url, requests, bodies })
+        Ok(Self { url, record })
+    }
+
+    /// Answers `enough` instead of `ok` from now on, which ends `load.js` with `DURATION=until-enough`. So a test can
+    /// do something during the load, however long that takes on a busy machine.
+    pub fn end_load(&self) {
+        lock(&self.record).has_had_enough = true;
     }
 
     /// The different bodies that a path got.
     pub fn bodies(&self, path: &str) -> BTreeSet<String> {
-        let bodies = self.bodies.lock().unwrap_or_else(PoisonError::into_inner);
-        bodies.get(path).cloned().unwrap_or_default()
+        lock(&self.record)
+            .bodies
+            .get(path)
+            .cloned()
+            .unwrap_or_default()
     }
 
     /// When a path was asked for, the first request first.
     pub fn requests(&self, path: &str) -> Vec<Instant> {
-        let requests = self.requests.lock().unwrap_or_else(PoisonError::into_inner);
-        requests.get(path).cloned().unwrap_or_default()
+        lock(&self.record)
+            .requests
+            .get(path)
+            .cloned()
+            .unwrap_or_default()
     }
 
     /// The requests of each runner that has made load.
     pub fn loads(&self) -> HashMap<String, Vec<Instant>> {
-        let requests = self.requests.lock().unwrap_or_else(PoisonError::into_inner);
         let of_runner = |(path, times): (&String, &Vec<Instant>)| {
             Some((path.strip_prefix("/load/")?.to_owned(), times.clone()))
         };
-        requests.iter().filter_map(of_runner).collect()
+        lock(&self.record)
+            .requests
+            .iter()
+            .filter_map(of_runner)
+            .collect()
     }
 
     /// From the first request of the first runner to the first one of the last runner.
@@ -96,8 +117,7 @@ impl Target {
 fn serve(
     stream: TcpStream,
     latency: fn(&str) -> Duration,
-    seen: &Requests,
-    seen_bodies: &Bodies,
+    record: &Mutex<Record>,
 ) -> io::Result<()> {
     stream.set_nodelay(true)?;
     let (mut reader, mut writer) = (BufReader::new(stream.try_clone()?), stream);
@@ -106,14 +126,15 @@ fn serve(
             return Ok(());
         };
         let now = Instant::now();
-        let mut all = seen.lock().unwrap_or_else(PoisonError::into_inner);
-        all.entry(path.clone()).or_default().push(now);
-        drop(all);
-        let mut bodies = seen_bodies.lock().unwrap_or_else(PoisonError::into_inner);
-        bodies.entry(path.clone()).or_default().insert(body);
-        drop(bodies);
+        let mut record = lock(record);
+        record.requests.entry(path.clone()).or_default().push(now);
+        record.bodies.entry(path.clone()).or_default().insert(body);
+        let answer = if record.has_had_enough { "enough" } else { "ok" };
+        drop(record);
         thread::sleep(latency(&path));
-        writer.write_all(b"HTTP/1.1 200 OK\r\ncontent-length: 2\r\n\r\nok")?;
+        let response =
+            format!("HTTP/1.1 200 OK\r\ncontent-length: {}\r\n\r\n{answer}", answer.len());
+        writer.write_all(response.as_bytes())?;
     }
 }
 

@@ -37,7 +37,7 @@ impl Release {
         let copy = |from: &Path, name: &str| {
             fs::copy(from, folder.path().join(name)).expect("there is room");
         };
-        copy(&program("tminus"), "tminus-scheduler");
+        copy(&program("tminus"), "tminus");
         // Any program for this machine will do.
         copy(Path::new("/bin/true"), "tminus-agent");
         // This has the first bytes of a program for the other architecture, and cannot run.
@@ -54,7 +54,7 @@ impl Release {
     /// Has the scheduler create a Job for a script. The API server refuses all later requests, which ends the run.
     fn run(&self, trouble: Trouble, nodes: Nodes, options: &[&str]) -> ApiServer {
         let server = ApiServer::start(trouble, nodes);
-        let mut command = Command::new(self.folder.path().join("tminus-scheduler"));
+        let mut command = Command::new(self.folder.path().join("tminus"));
         command
             .args(["run", "part.js", "-n", "test"])
             .args(options)
