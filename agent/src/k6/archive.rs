@@ -4,9 +4,9 @@
 //! user's script. It puts that module into a copy of the archive, where the script finds all its files as usual.
 
 use std::ffi::OsString;
-use std::fs::{File, Permissions};
+use std::fs::File;
 use std::io::{self, BufReader, BufWriter, Read, Seek, Write};
-use std::os::unix::fs::{PermissionsExt, symlink};
+use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 
 use protocol::{K6Command, StandardInput, unnamed_file};
@@ -69,10 +69,8 @@ impl Archive {
         let mut original = &self.file;
         // An earlier call may have read the file to its end.
         original.rewind()?;
-        let empty_file = unnamed_file(&self.folder)?;
-        // k6 opens the file again, and may run as another user. Nobody else can open it, because it has no name.
-        empty_file.set_permissions(Permissions::from_mode(0o644))?;
-        let copy = copy_with_module(BufReader::new(original), &module, BufWriter::new(empty_file))?;
+        let empty_file = BufWriter::new(unnamed_file(&self.folder)?);
+        let copy = copy_with_module(BufReader::new(original), &module, empty_file)?;
         StandardInput::from_file(copy.into_inner()?)
     }
 }
