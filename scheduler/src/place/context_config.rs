@@ -34,7 +34,16 @@ pub fn config_of_context(kubeconfig: &Kubeconfig, name: &str) -> Result<Config, 
     let loaded_cluster =
         ExecAuthCluster::try_from(&cluster).map_err(|error| no_cluster(&error.to_string()))?;
 
-    let mut config = Config::new(server_url(&cluster, &user)?);
+    let Some(mut server) = cluster.server else {
+        return Err(no_cluster("the cluster in the kubeconfig has no server"));
+    };
+    if !server.contains("://") {
+        // kubectl then uses plain HTTP, as for `kubectl proxy`, and keeps the credentials to itself.
+        server = format!("http://{server}");
+        user = AuthInfo::default();
+    }
+
+    let mut config = Config::new(parse_server(&server)?);
     if let Some(namespace) = context.namespace {
         config.default_namespace = namespace;
     }
@@ -89,23 +98,7 @@ fn without_empty_texts<T: Clone + Serialize + DeserializeOwned>(entry: &T) -> T 
     serde_json::from_value(Value::Object(fields)).unwrap_or_else(|_required| entry.clone())
 }
 
-/// The API server's URL. If it has no scheme, kubectl uses HTTPS only if something in the kubeconfig is about TLS.
-fn server_url(cluster: &Cluster, user: &AuthInfo) -> Result<Uri, Error> {
-    let Some(server) = &cluster.server else {
-        return Err(no_cluster("the cluster in the kubeconfig has no server"));
-    };
-    let mentions_tls = cluster.certificate_authority.is_some()
-        || cluster.certificate_authority_data.is_some()
-        || cluster.insecure_skip_tls_verify == Some(true)
-        || user.client_certificate.is_some()
-        || user.client_certificate_data.is_some();
-    let url = if server.contains("://") {
-        server.clone()
-    } else if mentions_tls {
-        format!("https://{server}")
-    } else {
-        format!("http://{server}")
-    };
+fn parse_server(url: &str) -> Result<Uri, Error> {
     url.parse()
         .map_err(|error| no_cluster(&format!("the server in the kubeconfig is not a URL: {error}")))
 }
@@ -136,19 +129,14 @@ mod tests {
     }
 
     #[test]
-    fn a_server_without_a_scheme_gets_the_one_that_kubectl_uses() {
-        for (cluster, user, expected) in [
-            ("server: 'localhost:8001'", "", "http://localhost:8001/"),
-            (
-                "server: 'localhost:1', insecure-skip-tls-verify: true",
-                "",
-                "https://localhost:1/",
-            ),
-            ("server: 'localhost:1'", "client-certificate: me.crt", "https://localhost:1/"),
-            ("server: 'https://localhost/k8s/a'", "", "https://localhost/k8s/a"),
+    fn a_server_without_a_scheme_gets_plain_http_and_no_credentials() {
+        for (cluster, url, has_token) in [
+            ("server: 'localhost:8001'", "http://localhost:8001/", false),
+            ("server: 'https://localhost/k8s/a'", "https://localhost/k8s/a", true),
         ] {
-            let config = config(cluster, user).expect("it is valid");
-            assert_eq!(config.cluster_url.to_string(), expected);
+            let config = config(cluster, "token: secret").expect("it is valid");
+            assert_eq!(config.cluster_url.to_string(), url);
+            assert_eq!(config.auth_info.token.is_some(), has_token, "{cluster}");
         }
     }
 
