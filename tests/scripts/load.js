@@ -5,9 +5,9 @@ import { sleep } from 'k6';
 
 const url = (what) => `${__ENV.TARGET}/${what}/${__ENV.TMINUS_RUNNER}`;
 
-// SLOW names a runner that takes a while to read its script.
-if (__ENV.SLOW === __ENV.TMINUS_RUNNER) {
-  for (const end = Date.now() + 2000; Date.now() < end; );
+// SLOW names a runner that does not become ready within the test.
+if (__ENV.SLOW === __ENV.TMINUS_RUNNER && __VU > 0) {
+  sleep(100);
 }
 
 const isUntilEnough = __ENV.DURATION === 'until-enough';

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 
+use protocol::{Phase, Report};
 use serde_json::Value;
 use tempfile::TempDir;
 
@@ -84,15 +85,15 @@ impl Run {
         Process::start(self.command(&self.scheduler).arg("abort"))
     }
 
-    /// Waits until a runner has reported a phase, such as `armed`.
+    /// Waits until a runner has reported a phase, such as `armed`, or a later one.
     #[track_caller]
     pub fn wait_for(&self, runner: &str, phase: &str) {
         let reports = self.directory.path().join(NAME).join("reports");
         let path = reports.join(format!("main.{runner}"));
+        let awaited: Phase = serde_json::from_value(phase.into()).expect("it is a phase");
         until(&format!("{runner} to be {phase}"), || {
-            let report = fs::read(&path).ok()?;
-            let report: Value = serde_json::from_slice(&report).ok()?;
-            (report["phase"] == phase).then_some(())
+            let report: Report = serde_json::from_slice(&fs::read(&path).ok()?).ok()?;
+            (report.phase >= awaited).then_some(())
         });
     }
 

@@ -7,11 +7,14 @@ if (__ENV.TMINUS_INDEX === '1') {
 }
 
 export const options = {
-  duration: __ENV.DURATION,
   thresholds: { http_req_failed: ['rate<0.1'], checks: ['rate>0.9'] },
 };
 
 export default function () {
-  check(http.get(__ENV.TARGET), { 'there is an answer': (answer) => answer.status === 200 });
-  sleep(0.05);
+  let response;
+  do {
+    response = http.get(__ENV.TARGET);
+    check(response, { 'there is an answer': ({ status }) => status === 200 });
+    sleep(0.05);
+  } while (response.body !== 'enough');
 }

@@ -86,6 +86,7 @@ fn a_runner_whose_clock_contradicts_the_others_does_not_start() {
     let wall_clock = wall_clock("+420");
     let options: Vec<&str> = wall_clock.iter().map(String::as_str).collect();
     let mut wrong = run.agent("wrong", &options);
+    run.wait_for("wrong", "starting");
     let mut agents = ["a", "b"].map(|runner| run.agent(runner, &[]));
     agents.iter_mut().for_each(|agent| drop(agent.ends_with(0)));
     wrong.ends_with(71);

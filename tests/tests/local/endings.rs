@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
+use protocol::exit::{ABORTED, INCOMPLETE, NO_PLAN, SIGKILLED};
 use serde_json::Value;
 use tminus_tests::run::summary;
 use tminus_tests::{Process, Target, k6, program, script, until};
@@ -117,15 +118,26 @@ fn k6_of_first_runner() -> String {
     format!("{program} runner-1")
 }
 
-/// `codes`: what the scheduler exits with after each event.
-fn endings(phase: &str, options: &[&str], variables: &[(&str, &str)], codes: [i32; 5]) {
-    let events = [AgentTerminated, AgentKilled, K6Killed, SchedulerTerminated, SchedulerKilled];
-    for (event, code) in events.into_iter().zip(codes) {
+/// `if_stopped`, `if_killed`: what the scheduler exits with if a runner gets SIGTERM or SIGKILL in this phase.
+fn endings(
+    phase: &str,
+    options: &[&str],
+    variables: &[(&str, &str)],
+    if_stopped: u8,
+    if_killed: u8,
+) {
+    for (event, code) in [
+        (AgentTerminated, if_stopped),
+        (AgentKilled, if_killed),
+        (K6Killed, if_killed),
+        (SchedulerTerminated, ABORTED),
+        (SchedulerKilled, SIGKILLED),
+    ] {
         let mut run = Run::start(options, variables);
         run.wait_for(phase);
         run.happens(event);
         let ended = run.scheduler.code();
-        assert_eq!(ended, code, "{phase}, {event:?}\n{}", run.scheduler.output());
+        assert_eq!(ended, i32::from(code), "{phase}, {event:?}\n{}", run.scheduler.output());
         until("the end of all others", || run.processes().is_empty().then_some(()));
         // Whoever was set up in vain is torn down, unless it was killed.
         if event == SchedulerTerminated {
@@ -138,29 +150,30 @@ fn endings(phase: &str, options: &[&str], variables: &[(&str, &str)], codes: [i3
 }
 
 #[test]
-fn while_k6_reads_the_script() {
-    endings("starting", &[], &[("SLOW", "runner-1")], [75, 75, 75, 76, 137]);
+fn while_k6_creates_its_vus() {
+    endings("starting", &[], &[("SLOW", "runner-1")], NO_PLAN, NO_PLAN);
 }
 
 #[test]
 fn while_the_other_runner_is_waited_for() {
-    endings("ready", &[], &[("SLOW", "runner-2")], [75, 75, 75, 76, 137]);
+    endings("ready", &[], &[("SLOW", "runner-2")], NO_PLAN, NO_PLAN);
 }
 
 #[test]
 fn before_the_start_time() {
-    endings("armed", &["--lead", "60s"], &[], [78, 78, 78, 76, 137]);
+    endings("armed", &["--lead", "60s"], &[], INCOMPLETE, INCOMPLETE);
 }
 
 #[test]
 fn while_the_load_runs() {
-    endings("running", &["--lead", "1s"], &[], [78, 137, 137, 76, 137]);
+    endings("running", &["--lead", "1s"], &[], INCOMPLETE, SIGKILLED);
 }
 
 #[test]
 fn a_process_that_hangs_does_not_hold_back_the_result() {
-    // k6 may take 3 s for its load, 30 s for its last iterations, and these times for the rest.
-    let variables = [("DURATION", "3s"), ("K6_TEARDOWN_TIMEOUT", "1s"), ("TMINUS_GRACE", "1s")];
+    // k6 may take 8 s for its load, 30 s for its last iterations, and these times for the rest. The load needs a planned
+    // end here, after which k6 is overdue.
+    let variables = [("DURATION", "8s"), ("K6_TEARDOWN_TIMEOUT", "1s"), ("TMINUS_GRACE", "1s")];
     let mut runs = Vec::new();
     for (event, problem, unfinished) in [
         (AgentSuspended, "runner-1: lost ", 1),
@@ -168,6 +181,7 @@ fn a_process_that_hangs_does_not_hold_back_the_result() {
         (K6Suspended, "runner-1: exit code 70: k6 hung", 0),
     ] {
         let run = Run::start(&["--lead", "1s"], &variables);
+        // This takes a few seconds, because runners delay their reports.
         run.wait_for("running");
         run.happens(event);
         runs.push((run, problem, unfinished));

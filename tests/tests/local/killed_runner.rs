@@ -20,7 +20,6 @@ fn start(folder: &TempDir, target: &Target) -> Process {
         .args(["run", "--quiet"])
         .arg(script("verdict/fails-and-is-killed.js"))
         .env("TARGET", &target.url)
-        .env("DURATION", "12s")
         // The runners share a directory there.
         .env("TMPDIR", folder.path())
         .current_dir(folder);
@@ -67,6 +66,7 @@ fn the_failures_of_a_killed_runner_stay_in_the_result() {
     });
     let killed = agent(&scheduler, "runner-2").expect("it runs");
     kill(killed, Signal::SIGKILL).expect("it runs");
+    target.end_load();
 
     let summary = summary(&scheduler.ends_with(137));
     let failed = &summary["metrics"]["http_req_failed"];

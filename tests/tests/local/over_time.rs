@@ -123,12 +123,13 @@ fn the_page_is_there_while_the_test_runs() {
         tempfile::tempdir().expect("there is room"),
         Target::start("127.0.0.1:0", latency),
     );
-    let target = target.expect("it listens").url;
+    let target = target.expect("it listens");
     let read =
         |name: &str| fs::read_to_string(folder.path().join("out").join(name)).unwrap_or_default();
     // The page is written every 5 s, and the first figures come after as long.
-    let mut run =
-        Process::start(scheduler(&folder, &target, "2", "slows-down.js", &[]).env("LOAD", "15s"));
+    let mut run = Process::start(
+        scheduler(&folder, &target.url, "2", "slows-down.js", &[]).env("UNTIL_ENOUGH", "yes"),
+    );
     until("the figures of a running test", || {
         let page = read("report.html");
         (page.contains("is running")
@@ -137,6 +138,7 @@ fn the_page_is_there_while_the_test_runs() {
         .then_some(())
     });
     assert_eq!(read("summary.json"), "");
+    target.end_load();
     run.ends_with(0);
     let page = read("report.html");
     for text in ["slows-down.js", "passed", "POST orders", "GET products", "runner-2"] {
@@ -144,7 +146,8 @@ fn the_page_is_there_while_the_test_runs() {
     }
     assert!(!page.contains("http-equiv=\"refresh\"") && !page.contains("style=\""), "{page}");
     // Nothing of this stays beside a run that fails.
-    let mut failing = scheduler(&folder, &target, "2", "fails-in-init.js", &["--results", "out"]);
+    let mut failing =
+        scheduler(&folder, &target.url, "2", "fails-in-init.js", &["--results", "out"]);
     Process::start(&mut failing).ends_with(107);
     assert!(!read("report.html").contains("POST orders"));
 }

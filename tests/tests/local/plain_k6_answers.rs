@@ -76,7 +76,12 @@ const CASES: [Case; 46] = [
         0,
         "results/rows.runner-2.csv",
     ),
-    case("output-in-a-folder", &["--out=csv=/tmp/rows.csv"], 0, "/tmp/rows.runner-1.csv"),
+    case(
+        "output-in-a-folder",
+        &["--out=csv=/proc/self/cwd/rows.csv"],
+        0,
+        "rows.runner-1.csv",
+    ),
     case(
         "output-in-a-folder",
         &["K6_OUT=csv=results/../rows.csv"],

@@ -32,6 +32,7 @@ impl Run {
             .arg("run")
             .arg(script(name))
             .env("TARGET", &target.url)
+            .env("DURATION", "until-enough")
             // The runners share a directory there.
             .env("TMPDIR", folder.path());
         let scheduler = Process::start(command.current_dir(&folder));
@@ -88,7 +89,7 @@ fn setup_and_teardown_run_once_however_many_runners_there_are() {
         /// The runner that has run setup() is killed.
         Lost(&'static str),
     }
-    let few = ["--setup", "once", "--min-runners", "2", "--wait-for-others", "2s"];
+    let few = ["--setup", "once", "--min-runners", "2"];
     // What happens, with the code of the run and how often teardown() runs.
     for (event, code, teardowns) in [
         (Event::Nothing, 0, 1),
@@ -96,15 +97,19 @@ fn setup_and_teardown_run_once_however_many_runners_there_are() {
         (Event::Lost("ready"), 78, 1),
         (Event::Lost("running"), 137, 0),
     ] {
-        let lead = if event == Event::Lost("ready") { "6s" } else { "2s" };
+        let lead = if event == Event::Lost("ready") { "6s" } else { "1s" };
         let mut run = Run::start("load.js", &[&few[..], &["--lead", lead]].concat());
         match event {
-            Event::Nothing => {}
+            Event::Nothing => run.target.end_load(),
+            // Nothing but the abort ends this load, so the abort cannot come too late.
             Event::Abort => {
                 run.chosen("running");
                 run.scheduler.signal(Signal::SIGTERM);
             }
-            Event::Lost(phase) => run.kill(&run.chosen(phase)),
+            Event::Lost(phase) => {
+                run.kill(&run.chosen(phase));
+                run.target.end_load();
+            }
         }
         let (ended, output) = (run.scheduler.code(), run.scheduler.output());
         assert_eq!(ended, code, "{event:?}: {output}");

@@ -108,7 +108,7 @@ fn a_closed_terminal_ends_the_load_unless_nohup_has_started_it() {
         let mut command = Command::new("sh");
         command
             .env("TARGET", &run.target.url)
-            .env("DURATION", "4s")
+            .env("DURATION", "until-enough")
             .args(["-c", shell])
             .arg(program("tminus"))
             .args(["local", "--runners", "1", "--dir"])
@@ -120,6 +120,12 @@ fn a_closed_terminal_ends_the_load_unless_nohup_has_started_it() {
         let mut local = Process::start(&mut command);
         until("the load", || (run.load_of("runner-1") > 0).then_some(()));
         local.signal(Signal::SIGHUP);
+        if code == 0 {
+            // A run that obeyed the signal would stop within these requests.
+            let later = run.load_of("runner-1") + 40;
+            until("more load", || (run.load_of("runner-1") > later).then_some(()));
+            run.target.end_load();
+        }
         local.ends_with(code);
     }
 }

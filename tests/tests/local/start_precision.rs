@@ -6,7 +6,7 @@ use std::time::Duration;
 use chrono::{DateTime, Utc};
 use nix::sys::signal::Signal;
 use tminus_tests::run::summary;
-use tminus_tests::{Local, Run, assert_best_start_is_together, number, script};
+use tminus_tests::{Local, Run, assert_best_start_is_together, number, script, until};
 
 #[test]
 fn six_runners_reach_the_target_together() {
@@ -60,13 +60,12 @@ fn a_runner_that_is_held_up_is_behind_its_plan() {
     ];
     let mut scheduler = run.start(&options);
     let agents = ["a", "b"].map(|name| run.agent(name, &[]));
-    run.wait_for("b", "armed");
+    let start_at: DateTime<Utc> = until("the start time", || {
+        let said = scheduler.output();
+        said.split(' ').find_map(|word| word.parse().ok())
+    });
     agents[1].signal(Signal::SIGSTOP);
-    let said = scheduler.output();
-    let start_at = said
-        .split(' ')
-        .find_map(|word| word.parse::<DateTime<Utc>>().ok());
-    let held_until = start_at.expect("it has said the start time") + Duration::from_millis(500);
+    let held_until = start_at + Duration::from_millis(500);
     sleep((held_until - Utc::now()).to_std().unwrap_or_default());
     agents[1].signal(Signal::SIGCONT);
     let output = scheduler.ends_with(0);
