@@ -13,13 +13,16 @@ jobs:
         with: {persist-credentials: false, fetch-depth: 0} # the tests build the released versions from it
       - uses: actions/setup-go@b7ad1dad31e06c5925ef5d2fc7ad053ef454303e # v7.0.0
         with: {go-version: stable, cache: false}
-      # Kubernetes is built there, which takes a while.
+      # containerd and the released versions are built there, which takes a while.
       - uses: actions/cache@27d5ce7f107fe9357f9df03efb73ab90386fccae # v5.0.5
         with:
           path: .tools
           key: tools-${{ hashFiles('tools/**') }}
       - run: sudo chown -R root .
-      - run: sudo --preserve-env=PATH,HOME bash .ci/run
+      - name: All tests, and before a release those with each earlier one
+        run: |
+          if [[ $GITHUB_REF_TYPE == tag ]]; then RELEASES=$(tools/get.sh list-releases); fi
+          sudo --preserve-env=PATH,HOME PATH="$PATH:$CONDA/condabin" RELEASES="${RELEASES-}" bash .ci/run
       - name: The same tests with k6 v2
         run: |
           gh release download v2.2.0 --repo grafana/k6 --pattern '*linux-amd64.tar.gz' --output - | tar --extract --gzip --strip-components 1

@@ -18,6 +18,9 @@ const USUAL: Duration = Duration::from_millis(20);
 /// How long requests may wait before a target refuses more of them. Some always come at the same moment.
 const LONGEST_QUEUE: Duration = Duration::from_millis(100);
 
+/// A queue this long comes from an overload, and not from a busy machine that sends some requests at once.
+const QUEUE_OF_OVERLOAD: Duration = Duration::from_millis(800);
+
 /// What the target does with more requests than it can answer in time.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub enum Overload {
@@ -34,8 +37,8 @@ pub struct Limited {
     /// How many requests per second it can answer in time.
     pub limit: f64,
     pub overload: Overload,
-    /// After so many requests, the limit is the second number.
-    pub later: Option<(usize, f64)>,
+    /// The limit from the first overload on.
+    pub after_overload: Option<f64>,
     /// It stops for the second time, each time that the first one has passed.
     pub stops: Option<(Duration, Duration)>,
 }
@@ -43,7 +46,7 @@ pub struct Limited {
 #[derive(Default)]
 struct State {
     first_request: Option<Instant>,
-    requests: usize,
+    was_overloaded: bool,
     /// When all requests so far will have been worked off.
     free_at: Option<Instant>,
     /// The requests of the last two seconds.
@@ -53,7 +56,7 @@ struct State {
 impl Limited {
     /// A target whose limit never changes.
     pub fn new(limit: f64, overload: Overload) -> Self {
-        Self { limit, overload, later: None, stops: None }
+        Self { limit, overload, after_overload: None, stops: None }
     }
 
     /// Starts it at an address such as `127.0.0.1:0`, and returns its URL.
@@ -95,12 +98,12 @@ impl Limited {
     /// When the answer to a request is ready. None if it is refused.
     fn ready_at(self, state: &mut State, now: Instant) -> Option<Instant> {
         let since_first = now - *state.first_request.get_or_insert(now);
-        state.requests += 1;
-        let limit = match self.later {
-            Some((after, later_limit)) if state.requests > after => later_limit,
+        let mut free_at = state.free_at.unwrap_or(now).max(now);
+        state.was_overloaded |= free_at - now > QUEUE_OF_OVERLOAD;
+        let limit = match self.after_overload {
+            Some(lower_limit) if state.was_overloaded => lower_limit,
             _ => self.limit,
         };
-        let mut free_at = state.free_at.unwrap_or(now).max(now);
         if let Some((every, length)) = self.stops {
             let since_stop =
                 Duration::from_secs_f64(since_first.as_secs_f64() % every.as_secs_f64());

@@ -156,7 +156,8 @@ fn while_k6_creates_its_vus() {
 
 #[test]
 fn while_the_other_runner_is_waited_for() {
-    endings("ready", &[], &[("SLOW", "runner-2")], NO_PLAN, NO_PLAN);
+    // Otherwise, the first runner would wait for the second one before it runs setup() and is ready.
+    endings("ready", &["--setup", "k6"], &[("SLOW", "runner-2")], NO_PLAN, NO_PLAN);
 }
 
 #[test]

@@ -70,8 +70,8 @@ fn the_limit_is_found_whatever_the_target_does_above_it() {
     let steep = Limited::new(80.0, Overload::Queue);
     let soft = Limited::new(80.0, Overload::Slower);
     let refuses = Limited::new(80.0, Overload::Refuse);
-    // After trials with 25, 50 and 100 requests per second, it becomes slower.
-    let tires = Limited { limit: 150.0, later: Some((705, 60.0)), ..steep };
+    // It sustains 25, 50 and 100 requests per second, and becomes slower in the trial with 200.
+    let tires = Limited { limit: 140.0, after_overload: Some(60.0), ..steep };
     let searches = [
         ("steep", steep, 80.0, "http_req_duration p(95)<200"),
         ("soft", soft, 80.0, "http_req_duration p(95)<200"),
