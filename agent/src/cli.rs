@@ -8,8 +8,9 @@ use std::str::FromStr;
 use std::time::Duration;
 
 use clap::{Args, Parser, Subcommand, ValueEnum};
+use program::Output;
 use protocol::store::directory;
-use protocol::{AddedThreshold, LatePolicy, LoadPart, Output, Plan, RunnerName, StageName};
+use protocol::{AddedThreshold, LatePolicy, LoadPart, Plan, RunnerName, StageName};
 
 /// Starts k6 paused, and resumes it at the start time set by tminus
 // `args_conflicts_with_subcommands` keeps the subcommand `clock` from accepting a runner's options.

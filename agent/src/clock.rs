@@ -16,7 +16,7 @@ use std::convert::Infallible;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
 
-use protocol::warn_once;
+use program::warn_once;
 use tracing::debug;
 
 use crate::cli::{ClockSource, TimeSource};

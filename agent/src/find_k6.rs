@@ -6,7 +6,7 @@ use std::path::Path;
 use std::process::Stdio;
 use std::time::Duration;
 
-use protocol::{Action, K6Command};
+use program::{Action, K6Command};
 use tokio::process::Command;
 use tokio::time::timeout;
 

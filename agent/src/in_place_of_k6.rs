@@ -14,7 +14,7 @@ use std::process::{self, Command};
 
 use nix::sys::prctl;
 use nix::sys::signal::Signal;
-use protocol::k6_command::{ADDED_FLAGS, NEEDS_PLAIN_NAME, add_flags_of_variable};
+use program::k6_command::{ADDED_FLAGS, NEEDS_PLAIN_NAME, add_flags_of_variable};
 
 /// Where k6's official image has its binary. The agent falls back to this if it finds no real k6 on the `PATH`.
 const FALLBACK_DIRECTORY: &str = "/usr/bin";

@@ -26,7 +26,8 @@ use std::time::Duration;
 
 use nix::sys::signal::{Signal, killpg};
 use nix::unistd::Pid;
-use protocol::{K6Command, exit, signals};
+use program::{K6Command, signals};
+use protocol::exit;
 use tokio::net::TcpSocket;
 use tokio::process::{Child, Command};
 use tokio::task::JoinHandle;

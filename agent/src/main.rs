@@ -21,8 +21,9 @@ use std::ffi::OsString;
 use std::os::unix::process::CommandExt;
 use std::{process, thread};
 
+use program::{Output, Signals};
+use protocol::Store;
 use protocol::store::directory;
-use protocol::{Output, Signals, Store, program};
 
 use cli::{Cli, Command, OPTIONS_WITHOUT_EFFECT, RunOptions};
 use end::{EndReason, end_without_k6};

@@ -7,10 +7,10 @@
 use std::rc::Rc;
 use std::time::Duration;
 
+use program::warn_once;
 use protocol::store::retry::{Patience, with_jitter};
 use protocol::{
     Phase, Published, RENEW_EVERY, Report, Start, Store, StoreError, report_interval_during_load,
-    warn_once,
 };
 use rand::random_range;
 use tokio::sync::watch;

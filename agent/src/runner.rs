@@ -25,7 +25,8 @@ use std::time::Duration;
 
 use humantime::format_duration;
 use nix::sys::signal::Signal;
-use protocol::{K6Command, Phase, Plan, Published, Report, Signals, Store, exit};
+use program::{K6Command, Signals};
+use protocol::{Phase, Plan, Published, Report, Store, exit};
 use tokio::sync::watch;
 use tokio::task::spawn_blocking;
 use tokio::time::{Instant, sleep, timeout};

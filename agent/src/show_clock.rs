@@ -1,6 +1,7 @@
 //! `tminus-agent clock`: shows whether this machine's clock is accurate enough for a runner.
 
-use protocol::{Output, exit};
+use program::Output;
+use protocol::exit;
 use serde_json::json;
 
 use crate::cli::ClockOptions;

@@ -4,11 +4,7 @@
 //! [`Report::read`](crate::Report::read) and [`RunnerResult::unpack`](crate::RunnerResult::unpack) are the only ways to
 //! read a report, and clean it here. Whatever they return can be shown and added up as it is.
 
-mod log_commands;
-
 use std::collections::BTreeMap;
-
-pub use log_commands::without_commands;
 
 /// How many characters of a text are kept. Request names may be long, because they are often URLs.
 const LONGEST_TEXT: usize = 2000;

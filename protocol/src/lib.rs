@@ -15,39 +15,30 @@ mod added_threshold;
 pub mod clean;
 mod condition;
 pub mod exit;
-pub mod k6_command;
 mod latency_histogram;
 mod live_figures;
 mod load_part;
 pub mod measurements;
 mod names;
 mod plan;
-pub mod program;
 mod report;
 mod script_summary;
 mod shortage;
-pub mod signals;
-mod standard_input;
 pub mod store;
-pub mod terminal_text;
 mod timeline;
 
 pub use added_threshold::AddedThreshold;
 pub use condition::{Condition, has_failed};
 pub use exit::ExitMeaning;
-pub use k6_command::{Action, K6Command};
 pub use latency_histogram::LatencyHistogram;
 pub use live_figures::{LiveFigures, OTHERS};
 pub use load_part::LoadPart;
 pub use measurements::{Check, Kind, Metric, RunnerResult, checks, keep_worst_checks, percent_of};
 pub use names::{RunnerName, StageName};
 pub use plan::{LatePolicy, MAX_OFFSET, Offsets, Plan, SharedSetup};
-pub use program::{Output, warn_if_it_lasts, warn_of_runner, warn_once};
 pub use report::{Phase, RENEW_EVERY, Report, ScaledLoad, Start, report_interval_during_load};
 pub use script_summary::{Content, ScriptSummary};
 pub use shortage::Shortage;
-pub use signals::Signals;
-pub use standard_input::{StandardInput, unnamed_file};
 pub use store::{Notice, Published, RunNotice, Store, StoreError};
 pub use timeline::{FEW_NAMES, Interval, Timeline};
 
@@ -58,6 +49,12 @@ pub const VERSION: &str = env!("CARGO_PKG_VERSION");
 
 /// The name of the stage that a runner belongs to by default.
 pub const MAIN: &str = "main";
+
+/// The environment variable that passes the user's extra thresholds to an agent.
+pub const THRESHOLD_VARIABLE: &str = "TMINUS_THRESHOLD";
+
+/// The environment variable with the name of the runner's script, if a load test has several.
+pub const SCRIPT_VARIABLE: &str = "TMINUS_SCRIPT";
 
 /// Whether it is safe to calculate with a time that another program wrote. chrono panics if a result is later than the
 /// last time that it can represent, and a damaged document may contain a time close to that.

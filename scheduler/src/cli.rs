@@ -1,30 +1,24 @@
 //! The commands and their options. The `///` comment on an option is its help text.
 
-mod cluster_options;
 mod limit_options;
 mod local_options;
-mod observe_options;
-mod run_options;
 mod script_position;
 mod setup_options;
-mod stage_options;
+mod test_options;
 
 use std::path::{Path, PathBuf};
 
-use clap::{Args, Parser, Subcommand};
+use clap::{Arg, Args, Parser, Subcommand};
 use clap_complete::Shell;
+use kubernetes::{ClustersOptions, JobAddress, JobOptions, ObserveOptions, RunnerCounts};
+use model::Error;
 use protocol::{StageName, store};
 
-use crate::error::Error;
-
-pub use cluster_options::{ClusterOptions, ClustersOptions, JobAddress, RunnerCounts};
 pub use limit_options::LimitOptions;
 pub use local_options::{LocalOptions, LocalScript};
-pub use observe_options::{ObserveOptions, PodSelection, ServicePort};
-pub use run_options::{Resource, RunOptions};
 pub use script_position::{hint_for_flags_of_k6, is_script, with_script_before_baseline};
 pub use setup_options::{Destination, SetupOptions};
-pub use stage_options::{Others, StageOptions};
+pub use test_options::TestOptions;
 
 /// Starts all k6 runners of a load test at the same instant, and merges their results
 #[derive(Debug, Parser)]
@@ -50,20 +44,44 @@ pub const OPTIONS_WITHOUT_EFFECT: [&str; 4] =
 
 #[derive(Debug, Subcommand)]
 pub enum Command {
-    /// Waits for the runners of an existing Job, and starts them together
-    Start(StartOptions),
     /// Runs a load test in a cluster, from a script or from any manifest that runs k6
+    #[command(mut_args = only_common_in_short_help)]
     Run(Box<RunOptions>),
+    /// Runs a load test on this machine, with one or more runners
+    #[command(mut_args = only_common_in_short_help)]
+    Local(LocalOptions),
+    /// Waits for the runners of an existing Job, and starts them together
+    #[command(mut_args = only_common_in_short_help)]
+    Start(StartOptions),
     /// Shows the status of each runner
     Status(StatusOptions),
     /// Aborts a run: every runner stops k6
     Abort(AbortOptions),
-    /// Runs a load test on this machine, with one or more runners
-    Local(LocalOptions),
     /// Prints the permissions that runners and pipelines need, for `kubectl apply -f -`
     Setup(SetupOptions),
     /// Prints the completion script for a shell
     Completion { shell: Shell },
+}
+
+/// The options that most people need. `-h` shows only these, and `--help` all.
+const COMMON_OPTIONS: &str = "file runners env split job wait image dry-run namespace context results threshold find-limit observe";
+
+fn only_common_in_short_help(argument: Arg) -> Arg {
+    let is_common = |name| COMMON_OPTIONS.split(' ').any(|common| common == name);
+    let is_shown = argument.get_long().is_none_or(is_common);
+    argument.hide_short_help(!is_shown)
+}
+
+#[derive(Debug, Clone, Args)]
+pub struct RunOptions {
+    #[command(flatten)]
+    pub job: JobOptions,
+    #[command(flatten)]
+    pub test: TestOptions,
+    #[command(flatten)]
+    pub limit: LimitOptions,
+    #[command(flatten)]
+    pub target: ObserveOptions,
 }
 
 /// Where a command finds the runners: in Kubernetes Jobs, or through a directory that they share with tminus.
@@ -77,8 +95,6 @@ pub struct PlaceOptions {
         required_unless_present = "store"
     )]
     jobs: Vec<String>,
-    #[command(flatten)]
-    pub clusters: ClustersOptions,
     /// Without Kubernetes: the directory that tminus shares with the agents
     #[arg(value_name = "dir:PATH", long, requires = "run", value_parser = parse_directory)]
     store: Option<PathBuf>,
@@ -88,6 +104,8 @@ pub struct PlaceOptions {
     /// In 0.1, this chose pods that have no Job. Now it is only there to say what to use instead.
     #[arg(long, hide = true, value_parser = refuse_selector)]
     selector: Option<String>,
+    #[command(flatten)]
+    pub clusters: ClustersOptions,
 }
 
 impl PlaceOptions {
@@ -140,11 +158,11 @@ fn refuse_selector(_text: &str) -> Result<String, &'static str> {
 
 #[derive(Debug, Args)]
 pub struct StatusOptions {
-    #[command(flatten)]
-    pub place: PlaceOptions,
     /// Test stages to show [default: the pods' warm-ups and main test]
     #[arg(value_name = "NAME", long = "stage", value_delimiter = ',')]
     pub stages: Vec<StageName>,
+    #[command(flatten)]
+    pub place: PlaceOptions,
 }
 
 #[derive(Debug, Args)]
@@ -158,8 +176,6 @@ pub struct AbortOptions {
 
 #[derive(Debug, Args)]
 pub struct StartOptions {
-    #[command(flatten)]
-    pub place: PlaceOptions,
     /// Test stages to start, one after another [default: the pods' warm-ups and main test]
     #[arg(value_name = "NAME", long = "stage", value_delimiter = ',')]
     pub stages: Vec<StageName>,
@@ -170,7 +186,9 @@ pub struct StartOptions {
     #[arg(value_name = "N", long, required_unless_present = "jobs")]
     pub runners: Option<RunnerCounts>,
     #[command(flatten)]
-    pub target: ObserveOptions,
+    pub place: PlaceOptions,
     #[command(flatten)]
-    pub stage: StageOptions,
+    pub test: TestOptions,
+    #[command(flatten)]
+    pub target: ObserveOptions,
 }

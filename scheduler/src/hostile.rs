@@ -12,13 +12,12 @@ use std::time::Duration;
 
 use chrono::TimeDelta;
 use k8s_openapi::api::coordination::v1::Lease;
+use model::{Runner, RunnerEnd, Status, Waiting};
 use protocol::measurements::{deflate, percentiles};
 use protocol::store::kubernetes;
 use protocol::{Phase, Plan, Published, Report, StageName, Start};
+use results::samples;
 use serde_json::{Value, json};
-
-use crate::result::samples;
-use crate::runner::{Runner, RunnerEnd, Status, Waiting};
 
 /// Contains a browser script, a colour and a bell for a terminal, a character that XML forbids, and lines that look
 /// like a verdict or like commands to build servers.

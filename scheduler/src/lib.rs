@@ -1,35 +1,14 @@
 //! `tminus` starts all runners of a load test at the same instant, and merges their results. Both people and pipelines
 //! run it.
 
-mod agent_variables;
 mod cli;
 mod commands;
-mod error;
-mod grouped_runners;
-mod guessed_k6;
-mod history;
 #[cfg(test)]
 mod hostile;
 mod live_page;
-mod machine_time;
-mod manifest;
-mod observe;
-mod outcome;
-mod output;
-mod output_folder;
-mod place;
-mod progress_line;
-mod quantity;
+mod machine;
 #[cfg(test)]
 mod released;
-mod reported_figures;
-mod result;
-mod runner;
-mod script_names;
-mod search;
-mod stage;
-mod terminal;
-mod units;
 
 use std::ffi::OsStr;
 use std::path::Path;
@@ -37,12 +16,12 @@ use std::process::ExitCode;
 use std::{env, io};
 
 use clap::CommandFactory;
-use protocol::program;
+use program::terminal;
+use results::ExitReason;
 
 use cli::{
     Cli, Command, OPTIONS_WITHOUT_EFFECT, hint_for_flags_of_k6, with_script_before_baseline,
 };
-use result::ExitReason;
 
 const NAME: &str = "tminus";
 /// The name of this program up to 0.4. It still works.

@@ -1,16 +1,12 @@
 //! Keeps the HTML report up to date while a test runs. The page reloads itself in the browser.
 
+use coordinator::Observer;
+use kubernetes::observe::Observation;
+use model::{Outcome, ReportedFigures, Runner, Status};
 use protocol::{LiveFigures, RunnerResult};
+use report::PAGE_RENEWED_EVERY;
+use results::{OutputFolder, TargetActivity, summarize_so_far};
 use tokio::time::Instant;
-
-use crate::observe::Observation;
-use crate::outcome::Outcome;
-use crate::output::{self, PAGE_RENEWED_EVERY};
-use crate::output_folder::OutputFolder;
-use crate::reported_figures::ReportedFigures;
-use crate::result::{TargetActivity, summarize_so_far};
-use crate::runner::{Runner, Status};
-use crate::stage::Observer;
 
 struct LivePage {
     directory: OutputFolder,
@@ -51,7 +47,7 @@ impl LivePage {
         {
             summary.target = Some(TargetActivity::new(&self.target.recording(), &test_period));
         }
-        output::write_live(&summary, &self.directory);
+        report::write_live(&summary, &self.directory);
         self.written_at = Some(Instant::now());
     }
 }
@@ -102,9 +98,9 @@ mod tests {
     use std::ops::Range;
 
     use protocol::{Interval, Phase, Report, StageName, Timeline};
+    use results::samples;
 
     use super::*;
-    use crate::result::samples;
 
     /// A runner whose last report covers these seconds, with one request in each.
     fn runner(name: &str, phase: Phase, seconds: Range<u32>) -> Runner {

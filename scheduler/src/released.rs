@@ -5,13 +5,11 @@ use std::path::Path;
 
 use k8s_openapi::api::coordination::v1::Lease;
 use k8s_openapi::api::core::v1::ConfigMap;
+use model::Outcome;
 use protocol::store::kubernetes;
 use protocol::{Published, StageName};
+use results::samples;
 use serde_json::Value;
-
-use crate::outcome::Outcome;
-use crate::output;
-use crate::result::samples;
 
 #[test]
 fn the_runs_of_released_versions_have_the_same_results() {
@@ -54,7 +52,7 @@ fn check_result_of_run(folder: &Path) {
 
     let summary = samples::summary(&outcome);
     assert_eq!(summary.reason.exit_code(), 0, "{version}: {:?}", summary.findings);
-    let today = output::json::render(&summary);
+    let today = report::json::render(&summary);
     let released: Value = serde_json::from_str(&read("summary.json")).expect("it is JSON");
     for metric in ["http_reqs", "http_req_duration", "iterations"] {
         let todays_count = &today["metrics"][metric]["count"];

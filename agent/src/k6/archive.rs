@@ -9,7 +9,7 @@ use std::io::{self, BufReader, BufWriter, Read, Seek, Write};
 use std::os::unix::fs::{PermissionsExt, symlink};
 use std::path::{Path, PathBuf};
 
-use protocol::{K6Command, StandardInput, unnamed_file};
+use program::{K6Command, StandardInput, unnamed_file};
 use serde_json::{Value, json};
 use tar::EntryType;
 use tempfile::TempPath;

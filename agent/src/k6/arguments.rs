@@ -7,8 +7,9 @@
 
 use std::ffi::OsString;
 
+use program::K6Command;
+use protocol::LoadPart;
 use protocol::measurements::USUAL_STATS;
-use protocol::{K6Command, LoadPart};
 use serde_json::Value;
 
 use super::config::outputs_without_flag;

@@ -4,7 +4,7 @@ use std::env;
 use std::fs;
 use std::path::PathBuf;
 
-use protocol::K6Command;
+use program::K6Command;
 use serde_json::Value;
 
 /// Reads the user's config file. Null if there is none, or if it is not valid JSON.

@@ -3,7 +3,7 @@
 
 use std::process::{Command, Stdio};
 
-use protocol::K6Command;
+use program::K6Command;
 
 /// Finds the script in the user's command even if the command contains a switch that only a newer k6 knows. In
 /// `k6 run --once script.js`, this program treats the script as the value of `--once` until k6 says otherwise.

@@ -12,7 +12,8 @@ use std::io;
 use std::process::Command;
 
 use nix::sys::signal::Signal;
-use protocol::{K6Command, Kind, signals};
+use program::{K6Command, signals};
+use protocol::Kind;
 use serde::Deserialize;
 use serde_json::{Deserializer, Value, json};
 

@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 use std::str::Chars;
 
-use protocol::terminal_text::{
+use program::terminal_text::{
     begins_progress, is_progress, plain_text, without_going_back, without_terminal_commands,
 };
 use serde_json::Value;

@@ -4,7 +4,7 @@
 use std::env;
 use std::path::{Path, PathBuf};
 
-use protocol::k6_command::{WRITING_FLAGS, rewrite_path_in_value, variable_for_flag};
+use program::k6_command::{WRITING_FLAGS, rewrite_path_in_value, variable_for_flag};
 
 /// `tminus local` sets this environment variable to the runner's name if it starts several runners.
 const NAME_IN_FILES: &str = "TMINUS_NAME_IN_FILES";

@@ -12,8 +12,9 @@ use std::process::{ChildStdout, Command, Stdio};
 
 use anyhow::bail;
 use nix::sys::signal::Signal;
-use protocol::k6_command::FLAGS_NOT_FOR_ARCHIVE;
-use protocol::{AddedThreshold, K6Command, StandardInput, signals, unnamed_file};
+use program::k6_command::FLAGS_NOT_FOR_ARCHIVE;
+use program::{K6Command, StandardInput, signals, unnamed_file};
+use protocol::AddedThreshold;
 use serde_json::Value;
 use tar::Entry;
 use tracing::warn;

@@ -7,7 +7,8 @@ use std::time::Duration;
 
 use anyhow::{Result, bail};
 use nix::sys::signal::Signal;
-use protocol::{K6Command, ScriptSummary, signals};
+use program::{K6Command, signals};
+use protocol::ScriptSummary;
 use serde_json::json;
 use tokio::process::Command;
 use tokio::time::timeout;

@@ -5,10 +5,11 @@ use std::net::{SocketAddr, ToSocketAddrs};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use program::{K6Command, StandardInput};
+use protocol::ScaledLoad;
 use protocol::measurements::{
     Arrivals, MadeWith, first_iteration_due, has_arrival_rate, longest_load, planned_duration,
 };
-use protocol::{K6Command, ScaledLoad, StandardInput};
 use serde_json::Value;
 use tracing::{info, warn};
 
@@ -17,14 +18,15 @@ use crate::clock::ResumedAt;
 use crate::end::EndReason;
 use crate::figures::Figures;
 use crate::health::Cgroup;
+use crate::k6;
 use crate::k6::archive::{Archive, literal};
 use crate::k6::arguments::{AddedArguments, Part, with_variables};
 use crate::k6::known_metrics::{KnownMetrics, command_for_kinds, kinds_in_log};
 use crate::k6::named_files::{name_in_files, variables_with_name};
 use crate::k6::samples::Samples;
-use crate::k6::script_facts::{self, Script};
+use crate::k6::script_facts::Script;
 use crate::k6::thresholds::{Threshold, selections, thresholds};
-use crate::k6::{self, Api, Process, Start, flags, go_runtime};
+use crate::k6::{Api, Process, Start, flags, go_runtime, script_facts};
 
 /// For a longer test, k6 is told not to keep its samples. It keeps about 180 bytes per request for its summary and its
 /// thresholds, which can add up to gigabytes in an hour.

@@ -5,7 +5,8 @@
 use std::time::Duration;
 
 use chrono::{DateTime, Utc};
-use protocol::{LatePolicy, Phase, Plan, Published, Signals};
+use program::Signals;
+use protocol::{LatePolicy, Phase, Plan, Published};
 use tokio::sync::watch;
 use tokio::time::sleep;
 

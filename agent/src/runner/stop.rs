@@ -5,7 +5,7 @@
 //! others have finished.
 
 use nix::sys::signal::Signal;
-use protocol::Signals;
+use program::Signals;
 use tokio::time::sleep;
 
 use super::Runner;

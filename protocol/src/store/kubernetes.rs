@@ -20,12 +20,13 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use kube::api::{ListParams, Patch, PatchParams, PostParams};
 use kube::runtime::{WatchStreamExt, watcher};
 use kube::{Api, Client, Error, Resource, ResourceExt};
+use program::warn_if_it_lasts;
 use serde_json::json;
 use tokio::time::{sleep, timeout};
 
 use super::retry::{Patience, RETRY_AFTER, retry_while_away, with_jitter};
 use super::{DataOf, Entries, NoticeReader, StoreError};
-use crate::{Report, RunnerName, StageName, warn_if_it_lasts};
+use crate::{Report, RunnerName, StageName};
 use connection::SILENT_FOR;
 pub use connection::{client, in_short, pause_after_watch_error, watch_config};
 

@@ -10,11 +10,11 @@
 use std::fmt::{self, Display};
 use std::time::Duration;
 
+use program::warn_if_it_lasts;
 use tokio::time::{Instant, sleep};
 
 use super::StoreError;
 use super::kubernetes::connection::{in_short, is_tls_error};
-use crate::warn_if_it_lasts;
 
 /// The longest pause between two attempts.
 pub(super) const RETRY_AFTER: Duration = Duration::from_millis(750);

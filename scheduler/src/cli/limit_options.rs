@@ -5,10 +5,10 @@
 use std::time::Duration;
 
 use clap::Args;
-
-use super::stage_options::parse_percent;
+use results::parse_percent;
 
 #[derive(Debug, Clone, Args)]
+#[command(next_help_heading = "Search for the maximum load")]
 pub struct LimitOptions {
     /// Find the maximum load that the target sustains: repeat the test at different fractions of its load until the
     /// maximum is known to within PERCENT [default: 5%]. Exits with 0 if the maximum was found or the target sustains

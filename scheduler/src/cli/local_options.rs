@@ -4,11 +4,11 @@ use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
+use kubernetes::{ClusterOptions, RunnerCounts};
+use model::{Error, check, script_names};
 
 use super::script_position::is_script;
-use super::{ClusterOptions, LimitOptions, RunnerCounts, StageOptions};
-use crate::error::{Error, check};
-use crate::script_names::script_names;
+use super::{LimitOptions, TestOptions};
 
 #[derive(Debug, Clone, Args)]
 // `--lead` (in `StageOptions`) is how far ahead the start time is set. It gets a shorter default than in a cluster,
@@ -38,14 +38,14 @@ pub struct LocalOptions {
     /// The tminus-agent binary to use [default: the tminus-agent next to tminus]
     #[arg(value_name = "FILE", long)]
     pub agent: Option<PathBuf>,
-    #[command(flatten)]
-    pub limit: LimitOptions,
-    #[command(flatten)]
-    pub stage: StageOptions,
     /// After `--`: flags for k6 if there is a SCRIPT, otherwise the command that starts k6, such as `k6 run SCRIPT` or
     /// `npm run load`
     #[arg(last = true, value_name = "K6 FLAGS or COMMAND")]
     pub command: Vec<OsString>,
+    #[command(flatten)]
+    pub test: TestOptions,
+    #[command(flatten)]
+    pub limit: LimitOptions,
 }
 
 /// One of the commands that start k6, and its runners.

@@ -4,9 +4,7 @@ use std::net::IpAddr;
 
 use clap::Args;
 use ipnet::IpNet;
-
-use super::observe_options::{PodSelection, ServicePort, is_kubernetes_name};
-use super::run_options::{Resource, parse_resource};
+use kubernetes::{PodSelection, Resource, ServicePort, is_kubernetes_name, parse_resource};
 
 #[derive(Debug, Args)]
 pub struct SetupOptions {

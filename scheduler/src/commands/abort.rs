@@ -1,15 +1,16 @@
 //! `abort`: makes every runner in a run stop k6.
 
+use coordinator::Place;
 use futures_util::future::join_all;
+use kubernetes::{JobAddress, cluster};
+use model::Error;
+use program::terminal::print_error_line;
 use protocol::{RunNotice, StageName};
+use results::ExitReason;
 
 use super::status::complete_snapshot;
-use crate::cli::{JobAddress, PlaceOptions};
-use crate::error::Error;
-use crate::place::machine::Machine;
-use crate::place::{Place, cluster};
-use crate::result::ExitReason;
-use crate::terminal::print_error_line;
+use crate::cli::PlaceOptions;
+use crate::machine::Machine;
 
 /// Aborts the run that the options in `place` identify. Each runner logs `reason`.
 pub async fn abort(place: &PlaceOptions, reason: &str) -> Result<ExitReason, Error> {

@@ -9,23 +9,23 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use chrono::Utc;
+use coordinator::Supervisor;
 use futures_util::FutureExt;
-use protocol::{LoadPart, Output, Signals, warn_once};
-use tokio::time::Instant;
-
-use super::stages::{RunEnd, folder_of_stage};
-use crate::cli::{LimitOptions, StageOptions};
-use crate::error::Error;
-use crate::history::{History, LoadToCompare};
-use crate::output::{self, limit};
-use crate::output_folder::OutputFolder;
-use crate::result::{Baseline, Difference, ExitReason, Summary, compare_limit};
-use crate::search::{
+use model::Error;
+use program::terminal::{print_error_line, print_json, print_text};
+use program::{Output, Signals, warn_once};
+use protocol::LoadPart;
+use report::limit;
+use results::history::{History, LoadToCompare};
+use results::search::{
     Ending, LoadUnit, Measurements, RecoveryGoal, Search, Step, Trial, Verdict, judge_all,
     lightest_that_holds, next_step,
 };
-use crate::stage::Supervisor;
-use crate::terminal::{print_error_line, print_json, print_text};
+use results::{Baseline, Difference, ExitReason, OutputFolder, Summary, compare_limit};
+use tokio::time::Instant;
+
+use super::stages::{RunEnd, folder_of_stage};
+use crate::cli::{LimitOptions, TestOptions};
 use trial::{TrialRun, failure_of_run};
 
 /// After an overload, the test runs with a light load up to this many times, to see whether the target has recovered.
@@ -37,7 +37,7 @@ pub struct SearchOptions {
     /// The maximum number of trials, and the maximum duration of the search.
     pub limit: LimitOptions,
     /// The options of an ordinary run. Most apply to each trial, but `--baseline`, for example, to the whole search.
-    pub stage: StageOptions,
+    pub test: TestOptions,
 }
 
 /// Runs the trials of a search.
@@ -64,12 +64,12 @@ struct Trials<RunTest> {
 /// - the name of a directory for this trial's logs and results.
 pub async fn find_limit(
     options: SearchOptions,
-    run_test: impl AsyncFn(StageOptions, Rc<dyn Supervisor>, &str) -> Result<RunEnd, Error>,
+    run_test: impl AsyncFn(TestOptions, Rc<dyn Supervisor>, &str) -> Result<RunEnd, Error>,
 ) -> Result<ExitReason, Error> {
-    if let Some(directory) = &options.stage.results {
+    if let Some(directory) = &options.test.result.results {
         // Remove the result of an earlier search. If this fails, writing the new result after the first trial fails
         // too, and reports why.
-        let _error = output::remove_old(directory);
+        let _error = report::remove_old(directory);
     }
     // The name, the number of runners and the unit are placeholders until the first trial has run.
     let search = Search {
@@ -98,7 +98,7 @@ pub async fn find_limit(
 
 impl<RunTest> Trials<RunTest>
 where
-    RunTest: AsyncFn(StageOptions, Rc<dyn Supervisor>, &str) -> Result<RunEnd, Error>,
+    RunTest: AsyncFn(TestOptions, Rc<dyn Supervisor>, &str) -> Result<RunEnd, Error>,
 {
     /// Runs trials until the search is over. Fails if not even the first one could run.
     async fn run_all(&mut self) -> Result<Ending, Error> {
@@ -164,7 +164,7 @@ where
             verdict: Verdict::NoLoad,
             began_after: (began - self.began).as_secs_f64(),
             directory: folder.map(|folder| folder.path()),
-            summary: output::json::render(summary),
+            summary: report::json::render(summary),
         });
         // The unit of the load is a rate per second if the script sets an arrival rate, and otherwise VUs.
         self.search.unit = LoadUnit::of(trial.has_arrival_rate.get(), &self.search.trials);
@@ -219,20 +219,20 @@ where
 
     /// Runs the test for a trial or a recovery check, and writes an HTML report for each warm-up and the main test.
     async fn run_test_once(&mut self, trial: &Rc<TrialRun>, name: &str) -> Result<RunEnd, Error> {
-        let mut options = self.options.stage.clone();
+        let mut options = self.options.test.clone();
         // Turn off the options that apply to the result of the whole search, not to a single trial.
-        options.baselines.clear();
-        options.baseline_fail = None;
-        options.min_load = None;
-        options.history = None;
-        if let Some(results) = &mut options.results {
+        options.result.baselines.clear();
+        options.result.baseline_fail = None;
+        options.result.min_load = None;
+        options.result.history = None;
+        if let Some(results) = &mut options.result.results {
             *results = results.join(name);
         }
         options.part_of_load = Some(trial.part);
         let supervisor = trial.clone();
         let end_or_error = (self.run_test)(options, supervisor, name).await;
         // `--at` sets only the first trial's start time.
-        self.options.stage.at = None;
+        self.options.test.stage.at = None;
         let end = end_or_error?;
         for summary in &end.results {
             // The search's report needs the name and the number of runners, even if this trial failed.
@@ -241,7 +241,7 @@ where
             let Some(folder) = self.folder_of_trial(name, summary) else {
                 continue;
             };
-            if let Err(error) = output::write_trial(summary, &folder) {
+            if let Err(error) = report::write_trial(summary, &folder) {
                 warn_once(format!("the result could not be written: {error:#}"));
             }
         }
@@ -250,7 +250,7 @@ where
 
     /// The directory for the result of one stage in a trial. `None` without `--results`.
     fn folder_of_trial(&self, name: &str, summary: &Summary) -> Option<OutputFolder> {
-        let results = self.options.stage.results.as_ref()?;
+        let results = self.options.test.result.results.as_ref()?;
         Some(folder_of_stage(&results.join(name), &summary.stage, summary.shows_stage))
     }
 
@@ -292,7 +292,7 @@ where
 
     /// Compares the result with earlier searches, and shows it.
     fn finish(&mut self) {
-        let options = &self.options.stage;
+        let options = &self.options.test.result;
         let mut history = History::of_options(options);
         // The history groups results by test and stage. Searches have a stage name of their own, so that they are
         // compared only with other searches.
@@ -307,15 +307,15 @@ where
         // The name is unknown if the search was stopped before its first trial had runners.
         let has_name = !self.search.test_name.is_empty();
         if has_name {
-            output::keep_in_history(&mut history, || limit::search_json::render(&self.search));
+            report::keep_in_history(&mut history, || limit::search_json::render(&self.search));
         }
-        if let Some(directory) = &self.options.stage.results {
+        if let Some(directory) = &self.options.test.result.results {
             print_error_line(format_args!(
                 "report: {}",
-                directory.path().join(output::HTML_REPORT_FILE).display()
+                directory.path().join(report::HTML_REPORT_FILE).display()
             ));
         }
-        match self.options.stage.output {
+        match self.options.test.result.output {
             // The first trial was interrupted or failed to run, so there is no table to finish.
             Output::Text if self.search.trials.is_empty() => {
                 let answer = limit::answer_text(&self.search);
@@ -336,7 +336,7 @@ where
 
     /// Writes the HTML report and the other files with the results so far.
     fn write_files(&self) {
-        if let Some(directory) = &self.options.stage.results {
+        if let Some(directory) = &self.options.test.result.results {
             limit::write_files(&self.search, directory);
         }
     }
@@ -344,7 +344,7 @@ where
     /// Shows lines for people. With `--output json`, they go to standard error, because a program reads standard
     /// output.
     fn show_lines(&self, text: &str) {
-        match self.options.stage.output {
+        match self.options.test.result.output {
             Output::Text => print_text(text),
             Output::Json => print_error_line(text.trim_end_matches('\n')),
         }

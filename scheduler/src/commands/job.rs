@@ -4,26 +4,25 @@
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
+use coordinator::{Quorum, Run, STOPPED_BY_SIGNAL, StageOptions, Supervisor};
 use futures_util::future::join_all;
 use kube::ResourceExt;
-use protocol::{ExitMeaning, Signals, StageName, exit};
+use kubernetes::cluster::Cluster;
+use kubernetes::jobs::{Jobs, Member};
+use kubernetes::observe::{Observation, ObservedCluster};
+use kubernetes::{JobAddress, ObserveOptions, cluster, job_objects};
+use model::{Error, Status, check};
+use program::Signals;
+use program::progress_line::with_signs_of_life;
+use program::terminal::print_error_line;
+use protocol::{ExitMeaning, StageName, exit};
+use results::ExitReason;
 use tokio::time::timeout;
 use tracing::warn;
 
 use super::job_end::{ENDED_WITHIN, end_job, end_job_at_once};
 use super::stages::{RunEnd, start_stages};
-use crate::cli::{JobAddress, ObserveOptions, StageOptions};
-use crate::error::{Error, check};
-use crate::observe::{Observation, ObservedCluster};
-use crate::place::cluster::{self, Cluster};
-use crate::place::job_objects;
-use crate::place::jobs::{Jobs, Member};
-use crate::progress_line::with_signs_of_life;
-use crate::result::ExitReason;
-use crate::runner::Status;
-use crate::stage::quorum::Quorum;
-use crate::stage::{Run, STOPPED_BY_SIGNAL, Supervisor};
-use crate::terminal::print_error_line;
+use crate::cli::TestOptions;
 
 /// Which Jobs and test stages (warm-ups and the main test) to start, and how.
 pub struct JobStart {
@@ -34,7 +33,7 @@ pub struct JobStart {
     pub runners: Option<usize>,
     /// Whether to wait until all runners have finished, and to evaluate their results.
     pub wait: bool,
-    pub options: StageOptions,
+    pub options: TestOptions,
     /// What to observe of the system under test.
     pub target: ObserveOptions,
     /// The hooks with which `--find-limit` controls a trial. `None` for an ordinary run.
@@ -67,12 +66,20 @@ pub async fn start_jobs(start: JobStart, mut signals: Signals) -> Result<RunEnd,
 
     let wanted_runners = start.runners.unwrap_or(pods_at_once);
     // The quorum decides when enough runners are ready to start.
-    let quorum = Quorum::new(&start.options, wanted_runners)?;
+    let quorum = Quorum::new(&start.options.stage, wanted_runners)?;
     let clusters = observed_clusters(&jobs).await?;
     let observation = Observation::start(&start.target, &clusters);
-    let mut run = Run::new(jobs, quorum, start.options, signals);
+    let mut run = Run::new(jobs, quorum, start.options.stage, signals);
     run.supervisor = start.supervisor;
-    let end = start_stages(&mut run, &stages, &stages_of_job, start.wait, &observation).await;
+    let end = start_stages(
+        &mut run,
+        &start.options.result,
+        &stages,
+        &stages_of_job,
+        start.wait,
+        &observation,
+    )
+    .await;
 
     if let Some(Error::Silent(_) | Error::NotStopped) = &run.outcome.error {
         // The runners stopped reporting (`Silent`), or did not confirm an abort (`NotStopped`). They may still be
@@ -195,7 +202,7 @@ fn ends_by_itself(run: &Run<Jobs>, cluster: &Cluster) -> bool {
 
 /// Waits until all Jobs exist, but not longer than `--max-wait`.
 async fn connect(start: &JobStart) -> Result<Jobs, Error> {
-    let max_wait = start.options.max_wait;
+    let max_wait = start.options.stage.max_wait;
     let mut names: Vec<&str> = start.jobs.iter().map(|job| job.name.as_str()).collect();
     // A Job has the same name in each cluster.
     names.dedup();
@@ -228,7 +235,7 @@ async fn connect(start: &JobStart) -> Result<Jobs, Error> {
             // Without `--runners`, the expected number is read from the Jobs, so none of them can be missing.
             return Err(error);
         }
-        accept_missing_cluster(error, runners_found, &start.options)?;
+        accept_missing_cluster(error, runners_found, &start.options.stage)?;
     }
     Jobs::new(members)
 }

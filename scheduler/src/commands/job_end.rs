@@ -6,14 +6,13 @@ use std::time::Duration;
 
 use k8s_openapi::api::core::v1::Pod;
 use kube::ResourceExt;
-use tokio::time::{Instant, sleep, timeout};
-
-use crate::place::job_objects::{
+use kubernetes::job_objects::{
     CONTAINERS_END_WITHIN, Remainder, containers_with_second_load, options_to_find, remainder,
 };
-use crate::place::jobs::Member;
-use crate::result::ExitReason;
-use crate::terminal::print_error_line;
+use kubernetes::jobs::Member;
+use program::terminal::print_error_line;
+use results::ExitReason;
+use tokio::time::{Instant, sleep, timeout};
 
 /// If the pods take longer than this to finish, the user gets a message that `tminus` is waiting for them.
 const ANNOUNCE_WAIT_AFTER: Duration = Duration::from_secs(2);

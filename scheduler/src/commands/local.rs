@@ -6,41 +6,39 @@ use std::io::ErrorKind;
 use std::path::PathBuf;
 
 use chrono::Local;
-use protocol::{Published, Signals, StageName};
+use coordinator::{Quorum, Run, STOPPED_WITHIN};
+use kubernetes::observe::Observation;
+use model::{Error, Status, on_file};
+use program::Signals;
+use program::terminal::{print_error_line, runners};
+use protocol::{Published, StageName};
+use results::{ExitReason, OutputFolder};
 use tokio::time::sleep;
 
 use super::find_limit::{SearchOptions, find_limit};
 use super::stages::{RunEnd, start_stages};
 use crate::cli::LocalOptions;
-use crate::error::{Error, on_file};
-use crate::observe::Observation;
-use crate::output_folder::OutputFolder;
-use crate::place::machine::Machine;
-use crate::result::ExitReason;
-use crate::runner::Status;
-use crate::stage::quorum::Quorum;
-use crate::stage::{Run, STOPPED_WITHIN};
-use crate::terminal::{print_error_line, runners};
+use crate::machine::Machine;
 
 pub async fn local(mut options: LocalOptions) -> Result<ExitReason, Error> {
     let path = match &options.dir {
         Some(path) => path.clone(),
         None => new_directory(),
     };
-    let directory = options.stage.output_folder(path);
+    let directory = options.test.result.output_folder(path);
     // Without `--results`, the result is written next to the logs.
-    options.stage.results.get_or_insert(directory.clone());
+    options.test.result.results.get_or_insert(directory.clone());
     let runner_count = options.scripts()?.iter().map(|script| script.runners).sum();
     if let Some(precision) = options.limit.find_limit {
         print_log_directory(runner_count, &directory);
         return search(options, precision, &directory).await;
     }
-    let run = start_runners(options, &directory)?;
+    let run = start_runners(&options, &directory)?;
     // A single runner's output goes to the terminal, so the user does not need its log.
     if runner_count > 1 {
         print_log_directory(runner_count, &directory);
     }
-    Ok(follow_to_end(run).await.reason)
+    Ok(follow_to_end(run, &options).await.reason)
 }
 
 /// `--find-limit`: runs the test repeatedly. `directory` gets a subdirectory for each run's logs.
@@ -50,14 +48,14 @@ async fn search(
     directory: &OutputFolder,
 ) -> Result<ExitReason, Error> {
     let search_options =
-        SearchOptions { precision, limit: options.limit.clone(), stage: options.stage.clone() };
-    // `find_limit` calls the closure for each run of the test, with the `StageOptions` for that run.
-    find_limit(search_options, async |stage, supervisor, name_of_run| {
-        let options_of_run = LocalOptions { stage, ..options.clone() };
-        let mut run = start_runners(options_of_run, &directory.join(name_of_run))?;
+        SearchOptions { precision, limit: options.limit.clone(), test: options.test.clone() };
+    // `find_limit` calls the closure for each run of the test, with the `TestOptions` for that run.
+    find_limit(search_options, async |test, supervisor, name_of_run| {
+        let options_of_run = LocalOptions { test, ..options.clone() };
+        let mut run = start_runners(&options_of_run, &directory.join(name_of_run))?;
         // The supervisor lets the search check the runners, and stop them early.
         run.supervisor = Some(supervisor);
-        Ok(follow_to_end(run).await)
+        Ok(follow_to_end(run, &options_of_run).await)
     })
     .await
 }
@@ -87,22 +85,21 @@ fn print_log_directory(runner_count: usize, directory: &OutputFolder) {
 }
 
 /// Starts the runners, which then wait for a start time. Their logs go to `directory`.
-fn start_runners(options: LocalOptions, directory: &OutputFolder) -> Result<Run<Machine>, Error> {
+fn start_runners(options: &LocalOptions, directory: &OutputFolder) -> Result<Run<Machine>, Error> {
     let scripts = options.scripts()?;
     let runner_count = scripts.iter().map(|script| script.runners).sum();
     // The quorum is how many runners must be ready. Create it first, so that an invalid `--min-runners` is rejected
     // before any runner starts.
-    let quorum = Quorum::new(&options.stage, runner_count)?;
+    let quorum = Quorum::new(&options.test.stage, runner_count)?;
     let signals = Signals::listen();
     let absolute_directory = directory.absolute().map_err(on_file(directory.path()))?;
     let path_for_messages = directory.path();
-    let machine =
-        Machine::start_agents(&options, &scripts, &absolute_directory, path_for_messages)?;
-    Ok(Run::new(machine, quorum, options.stage, signals))
+    let machine = Machine::start_agents(options, &scripts, &absolute_directory, path_for_messages)?;
+    Ok(Run::new(machine, quorum, options.test.stage.clone(), signals))
 }
 
 /// Gives the runners their start time, and waits until they finish.
-async fn follow_to_end(mut run: Run<Machine>) -> RunEnd {
+async fn follow_to_end(mut run: Run<Machine>, options: &LocalOptions) -> RunEnd {
     // A local run has no warm-ups, so the main test is both the only stage to start and the only one there is.
     let only_stage = [StageName::main()];
     let wait_for_end = true;
@@ -111,7 +108,15 @@ async fn follow_to_end(mut run: Run<Machine>) -> RunEnd {
     // `run.place` is the `Machine` with the agents. This future passes Ctrl-Z on to them for as long as the test runs.
     let forward_terminal_events = run.place.follow_terminal();
     let test = async {
-        let end = start_stages(&mut run, &only_stage, &only_stage, wait_for_end, &no_target).await;
+        let end = start_stages(
+            &mut run,
+            &options.test.result,
+            &only_stage,
+            &only_stage,
+            wait_for_end,
+            &no_target,
+        )
+        .await;
         end_agents(&mut run).await;
         end
     };

@@ -5,26 +5,26 @@ use std::rc::Rc;
 use std::{env, fs};
 
 use chrono::Utc;
+use coordinator::{Quorum, StageOptions, Supervisor};
 use kube::Client;
-use protocol::Signals;
+use kubernetes::manifest::{Manifest, Package, ScriptFile};
+use kubernetes::{ClusterOptions, JobAddress, cluster};
+use model::{Error, check};
+use program::terminal::print_error_line;
+use program::units::bytes_text;
+use program::{Signals, terminal};
+use results::ExitReason;
 
 use super::find_limit::{SearchOptions, find_limit};
 use super::job::{JobStart, accept_missing_cluster, end_unstarted_jobs, start_jobs};
 use super::stages::{RunEnd, prepare_results};
-use crate::cli::{ClusterOptions, JobAddress, RunOptions, StageOptions};
-use crate::error::{Error, check};
-use crate::manifest::{Manifest, Package, ScriptFile};
-use crate::place::cluster;
-use crate::result::ExitReason;
-use crate::stage::Supervisor;
-use crate::stage::quorum::Quorum;
-use crate::terminal::{self, print_error_line};
-use crate::units::bytes_text;
+use crate::cli::{RunOptions, TestOptions};
+use crate::machine::agent_program;
 
 pub async fn run(options: RunOptions) -> Result<ExitReason, Error> {
     // There is one manifest per script.
-    let manifests = Manifest::from_options(&options).await?;
-    if options.dry_run {
+    let manifests = Manifest::from_options(&options.job).await?;
+    if options.job.dry_run {
         let mut yaml = Vec::new();
         for manifest in &manifests {
             yaml.push(manifest.to_yaml()?);
@@ -37,7 +37,9 @@ pub async fn run(options: RunOptions) -> Result<ExitReason, Error> {
         let mut package = None;
         if !has_agent_in_images(&options, &manifest)? {
             // There is one agent per CPU architecture that the nodes may have.
-            let agents = manifest.read_agents(&options).await?;
+            let agents = manifest
+                .read_agents(&options.job, agent_program(options.job.agent.as_ref()))
+                .await?;
             package = Some(Package::new(&agents, &manifest)?);
         }
         scripts.push(Script { manifest, package });
@@ -65,28 +67,27 @@ async fn search(
     precision: f64,
 ) -> Result<ExitReason, Error> {
     let search_options =
-        SearchOptions { precision, limit: options.limit.clone(), stage: options.stage.clone() };
+        SearchOptions { precision, limit: options.limit.clone(), test: options.test.clone() };
     let is_first_run = Cell::new(true);
 
-    // `find_limit` calls this for each run of the test, and changes some of the user's `StageOptions` for it.
-    let run_test =
-        async |stage_options: StageOptions, supervisor: Rc<dyn Supervisor>, _name_of_run: &str| {
-            // Listen before `prepare`, or a Ctrl-C during it would be missed: the search already catches signals, so
-            // they no longer kill this process.
-            let mut signals = Signals::listen();
-            let options_of_run = RunOptions { stage: stage_options, ..options.clone() };
-            let scripts = scripts.iter().map(Script::for_next_run).collect();
-            let mut test = LoadTest::prepare(options_of_run, scripts).await?;
-            if test.create_jobs(&mut signals).await? == Creation::Interrupted {
-                return Ok(RunEnd::before_start(ExitReason::Aborted));
-            }
-            // Announce only the first run's Jobs, because the lines for later runs would be nearly the same.
-            if is_first_run.get() {
-                test.print_created()?;
-                is_first_run.set(false);
-            }
-            test.start(signals, Some(supervisor)).await
-        };
+    // `find_limit` calls this for each run of the test, and changes some of the user's `TestOptions` for it.
+    let run_test = async |test: TestOptions, supervisor: Rc<dyn Supervisor>, _name_of_run: &str| {
+        // Listen before `prepare`, or a Ctrl-C during it would be missed: the search already catches signals, so
+        // they no longer kill this process.
+        let mut signals = Signals::listen();
+        let options_of_run = RunOptions { test, ..options.clone() };
+        let scripts = scripts.iter().map(Script::for_next_run).collect();
+        let mut test = LoadTest::prepare(options_of_run, scripts).await?;
+        if test.create_jobs(&mut signals).await? == Creation::Interrupted {
+            return Ok(RunEnd::before_start(ExitReason::Aborted));
+        }
+        // Announce only the first run's Jobs, because the lines for later runs would be nearly the same.
+        if is_first_run.get() {
+            test.print_created()?;
+            is_first_run.set(false);
+        }
+        test.start(signals, Some(supervisor)).await
+    };
     find_limit(search_options, run_test).await
 }
 
@@ -139,20 +140,26 @@ enum Creation {
 impl LoadTest {
     /// Determines which Jobs to create, and checks the options. Nothing changes in the clusters.
     async fn prepare(mut options: RunOptions, scripts: Vec<Script>) -> Result<Self, Error> {
-        let clusters = options.clusters.each()?;
+        let clusters = options.job.clusters.each()?;
         // Without `-n`, the Jobs get the namespace from the manifest.
-        let namespace_option = options.clusters.namespace.take();
+        let namespace_option = options.job.clusters.namespace.take();
         let has_several_scripts = scripts.len() > 1;
         let mut runners = 0;
         let mut jobs = Vec::new();
         for Script { mut manifest, package } in scripts {
-            manifest.turn_pods_into_runners(&options, package.as_ref(), has_several_scripts)?;
+            manifest.turn_pods_into_runners(
+                &options.job,
+                &options.test.stage,
+                &options.test.agent_variables(),
+                package.as_ref(),
+                has_several_scripts,
+            )?;
             if has_several_scripts {
                 // Fails if this Job cannot run in one test together with other Jobs.
                 manifest.check_beside_others()?;
             }
             // Create the `--results` directory now, so that a failure shows before there are any pods.
-            prepare_results(&options.stage, &manifest.stages()?)?;
+            prepare_results(&options.test.result, &manifest.stages()?)?;
             runners += manifest.runners()?;
             let ships_agent = package.is_some();
             let shared_package = package.map(Rc::new);
@@ -177,7 +184,7 @@ impl LoadTest {
                 });
             }
         }
-        check_start(&options.stage, runners)?;
+        check_start(&options.test.stage, runners)?;
         let has_several_clusters = clusters.len() > 1;
         Ok(Self { options, runners, has_several_clusters, jobs })
     }
@@ -208,7 +215,7 @@ impl LoadTest {
     /// Deletes the Jobs of earlier runs with the same names. Fails if one of them is still running, unless the user
     /// wants to replace it.
     async fn delete_old_jobs(&mut self) -> Result<(), Error> {
-        let replace = self.options.replace;
+        let replace = self.options.job.replace;
         let mut position = 0;
         while position < self.jobs.len() {
             let JobInCluster { cluster_options, client, manifest, .. } = &self.jobs[position];
@@ -255,16 +262,17 @@ impl LoadTest {
             runners_elsewhere += job.manifest.runners()?;
         }
         let error_with_cluster = error.in_cluster(failed.cluster_options.name.as_deref());
-        accept_missing_cluster(error_with_cluster, runners_elsewhere, &self.options.stage)
+        accept_missing_cluster(error_with_cluster, runners_elsewhere, &self.options.test.stage)
     }
 
     /// Prints which Jobs were created, and what their pods can use.
     fn print_created(&self) -> Result<(), Error> {
         for job in &self.jobs {
-            job.print_created(self.options.verbose)?;
+            job.print_created(self.options.job.bundle.verbose)?;
         }
         // The default limits apply to a Job made from a script, not to the user's own manifest.
-        let has_default_limits = !self.options.scripts.is_empty() && self.options.limits.is_empty();
+        let has_default_limits =
+            !self.options.job.scripts.is_empty() && self.options.job.limits.is_empty();
         if has_default_limits && let Some(job) = self.jobs.first() {
             let limits = job.manifest.limits_of_script();
             print_error_line(format_args!(
@@ -296,7 +304,7 @@ impl LoadTest {
             // been left out, and its runners count as missing.
             runners: self.has_several_clusters.then_some(self.runners),
             wait: true,
-            options: self.options.stage,
+            options: self.options.test,
             target: self.options.target,
             supervisor,
         };
@@ -354,11 +362,11 @@ impl JobInCluster {
 
 /// Whether the Job's images contain tminus-agent. Otherwise `run` has to ship it.
 fn has_agent_in_images(options: &RunOptions, manifest: &Manifest) -> Result<bool, Error> {
-    if !options.scripts.is_empty() {
+    if !options.job.scripts.is_empty() {
         // A script runs in a plain k6 image: the default one, or the one from `--image`.
         return Ok(false);
     }
-    match &options.agent {
+    match &options.job.agent {
         // `--agent none` means that the images contain the agent.
         Some(agent) => Ok(agent == "none"),
         None => manifest.has_agent(),

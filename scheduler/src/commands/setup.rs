@@ -12,16 +12,15 @@ mod existing;
 mod observer_rights;
 
 use kube::Client;
+use kubernetes::manifest::{AGENT_ACCOUNT, gives_rights, namespace_with_rights};
+use kubernetes::{ClusterOptions, Resource, cluster, multiply};
+use model::{Error, check};
+use program::terminal;
+use results::ExitReason;
 use serde_json::{Value, json};
 use tracing::warn;
 
-use crate::cli::{ClusterOptions, Destination, Resource, SetupOptions};
-use crate::error::{Error, check};
-use crate::manifest::{AGENT_ACCOUNT, gives_rights, namespace_with_rights};
-use crate::place::cluster;
-use crate::quantity::multiply;
-use crate::result::ExitReason;
-use crate::terminal;
+use crate::cli::{Destination, SetupOptions};
 use egress::{egress_rules, find_api_server_rule};
 use existing::{Existing, find_existing};
 use observer_rights::observer_rights;

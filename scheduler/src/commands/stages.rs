@@ -3,23 +3,21 @@
 use std::mem;
 use std::time::Duration;
 
-use protocol::{RunNotice, StageName, warn_once};
+use coordinator::{Others, Place, Run, WaitFor, outcome_before_start};
+use kubernetes::observe::Observation;
+use model::{Error, Results, on_file};
+use program::terminal::print_error_line;
+use program::warn_once;
+use protocol::{RunNotice, StageName};
+use results::ResultOptions;
+use results::history::{History, LoadToCompare};
+use results::{
+    Assessment, Context, ExitReason, Finding, OutputFolder, Pipeline, Summary, TargetActivity,
+    assess_runners, figures_for_script, judge,
+};
 use tokio::time::timeout;
 
-use crate::cli::{Others, StageOptions};
-use crate::error::{Error, on_file};
-use crate::history::{History, LoadToCompare};
-use crate::observe::Observation;
-use crate::output_folder::OutputFolder;
-use crate::place::Place;
-use crate::reported_figures::Results;
-use crate::result::{
-    Assessment, Context, ExitReason, Finding, Pipeline, Summary, TargetActivity, assess_runners,
-    figures_for_script, judge,
-};
-use crate::stage::{Run, WaitFor, outcome_before_start};
-use crate::terminal::print_error_line;
-use crate::{live_page, output};
+use crate::live_page;
 
 /// How long to try to tell waiting runners that they will not start. The API server may be unreachable.
 pub const ABORTED_WITHIN: Duration = Duration::from_secs(10);
@@ -28,7 +26,7 @@ pub const ABORTED_WITHIN: Duration = Duration::from_secs(10);
 /// earlier run's results, which would look like this run's results if it fails early.
 ///
 /// `stages`: this run's stages. If they are not known yet, this is empty, and the stage `main` is assumed.
-pub fn prepare_results(options: &StageOptions, stages: &[StageName]) -> Result<(), Error> {
+pub fn prepare_results(options: &ResultOptions, stages: &[StageName]) -> Result<(), Error> {
     let Some(results) = &options.results else {
         return Ok(());
     };
@@ -39,7 +37,7 @@ pub fn prepare_results(options: &StageOptions, stages: &[StageName]) -> Result<(
     }
     for stage in &expected_stages {
         let directory = results.join(stage.to_string());
-        output::remove_old(&directory).map_err(on_file(directory.path()))?;
+        report::remove_old(&directory).map_err(on_file(directory.path()))?;
     }
     Ok(())
 }
@@ -67,6 +65,7 @@ impl RunEnd {
 /// `target`: records what the system under test does, for `--observe` and `--prometheus`.
 pub async fn start_stages(
     run: &mut Run<impl Place>,
+    options: &ResultOptions,
     stages: &[StageName],
     stages_of_runners: &[StageName],
     wait: bool,
@@ -74,9 +73,9 @@ pub async fn start_stages(
 ) -> RunEnd {
     // Remove an earlier run's results. `prepare_results` does that only for stages that are known in advance.
     for stage in stages {
-        if let Some(directory) = results_directory(run, stage) {
+        if let Some(directory) = results_directory(run, options, stage) {
             // If this fails, writing the new result fails too, and reports why.
-            let _ = output::remove_old(&directory);
+            let _ = report::remove_old(&directory);
         }
     }
 
@@ -93,7 +92,7 @@ pub async fn start_stages(
         };
         // The main test is the runners' last stage. `stages` may end earlier, if the user starts only a warm-up.
         let is_warm_up = Some(stage) != stages_of_runners.last();
-        let summary = start_stage(run, stage, is_warm_up, wait_for, target).await;
+        let summary = start_stage(run, options, stage, is_warm_up, wait_for, target).await;
         let reason = summary.reason;
         let has_failed_threshold = summary.has_failed_threshold();
         results.push(summary);
@@ -122,7 +121,7 @@ pub async fn start_stages(
     // There is one result per started stage.
     let stages_not_started = &stages[results.len()..];
     for stage in stages_not_started {
-        write_missing_result(run, stage, worst_reason);
+        write_missing_result(run, options, stage, worst_reason);
     }
 
     // The last lines on the terminal are about the last stage. Tell the user if the exit code comes from another one.
@@ -138,19 +137,20 @@ pub async fn start_stages(
 /// Starts one stage, follows it, and shows its result.
 async fn start_stage(
     run: &mut Run<impl Place>,
+    options: &ResultOptions,
     stage: &StageName,
     is_warm_up: bool,
     wait_for: WaitFor,
     target: &Observation,
 ) -> Summary {
-    let directory = results_directory(run, stage);
+    let directory = results_directory(run, options, stage);
     // This keeps the HTML report up to date while the stage runs.
     let page_writer = live_page::observer(directory.clone(), target.clone());
     run.start_and_follow(stage, is_warm_up, wait_for, page_writer)
         .await;
 
-    let mut history = History::of_options(&run.options);
-    let mut summary = summarize(run, &history, wait_for);
+    let mut history = History::of_options(options);
+    let mut summary = summarize(run, options, &history, wait_for);
     if target.is_wanted() && wait_for == WaitFor::AllEnded {
         add_target_activity(run, &mut summary, target).await;
     }
@@ -160,16 +160,16 @@ async fn start_stage(
     }
 
     // Write the files before calling the script's handleSummary(), which may take a minute, or never return.
-    output::write_result(&summary, directory.as_ref());
+    report::write_result(&summary, directory.as_ref());
     if summary.has_results() {
-        output::keep_in_history(&mut history, || output::json::render(&summary));
+        report::keep_in_history(&mut history, || report::json::render(&summary));
     }
-    call_handle_summaries(run, &summary, directory.as_ref()).await;
+    call_handle_summaries(run, options, &summary, directory.as_ref()).await;
     // Runners on this machine have logs of what k6 and the script printed. The terminal may show only part of it.
     if let Some(logs) = run.place.finish_output() {
         print_error_line(format_args!("full output of k6 and the script: {logs}"));
     }
-    output::print_result(&summary, run.options.output);
+    report::print_result(&summary, options.output);
     summary
 }
 
@@ -211,6 +211,7 @@ async fn add_target_activity(
 /// several scripts, each one gets the metrics of its own runners.
 async fn call_handle_summaries(
     run: &mut Run<impl Place>,
+    options: &ResultOptions,
     summary: &Summary,
     directory: Option<&OutputFolder>,
 ) {
@@ -226,17 +227,21 @@ async fn call_handle_summaries(
         let figures = || figures_for_script(merged, &summary.thresholds_of(script));
         // This returns `None` if no runner is waiting to call handleSummary() for this script.
         if let Some(returned) = run.call_handle_summary(script, figures).await {
-            output::show_script_summary(&returned, script, run.options.output, directory);
+            report::show_script_summary(&returned, script, options.output, directory);
         }
     }
 }
 
 /// Evaluates a finished stage, including against options such as `--baseline`.
-fn summarize(run: &mut Run<impl Place>, history: &History, wait_for: WaitFor) -> Summary {
+fn summarize(
+    run: &mut Run<impl Place>,
+    options: &ResultOptions,
+    history: &History,
+    wait_for: WaitFor,
+) -> Summary {
     // Move the results out of the run instead of copying them, because many runners' results may need a gigabyte.
     let mut results = mem::take(&mut run.outcome.reported.results);
     let outcome = &run.outcome;
-    let options = &run.options;
     let were_followed_to_end = wait_for == WaitFor::AllEnded;
     if !were_followed_to_end {
         // A short test's results may have arrived already. Ignore them, so that the outcome does not depend on timing.
@@ -282,12 +287,17 @@ fn vus_to_compare(assessment: &Assessment) -> Option<f64> {
 /// main test's files would miss them.
 ///
 /// `reason`: why the whole run ended. The result gets the run's exit code.
-fn write_missing_result(run: &Run<impl Place>, stage: &StageName, reason: ExitReason) {
+fn write_missing_result(
+    run: &Run<impl Place>,
+    options: &ResultOptions,
+    stage: &StageName,
+    reason: ExitReason,
+) {
     if run.is_trial() {
         // `--find-limit` writes the results of its trials itself.
         return;
     }
-    let Some(directory) = results_directory(run, stage) else {
+    let Some(directory) = results_directory(run, options, stage) else {
         return;
     };
     let mut outcome = outcome_before_start(&run.place, stage.clone(), run.outcome.wanted);
@@ -299,12 +309,16 @@ fn write_missing_result(run: &Run<impl Place>, stage: &StageName, reason: ExitRe
     let assessment = assess_runners(&outcome, no_results, were_followed_to_end);
     let mut summary = judge(&outcome, assessment, &Context::default());
     summary.reason = reason;
-    output::write_result(&summary, Some(&directory));
+    report::write_result(&summary, Some(&directory));
 }
 
 /// The directory for a stage's result. `None` without `--results`.
-fn results_directory(run: &Run<impl Place>, stage: &StageName) -> Option<OutputFolder> {
-    let results = run.options.results.as_ref()?;
+fn results_directory(
+    run: &Run<impl Place>,
+    options: &ResultOptions,
+    stage: &StageName,
+) -> Option<OutputFolder> {
+    let results = options.results.as_ref()?;
     Some(folder_of_stage(results, stage, run.place.has_stages()))
 }
 

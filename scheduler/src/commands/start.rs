@@ -2,25 +2,25 @@
 
 use std::env;
 
-use protocol::{Signals, StageName};
+use coordinator::{Others, Quorum, Run};
+use kubernetes::observe::Observation;
+use model::{Error, check};
+use program::Signals;
+use program::terminal::print_error_line;
+use protocol::StageName;
+use results::ExitReason;
 
 use super::job::{JobStart, end_unstarted_jobs, start_jobs};
 use super::stages::{prepare_results, start_stages};
-use crate::cli::{Others, StartOptions};
-use crate::error::{Error, check};
-use crate::observe::Observation;
-use crate::place::machine::Machine;
-use crate::result::ExitReason;
-use crate::stage::Run;
-use crate::stage::quorum::Quorum;
-use crate::terminal::print_error_line;
+use crate::cli::StartOptions;
+use crate::machine::Machine;
 
 pub async fn start(options: StartOptions) -> Result<ExitReason, Error> {
-    // `options.stage` contains the options for every stage, and `options.stages` the names of the stages to start.
-    prepare_results(&options.stage, &options.stages)?;
+    // `options.test.stage` contains the options for every stage, and `options.stages` the names of the stages to start.
+    prepare_results(&options.test.result, &options.stages)?;
     // Without `--wait`, tminus exits after the start, and would not see a runner fail.
-    let aborts_others =
-        options.stage.on_lost == Others::Abort || options.stage.on_failure == Some(Others::Abort);
+    let aborts_others = options.test.stage.on_lost == Others::Abort
+        || options.test.stage.on_failure == Some(Others::Abort);
     if aborts_others {
         check(options.wait, "--on-lost and --on-failure need --wait")?;
     }
@@ -41,8 +41,8 @@ pub async fn start(options: StartOptions) -> Result<ExitReason, Error> {
     if let Some((path, run_id)) = options.place.directory() {
         let machine = Machine::open(path, run_id)?;
         let runners = runners.expect("clap requires --runners where there is no --job");
-        let quorum = Quorum::new(&options.stage, runners)?;
-        let mut run = Run::new(machine, quorum, options.stage, signals);
+        let quorum = Quorum::new(&options.test.stage, runners)?;
+        let mut run = Run::new(machine, quorum, options.test.stage, signals);
         let mut stages = options.stages;
         if stages.is_empty() {
             stages.push(StageName::main());
@@ -50,8 +50,15 @@ pub async fn start(options: StartOptions) -> Result<ExitReason, Error> {
         let no_target = Observation::default();
         // There is no Job that lists the runners' stages, so assume that they have none besides `stages`.
         let stages_of_runners = &stages;
-        let end =
-            start_stages(&mut run, &stages, stages_of_runners, options.wait, &no_target).await;
+        let end = start_stages(
+            &mut run,
+            &options.test.result,
+            &stages,
+            stages_of_runners,
+            options.wait,
+            &no_target,
+        )
+        .await;
         return Ok(end.reason);
     }
 
@@ -61,7 +68,7 @@ pub async fn start(options: StartOptions) -> Result<ExitReason, Error> {
         stages: options.stages,
         runners,
         wait: options.wait,
-        options: options.stage,
+        options: options.test,
         target: options.target,
         // Only the trials of `--find-limit` have a supervisor.
         supervisor: None,
@@ -76,9 +83,9 @@ pub async fn start(options: StartOptions) -> Result<ExitReason, Error> {
 
 /// Warns about options that have no effect without `--wait`. This is not an error, because older versions accepted it.
 fn warn_of_missing_result(options: &StartOptions) {
-    let consequence = if !options.stage.baselines.is_empty() {
+    let consequence = if !options.test.result.baselines.is_empty() {
         "nothing is compared with --baseline"
-    } else if options.stage.results.is_some() {
+    } else if options.test.result.results.is_some() {
         "the files in --results contain no metrics"
     } else if options.target.is_wanted() {
         "the target is not observed during the main test"

@@ -2,18 +2,17 @@
 
 use std::time::Duration;
 
+use coordinator::{Place, Snapshot, progress};
+use kubernetes::cluster::Cluster;
+use kubernetes::jobs::{Jobs, Member};
+use model::Error;
+use program::terminal;
 use protocol::{Published, StageName};
+use results::ExitReason;
 use tokio::time::sleep;
 
 use crate::cli::PlaceOptions;
-use crate::error::Error;
-use crate::place::cluster::Cluster;
-use crate::place::jobs::{Jobs, Member};
-use crate::place::machine::Machine;
-use crate::place::{Place, Snapshot};
-use crate::result::ExitReason;
-use crate::stage::progress;
-use crate::terminal;
+use crate::machine::Machine;
 
 /// The time allowed for reading the messages that were published for the runners, such as the start time.
 const TIME_TO_READ_MESSAGES: Duration = Duration::from_secs(1);

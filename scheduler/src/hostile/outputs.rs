@@ -1,13 +1,11 @@
 //! Shows runners in each format, and checks that nothing in their reports gives orders to whoever shows it.
 
 use chrono::TimeDelta;
-
-use crate::outcome::Outcome;
-use crate::output::{self, run_document};
-use crate::result::{ExitReason, samples, summarize_so_far};
-use crate::runner::Runner;
-use crate::stage::progress;
-use crate::terminal::harmless;
+use coordinator::progress;
+use model::{Outcome, Runner};
+use program::terminal::harmless;
+use report::run_document;
+use results::{ExitReason, samples, summarize_so_far};
 
 /// No result of a few runners needs more characters, however long their names are.
 const LONGEST_OUTPUT: usize = 1_000_000;
@@ -23,22 +21,22 @@ pub fn show(runners: Vec<Runner>, plan: protocol::Plan) {
     check_lines(&progress, 1);
     let summary = samples::summary(&outcome);
     let document = run_document::document(&summary);
-    check_page(&output::html::render(&document));
+    check_page(&report::html::render(&document));
     let verdicts = if summary.reason == ExitReason::Passed { 1 } else { 0 };
-    let text = output::text::render(&summary);
+    let text = report::text::render(&summary);
     check_lines(&text, usize::MAX);
     let looks_like_verdict = |line: &&str| line.trim_start().starts_with("✓ passed");
     assert_eq!(text.lines().filter(looks_like_verdict).count(), verdicts, "{text}");
 
-    let markdown = output::markdown::render(&document);
+    let markdown = report::markdown::render(&document);
     check_lines(&markdown, 100);
     assert!(!markdown.contains("<script"), "{markdown}");
 
-    let junit = output::junit::render(&summary).expect("it can be written");
+    let junit = report::junit::render(&summary).expect("it can be written");
     assert!(!junit.contains("<script") && !junit.contains(is_forbidden), "{junit}");
     assert!(junit.len() < LONGEST_OUTPUT);
 
-    let json = output::json::render(&summary);
+    let json = report::json::render(&summary);
     for (name, metric) in json["metrics"].as_object().expect("it is an object") {
         for (field, value) in metric.as_object().expect("it is an object") {
             // JSON has no infinite numbers, and would say `null`.
@@ -52,7 +50,7 @@ pub fn show(runners: Vec<Runner>, plan: protocol::Plan) {
     let results = outcome.reported.results.values().flatten().cloned();
     let results = Vec::from_iter(results);
     let unfinished = summarize_so_far(&outcome, &progress, &results);
-    check_page(&output::html::render(&run_document::document(&unfinished)));
+    check_page(&report::html::render(&run_document::document(&unfinished)));
 }
 
 fn check_page(page: &str) {

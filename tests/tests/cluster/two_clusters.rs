@@ -75,7 +75,9 @@ fn the_parts_of_a_load_and_the_scripts_own_report_are_those_of_all_clusters() {
     let clusters = Clusters::new("parts");
     let options = ["--runners", "eu=2,us=1", "--split"];
     // Its thresholds fail.
-    let output = clusters.run("handle_summary/report.js", &options).ends_with(99);
+    let output = clusters
+        .run("handle_summary/report.js", &options)
+        .ends_with(99);
     assert!(output.contains("6 iterations of"), "{output}");
     // The data of setup() stay in their cluster.
     let refused = clusters.run("load.js", &["--setup", "once"]).ends_with(64);

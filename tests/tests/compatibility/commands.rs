@@ -138,7 +138,10 @@ fn command_lines_of_released_versions_work() {
     let kubeconfig = start_forbidding_server();
     for (version, line, code, first_line) in COMMAND_LINES {
         // The released program has to pass as well. Otherwise the table would be wrong.
-        for program in [version, Today].into_iter().filter(|program| program.is_tested()) {
+        for program in [version, Today]
+            .into_iter()
+            .filter(|program| program.is_tested())
+        {
             let output =
                 run_command_line(program, line, &folder_with_examples(version), &kubeconfig);
             // Only one of them has text here.

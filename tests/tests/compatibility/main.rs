@@ -2,14 +2,14 @@
 //! results that it has written, and its options and commands: `make test-compatibility`.
 
 mod commands;
-mod options;
 mod old_agents;
+mod options;
 mod results;
 mod runs;
 
-use std::{env, fs};
 use std::path::PathBuf;
 use std::process::Command;
+use std::{env, fs};
 
 use tminus_tests::{Process, Run, program, project};
 
@@ -41,7 +41,8 @@ fn tested_releases() -> Vec<Version> {
 impl Version {
     fn is_tested(self) -> bool {
         let tested = env::var("TMINUS_RELEASES").expect("run `make test-compatibility`");
-        self.number().is_none_or(|number| words(&tested).contains(&number))
+        self.number()
+            .is_none_or(|number| words(&tested).contains(&number))
     }
 
     /// None for today's version.

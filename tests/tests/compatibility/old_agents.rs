@@ -17,7 +17,10 @@ fn releases(is_old: impl Fn(Version) -> bool) -> Vec<Version> {
 /// Starts two runners with this version's agent.
 fn start(local: &Local, version: Version, name: &str, options: &[&str]) -> Process {
     let mut command = local.command(&[&script(name)], "--runners 2");
-    command.arg("--agent").arg(version.program("tminus-agent")).args(options);
+    command
+        .arg("--agent")
+        .arg(version.program("tminus-agent"))
+        .args(options);
     Process::start(&mut command)
 }
 
@@ -44,7 +47,10 @@ fn an_added_threshold_is_evaluated_if_the_agent_measures_its_metric() {
         // Each of the two runners makes 3 requests.
         for (threshold, expected) in [
             ("http_reqs: count<6", "count of http_reqs is 6, not <6"),
-            ("http_reqs{name:shop}: count>=6", "was not evaluated: the metric was not measured"),
+            (
+                "http_reqs{name:shop}: count>=6",
+                "was not evaluated: the metric was not measured",
+            ),
         ] {
             let local = Local::default();
             let options = ["--threshold", threshold];

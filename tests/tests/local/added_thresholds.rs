@@ -10,7 +10,11 @@ fn a_threshold_of_the_user_decides_like_one_of_the_script() {
         ("http_reqs: count>=6", 0, "2 of 2 thresholds hold"),
         ("http_reqs: count<6", 99, "count of http_reqs is 6, not <6"),
         ("http_reqs{name:shop}: count>=6", 0, "2 of 2 thresholds hold"),
-        ("http_reqs{name:shop}: count<6", 99, "count of http_reqs{name:shop} is 6, not <6"),
+        (
+            "http_reqs{name:shop}: count<6",
+            99,
+            "count of http_reqs{name:shop} is 6, not <6",
+        ),
         ("http_requests: count>1", 104, "http_requests"),
         ("http_reqs: cont>1", 64, "k6 does not support `cont`"),
     ] {

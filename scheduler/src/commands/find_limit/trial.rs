@@ -3,15 +3,12 @@
 
 use std::cell::Cell;
 
+use coordinator::Supervisor;
+use model::{Error, Outcome, Runner, Status, check};
 use protocol::{ExitMeaning, LoadPart};
-
-use crate::error::{Error, check};
-use crate::outcome::Outcome;
-use crate::output::findings::problems;
-use crate::result::{ExitReason, Summary};
-use crate::runner::{Runner, Status};
-use crate::search::RecoveryGoal;
-use crate::stage::Supervisor;
+use report::findings::problems;
+use results::search::RecoveryGoal;
+use results::{ExitReason, Summary};
 
 /// Supervises the run: rejects runners that would generate a different load, and may end the run early.
 ///
@@ -155,12 +152,12 @@ fn is_result_usable(reason: ExitReason) -> bool {
 mod tests {
     use std::sync::Arc;
 
+    use model::Waiting;
     use protocol::{Phase, Report, ScaledLoad, StageName, VERSION, exit};
+    use results::samples;
     use serde_json::json;
 
     use super::*;
-    use crate::result::samples;
-    use crate::runner::Waiting;
 
     /// Checks a runner in a trial that should generate a sixteenth of the load. `scaled_load`: the load that the runner
     /// reports.

@@ -10,13 +10,13 @@ use std::time::Duration;
 use k8s_openapi::api::core::v1::{Namespace, ResourceQuota};
 use k8s_openapi::api::rbac::v1::{Role, RoleBinding};
 use kube::{Api, Client};
+use kubernetes::manifest::{AGENT_ACCOUNT, is_role_of_older_version};
+use model::Error;
 use serde::de::DeserializeOwned;
 use serde_json::json;
 use tokio::time::timeout;
 
 use super::{OLD_PIPELINE, POD_SECURITY, QUOTA, RUN_BINDING, RUN_ROLE};
-use crate::error::Error;
-use crate::manifest::{AGENT_ACCOUNT, is_role_of_older_version};
 
 /// The RoleBinding that lets the pipeline start load tests.
 const PIPELINE_BINDING: &str = "tminus-pipeline";

@@ -1,0 +1,99 @@
+//! Reads a program's options from the command line and from environment variables.
+
+use std::ffi::OsString;
+use std::io::{self, Write};
+use std::process;
+
+use clap::error::ErrorKind;
+use clap::{Arg, ArgMatches, Command, CommandFactory, FromArgMatches};
+
+/// The exit code for wrong options.
+pub const USAGE_EXIT_CODE: u8 = 64;
+
+/// Reads this program's options, or exits if they are wrong. Each option can also be set by an environment variable,
+/// such as `--max-wait` by `TMINUS_MAX_WAIT`.
+///
+/// - `old_options` lists options that no longer have any effect. Existing manifests and pipelines may still set them,
+///   so they are accepted with a warning.
+/// - `hint` says what to do about an unknown option.
+pub fn options<O: CommandFactory + FromArgMatches>(
+    arguments: impl IntoIterator<Item = OsString>,
+    old_options: &[&'static str],
+    hint: Option<&str>,
+) -> O {
+    let command = with_old_options(O::command(), old_options);
+    let command = with_env_variables(command);
+    let matches = match command.try_get_matches_from(arguments) {
+        Ok(matches) => matches,
+        Err(error) => show_and_exit(&error, hint),
+    };
+    warn_of_old_options(&matches, old_options);
+    match O::from_arg_matches(&matches) {
+        Ok(options) => options,
+        Err(error) => show_and_exit(&error, None),
+    }
+}
+
+/// Adds options of older versions to a command and to its subcommands. The help does not show them.
+fn with_old_options(mut command: Command, names: &[&'static str]) -> Command {
+    for name in names {
+        command = command.arg(Arg::new(*name).long(*name).hide(true));
+    }
+    command.mut_subcommands(|subcommand| with_old_options(subcommand, names))
+}
+
+fn warn_of_old_options(matches: &ArgMatches, names: &[&'static str]) {
+    // If the user specified a subcommand, the options belong to it.
+    let options = match matches.subcommand() {
+        Some((_name, subcommand_matches)) => subcommand_matches,
+        None => matches,
+    };
+    let mut given = Vec::new();
+    for name in names {
+        if options.contains_id(name) {
+            given.push(format!("--{name}"));
+        }
+    }
+    if !given.is_empty() {
+        // Write directly to standard error, because the log is set up only after the options are read.
+        let _ = writeln!(io::stderr(), "warning: ignored since 0.2: {}", given.join(", "));
+    }
+}
+
+/// Shows a clap message, and exits.
+fn show_and_exit(error: &clap::Error, hint: Option<&str>) -> ! {
+    // clap also returns the texts of `--help` and `--version` as errors, but prints those to standard output.
+    let is_mistake = error.use_stderr();
+    let _ = error.print();
+    if let Some(hint) = hint
+        && error.kind() == ErrorKind::UnknownArgument
+    {
+        let _ = writeln!(io::stderr(), "\n{hint}");
+    }
+    process::exit(if is_mistake { USAGE_EXIT_CODE.into() } else { 0 })
+}
+
+/// Lets environment variables set the options of a command and of its subcommands.
+fn with_env_variables(command: Command) -> Command {
+    command
+        .mut_args(with_env_variable)
+        .mut_subcommands(with_env_variables)
+}
+
+/// Lets an environment variable such as `TMINUS_MAX_WAIT` set an option such as `--max-wait`.
+fn with_env_variable(argument: Arg) -> Arg {
+    let variable = match argument.get_long() {
+        // An argument without a long name is not an option. `--help` and `--version` only show a text.
+        None | Some("help" | "version") => return argument,
+        Some(name) => format!("TMINUS_{}", name.to_uppercase().replace('-', "_")),
+    };
+    // clap needs a name that exists until the program exits.
+    let variable: &'static str = variable.leak();
+    let option = argument.env(variable).hide_env(true);
+    let is_switch = !option.get_action().takes_values();
+    if is_switch {
+        return option;
+    }
+    // The help of each option explains its values, so clap need not list them.
+    option.hide_possible_values(true)
+}

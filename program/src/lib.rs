@@ -1,0 +1,21 @@
+//! What `tminus` and `tminus-agent` need as command-line programs: options, the log, signals, the terminal, and k6's
+//! command line. Nothing here knows about runners or their results.
+
+mod command_line;
+pub mod guessed_k6;
+pub mod k6_command;
+mod log_commands;
+mod logging;
+pub mod progress_line;
+pub mod signals;
+mod standard_input;
+pub mod terminal;
+pub mod terminal_text;
+pub mod units;
+
+pub use command_line::{USAGE_EXIT_CODE, options};
+pub use k6_command::{Action, K6Command};
+pub use log_commands::without_commands;
+pub use logging::{Output, log, warn_if_it_lasts, warn_of_runner, warn_once};
+pub use signals::Signals;
+pub use standard_input::{StandardInput, unnamed_file};

@@ -1,0 +1,315 @@
+//! Finds the files that a script imports and opens, by reading its code. The code does not run.
+//!
+//! If k6 is installed on this machine, `k6 archive` lists the files that the first runner opens. This module then only
+//! adds those that other runners may open instead, such as `users-1.csv`. Without k6, this module finds all files.
+
+use std::collections::{BTreeSet, HashMap};
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use model::{Error, on_file};
+use oxc_span::SourceType;
+use program::K6Command;
+
+use super::code_path::PathFinder;
+use super::module::{Module, is_proto};
+use super::paths_in_code::{CodePath, folder_of, matching_files};
+use super::project::Project;
+use super::value::Value;
+
+/// A script whose code is searched for files.
+pub struct ScriptCode<'a> {
+    script: &'a Path,
+    /// The script's repository, or the script's own directory.
+    project: &'a Project,
+    /// The variables that the user passes to the script with `-e`. Such a variable can be a path, as in
+    /// `open(__ENV.USERS)`, or part of a path, as in `${__ENV.COUNTRY}.json`.
+    variables: HashMap<String, String>,
+}
+
+/// Which of the paths in the code to look up.
+#[derive(Clone, Copy, PartialEq)]
+enum WantedPaths {
+    All,
+    /// Only paths that are partly unknown until the script runs, such as `data/${country}.json`.
+    WithUnknownPart,
+}
+
+impl<'a> ScriptCode<'a> {
+    /// `script`: the absolute path of the script.
+    pub fn new(script: &'a Path, project: &'a Project, k6: &K6Command) -> Self {
+        let mut variables = HashMap::new();
+        for variable in k6.values("env") {
+            if let Some((name, value)) = variable.split_once('=') {
+                variables.insert(name.to_owned(), value.to_owned());
+            }
+        }
+        Self { script, project, variables }
+    }
+
+    /// The script, and the files that its code and the imported modules may open.
+    pub fn opened_files(&self) -> Result<BTreeSet<PathBuf>, Error> {
+        let mut files = BTreeSet::from([self.script.to_owned()]);
+        let mut modules = self.read_modules(&files)?;
+        loop {
+            let mut new_files = self.files_opened_by(&modules, WantedPaths::All);
+            new_files.retain(|file| !files.contains(file));
+            if new_files.is_empty() {
+                return Ok(files);
+            }
+            // Search all modules again, because a new one may open more files, or set a variable whose value an earlier
+            // module opens.
+            modules.extend(self.read_modules(&new_files)?);
+            files.extend(new_files);
+        }
+    }
+
+    /// The files that the runners after the first one may open. For the path `users-${__ENV.TMINUS_INDEX}.csv`, these
+    /// are `users-0.csv`, `users-1.csv`, and all other files with matching names.
+    ///
+    /// `files_of_first`: the files that the first runner opens.
+    pub fn files_of_other_runners(
+        &self,
+        files_of_first: &BTreeSet<PathBuf>,
+    ) -> Result<BTreeSet<PathBuf>, Error> {
+        let modules = self.read_modules(files_of_first)?;
+        // If a path is fully known, all runners open the same file, and `files_of_first` contains it.
+        Ok(self.files_opened_by(&modules, WantedPaths::WithUnknownPart))
+    }
+
+    /// The k6 extensions that the script imports, such as `k6/x/faker`.
+    ///
+    /// `files`: the script and the files that it opens.
+    pub fn extensions(&self, files: &BTreeSet<PathBuf>) -> Result<BTreeSet<String>, Error> {
+        let mut extensions = BTreeSet::new();
+        for module in self.read_modules(files)? {
+            for value in module.used_paths {
+                if let Value::Text(path) = value
+                    && path.starts_with("k6/x/")
+                {
+                    extensions.insert(path);
+                }
+            }
+        }
+        Ok(extensions)
+    }
+
+    /// The files that these modules import and open.
+    fn files_opened_by(&self, modules: &[Module], wanted: WantedPaths) -> BTreeSet<PathBuf> {
+        let mut finder = PathFinder::new(modules, &self.variables, folder_of(self.script));
+        let proto_folders = self.proto_folders(modules, &mut finder);
+        let mut files = BTreeSet::new();
+        for module in modules {
+            for expression in &module.used_paths {
+                // An expression in the code, such as a variable, may evaluate to several paths.
+                for path in finder.paths(expression, &module.folder) {
+                    if wanted == WantedPaths::All || path.has_unknown_part() {
+                        files.extend(self.existing_files_for(&path, &proto_folders));
+                    }
+                }
+            }
+        }
+        files
+    }
+
+    /// The directories where the script's gRPC clients look for `.proto` files. In the code, their paths are relative
+    /// to the script's directory.
+    fn proto_folders<'m>(
+        &self,
+        modules: &'m [Module],
+        finder: &mut PathFinder<'m>,
+    ) -> BTreeSet<PathBuf> {
+        let mut folders = BTreeSet::new();
+        for module in modules {
+            for expression in &module.proto_folders {
+                for path in finder.paths(expression, &module.folder) {
+                    // Use only the known start of the path: `protos/` for `protos/${version}`.
+                    folders.insert(folder_of(self.script).join(path.known_start()));
+                }
+            }
+        }
+        folders
+    }
+
+    /// The existing files that a path in the code may refer to.
+    fn existing_files_for(
+        &self,
+        path: &CodePath,
+        proto_folders: &BTreeSet<PathBuf>,
+    ) -> Vec<PathBuf> {
+        // k6 resolves an `import` path from the module's directory, and an `open()` path from there or from the
+        // script's directory.
+        let mut folders = vec![path.module_folder, folder_of(self.script)];
+        let is_proto_file = path.known_start().ends_with(".proto");
+        if is_proto_file {
+            for folder in proto_folders {
+                folders.push(folder);
+            }
+        }
+        let mut files = Vec::new();
+        for folder in folders {
+            files.extend(matching_files(folder, path));
+        }
+        if path.has_unknown_part() {
+            // Outside the project, a path such as `../../${name}` could match private files on this machine.
+            files.retain(|file| self.project.contains(file));
+        }
+        files
+    }
+
+    /// Parses the code and `.proto` files, which can refer to other files. Skips data files, such as `users.csv`.
+    fn read_modules(&self, files: &BTreeSet<PathBuf>) -> Result<Vec<Module>, Error> {
+        let mut modules = Vec::new();
+        for file in files {
+            if let Some(language) = self.language_of(file) {
+                modules.push(Module::new(file, language, &read_text(file)?));
+            } else if is_proto(file) {
+                modules.push(Module::of_proto(file, &read_text(file)?));
+            }
+        }
+        Ok(modules)
+    }
+
+    /// The language of a file that contains JavaScript or TypeScript. `None` for other files.
+    fn language_of(&self, file: &Path) -> Option<SourceType> {
+        let language = SourceType::from_path(file).ok();
+        if language.is_none() && file == self.script {
+            // k6 runs the script as JavaScript, whatever its extension is.
+            return Some(SourceType::mjs());
+        }
+        language
+    }
+}
+
+fn read_text(file: &Path) -> Result<String, Error> {
+    let content = fs::read(file).map_err(on_file(file))?;
+    Ok(String::from_utf8_lossy(&content).into_owned())
+}
+
+#[cfg(test)]
+mod tests {
+    use std::ffi::OsString;
+
+    use program::guessed_k6::read_command;
+    use tempfile::TempDir;
+
+    use super::*;
+
+    /// Creates the repository `shop`, whose scripts are in `shop/load`, and a file outside the repository.
+    fn create_files() -> TempDir {
+        let folder = tempfile::tempdir().expect("there is room");
+        for (name, content) in [
+            ("shop/.git/config", ""),
+            ("shop/load/users.csv", ""),
+            ("shop/load/data/de.json", ""),
+            ("shop/load/data/fr.json", ""),
+            ("shop/load/data/fr/users.csv", ""),
+            ("shop/load/.env", ""),
+            (
+                "shop/load/lib/read.ts",
+                "export const read = (path: string) => open(path); open('./local.csv');",
+            ),
+            ("shop/load/lib/local.csv", ""),
+            (
+                "shop/load/lib/default.js",
+                "export default function (path) { return open(path) }",
+            ),
+            ("shop/shared/shop.js", "import 'k6/http'; // open('../kubeconfig')"),
+            ("shop/shared/users.csv", ""),
+            (
+                "shop/protos/shop.proto",
+                "syntax = \"proto3\";\nimport public \"types/money.proto\";",
+            ),
+            ("shop/protos/types/money.proto", "import \"google/protobuf/empty.proto\";"),
+            ("other/users.csv", ""),
+        ] {
+            let path = folder.path().join(name);
+            fs::create_dir_all(folder_of(&path)).expect("there is room");
+            fs::write(path, content).expect("there is room");
+        }
+        folder
+    }
+
+    /// The files that a script with this code opens, without the script itself.
+    fn opened_files(folder: &TempDir, code: &str) -> BTreeSet<PathBuf> {
+        let script = folder.path().join("shop/load/main.js");
+        fs::write(&script, code).expect("there is room");
+        let words = "k6 run -e COUNTRY=de -e USERS=../shared/users.csv main.js".split(' ');
+        let k6 = read_command(words.map(OsString::from).collect());
+        let project = Project::of_script(&script, &[]);
+        let script_code = ScriptCode::new(&script, &project, &k6);
+        let mut files = script_code.opened_files().expect("they can be read");
+        assert!(files.remove(&script), "the script itself is missing");
+        files
+    }
+
+    #[test]
+    fn only_what_the_code_imports_and_opens_comes_along() {
+        let folder = create_files();
+        let absolute_path = folder.path().join("other/users.csv").display().to_string();
+        for (code, expected) in [
+            ("import '../shared/shop.js'", "shop/shared/shop.js"),
+            ("open('../shared/users.csv')", "shop/shared/users.csv"),
+            ("open('.env')", "shop/load/.env"),
+            ("open('data')", ""),
+            (
+                "import { read } from './lib/read.ts'; read('../shared/users.csv')",
+                "shop/load/lib/local.csv shop/load/lib/read.ts shop/shared/users.csv",
+            ),
+            (
+                "import get, { read as other } from './lib/default.js'; get('users.csv')",
+                "shop/load/lib/default.js shop/load/users.csv",
+            ),
+            ("log('users.csv', `data/de.json`); // open('users.csv')", ""),
+            // With variables
+            ("open(`data/${__ENV.COUNTRY}.json`)", "shop/load/data/de.json"),
+            ("open(__ENV.USERS)", "shop/shared/users.csv"),
+            (
+                "open('data/' + country + '.json')",
+                "shop/load/data/de.json shop/load/data/fr.json",
+            ),
+            ("open(`data/${country}/users.csv`)", "shop/load/data/fr/users.csv"),
+            ("open(`data/${country}/us${a}-${b}.csv`)", ""),
+            ("open(`data/${country}/us${a}r${b}.csv`)", "shop/load/data/fr/users.csv"),
+            ("open(`data/${file}`); open(file)", ""),
+            // Outside the repository
+            ("open('../../other/users.csv')", "other/users.csv"),
+            ("open(`../../other/users${number}.csv`)", ""),
+            // ABSOLUTE is the absolute path of that file. In a pod, k6 looks for it among the pod's own files.
+            ("open('ABSOLUTE')", ""),
+            // gRPC
+            (
+                "client.load(['../protos'], 'shop.proto')",
+                "shop/protos/shop.proto shop/protos/types/money.proto",
+            ),
+            (
+                "client.load([], '../protos/types/money.proto')",
+                "shop/protos/types/money.proto",
+            ),
+        ] {
+            let mut names = Vec::new();
+            let code = code.replace("ABSOLUTE", &absolute_path);
+            for file in opened_files(&folder, &code) {
+                let name = file.strip_prefix(folder.path()).expect("it is there");
+                names.push(name.display().to_string());
+            }
+            assert_eq!(names.join(" "), expected, "{code}");
+        }
+    }
+
+    #[test]
+    fn other_runners_may_open_other_files_than_the_first() {
+        let folder = create_files();
+        let load = folder.path().join("shop/load");
+        let script = load.join("main.js");
+        let code = "open(`data/${country}.json`); open(`lib/${__ENV.NAME}.csv`); open('users.csv')";
+        fs::write(&script, code).expect("there is room");
+        let k6 = read_command(["k6", "run", "-e", "NAME=local"].map(OsString::from).into());
+        let project = Project::of_script(&script, &[]);
+        let script_code = ScriptCode::new(&script, &project, &k6);
+        let files = script_code
+            .files_of_other_runners(&[load.join("data/de.json"), script.clone()].into())
+            .expect("they can be read");
+        assert_eq!(files, [load.join("data/de.json"), load.join("data/fr.json")].into());
+    }
+}

@@ -1,0 +1,16 @@
+//! Finds the files that a script needs, and decides which of them may leave this machine.
+
+mod code;
+mod code_path;
+mod flag_files;
+mod module;
+mod needed_files;
+mod packed_by_k6;
+mod paths_in_code;
+mod project;
+mod secret;
+mod value;
+
+pub use flag_files::rewrite_paths;
+pub use needed_files::{BundleOptions, find_files};
+pub use paths_in_code::{absolute_without_dots, folder_of};

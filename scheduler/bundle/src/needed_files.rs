@@ -1,0 +1,152 @@
+//! Finds the files that are sent to the pods with a script.
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+use std::{env, thread};
+
+use clap::Args;
+use model::{Error, check};
+use program::{K6Command, warn_once};
+use tracing::info;
+
+use super::code::ScriptCode;
+use super::flag_files::paths_of_flags;
+use super::packed_by_k6;
+use super::paths_in_code::absolute_without_dots;
+use super::project::{Project, real_path};
+
+/// The stack size of the thread that searches the script's code. Only the part that is used takes up memory.
+const STACK_SIZE: usize = 512 * 1024 * 1024;
+
+#[derive(Debug, Clone, Args)]
+#[command(next_help_heading = "The script's files")]
+pub struct BundleOptions {
+    /// Send this file to the runners even if it contains a password, key or token
+    #[arg(long, value_name = "FILE", conflicts_with = "files")]
+    pub allow_file: Vec<PathBuf>,
+    /// Do not let k6 download extensions (k6/x/…) from the internet
+    #[arg(long)]
+    pub no_extensions: bool,
+    /// List the files that are sent with SCRIPT
+    #[arg(short, long, conflicts_with = "files")]
+    pub verbose: bool,
+}
+
+/// Returns the absolute paths of the script, of all files that it needs, and of those in k6 flags such as `--config`.
+/// Fails if one of them must not be copied to the cluster.
+///
+/// - `k6`: the command that runs the script.
+/// - `runners`: the number of runners. The script can read it, and may choose its files by it.
+/// - `kubeconfig_files`: the files that give this machine access to a cluster.
+pub async fn find_files(
+    script: &Path,
+    k6: &K6Command,
+    runners: usize,
+    options: &BundleOptions,
+    kubeconfig_files: &[PathBuf],
+) -> Result<BTreeSet<PathBuf>, Error> {
+    let script = absolute_without_dots(script)?;
+    let mut files_named_by_user = BTreeSet::new();
+    for path in paths_of_flags(k6) {
+        if path.is_file() {
+            files_named_by_user.insert(absolute_without_dots(path)?);
+        }
+    }
+    for path in &options.allow_file {
+        let mistake = format!("--allow-file {}: there is no such file", path.display());
+        check(path.is_file(), mistake)?;
+        files_named_by_user.insert(absolute_without_dots(path)?);
+    }
+    // The project is the script's repository, or else its directory. It decides which files may be sent.
+    let mut project = Project::of_script(&script, kubeconfig_files);
+    project.named_by_user = files_named_by_user.clone();
+
+    let code = ScriptCode::new(&script, &project, k6);
+    // `k6 archive` runs the script's init code, which shows the files that it opens, by relative or absolute paths.
+    let mut files = match packed_by_k6::read_files(k6, &script, runners).await {
+        Ok(read_by_k6) => {
+            for file in &read_by_k6.absolute {
+                // This file is not sent, but check it anyway. A malicious script could read a secret from it, and leak
+                // the secret through its choice of which other files to open.
+                check_file(file, &project)?;
+                warn_once(format!(
+                    "the script opens {} by an absolute path, so it was not sent: use a relative path, unless the \
+                     image contains this file",
+                    file.display()
+                ));
+                // Even with `--allow-file`, sending it is useless, because it would get another path in the pods.
+                files_named_by_user.remove(file);
+            }
+            let mut files = read_by_k6.relative;
+            // k6 ran the script as the first runner does. In the other runners, the script may open other files.
+            files.extend(with_large_stack(|| code.files_of_other_runners(&files))?);
+            files
+        }
+        Err(error) => {
+            info!(
+                "k6 did not list the script's files, so tminus searches the code for them: {error}"
+            );
+            with_large_stack(|| code.opened_files())?
+        }
+    };
+    if !options.no_extensions {
+        let extensions = with_large_stack(|| code.extensions(&files))?;
+        warn_of_extensions(&extensions);
+    }
+    files.extend(files_named_by_user);
+
+    let mut outside_project = Vec::new();
+    for file in &files {
+        check_file(file, &project)?;
+        if !project.contains(file) {
+            outside_project.push(file.display().to_string());
+        }
+    }
+    if !outside_project.is_empty() {
+        warn_once(format!(
+            "the script uses files from outside {}, and all runners can read them: {}",
+            project.folder.display(),
+            outside_project.join(", ")
+        ));
+    }
+    Ok(files)
+}
+
+/// Warns of the extensions that k6 downloads from the internet in each pod, because they are third-party code.
+fn warn_of_extensions(extensions: &BTreeSet<String>) {
+    if !extensions.is_empty() {
+        let names: Vec<&str> = extensions.iter().map(String::as_str).collect();
+        warn_once(format!(
+            "the runners download k6 extensions from the internet, unless their image contains them: {}. \
+             --no-extensions prevents that",
+            names.join(", ")
+        ));
+    }
+}
+
+/// Runs `work` on a thread with a large stack. Searching a script's code is recursive, and generated code may be deeply
+/// nested.
+fn with_large_stack<T: Send>(work: impl FnOnce() -> T + Send) -> T {
+    thread::scope(|scope| {
+        let builder = thread::Builder::new().stack_size(STACK_SIZE);
+        let worker = builder.spawn_scoped(scope, work).expect("there is memory");
+        worker.join().expect("the work does not panic")
+    })
+}
+
+/// Fails if a file must not be copied to the cluster, where all runners could read it.
+fn check_file(file: &Path, project: &Project) -> Result<(), Error> {
+    let Some(why) = project.refusal(file) else {
+        return Ok(());
+    };
+    // Suggest the path without links, because `--allow-file` does not cover a link's target.
+    let real_file = real_path(file);
+    let working_folder = env::current_dir().unwrap_or_default();
+    let short_path = real_file.strip_prefix(working_folder);
+    Err(Error::Usage(format!(
+        "the script reads {}, {why}. It was not sent, because all runners could read it: copy test data next to the \
+         script, and pass secrets as a Secret, with --pod. To send it anyway: --allow-file {}",
+        file.display(),
+        short_path.unwrap_or(&real_file).display()
+    )))
+}

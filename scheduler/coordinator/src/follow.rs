@@ -1,0 +1,277 @@
+//! Follows the runners of a test *stage* (a warm-up or the main test) until they end.
+//!
+//! This program, the *scheduler*, talks to the runners by publishing *notices*, and they answer with status *reports*.
+//! It has just published the *plan*, the notice with the start time, unless the run was aborted before that.
+
+use std::time::Duration;
+
+use chrono::{DateTime, SecondsFormat, TimeDelta, Utc};
+use model::{Error, Runner, Status};
+use program::terminal;
+use program::units::duration_text;
+use protocol::{ExitMeaning, Notice, Phase, RunNotice, RunnerName};
+
+use super::{ConditionTimer, Run, WaitFor, progress, setup_turns};
+use crate::{Others, Place, machine_now};
+
+/// How often to print a new progress line if the output goes to a log instead of a terminal.
+const LOG_EVERY: Duration = Duration::from_secs(30);
+/// Stop waiting for a runner that still has not received the plan this long after the start time. Its pod may have no
+/// permission to read the ConfigMap with the plan.
+const PLAN_ARRIVES_WITHIN: TimeDelta = TimeDelta::seconds(15);
+/// If no runner has reported anything for this long, the state of the run is unknown.
+const MAX_SILENCE: Duration = Duration::from_secs(15 * 60);
+/// A runner's last report may come this long after Kubernetes reports that its container has ended.
+pub(super) const LAST_REPORT_WITHIN: Duration = Duration::from_secs(2);
+
+impl<P: Place> Run<P> {
+    /// Shows the runners' progress until all have started or ended, as `wait_for` specifies. If there is no plan, the
+    /// run was aborted before its start, and this waits for the runners to stop.
+    pub(super) async fn follow(&mut self, wait_for: WaitFor) -> Result<(), Error> {
+        self.say_start_time();
+        let runners_at_start = self.runners_at_start();
+        // Each timer measures how long its condition has been true without interruption.
+        let mut over_timer = ConditionTimer::default();
+        let mut silence_timer = ConditionTimer::default();
+        let mut report_times_before = Vec::new();
+        loop {
+            self.update_runners_and_notices().await?;
+
+            // The stage is over when there is no runner left to wait for.
+            let runners = &self.outcome.runners;
+            let since_start = self.since_start();
+            let mut awaited = Vec::new();
+            for runner in runners {
+                if self.is_awaited(runner, since_start, wait_for) {
+                    awaited.push(runner);
+                }
+            }
+            let is_over = awaited.is_empty();
+            let over_for = over_timer.update(is_over);
+            if is_over {
+                let needs_results = wait_for == WaitFor::AllEnded;
+                if !needs_results || runners.iter().all(has_sent_last_report) {
+                    break;
+                }
+                if over_for > LAST_REPORT_WITHIN {
+                    // A last report is overdue. Try once more over a new connection, in case the current one is dead.
+                    self.place.refresh().await;
+                    self.update_runners_and_notices().await?;
+                    break;
+                }
+            }
+
+            // Give up if no runner writes a new report. Compare all timestamps, not only the latest: that one may come
+            // from a clock that is ahead, and would stay the same while other runners report.
+            let report_times = Vec::from_iter(runners.iter().filter_map(report_time));
+            let is_silent = report_times == report_times_before;
+            report_times_before = report_times;
+            let silent_for = silence_timer.update(is_silent);
+            if silent_for > MAX_SILENCE {
+                return Err(Error::Silent(MAX_SILENCE));
+            }
+
+            // With `--setup once`, one runner waits for a notice that all others have ended, then runs teardown().
+            let only_teardown_is_left = setup_turns::only_teardown_is_left(&awaited);
+
+            // Show 0 s until the time since the start is known.
+            let shown_time = since_start.unwrap_or(TimeDelta::zero());
+            let line = progress::line_after_plan(runners, shown_time, &self.outcome.reported);
+            self.show_progress(&line, LOG_EVERY);
+            self.abort_if_search_has_seen_enough();
+            if only_teardown_is_left {
+                let is_notice_published = self.published.tear_down;
+                if !is_notice_published {
+                    self.publish(Notice::TearDown).await?;
+                }
+            } else {
+                self.abort_others_if_one_failed(&runners_at_start);
+            }
+            // This pauses briefly. It also handles Ctrl-C, and fails if the runners do not stop in time after that.
+            self.wait_for_next_look().await?;
+        }
+        if wait_for == WaitFor::AllEnded && self.outcome.plan.is_some() {
+            // Tell runners that come later not to start. Ignore an error, because it does not affect the result.
+            let _ = self.publish(Notice::Over).await;
+        }
+        self.check_for_abort()
+    }
+
+    /// Aborts this run if its `supervisor` asks for that. The supervisor is the `--find-limit` search that started it.
+    fn abort_if_search_has_seen_enough(&self) {
+        if let Some(supervisor) = &self.supervisor
+            && let Some(reason) = supervisor.reason_to_stop(&self.outcome.runners)
+        {
+            self.notify_in_background(RunNotice::Abort(reason));
+        }
+    }
+
+    /// Prints the start time, except with `--find-limit`, which would repeat the line for each of its runs.
+    fn say_start_time(&mut self) {
+        let is_part_of_search = self.supervisor.is_some();
+        if let Some(plan) = &self.outcome.plan
+            && !is_part_of_search
+        {
+            let start_at = plan.start_at.to_rfc3339_opts(SecondsFormat::Millis, true);
+            let ready = plan.runners;
+            let wanted = terminal::runners(self.outcome.wanted);
+            let largest_offset = plan.offsets.largest();
+            self.say(&format!("starts at {start_at} with {ready} of {wanted}"));
+            if !largest_offset.is_zero() {
+                let largest = duration_text(largest_offset.as_secs_f64() * 1e3);
+                self.say(&format!(
+                    "the runners take turns like one big k6: they start up to {largest} apart"
+                ));
+            }
+        }
+    }
+
+    /// How long ago the start time was, by the runners' clocks. Negative before the start.
+    ///
+    /// `None` if there is no plan, or if no report has shown the time on the runners' clocks yet.
+    fn since_start(&self) -> Option<TimeDelta> {
+        let plan = self.outcome.plan.as_ref()?;
+        let now = self.time.runners_now(machine_now())?;
+        Some(now - plan.start_at)
+    }
+
+    /// The runners that take part from the start. Only their failures can abort the others.
+    fn runners_at_start(&self) -> Vec<RunnerName> {
+        let mut runners_at_start = Vec::new();
+        for runner in &self.outcome.runners {
+            let is_active =
+                matches!(runner.status, Status::Ready | Status::Armed | Status::Running);
+            // If this scheduler continues a run that an earlier one started, a runner may have ended since its start.
+            let has_started = runner.reported_start().is_some();
+            if is_active || has_started {
+                runners_at_start.push(runner.name.clone());
+            }
+        }
+        runners_at_start
+    }
+
+    /// Whether the scheduler is waiting for something that this runner still has to do.
+    fn is_awaited(
+        &self,
+        runner: &Runner,
+        since_start: Option<TimeDelta>,
+        wait_for: WaitFor,
+    ) -> bool {
+        match runner.status {
+            // The runner has not received the plan yet. Wait for it only until shortly after the start time.
+            Status::Ready => match since_start {
+                Some(since_start) => since_start < PLAN_ARRIVES_WITHIN,
+                // Either the run was aborted and the runner is stopping, or the runners' time is not known yet.
+                None => true,
+            },
+            // The runner has the plan, and is waiting for the start time.
+            Status::Armed => true,
+            Status::Running => wait_for == WaitFor::AllEnded,
+            Status::Waiting(_) => {
+                // This runner is still not ready, so the test goes ahead without it. But after an abort, wait for it to
+                // stop, if it got far enough to report.
+                let was_aborted_before_start = self.outcome.plan.is_none();
+                was_aborted_before_start && runner.report.is_some()
+            }
+            // `Stuck` will not become ready, and `Ended` and `Lost` do nothing more. `Unexpected` is a report from a
+            // runner that does not belong to this test.
+            Status::Stuck(_) | Status::Ended(_) | Status::Lost(_) | Status::Unexpected => false,
+        }
+    }
+
+    /// Aborts the run if a runner failed or is lost, and the user wants the others to stop in that case.
+    fn abort_others_if_one_failed(&mut self, runners_at_start: &[RunnerName]) {
+        let has_already_aborted = self.outcome.aborted_for.is_some();
+        if has_already_aborted {
+            return;
+        }
+        let mut reason = None;
+        for runner in &self.outcome.runners {
+            if runners_at_start.contains(&runner.name) && self.must_end_the_others(runner) {
+                reason = Some(format!("{}: {}", runner.name, why_it_ended(runner)));
+                break;
+            }
+        }
+        if let Some(reason) = reason {
+            self.say(&format!("aborting the others: {reason}"));
+            self.notify_in_background(RunNotice::Abort(reason.clone()));
+            // This marks the abort as caused by a runner, so that `check_for_abort` does not treat it as an error.
+            self.outcome.aborted_for = Some(reason);
+        }
+    }
+
+    /// Whether the others must stop because of what happened to this runner.
+    fn must_end_the_others(&self, runner: &Runner) -> bool {
+        if runner.status.is_lost() {
+            return self.options.on_lost == Others::Abort;
+        }
+        // A threshold with abortOnFail stopped k6. The runner itself may still be alive, waiting to run teardown().
+        if runner.ended_by_threshold() {
+            return self.threshold_ends_the_test();
+        }
+        runner.has_failed() && self.options.on_failure == Some(Others::Abort)
+    }
+
+    /// Whether a threshold with abortOnFail stops all runners, just as it stops a whole k6 test. It does, unless the
+    /// user set `--on-failure continue`.
+    fn threshold_ends_the_test(&self) -> bool {
+        self.options.on_failure != Some(Others::Continue)
+    }
+
+    /// Fails if a person or a pipeline aborted the run. An abort because of one of the run's own runners is part of its
+    /// result, and not an error.
+    fn check_for_abort(&mut self) -> Result<(), Error> {
+        // This notice may come from this scheduler, from another one, or from `tminus abort`.
+        let Some(reason) = self.published.abort.clone() else {
+            return Ok(());
+        };
+        let was_caused_by_runner = self.outcome.aborted_for.is_some();
+        if was_caused_by_runner {
+            return Ok(());
+        }
+        let runners = &self.outcome.runners;
+        if self.threshold_ends_the_test() && runners.iter().any(Runner::ended_by_threshold) {
+            // An earlier scheduler of the same run aborted the others because of this threshold.
+            self.outcome.aborted_for = Some(reason);
+            return Ok(());
+        }
+        if runners.iter().all(has_ended_without_abort) {
+            // The abort came after all runners had ended, and changed nothing.
+            return Ok(());
+        }
+        Err(Error::Aborted(reason))
+    }
+}
+
+/// Whether a runner that has ended has also sent its last report.
+fn has_sent_last_report(runner: &Runner) -> bool {
+    match &runner.report {
+        Some(report) => report.phase == Phase::Finished,
+        // This runner never reported at all, so no last report is expected either.
+        None => true,
+    }
+}
+
+fn has_ended_without_abort(runner: &Runner) -> bool {
+    match &runner.status {
+        Status::Ended(end) => end.meaning() != ExitMeaning::Aborted,
+        _ => false,
+    }
+}
+
+fn report_time(runner: &Runner) -> Option<DateTime<Utc>> {
+    runner.report.as_ref()?.written_at
+}
+
+/// One line about why a runner ended: in its own words, unless it was lost and could not report its end.
+fn why_it_ended(runner: &Runner) -> String {
+    let reason = if !runner.status.is_lost()
+        && let Some(report) = &runner.report
+        && let Some(reported_reason) = &report.reason
+    {
+        reported_reason.clone()
+    } else {
+        runner.status.to_string()
+    };
+    reason.lines().next().unwrap_or_default().to_owned()
+}

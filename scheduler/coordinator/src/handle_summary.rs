@@ -1,0 +1,178 @@
+//! Makes one runner call the script's handleSummary() with the metrics (*figures*) of all runners, once all have ended.
+//!
+//! The runner is chosen before the test, and named in the start plan. After the test, it waits for a message (`Notice`)
+//! with the figures, calls the function, and stores the return value for tminus to read.
+
+use std::fmt::Display;
+use std::time::Duration;
+
+use model::{Error, Runner, Status};
+use protocol::measurements::deflate;
+use protocol::{Notice, RunnerName, ScriptSummary, StageName};
+use serde_json::Value;
+use tokio::time::sleep;
+
+use super::follow::LAST_REPORT_WITHIN;
+use super::{ConditionTimer, LOOK_EVERY, Run};
+use crate::Place;
+
+/// How long to wait for the runner's answer. The runner gives handleSummary() 120 s, as k6 does, and the rest is for
+/// the messages.
+const SUMMARIZED_WITHIN: Duration = Duration::from_secs(135);
+/// The maximum size of the compressed figures. All notices share a ConfigMap of at most 1 MiB, which may have to hold
+/// the figures of both a warm-up and the main test.
+const MAX_FIGURES_BYTES: usize = 400_000;
+
+/// Chooses the runner that will call handleSummary() for the whole test, from those that are ready for the start.
+///
+/// `script`: the runner's script. `None` if all runners have the same one.
+pub fn choose_runner_for_summary(runners: &[Runner], script: Option<&str>) -> Option<RunnerName> {
+    for runner in runners {
+        if runner.status == Status::Ready && runner.script.as_deref() == script {
+            return Some(runner.name.clone());
+        }
+    }
+    None
+}
+
+impl<P: Place> Run<P> {
+    /// Makes a runner call handleSummary(), and returns the result. `None` if no runner is waiting for that, for
+    /// example if the script has no such function. A failure is returned as `ScriptSummary::Failed`, not as an error,
+    /// because only the custom summary is lost.
+    ///
+    /// - `script`: the script's name. `None` if all runners have the same one.
+    /// - `merge_figures`: returns the metrics of all runners with this script. It is called only if they are needed.
+    pub async fn call_handle_summary(
+        &mut self,
+        script: Option<&str>,
+        merge_figures: impl FnOnce() -> Value,
+    ) -> Option<ScriptSummary> {
+        let runner = self.runner_that_awaits_figures(script)?;
+        let json = merge_figures().to_string();
+        let figures = match deflate(json.as_bytes()) {
+            Ok(packed) => packed,
+            Err(error) => return failed(error),
+        };
+        if figures.len() > MAX_FIGURES_BYTES {
+            return failed(format!("the metrics are too large ({} bytes)", figures.len()));
+        }
+        // With several scripts, each has its own figures, so the notice must name the runner that they are for.
+        let notice = match script {
+            Some(_) => Notice::FiguresOfScript { runner: runner.clone(), figures },
+            None => Notice::FiguresOfAll(figures),
+        };
+        let stage = self.outcome.stage.clone();
+        let answer = tokio::select! {
+            answer = ask_runner(&mut self.place, &stage, &runner, notice) => answer,
+            // Without a timeout, this would wait for as long as the API server is unreachable.
+            () = sleep(SUMMARIZED_WITHIN) => return failed(format!("{runner} did not respond")),
+            _signal = self.signals.next() => return failed("tminus was stopped"),
+        };
+        match answer {
+            Ok(Some(summary)) => Some(summary),
+            Ok(None) => failed(format!("{runner} exited without responding")),
+            Err(error) => failed(error),
+        }
+    }
+
+    /// The runner of this script that has ended and is waiting for the metrics of all runners.
+    fn runner_that_awaits_figures(&self, script: Option<&str>) -> Option<RunnerName> {
+        let plan = self.outcome.plan.as_ref()?;
+        for runner in &self.outcome.runners {
+            // The plan names either one runner for the whole test, or one for each script.
+            let is_chosen = plan.runner_for_summary.as_ref() == Some(&runner.name)
+                || plan.runners_for_script_summaries.contains(&runner.name);
+            if is_chosen
+                && runner.script.as_deref() == script
+                && let Some(report) = &runner.report
+                && report.awaits_figures
+            {
+                return Some(runner.name.clone());
+            }
+        }
+        None
+    }
+}
+
+/// Makes a runner call handleSummary(), and returns the result. `None` if the runner is gone.
+///
+/// - `place`: where the runners are, in a cluster or on this machine.
+/// - `figures`: the notice with the metrics for the runner.
+async fn ask_runner<P: Place>(
+    place: &mut P,
+    stage: &StageName,
+    runner: &RunnerName,
+    figures: Notice,
+) -> Result<Option<ScriptSummary>, Error> {
+    place.publish(stage, figures).await?;
+    let Some(number_of_parts) = wait_for_summary(place, stage, runner).await else {
+        return Ok(None);
+    };
+    let summary = place.read_summary(stage, runner, number_of_parts).await?;
+    Ok(Some(summary))
+}
+
+/// Waits until a runner has stored handleSummary()'s return value. A large value is split into parts, and this returns
+/// their number. `None` if the runner is gone.
+async fn wait_for_summary<P: Place>(
+    place: &mut P,
+    stage: &StageName,
+    name: &RunnerName,
+) -> Option<usize> {
+    let mut ended_timer = ConditionTimer::default();
+    loop {
+        // Ignore errors, because the API server may be reachable again at the next attempt.
+        if let Ok(snapshot) = place.look(stage).await {
+            let runner = snapshot
+                .runners
+                .iter()
+                .find(|candidate| candidate.name == *name)?;
+            // The runner had a report before. If that is gone, the whole run was deleted.
+            let report = runner.report.as_ref()?;
+            if let Some(number_of_parts) = report.summary_parts {
+                return Some(number_of_parts);
+            }
+            // If the runner's pod or process has ended, wait a little longer. Its last report may still be on its way.
+            let has_ended = matches!(runner.status, Status::Ended(_));
+            let time_since_end = ended_timer.update(has_ended);
+            if time_since_end > LAST_REPORT_WITHIN {
+                return None;
+            }
+        }
+        sleep(LOOK_EVERY).await;
+    }
+}
+
+fn failed(reason: impl Display) -> Option<ScriptSummary> {
+    Some(ScriptSummary::Failed(reason.to_string()))
+}
+
+#[cfg(test)]
+mod tests {
+    use model::RunnerEnd;
+
+    use super::*;
+
+    #[test]
+    fn one_ready_runner_calls_handle_summary_for_each_script() {
+        let runner = |name: &str, script: Option<&str>, status| {
+            let mut runner = Runner::new(&name.into(), None, status);
+            runner.script = script.map(str::to_owned);
+            runner
+        };
+        let lost = runner("a", None, Status::Ended(RunnerEnd::killed(None)));
+        let ready = |name, script| runner(name, script, Status::Ready);
+        for (runners, script, chosen) in [
+            (vec![lost.clone(), ready("b", None), ready("c", None)], None, Some("b")),
+            (vec![lost], None, None),
+            (
+                vec![ready("a", Some("search")), ready("b", Some("pay"))],
+                Some("pay"),
+                Some("b"),
+            ),
+            (vec![ready("a", Some("search"))], None, None),
+        ] {
+            assert_eq!(choose_runner_for_summary(&runners, script).as_deref(), chosen);
+        }
+    }
+}

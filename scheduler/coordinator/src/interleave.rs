@@ -1,0 +1,284 @@
+//! Gives each runner with an arrival rate its own offset from the start time.
+//!
+//! Without offsets, N runners keep the same beat for the whole test. Their requests then arrive in bursts of N and
+//! queue at the target, which looks slower than it is. With offsets, they arrive evenly, as from one k6 with N times
+//! the rate.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use model::{GroupedRunners, Runner, Status};
+use protocol::measurements::Arrivals;
+use protocol::{MAX_OFFSET, Offsets};
+
+/// How many steps are tried for each runner. It is a prime, so that the steps do not repeat in the beat of a rate that
+/// is a round multiple of another.
+const STEPS_PER_RUNNER: u64 = 307;
+/// The search ends after this many offsets, which takes about 50 ms for each arrival rate.
+const MAX_OFFSETS_TRIED: u64 = 2_000_000;
+/// An [`evenness`] that only rounding keeps below 1.
+const EVEN: f64 = 0.999;
+
+/// Chooses the offsets of the ready runners that have an arrival rate.
+pub fn choose_offsets(runners: &[Runner]) -> Offsets {
+    let mut runners_by_beat: BTreeMap<_, Vec<_>> = BTreeMap::new();
+    for runner in ready(runners) {
+        if let Some(arrivals) = arrivals_of(runner)
+            && let Some(range) = arrivals.offset_range()
+        {
+            let beat = Beat {
+                script: &runner.script,
+                segment: &arrivals.segment,
+                intervals: &arrivals.intervals,
+                range,
+            };
+            runners_by_beat
+                .entry(beat)
+                .or_default()
+                .push((&runner.name, arrivals.start_time));
+        }
+    }
+    let mut offsets = Offsets::default();
+    for (beat, with_this_beat) in runners_by_beat {
+        // Old agents start without an offset, so leave the first turn, which is at 0, to them.
+        let is_old_agent =
+            |runner: &Runner| runner.script == *beat.script && arrivals_of(runner).is_none();
+        let taken = usize::from(ready(runners).any(is_old_agent));
+        let turns = interleave(beat.intervals, taken + with_this_beat.len());
+        let start_times = with_this_beat.iter().map(|(_name, start_time)| *start_time);
+        let first_start_time = start_times.min().unwrap_or_default();
+        for ((name, start_time), turn) in with_this_beat.into_iter().zip(&turns[taken..]) {
+            let own_delay = start_time - first_start_time;
+            offsets.set(name.clone(), wait_for_turn(*turn, own_delay, beat.range));
+        }
+    }
+    offsets
+}
+
+/// What runners have in common if they must take turns.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Beat<'a> {
+    script: &'a Option<String>,
+    segment: &'a Option<String>,
+    intervals: &'a [Duration],
+    /// The turns repeat after this time.
+    range: Duration,
+}
+
+/// How long a runner must wait for its turn, if its script already starts `own_delay` later than the other runners'.
+fn wait_for_turn(turn: Duration, own_delay: Duration, range: Duration) -> Duration {
+    let missing = turn.as_nanos() as i128 - own_delay.as_nanos() as i128;
+    Duration::from_nanos(missing.rem_euclid(range.as_nanos() as i128) as u64)
+}
+
+/// Returns lines for the user about the runners whose agent is too old to start at an offset.
+pub fn notes_on_old_agents(runners: &[Runner]) -> Vec<String> {
+    let mut old_agents = GroupedRunners::default();
+    for runner in ready(runners) {
+        if let Some(report) = &runner.report
+            && report.arrivals.is_none()
+            && may_share_a_beat(runner, runners)
+        {
+            let version = &report.version;
+            let text = format!(
+                "has tminus-agent {version}, which cannot interleave arrivals: an arrival rate sends requests in bursts"
+            );
+            old_agents.add(&runner.name, text);
+        }
+    }
+    old_agents.lines()
+}
+
+/// Whether another runner has the same script, and that script may have an arrival rate. Old agents do not say so.
+fn may_share_a_beat(runner: &Runner, runners: &[Runner]) -> bool {
+    let mut with_same_script = 0;
+    for other in ready(runners).filter(|other| other.script == runner.script) {
+        if arrivals_of(other).is_some_and(|arrivals| arrivals.intervals.is_empty()) {
+            return false;
+        }
+        with_same_script += 1;
+    }
+    with_same_script > 1
+}
+
+fn ready(runners: &[Runner]) -> impl Iterator<Item = &Runner> {
+    runners
+        .iter()
+        .filter(|runner| runner.status == Status::Ready)
+}
+
+/// None if the runner's agent is older than 0.7.
+fn arrivals_of(runner: &Runner) -> Option<&Arrivals> {
+    runner.report.as_ref()?.arrivals.as_ref()
+}
+
+/// Returns an offset for each of `runners` runners that all start iterations at these intervals. The first is 0.
+///
+/// Offsets that suit the shortest interval bunch the arrivals of the longest, and the other way round. So runner `i`
+/// gets `i × step` modulo the longest interval, with the step that spreads the worst of the intervals most evenly.
+fn interleave(intervals: &[Duration], runners: usize) -> Vec<Duration> {
+    // In nanoseconds. Offsets cannot fill an interval that is longer than `MAX_OFFSET`, so they fill that much of it.
+    let mut periods = Vec::new();
+    for interval in intervals {
+        periods.push(MAX_OFFSET.min(*interval).as_nanos() as u64);
+    }
+    let longest = periods.iter().copied().max().unwrap_or(1);
+    let runners = runners as u64;
+    let all_steps = STEPS_PER_RUNNER * runners;
+    // Always get as far as `longest / runners`, which is the best step for a single rate.
+    let affordable_steps = STEPS_PER_RUNNER.max(MAX_OFFSETS_TRIED / runners);
+
+    let mut best_offsets = Vec::new();
+    let mut best_evenness = -1.0;
+    for step in 1..=all_steps.min(affordable_steps) {
+        let mut offsets = Vec::new();
+        for runner in 0..runners {
+            offsets.push(runner * step % all_steps * longest / all_steps);
+        }
+        let evenness_by_period = periods.iter().map(|period| evenness(&offsets, *period));
+        let worst_evenness = evenness_by_period.fold(1.0, f64::min);
+        if worst_evenness > best_evenness {
+            best_evenness = worst_evenness;
+            best_offsets = offsets;
+        }
+        if best_evenness >= EVEN {
+            break;
+        }
+    }
+    best_offsets.into_iter().map(Duration::from_nanos).collect()
+}
+
+/// The gap between the closest two arrivals, as a share of the gap in one k6 with the whole rate: 1 if the arrivals are
+/// evenly spread, and 0 if two coincide.
+fn evenness(offsets: &[u64], period: u64) -> f64 {
+    let mut arrivals = Vec::from_iter(offsets.iter().map(|offset| offset % period));
+    arrivals.sort_unstable();
+    // The first arrival of the next period follows the last one of this period.
+    arrivals.push(arrivals[0] + period);
+    let gaps = arrivals.windows(2).map(|pair| pair[1] - pair[0]);
+    let smallest_gap = gaps.min().unwrap_or(period);
+    let even_gap = period as f64 / offsets.len() as f64;
+    smallest_gap as f64 / even_gap
+}
+
+#[cfg(test)]
+mod tests {
+    use model::samples;
+    use protocol::{Phase, Report, StageName};
+
+    use super::*;
+
+    fn intervals_of(rates: &[f64]) -> Vec<Duration> {
+        Vec::from_iter(rates.iter().map(|rate| Duration::from_secs_f64(1.0 / rate)))
+    }
+
+    #[test]
+    fn one_rate_is_spread_evenly_over_its_interval_or_over_a_second() {
+        for (rate, runners, expected) in [
+            (2.0, 4, vec![0, 125, 250, 375]),
+            (100.0, 2, vec![0, 5]),
+            (0.1, 4, vec![0, 250, 500, 750]),
+            (2.0, 1, vec![0]),
+        ] {
+            let expected = Vec::from_iter(expected.into_iter().map(Duration::from_millis));
+            assert_eq!(interleave(&intervals_of(&[rate]), runners), expected, "{rate}/s");
+        }
+    }
+
+    #[test]
+    fn no_rate_of_a_mix_comes_in_bursts() {
+        let mixes: [&[f64]; 7] = [
+            &[8.0],
+            &[8.0, 2.0],
+            &[100.0, 1.0],
+            &[600.0, 1.0],
+            &[7.0, 3.0],
+            &[20.0, 5.0, 0.5],
+            &[50.0, 12.0, 3.0, 1.0],
+        ];
+        for rates in mixes {
+            for runners in [2, 6, 20] {
+                assert_spread(rates, runners);
+            }
+        }
+        assert_spread(&[100.0, 1.0], 1000);
+    }
+
+    /// In each scenario, no two arrivals are closer than half of the gap in one k6.
+    fn assert_spread(rates: &[f64], runners: usize) {
+        let intervals = intervals_of(rates);
+        let offsets = interleave(&intervals, runners);
+        let longest = MAX_OFFSET.min(intervals[intervals.len() - 1]);
+        assert_eq!(offsets.len(), runners);
+        assert!(offsets.iter().all(|offset| *offset < longest), "{offsets:?}");
+        let nanoseconds = Vec::from_iter(offsets.iter().map(|offset| offset.as_nanos() as u64));
+        for interval in intervals {
+            let evenness = evenness(&nanoseconds, MAX_OFFSET.min(interval).as_nanos() as u64);
+            assert!(evenness >= 0.5, "{runners} runners at {rates:?}: {evenness} at {interval:?}");
+        }
+    }
+
+    #[test]
+    fn a_script_that_delays_some_runners_does_not_change_their_turns() {
+        let milliseconds = Duration::from_millis;
+        for (own_delay, offset) in [(0, 125), (125, 0), (250, 375), (10_000, 125)] {
+            let wait = wait_for_turn(milliseconds(125), milliseconds(own_delay), milliseconds(500));
+            assert_eq!(wait, milliseconds(offset), "{own_delay}");
+        }
+    }
+
+    /// A ready runner whose name begins with its script's. `rates` is None for an old agent.
+    fn runner(name: &str, rates: Option<&[f64]>, segment: Option<&str>) -> Runner {
+        let mut report = Report::new(&StageName::main(), &name.into());
+        report.phase = Phase::Ready;
+        report.arrivals = rates.map(|rates| Arrivals {
+            intervals: intervals_of(rates),
+            segment: segment.map(str::to_owned),
+            ..Arrivals::default()
+        });
+        Runner { script: Some(name[..1].to_owned()), ..samples::from_report(report) }
+    }
+
+    #[test]
+    fn only_ready_runners_with_the_same_beat_take_turns() {
+        let by_rate = |name| runner(name, Some(&[1.0]), None);
+        let by_users = |name| runner(name, Some(&[]), None);
+        let in_segment = |name, segment| runner(name, Some(&[1.0]), Some(segment));
+        let old = |name| runner(name, None, None);
+        let not_ready = Runner { status: Status::Running, ..by_rate("a9") };
+        let has_note = true;
+        let cases = [
+            (
+                vec![by_rate("a1"), not_ready, by_rate("a2")],
+                vec![Some(0), None, Some(500)],
+                !has_note,
+            ),
+            (
+                vec![by_rate("a1"), by_rate("b1"), by_rate("b2")],
+                vec![Some(0), Some(0), Some(500)],
+                !has_note,
+            ),
+            (vec![by_users("a1"), by_users("a2")], vec![None, None], !has_note),
+            (
+                vec![in_segment("a1", "0:1/2"), in_segment("a2", "1/2:1")],
+                vec![Some(0), Some(0)],
+                !has_note,
+            ),
+            (
+                vec![in_segment("a1", "0:1/2"), in_segment("a2", "0:1/2")],
+                vec![Some(0), Some(500)],
+                !has_note,
+            ),
+            (vec![by_rate("a1"), old("a2")], vec![Some(500), None], has_note),
+            (vec![old("a1"), old("a2")], vec![None, None], has_note),
+            (vec![by_users("a1"), old("a2")], vec![None, None], !has_note),
+            (vec![by_rate("a1"), old("b1")], vec![Some(0), None], !has_note),
+        ];
+        for (runners, expected, has_note) in cases {
+            let offsets = choose_offsets(&runners);
+            let milliseconds = |runner: &Runner| Some(offsets.of(&runner.name)?.as_millis());
+            assert_eq!(Vec::from_iter(runners.iter().map(milliseconds)), expected);
+            assert_eq!(notes_on_old_agents(&runners).len(), usize::from(has_note), "{expected:?}");
+        }
+    }
+}

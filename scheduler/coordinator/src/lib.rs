@@ -1,0 +1,414 @@
+//! Starts one stage of a run: a warm-up or the main test, for which each runner starts k6 once. Stages are unrelated to
+//! k6's option `stages`.
+//!
+//! 1. `wait_for_quorum` polls the runners until `quorum` finds that enough are ready.
+//! 2. `start_time` chooses the start time, by the runners' clocks.
+//! 3. `publish` publishes it in the start plan, once.
+//! 4. `follow` follows the runners until they end.
+//!
+//! A [`Place`] hides where the runners are.
+
+mod follow;
+mod handle_summary;
+mod interleave;
+mod machine_time;
+mod place;
+pub mod progress;
+mod publish;
+mod quorum;
+mod runner_slots;
+mod runners_time;
+mod setup_turns;
+mod stage_options;
+mod start_time;
+mod wait_for_quorum;
+
+use std::io::stderr;
+use std::rc::Rc;
+use std::time::Duration;
+
+use model::{
+    Error, LOST_AFTER, Outcome, RENEWALS_UNTIL_LOST, ReportedFigures, Runner, Status, Stuck,
+    Waiting,
+};
+use program::progress_line::ProgressLine;
+use program::terminal_text::supports_escape_codes;
+use program::{Signals, terminal, warn_once};
+use protocol::{Notice, Published, RunNotice, StageName};
+use tokio::time::{Instant, sleep, timeout};
+use tracing::info;
+
+use runner_slots::RunnerSlots;
+use runners_time::{LONGEST_WRITE, RunnersTime};
+
+pub use machine_time::machine_now;
+pub use place::{Notices, Place, Publishing, Snapshot};
+pub use quorum::Quorum;
+pub use stage_options::{Others, StageOptions};
+
+/// The reason that the runners get when a signal stops this program.
+pub const STOPPED_BY_SIGNAL: &str = "tminus was stopped";
+
+const LOOK_EVERY: Duration = Duration::from_millis(200);
+/// How long to wait for the API server to accept a notice before checking the runners again.
+const ANSWER_WITHIN: Duration = Duration::from_secs(3);
+/// If waiting for `LOOK_EVERY` takes longer than this, this process was suspended, for example on a sleeping laptop.
+const SUSPENDED_AFTER: Duration = Duration::from_secs(3);
+/// How long to wait after a suspension for the reports that were written in the meantime. The connection that delivers
+/// them may be dead, and takes 2 s to be replaced.
+const CAUGHT_UP_WITHIN: Duration = Duration::from_secs(3);
+/// How long runners may take to stop: 20 s for k6 (the agent's --grace), and 6 s to report it.
+pub const STOPPED_WITHIN: Duration = Duration::from_secs(26);
+
+/// Called after each look at the runners, with the progress line that the terminal shows. For instance, `live_page.rs`
+/// writes the page with the results so far.
+pub type Observer = Box<dyn FnMut(&Outcome, &str)>;
+
+/// The hooks with which `--find-limit` controls a *trial*: one of its runs, with part of the script's load.
+pub trait Supervisor {
+    /// Called when the runners are ready. An error prevents the start.
+    fn check_runners(&self, outcome: &Outcome) -> Result<(), Error>;
+
+    /// Why the runners should stop early. `None` if they should go on. Call this after each look at them.
+    fn reason_to_stop(&self, runners: &[Runner]) -> Option<String>;
+}
+
+/// What the scheduler waits for after publishing a stage's start time.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum WaitFor {
+    /// All runners have started their test. The scheduler then gets no results.
+    AllStarted,
+    /// All runners have ended. The scheduler then merges their results, and evaluates the thresholds over all runners.
+    AllEnded,
+}
+
+/// A run whose stages are started one after another.
+pub struct Run<P> {
+    /// Where the runners are: in Kubernetes Jobs, or on this machine.
+    pub place: P,
+    pub options: StageOptions,
+    /// `None` unless the run is a trial of `--find-limit`.
+    pub supervisor: Option<Rc<dyn Supervisor>>,
+    quorum: Quorum,
+    signals: Signals,
+    /// When this program received the first signal to stop.
+    stopped_at: Option<Instant>,
+    progress: ProgressLine,
+    /// How the current stage is going, or how the last one went.
+    pub outcome: Outcome,
+    observer: Observer,
+    /// The notices for the current stage's runners. Some may come from `tminus abort`, or from an earlier scheduler of
+    /// the same run.
+    published: Published,
+    /// Whether a Job queue such as Kueue is holding the runners back, perhaps for hours.
+    is_queued: bool,
+    /// Whether an abort was already forwarded to the runners of all clusters, which is needed only once.
+    has_forwarded_abort: bool,
+    /// The time on the runners' clocks.
+    time: RunnersTime,
+    /// Limits how many runners are accepted on one machine.
+    slots: RunnerSlots,
+}
+
+impl<P: Place> Run<P> {
+    pub fn new(place: P, quorum: Quorum, options: StageOptions, signals: Signals) -> Self {
+        // `start_and_follow` replaces this with a real stage's outcome.
+        let outcome = outcome_before_start(&place, StageName::main(), quorum.wanted);
+        Self {
+            place,
+            options,
+            supervisor: None,
+            quorum,
+            signals,
+            stopped_at: None,
+            progress: ProgressLine::default(),
+            outcome,
+            observer: Box::new(|_outcome, _line| {}),
+            published: Published::default(),
+            is_queued: false,
+            has_forwarded_abort: false,
+            time: RunnersTime::default(),
+            slots: RunnerSlots::default(),
+        }
+    }
+
+    /// Whether this run is one of the trials of `--find-limit`.
+    pub fn is_trial(&self) -> bool {
+        self.supervisor.is_some()
+    }
+
+    /// Starts a stage and follows its runners. `outcome` then contains the result.
+    pub async fn start_and_follow(
+        &mut self,
+        stage: &StageName,
+        is_warm_up: bool,
+        wait_for: WaitFor,
+        observer: Observer,
+    ) {
+        self.outcome = outcome_before_start(&self.place, stage.clone(), self.quorum.wanted);
+        self.outcome.is_warm_up = is_warm_up;
+        self.observer = observer;
+        self.published = Published::default();
+        self.time = RunnersTime::default();
+        self.slots = RunnerSlots::default();
+
+        // The scheduler needs results to evaluate the thresholds, and only runners that have ended have one.
+        let scheduler_judges_thresholds = wait_for == WaitFor::AllEnded;
+        // Wait until enough runners are ready and publish the start plan. Then send it to all other clusters.
+        let plan_or_error = match self
+            .wait_for_quorum_and_publish(scheduler_judges_thresholds)
+            .await
+        {
+            Ok(plan) => self.share_plan(plan).await,
+            Err(error) => Err(error),
+        };
+        // `--at` applies to the first stage only.
+        self.options.at = None;
+        let stage_result = match plan_or_error {
+            Ok(plan) => {
+                self.outcome.plan = Some(plan);
+                self.follow(wait_for).await
+            }
+            Err(Error::Aborted(reason)) => {
+                // Wait for the runners to stop. If some of them do not, report that instead of the abort.
+                match self.follow(WaitFor::AllEnded).await {
+                    Ok(()) => Err(Error::Aborted(reason)),
+                    Err(not_stopped) => Err(not_stopped),
+                }
+            }
+            Err(error) => Err(error),
+        };
+        self.outcome.error = stage_result.err();
+        self.progress.clear();
+    }
+
+    /// Awaits `waiting`, unless a signal such as Ctrl-C arrives. The signal has no other effect.
+    ///
+    /// `line`: what the terminal shows in the meantime.
+    pub async fn wait_unless_stopped(&mut self, line: &str, waiting: impl Future<Output = ()>) {
+        if !self.hides_progress() {
+            let line_of_stage = self.outcome.with_stage(line);
+            let log_every = Duration::ZERO;
+            self.progress.show(&line_of_stage, log_every);
+        }
+        tokio::select! {
+            () = waiting => {}
+            _signal = self.signals.next() => {}
+        }
+        self.progress.clear();
+    }
+
+    /// Shows the runners' progress on the terminal and to the observer. On a terminal, each line replaces the
+    /// previous one. In a log, the lines are at least `log_every` apart.
+    fn show_progress(&mut self, line: &str, log_every: Duration) {
+        let line_of_stage = self.outcome.with_stage(line);
+        if !self.hides_progress() {
+            self.progress.show(&line_of_stage, log_every);
+        }
+        (self.observer)(&self.outcome, line);
+    }
+
+    fn hides_progress(&self) -> bool {
+        let is_terminal = supports_escape_codes(&stderr());
+        // The many trials of a search would fill a log with progress lines.
+        let is_trial_in_log = self.is_trial() && !is_terminal;
+        // With a single local runner, the terminal shows k6's own progress.
+        is_trial_in_log || self.outcome.shows_k6
+    }
+
+    /// Prints a line that stays on the terminal, unless the terminal shows the output of a single local runner's k6.
+    fn say(&mut self, line: &str) {
+        if self.outcome.shows_k6 {
+            return;
+        }
+        self.progress.say(&self.outcome.with_stage(line));
+    }
+
+    /// Checks all runners and notices. Updates `outcome.runners`, `published` and `time`.
+    async fn update_runners_and_notices(&mut self) -> Result<(), Error> {
+        let snapshot = self.place.look(&self.outcome.stage).await?;
+        let mut runners = snapshot.runners;
+        // Learn from the timestamps of new reports what time it is on the runners' clocks.
+        self.time.observe(&runners, machine_now());
+
+        // A runner is lost if it stops renewing its report. Allow extra time for each renewal, because a busy API
+        // server writes the reports of all runners one after another.
+        let delay_per_renewal = LONGEST_WRITE * runners.len() as i32;
+        let longest_delay = delay_per_renewal * RENEWALS_UNTIL_LOST as i32;
+        let now = machine_now();
+        for runner in &mut runners {
+            // While the API server is unreachable, no runner can renew its report, so none counts as lost.
+            let mut lost_if_older_than = None;
+            if snapshot.is_current
+                && let Some(runner_now) = self.time.now_by_clock_of(&runner.name, now)
+            {
+                lost_if_older_than = Some(runner_now - LOST_AFTER - longest_delay);
+            }
+            runner.update_status(lost_if_older_than);
+            self.correct_status(runner);
+        }
+        if P::IS_ONE_MACHINE {
+            // Mark any runners beyond the wanted number as `Unexpected`. A forged report file could pose as one.
+            self.slots.assign(&mut runners, self.quorum.wanted);
+        }
+        if let [only_runner] = &runners[..]
+            && let Some(plan) = &mut self.outcome.plan
+            && self.place.has_single_runner()
+            && let Some(start) = only_runner.reported_start()
+        {
+            // A single local runner does not wait for the planned start time, so record when it really started.
+            plan.start_at = start.at;
+        }
+        // Add the metrics that are new in the runners' reports.
+        self.outcome.reported.collect(&runners);
+        self.outcome.runners = runners;
+        self.published = snapshot.published;
+        self.is_queued = snapshot.is_queued;
+        if let Some(reason) = &self.published.abort
+            && !self.has_forwarded_abort
+        {
+            // Publish the abort everywhere, because it may have reached only one of several clusters.
+            self.has_forwarded_abort = true;
+            self.notify_in_background(RunNotice::Abort(reason.clone()));
+        }
+        Ok(())
+    }
+
+    /// Corrects a runner's status by comparing it with the other runners' clocks, and with the previous look.
+    fn correct_status(&self, runner: &mut Runner) {
+        // A runner must not start if its clock disagrees with the others.
+        if runner.status == Status::Ready
+            && let Some(contradiction) = self.time.contradiction(&runner.name)
+        {
+            runner.status = Status::Stuck(Stuck::MayRecover(contradiction));
+        }
+
+        // `outcome` still contains the runners of the previous look.
+        let mut runners_before = self.outcome.runners.iter();
+        let same_runner = runners_before.find(|before| before.name == runner.name);
+        let status_before = same_runner.map(|before| &before.status);
+        // Kubernetes keeps retrying a container that cannot start, and between attempts the pod only reports that it is
+        // waiting. Keep the status `Stuck` during that time.
+        let pod_only_waits = runner.report.is_none()
+            && matches!(
+                runner.status,
+                Status::Waiting(Waiting::ContainerNotStarted | Waiting::Because(_))
+            );
+        if pod_only_waits && let Some(Status::Stuck(reason)) = status_before {
+            runner.status = Status::Stuck(reason.clone());
+        }
+        if status_before != Some(&runner.status) {
+            info!(stage = %self.outcome.stage, runner = %runner.name, status = %runner.status);
+        }
+    }
+
+    /// Waits until the next look at the runners. After a signal such as Ctrl-C, tells the runners to stop, and fails if
+    /// they do not stop in time.
+    async fn wait_for_next_look(&mut self) -> Result<(), Error> {
+        if let Some(stopped_at) = self.stopped_at
+            && stopped_at.elapsed() > STOPPED_WITHIN
+        {
+            return Err(Error::NotStopped);
+        }
+        let began = Instant::now();
+        tokio::select! {
+            () = sleep(LOOK_EVERY) => {
+                let was_suspended = began.elapsed() > SUSPENDED_AFTER;
+                if was_suspended {
+                    // Wait for fresh reports. The current ones are old, so their runners would look lost.
+                    sleep(CAUGHT_UP_WITHIN).await;
+                }
+            }
+            _signal = self.signals.next() => {
+                if self.stopped_at.is_none() {
+                    self.stopped_at = Some(Instant::now());
+                    self.stop_runners();
+                } else {
+                    self.kill_runners();
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Makes each runner stop k6 gracefully, after the first signal.
+    fn stop_runners(&mut self) {
+        let mut stopping = 0;
+        for runner in &self.outcome.runners {
+            let has_ended = matches!(runner.status, Status::Ended(_));
+            // Without a report, there is no agent yet, and no k6 to stop.
+            if runner.report.is_some() && !has_ended {
+                stopping += 1;
+            }
+        }
+        if stopping > 0 {
+            let runners = terminal::runners(stopping);
+            self.progress.say(&format!(
+                "stopping {runners}, up to 20 s for teardown(); press Ctrl-C again to stop immediately"
+            ));
+        }
+        self.notify_in_background(RunNotice::Abort(STOPPED_BY_SIGNAL.to_owned()));
+    }
+
+    /// Makes each runner kill k6, after another signal.
+    fn kill_runners(&mut self) {
+        self.progress.say("killing them now");
+        self.notify_in_background(RunNotice::Kill);
+    }
+
+    /// Publishes a notice for this stage. A timeout is not an error: the caller sees at the next look that the notice
+    /// is missing, and publishes it again.
+    async fn publish(&mut self, notice: Notice) -> Result<(), Error> {
+        let publishing = self.place.publish(&self.outcome.stage, notice);
+        if let Ok(published) = timeout(ANSWER_WITHIN, publishing).await {
+            self.published = published?;
+        }
+        Ok(())
+    }
+
+    /// Publishes a notice for the runners of all stages, without waiting, because the API server may be unreachable.
+    fn notify_in_background(&self, notice: RunNotice) {
+        let publishing = self.place.publish_to_run(notice);
+        tokio::spawn(async move {
+            if let Err(error) = publishing.await {
+                warn_once(format!("the runners cannot be told to stop: {error}"));
+            }
+        });
+    }
+}
+
+/// What is known about a stage before it begins.
+pub fn outcome_before_start<P: Place>(place: &P, stage: StageName, wanted: usize) -> Outcome {
+    Outcome {
+        test_name: place.test_name(),
+        stage,
+        is_warm_up: false,
+        shows_stage: place.has_stages(),
+        wanted,
+        scripts: place.scripts(),
+        plan: None,
+        error: None,
+        aborted_for: None,
+        runners: Vec::new(),
+        reported: ReportedFigures::default(),
+        share_a_clock: P::IS_ONE_MACHINE,
+        shows_k6: place.has_single_runner(),
+    }
+}
+
+/// Measures how long a condition has been true without interruption.
+#[derive(Debug, Default)]
+struct ConditionTimer {
+    true_since: Option<Instant>,
+}
+
+impl ConditionTimer {
+    /// Records whether the condition is true now. Returns for how long it has been true, which is zero if it is false.
+    fn update(&mut self, is_true: bool) -> Duration {
+        if !is_true {
+            self.true_since = None;
+            return Duration::ZERO;
+        }
+        self.true_since.get_or_insert_with(Instant::now).elapsed()
+    }
+}

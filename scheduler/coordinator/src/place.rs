@@ -1,0 +1,163 @@
+//! Where a run's runners are: in the pods of a Job, or on this machine.
+//!
+//! In both places, the runners write status reports, and read notices: messages that `tminus` publishes for them, such
+//! as the start time or an abort. Both belong to a stage, which is a warm-up or the main test.
+
+use std::time::Duration;
+
+use futures_util::future::BoxFuture;
+use model::{Error, Runner, Script};
+use protocol::store::DataOf;
+use protocol::{Notice, Plan, Published, RunNotice, RunnerName, ScriptSummary, StageName, Store};
+use tokio::sync::watch;
+use tokio::task::JoinSet;
+
+/// The state of a stage at one moment.
+pub struct Snapshot {
+    /// Sorted by name.
+    pub runners: Vec<Runner>,
+    /// The notices for the stage's runners.
+    pub published: Published,
+    /// Whether the status reports are up to date. False while the API server is unreachable: an old report then does
+    /// not mean that its runner is lost.
+    pub is_current: bool,
+    /// Whether the Job is waiting in a Kueue queue, which can take hours.
+    pub is_queued: bool,
+}
+
+/// Access to a run's runners, wherever they are.
+#[expect(
+    async_fn_in_trait,
+    reason = "the scheduler has one thread, so no future has to be `Send`"
+)]
+pub trait Place {
+    /// Whether all runners are on one machine. They then share its clock, and lost ones are not replaced.
+    const IS_ONE_MACHINE: bool;
+
+    /// The display name of the load test: `Job checkout in load-test`, or a script's name.
+    fn test_name(&self) -> String;
+
+    /// The scripts of the load test. Empty if all runners have the same one.
+    fn scripts(&self) -> Vec<Script> {
+        Vec::new()
+    }
+
+    /// Whether `tminus local` started only one runner. Like plain k6, it starts as soon as it is ready, because there
+    /// are no others to wait for.
+    fn has_single_runner(&self) -> bool {
+        false
+    }
+
+    /// Prints k6's last output after the test. If some of k6's output is only in log files, returns a text that names
+    /// them, such as `runner-2.log in results`.
+    fn finish_output(&mut self) -> Option<String> {
+        None
+    }
+
+    /// Whether the run can have several stages, so that the output has to name them. False for `tminus local`.
+    fn has_stages(&self) -> bool;
+
+    /// Returns the current state of a stage.
+    async fn look(&mut self, stage: &StageName) -> Result<Snapshot, Error>;
+
+    /// Reads all status reports again, in case the watch that delivers new ones is dead. Not needed on one machine,
+    /// where `look` reads them from files each time.
+    async fn refresh(&self) {}
+
+    /// The run's notices. The default methods below use its store to publish and read.
+    fn notices(&self) -> &Notices;
+
+    /// Whether a new runner may still replace this one. Call this for a runner that ended before it started k6.
+    fn may_replace(&self, _runner: &RunnerName) -> bool {
+        false
+    }
+
+    /// Publishes a notice for a stage's runners. Notices never change: if the stage already has a start time, for
+    /// example, a second one is ignored. Returns all notices that are now in effect.
+    fn publish(&self, stage: &StageName, notice: Notice) -> Publishing<Published> {
+        let store = self.notices().store.clone();
+        let stage = stage.clone();
+        Box::pin(async move { Ok(store.publish(&stage, &notice).await?) })
+    }
+
+    /// Copies the start plan, which contains the start time, from the first Job to the load test's other Jobs. Fails if
+    /// that takes longer than `longest_wait`. By default, there are no other Jobs.
+    async fn share_plan(
+        &self,
+        _stage: &StageName,
+        _plan: &Plan,
+        _longest_wait: Duration,
+    ) -> Result<(), Error> {
+        Ok(())
+    }
+
+    /// Publishes a notice for the runners of all stages.
+    fn publish_to_run(&self, notice: RunNotice) -> Publishing<()> {
+        let store = self.notices().store.clone();
+        Box::pin(async move { Ok(store.publish_to_run(&notice).await?) })
+    }
+
+    /// Reads the return value of the script's handleSummary(). It can be large, so `runner` stored it in pieces.
+    ///
+    /// `parts`: the number of pieces.
+    async fn read_summary(
+        &self,
+        stage: &StageName,
+        runner: &RunnerName,
+        parts: usize,
+    ) -> Result<ScriptSummary, Error> {
+        let store = &self.notices().store;
+        let json = store
+            .read_data(DataOf::Summary, stage, runner, parts)
+            .await?;
+        Ok(ScriptSummary::read(&json))
+    }
+}
+
+/// A request to publish a notice. It does not borrow the [`Place`], so the caller can keep checking the runners while
+/// it waits for the request.
+pub type Publishing<T> = BoxFuture<'static, Result<T, Error>>;
+
+/// Reads a run's notices, one stage at a time.
+pub struct Notices {
+    /// Where the notices are stored: in the cluster, or in a directory.
+    store: Store,
+    /// The stage of the last call to `of_stage`. None before the first call.
+    followed: Option<FollowedStage>,
+}
+
+/// The stage whose notices are read in the background.
+struct FollowedStage {
+    stage: StageName,
+    published: watch::Receiver<Published>,
+    /// The task that reads the notices. It is in a `JoinSet`, because that stops it when this is dropped.
+    _task: JoinSet<()>,
+}
+
+impl Notices {
+    pub fn new(store: Store) -> Self {
+        Self { store, followed: None }
+    }
+
+    /// Returns a stage's notices. The first call for a stage returns none, because it only starts reading them in the
+    /// background.
+    pub fn of_stage(&mut self, stage: &StageName) -> Published {
+        if let Some(followed) = &self.followed
+            && followed.stage == *stage
+        {
+            return followed.published.borrow().clone();
+        }
+        let (sender, published) = watch::channel(Published::default());
+        let store = self.store.clone();
+        let followed_stage = stage.clone();
+        let mut task = JoinSet::new();
+        task.spawn(async move {
+            // `follow` returns only on an error. It is safe to ignore here, because publishing a notice then fails in
+            // the same way, and that error reaches the user.
+            let _error = store.follow(&followed_stage, &sender).await;
+        });
+        // This drops the previous stage's task, which stops it.
+        self.followed = Some(FollowedStage { stage: stage.clone(), published, _task: task });
+        Published::default()
+    }
+}

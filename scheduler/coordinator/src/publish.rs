@@ -1,0 +1,144 @@
+//! Publishes the start plan. A run can have more than one scheduler, for example if a pipeline is restarted. The first
+//! plan that is published then applies.
+
+use std::time::Duration;
+
+use chrono::{DateTime, Utc};
+use model::Error;
+use program::warn_once;
+use protocol::{LatePolicy, Notice, Offsets, Plan, VERSION};
+use tokio::time::timeout;
+use tracing::info;
+
+use crate::handle_summary::choose_runner_for_summary;
+use crate::quorum::count_ready;
+use crate::start_time::LEAST_LEAD;
+use crate::{Place, Run, interleave, machine_now, setup_turns};
+
+/// The maximum time for copying the plan from the first cluster to the others.
+const SHARE_PLAN_TIMEOUT: Duration = Duration::from_secs(30);
+
+impl<P: Place> Run<P> {
+    /// Publishes the plan. Returns the plan that applies, which may be another scheduler's. `None` if the caller must
+    /// try again, because the runners' time is not known yet or the API server does not answer in time.
+    pub(super) async fn publish_plan(
+        &self,
+        scheduler_judges_thresholds: bool,
+    ) -> Result<Option<Plan>, Error> {
+        // Do this before reading the time, so that it does not shorten the lead.
+        let offsets = if self.options.no_interleave {
+            Offsets::default()
+        } else {
+            interleave::choose_offsets(&self.outcome.runners)
+        };
+        let Some(now) = self.now_for_runners() else {
+            return Ok(None);
+        };
+        // The lead is the time from now until the start.
+        let lead = self.options.lead.max(LEAST_LEAD);
+        let start_at = self.choose_start_time(now, lead)?;
+        let plan = self.make_plan(start_at, offsets, scheduler_judges_thresholds);
+        let stage = &self.outcome.stage;
+        info!(%stage, start_at = %plan.start_at, runners = plan.runners, "plan");
+
+        // If publishing takes longer than this, the plan might not reach all runners before the start time. The caller
+        // then tries again with a later one.
+        let longest_wait = lead / 2;
+        let publishing = self.place.publish(stage, Notice::Plan(plan));
+        match timeout(longest_wait, publishing).await {
+            Ok(published) => Ok(published?.plan),
+            Err(_too_late) => Ok(None),
+        }
+    }
+
+    fn make_plan(
+        &self,
+        start_at: DateTime<Utc>,
+        offsets: Offsets,
+        scheduler_judges_thresholds: bool,
+    ) -> Plan {
+        let runners = &self.outcome.runners;
+        // These runners must not start, because their clocks disagree with the others.
+        let mut wrong_clocks = Vec::new();
+        for runner in runners {
+            if self.time.contradiction(&runner.name).is_some() {
+                wrong_clocks.push(runner.name.clone());
+            }
+        }
+        let mut runner_for_summary = None;
+        let mut runners_for_script_summaries = Vec::new();
+        if self.wants_merged_summary(scheduler_judges_thresholds) {
+            // Only one of these two finds runners. If all runners have the same script, it has no name, and
+            // `outcome.scripts` is empty. With several scripts, each has a name.
+            let unnamed_script = None;
+            runner_for_summary = choose_runner_for_summary(runners, unnamed_script);
+            for script in &self.outcome.scripts {
+                let chosen = choose_runner_for_summary(runners, Some(&script.name));
+                runners_for_script_summaries.extend(chosen);
+            }
+        }
+        Plan {
+            version: VERSION.to_owned(),
+            start_at,
+            runners: count_ready(runners),
+            late: self.late_policy(),
+            late_tolerance: self.options.late_tolerance,
+            scheduler_judges_thresholds,
+            wrong_clocks,
+            runner_for_teardown: setup_turns::choose_runner_for_teardown(runners, &self.published),
+            runner_for_summary,
+            runners_for_script_summaries,
+            // Runners can compress the metrics in their reports. Schedulers before 0.5 could not read that.
+            reads_packed_figures: true,
+            offsets,
+        }
+    }
+
+    /// Whether a runner should call the script's handleSummary() after the test, with the metrics of all runners.
+    fn wants_merged_summary(&self, waits_for_results: bool) -> bool {
+        // Only the runs of `--find-limit` have a supervisor, and they do not show custom summaries.
+        let is_part_of_search = self.supervisor.is_some();
+        // A single runner's own summary already covers the whole test.
+        let is_single_local_runner = P::IS_ONE_MACHINE && self.outcome.runners.len() == 1;
+        waits_for_results && !is_part_of_search && !is_single_local_runner
+    }
+
+    /// Sends the plan to the runners of all clusters, and returns it. If some of them cannot be reached, it fails early
+    /// enough for the caller to abort the others before their start.
+    pub(super) async fn share_plan(&self, plan: Plan) -> Result<Plan, Error> {
+        let now = machine_now();
+        let runners_now = self.time.runners_now(now).unwrap_or(now);
+        // This is zero if the start time has passed.
+        let until_start = (plan.start_at - runners_now).to_std().unwrap_or_default();
+        let has_started = until_start.is_zero();
+        let longest_wait = if has_started {
+            SHARE_PLAN_TIMEOUT
+        } else {
+            // Leave the other half of the time for aborting the runners that already have the plan.
+            SHARE_PLAN_TIMEOUT.min(until_start / 2)
+        };
+        let shared = self
+            .place
+            .share_plan(&self.outcome.stage, &plan, longest_wait)
+            .await;
+        match shared {
+            Ok(()) => Ok(plan),
+            // Only warn, because an earlier scheduler started the test, and it is already running.
+            Err(error) if has_started => {
+                warn_once(error);
+                Ok(plan)
+            }
+            Err(error) => Err(error),
+        }
+    }
+
+    /// What a runner does if it is not ready at the start time.
+    fn late_policy(&self) -> LatePolicy {
+        match self.options.late {
+            Some(late) => late,
+            // A runner that is too late for a warm-up can still take part in the next stage.
+            None if self.outcome.is_warm_up => LatePolicy::Skip,
+            None => LatePolicy::Refuse,
+        }
+    }
+}

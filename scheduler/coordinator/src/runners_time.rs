@@ -1,0 +1,330 @@
+//! Estimates the time on the runners' clocks. The start time must be in the future by these clocks, and this machine's
+//! own clock may differ from them, for example if it is a laptop.
+//!
+//! tminus polls the runners' status reports, and each poll is called a *look*. A report contains the time on the
+//! runner's clock when it was written. If a report is new, it was written between the last look and this one, which
+//! shows how far the runner's clock is ahead of this machine's:
+//!
+//! | | |
+//! |---|---|
+//! | last look, by this machine's clock | 12:00:00.0 |
+//! | this look, by this machine's clock | 12:00:00.2 |
+//! | time in the new report | 12:00:07.0 |
+//! | so the runner's clock is ahead by | 6.8 s to 7.0 s |
+
+use std::collections::{BTreeMap, HashMap};
+use std::time::Duration;
+
+use chrono::{DateTime, TimeDelta, Utc};
+use humantime::format_duration;
+use model::Runner;
+use protocol::RunnerName;
+
+/// A runner does not start if its clock differs from the median by more than this. `compare_clocks` adds an allowance
+/// for delayed reports.
+const BASE_TOLERANCE: TimeDelta = TimeDelta::seconds(1);
+/// The longest time that the API server needs per report. Even a busy one stores a hundred per second.
+pub const LONGEST_WRITE: TimeDelta = TimeDelta::milliseconds(10);
+/// If two looks are further apart than this, this process was suspended. Normally they are a fifth of a second apart,
+/// or a few seconds if the API server is slow.
+const SUSPENDED_AFTER: TimeDelta = TimeDelta::seconds(5);
+
+/// What is known about the runners' clocks.
+#[derive(Debug, Default)]
+pub struct RunnersTime {
+    /// When the reports were last polled, by this machine's clock.
+    last_look_at: Option<DateTime<Utc>>,
+    last_reports: HashMap<RunnerName, LastReport>,
+    /// Contains only the runners that have written a new report between two looks.
+    clocks: HashMap<RunnerName, RunnerClock>,
+    /// The offset of the median clock. `None` until a runner has written a new report.
+    median: Option<ClockOffset>,
+    /// How much a clock may differ from the median.
+    tolerance: TimeDelta,
+}
+
+#[derive(Debug, Clone, Copy)]
+struct LastReport {
+    /// The time on the runner's clock.
+    written_at: DateTime<Utc>,
+    /// When a look at the runners first found it, by this machine's clock.
+    found_at: DateTime<Utc>,
+}
+
+/// How far a runner's clock is ahead of this machine's. Negative if it is behind.
+#[derive(Debug, Clone, Copy)]
+struct ClockOffset {
+    at_least: TimeDelta,
+    at_most: TimeDelta,
+}
+
+/// What a runner's last two reports show about its clock.
+#[derive(Debug, Clone, Copy)]
+struct RunnerClock {
+    by_last_report: ClockOffset,
+    by_report_before: ClockOffset,
+}
+
+impl RunnerClock {
+    /// The best estimate of the offset. It takes the larger values of the two reports, because a delayed report makes
+    /// the offset look too small, while nothing makes it look too large.
+    fn offset(&self) -> ClockOffset {
+        let last = self.by_last_report;
+        let before = self.by_report_before;
+        ClockOffset {
+            at_least: last.at_least.max(before.at_least),
+            at_most: last.at_most.max(before.at_most),
+        }
+    }
+}
+
+impl RunnersTime {
+    /// Learns from reports that are new since the last look. `now`: the time of this look, by this machine's clock.
+    pub fn observe(&mut self, runners: &[Runner], now: DateTime<Utc>) {
+        let last_look_at = self.last_look_at;
+        self.last_look_at = Some(now);
+        for runner in runners {
+            let Some(report) = &runner.report else {
+                continue;
+            };
+            // A runner's reports contain no time until it has checked its clock.
+            let Some(written_at) = report.written_at else {
+                continue;
+            };
+            let last_report = self.last_reports.get(&runner.name);
+            let is_already_known = last_report.is_some_and(|last| last.written_at == written_at);
+            if is_already_known {
+                continue;
+            }
+            let new_report = LastReport { written_at, found_at: now };
+            self.last_reports.insert(runner.name.clone(), new_report);
+            // Skip the very first look, and the first one after a suspension, because the report may be of any age.
+            if let Some(last_look_at) = last_look_at
+                && now - last_look_at < SUSPENDED_AFTER
+            {
+                // The offset is smallest if the report was written just now, and largest if right after the last look.
+                let at_least = written_at - now;
+                let at_most = written_at - last_look_at;
+                self.add_offset(&runner.name, ClockOffset { at_least, at_most });
+            }
+        }
+        self.compare_clocks();
+    }
+
+    /// Records the offset from a runner's new report, and forgets all older ones except the previous one.
+    fn add_offset(&mut self, runner: &RunnerName, offset: ClockOffset) {
+        let by_report_before = match self.clocks.get(runner) {
+            Some(clock) => clock.by_last_report,
+            // This is the first report. It counts twice until there is another one.
+            None => offset,
+        };
+        let clock = RunnerClock { by_last_report: offset, by_report_before };
+        self.clocks.insert(runner.clone(), clock);
+    }
+
+    /// Finds the median clock, and how much the others may differ from it.
+    fn compare_clocks(&mut self) {
+        let mut clocks: Vec<ClockOffset> = self.clocks.values().map(RunnerClock::offset).collect();
+        if clocks.is_empty() {
+            return;
+        }
+        clocks.sort_by_key(|clock| clock.at_most);
+        // If there are two clocks in the middle, this is the one that is further ahead, because a start time that is
+        // too late is better than one that is too early.
+        let median = clocks[clocks.len() / 2];
+
+        let mut differences = Vec::new();
+        for clock in &clocks {
+            differences.push((clock.at_most - median.at_most).abs());
+        }
+        differences.sort();
+        // If there are two differences in the middle, take the smaller one. Otherwise, with only two runners, the
+        // tolerance would grow with the error of the wrong clock.
+        let median_difference = differences[(differences.len() - 1) / 2];
+
+        // A busy API server delays the reports of hundreds of runners, which makes correct clocks seem to differ. So
+        // also tolerate four times the typical difference, up to the longest delay that the server can cause.
+        let longest_delay = LONGEST_WRITE * clocks.len() as i32;
+        let extra_tolerance = (median_difference * 4).min(longest_delay);
+        self.tolerance = BASE_TOLERANCE + extra_tolerance;
+        self.median = Some(median);
+    }
+
+    /// The latest time that the median of the runners' clocks can show now. `None` until a runner has written a new
+    /// report.
+    ///
+    /// `now`: the time on this machine's clock.
+    pub fn runners_now(&self, now: DateTime<Utc>) -> Option<DateTime<Utc>> {
+        let median = self.median?;
+        Some(now + median.at_most)
+    }
+
+    /// The current time on a runner's clock, to calculate how old its last report is. `None` if it is unknown.
+    ///
+    /// `now`: the time on this machine's clock.
+    pub fn now_by_clock_of(
+        &self,
+        runner: &RunnerName,
+        now: DateTime<Utc>,
+    ) -> Option<DateTime<Utc>> {
+        // If the runner has not reported since the first look, assume that its clock agrees with the others.
+        let is_clock_known = self.clocks.contains_key(runner);
+        if !is_clock_known && let Some(runners_now) = self.runners_now(now) {
+            return Some(runners_now);
+        }
+        // Add the time that has passed here since its last report. Even a wrong clock runs at the right speed.
+        let last_report = self.last_reports.get(runner)?;
+        let since_found = now - last_report.found_at;
+        Some(last_report.written_at + since_found)
+    }
+
+    /// Describes how wrong a runner's clock is. `None` if it agrees with the others, or nothing is known about it.
+    pub fn contradiction(&self, runner: &RunnerName) -> Option<String> {
+        let median = self.median?;
+        let clock = self.clocks.get(runner)?.offset();
+        // Both offsets are ranges. Compare their nearest ends, so that only a certain difference counts.
+        if clock.at_least > median.at_most + self.tolerance {
+            let difference = in_whole_seconds(clock.at_least - median.at_most);
+            Some(format!("its clock is {difference} ahead of the others"))
+        } else if clock.at_most < median.at_least - self.tolerance {
+            let difference = in_whole_seconds(median.at_least - clock.at_most);
+            Some(format!("its clock is {difference} behind the others"))
+        } else {
+            None
+        }
+    }
+
+    /// Lists the time in each cluster if their clocks disagree. `None` if they agree, or if there is only one cluster.
+    ///
+    /// `now`: the time on this machine's clock.
+    pub fn contradiction_of_clusters(
+        &self,
+        runners: &[Runner],
+        now: DateTime<Utc>,
+    ) -> Option<String> {
+        let mut times: BTreeMap<&str, DateTime<Utc>> = BTreeMap::new();
+        for runner in runners {
+            if let Some(cluster) = &runner.cluster
+                && let Some(clock) = self.clocks.get(&runner.name)
+            {
+                // Keep the latest time in each cluster, because delayed reports make a clock seem to be behind.
+                let time = now + clock.offset().at_most;
+                let latest_in_cluster = times.entry(cluster).or_insert(time);
+                *latest_in_cluster = time.max(*latest_in_cluster);
+            }
+        }
+        let earliest = *times.values().min()?;
+        let latest = *times.values().max()?;
+        if latest - earliest <= self.tolerance {
+            return None;
+        }
+        let mut texts = Vec::new();
+        for (cluster, time) in times {
+            texts.push(format!("{} in {cluster}", time.format("%H:%M:%S")));
+        }
+        Some(texts.join(", "))
+    }
+}
+
+/// `6m 59s`
+fn in_whole_seconds(time: TimeDelta) -> impl std::fmt::Display {
+    format_duration(Duration::from_secs(time.num_seconds().unsigned_abs()))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use model::{Status, Waiting};
+    use protocol::{Report, StageName};
+
+    use super::*;
+
+    fn at(milliseconds: i64) -> DateTime<Utc> {
+        DateTime::from_timestamp_millis(milliseconds).expect("it is a time")
+    }
+
+    /// A runner whose last report was written at this time on its own clock.
+    fn runner(name: &str, written_at: i64) -> Runner {
+        let mut report = Report::new(&StageName::main(), &name.into());
+        report.written_at = Some(at(written_at));
+        Runner::new(&name.into(), Some(Arc::new(report)), Status::Waiting(Waiting::NoReport))
+    }
+
+    #[test]
+    fn the_median_runner_is_right() {
+        let mut time = RunnersTime::default();
+        time.observe(&[runner("a", 1)], at(99_000));
+        assert_eq!(time.runners_now(at(99_000)), None, "an old report says nothing");
+
+        // Their clocks are 10 s ahead of this machine's, except for c's.
+        let all = [runner("a", 109_100), runner("b", 109_200), runner("c", 529_100)];
+        time.observe(&all, at(99_250));
+        assert_eq!(time.runners_now(at(99_250)), Some(at(109_450)));
+        assert_eq!(time.contradiction(&"a".into()), None);
+
+        time.observe(&[], at(103_900));
+        time.observe(&[runner("a", 110_000)], at(104_000));
+        assert_eq!(time.contradiction(&"a".into()), None, "only this report was held up");
+
+        let before = time.runners_now(at(0));
+        time.observe(&[runner("b", 160_000)], at(150_000));
+        assert_eq!(time.runners_now(at(0)), before, "this process was suspended");
+
+        let contradiction = time
+            .contradiction(&"c".into())
+            .expect("it is seven minutes off");
+        assert_eq!(contradiction, "its clock is 6m 59s ahead of the others");
+    }
+
+    #[test]
+    fn clusters_with_different_clocks_are_told_apart() {
+        for (time_in_us, expected) in
+            [(109_100, None), (169_100, Some("00:01:49 in eu, 00:02:49 in us"))]
+        {
+            let mut time = RunnersTime::default();
+            time.observe(&[], at(99_000));
+            let mut runners = [runner("eu/a", 109_100), runner("us/b", time_in_us)];
+            for (runner, cluster) in runners.iter_mut().zip(["eu", "us"]) {
+                runner.cluster = Some(cluster.to_owned());
+            }
+            time.observe(&runners, at(99_200));
+            let contradiction = time.contradiction_of_clusters(&runners, at(99_200));
+            assert_eq!(contradiction.as_deref(), expected);
+        }
+    }
+
+    #[test]
+    fn a_report_that_nobody_renews_becomes_older() {
+        let mut time = RunnersTime::default();
+        let silent = runner("silent", 1000);
+        for now in [70_000, 70_200, 110_000] {
+            time.observe(std::slice::from_ref(&silent), at(now));
+        }
+        assert_eq!(time.runners_now(at(110_000)), None);
+        assert_eq!(time.now_by_clock_of(&silent.name, at(110_000)), Some(at(41_000)));
+
+        // Another runner reports. Its clock is 40 s behind, which does not make its report any older.
+        time.observe(&[runner("a", 70_000)], at(110_200));
+        for (name, now) in [("a", 71_000), ("silent", 71_200)] {
+            assert_eq!(time.now_by_clock_of(&name.into(), at(111_200)), Some(at(now)), "{name}");
+        }
+    }
+
+    #[test]
+    fn a_busy_api_server_makes_no_clock_wrong() {
+        let mut time = RunnersTime::default();
+        time.observe(&[], at(99_800));
+        // Reports take up to 2.5 s, and the last runner's clock is a minute behind.
+        let mut runners = Vec::new();
+        for number in 0..100 {
+            runners.push(runner(&number.to_string(), 100_000 - 25 * number));
+        }
+        runners.push(runner("slow", 40_000));
+        time.observe(&runners, at(100_000));
+        for runner in &runners {
+            let is_wrong = time.contradiction(&runner.name).is_some();
+            assert_eq!(is_wrong, &*runner.name == "slow", "{}", runner.name);
+        }
+    }
+}

@@ -1,0 +1,168 @@
+//! `--setup once`: one runner runs setup() for all, and one runs teardown(). tminus chooses these runners, and
+//! announces its choice in messages to all runners, called *notices*. `Published` contains the notices sent so far.
+
+use model::{GroupedRunners, Runner, Status};
+use protocol::{Notice, Published, RunnerName, SharedSetup};
+
+/// Returns the next notice that the runners need to share one setup(): first which runner should run it, then where the
+/// others find its data. `None` if there is no new notice, or no runner has `--setup once`.
+pub fn next_notice_for_setup_once(runners: &[Runner], published: &Published) -> Option<Notice> {
+    let is_already_shared = published.setup_data.is_some();
+    if is_already_shared {
+        return None;
+    }
+
+    let mut candidates = Vec::new();
+    for runner in runners {
+        let is_ready_or_getting_ready = matches!(runner.status, Status::Waiting(_) | Status::Ready);
+        // A runner stores what setup() returned in one or more parts. `setup_parts` is their number: 0 until it has run
+        // setup(), and `None` without `--setup once`.
+        if is_ready_or_getting_ready
+            && let Some(report) = &runner.report
+            && let Some(parts) = report.setup_parts
+        {
+            let has_run_setup = parts > 0;
+            if has_run_setup {
+                let data = SharedSetup { runner: runner.name.clone(), parts };
+                return Some(Notice::SetupData(data));
+            }
+            candidates.push(&runner.name);
+        }
+    }
+
+    // A new runner is chosen only if the previous one was lost, so only the last choice matters.
+    let chosen_before = &published.chosen_for_setup;
+    if let Some(last_chosen) = chosen_before.last()
+        && candidates.contains(&last_chosen)
+    {
+        // The chosen runner is still there, so keep waiting for its setup() to finish.
+        return None;
+    }
+    let runner = *candidates.first()?;
+    // Attempts count from 0, and each earlier one chose one runner.
+    let attempt = chosen_before.len();
+    Some(Notice::SetUp { attempt, runner: runner.clone() })
+}
+
+/// Returns lines for the user about the runners that run setup() themselves despite `--setup once`, because their agent
+/// is too old to share it.
+pub fn notes_on_old_agents(runners: &[Runner], published: &Published) -> Vec<String> {
+    let mut old_agents = GroupedRunners::default();
+    let is_shared = published.setup_data.is_some();
+    for runner in runners {
+        if is_shared
+            && let Some(report) = &runner.report
+            && report.version.starts_with("0.2.")
+        {
+            let version = &report.version;
+            old_agents.add(
+                &runner.name,
+                format!("has tminus-agent {version}, which cannot share setup()"),
+            );
+        }
+    }
+    old_agents.lines()
+}
+
+/// Chooses the runner that runs teardown() for all. Prefers the one that ran setup(), and falls back to the first ready
+/// runner. `None` without `--setup once`.
+pub fn choose_runner_for_teardown(runners: &[Runner], published: &Published) -> Option<RunnerName> {
+    let shared_setup = published.setup_data.as_ref()?;
+    let mut ready = Vec::new();
+    for runner in runners {
+        if runner.status == Status::Ready {
+            ready.push(runner.name.clone());
+        }
+    }
+    if ready.contains(&shared_setup.runner) {
+        return Some(shared_setup.runner.clone());
+    }
+    ready.first().cloned()
+}
+
+/// Whether all runners have ended except one, which is waiting to run teardown() for all.
+///
+/// `awaited`: the runners that tminus is still waiting for.
+pub fn only_teardown_is_left(awaited: &[&Runner]) -> bool {
+    if let [last_runner] = awaited
+        && let Some(report) = &last_runner.report
+    {
+        return report.awaits_teardown;
+    }
+    false
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use model::{RunnerEnd, Waiting};
+    use protocol::{Report, StageName};
+
+    use super::*;
+
+    fn runner(name: &str, setup_parts: usize) -> Runner {
+        let mut report = Report::new(&StageName::main(), &name.into());
+        report.setup_parts = Some(setup_parts);
+        Runner::new(&name.into(), Some(Arc::new(report)), Status::Waiting(Waiting::NoReport))
+    }
+
+    #[test]
+    fn another_runner_runs_setup_if_the_first_is_lost() {
+        let set_up = |attempt, runner: &str| Some(Notice::SetUp { attempt, runner: runner.into() });
+        let mut runners = vec![runner("a", 0), runner("b", 0)];
+        let mut published = Published::default();
+        assert_eq!(next_notice_for_setup_once(&runners, &published), set_up(0, "a"));
+
+        published.chosen_for_setup.push("a".into());
+        assert_eq!(next_notice_for_setup_once(&runners, &published), None);
+
+        runners[0].status = Status::Ended(RunnerEnd::killed(None));
+        assert_eq!(next_notice_for_setup_once(&runners, &published), set_up(1, "b"));
+
+        published.chosen_for_setup.push("b".into());
+        runners[1] = runner("b", 2);
+        let data = SharedSetup { runner: "b".into(), parts: 2 };
+        assert_eq!(
+            next_notice_for_setup_once(&runners, &published),
+            Some(Notice::SetupData(data.clone()))
+        );
+
+        published.setup_data = Some(data);
+        assert_eq!(next_notice_for_setup_once(&runners, &published), None);
+    }
+
+    #[test]
+    fn an_agent_of_0_2_is_named_if_the_others_share_setup() {
+        let mut runners = Vec::new();
+        for (name, version) in [("a", "0.3.0"), ("b", "0.2.0"), ("c", "0.20.1")] {
+            let mut report = Report::new(&StageName::main(), &name.into());
+            report.version = version.to_owned();
+            runners.push(Runner::new(&name.into(), Some(Arc::new(report)), Status::Ready));
+        }
+        let mut published = Published::default();
+        let no_notes: [&str; 0] = [];
+        assert_eq!(notes_on_old_agents(&runners, &published), no_notes);
+
+        published.setup_data = Some(SharedSetup { runner: "a".into(), parts: 1 });
+        assert_eq!(
+            notes_on_old_agents(&runners, &published),
+            ["b: has tminus-agent 0.2.0, which cannot share setup()"]
+        );
+    }
+
+    #[test]
+    fn the_runner_that_has_run_setup_runs_teardown_unless_it_is_lost() {
+        let data = SharedSetup { runner: "b".into(), parts: 2 };
+        let published = Published { setup_data: Some(data), ..Published::default() };
+        let ready = |name| Runner { status: Status::Ready, ..runner(name, 0) };
+        assert_eq!(
+            choose_runner_for_teardown(&[ready("a"), ready("b")], &published),
+            Some("b".into())
+        );
+        assert_eq!(
+            choose_runner_for_teardown(&[ready("a"), ready("c")], &published),
+            Some("a".into())
+        );
+    }
+}

@@ -1,0 +1,62 @@
+//! The options for starting and following a test stage.
+
+use std::time::Duration;
+
+use chrono::{DateTime, Utc};
+use clap::{Args, ValueEnum};
+use protocol::LatePolicy;
+
+/// How a stage is started and followed.
+#[derive(Debug, Clone, Args)]
+#[command(next_help_heading = "Starting and stopping")]
+pub struct StageOptions {
+    /// Start with this many runners if the rest are not ready in time [default: all]
+    #[arg(value_name = "N", long)]
+    pub min_runners: Option<usize>,
+    /// How long to wait for the rest once --min-runners are ready
+    #[arg(value_name = "TIME", long, value_parser = humantime::parse_duration, default_value = "30s")]
+    pub wait_for_others: Duration,
+    /// The name that --wait-for-others had in 0.1.
+    #[arg(long, hide = true, value_parser = humantime::parse_duration)]
+    pub grace_period: Option<Duration>,
+    /// How long to wait for the runners in total
+    #[arg(value_name = "TIME", long, value_parser = humantime::parse_duration, default_value = "15m")]
+    pub max_wait: Duration,
+    /// Time between the last runner becoming ready and the start
+    #[arg(value_name = "TIME", long, value_parser = humantime::parse_duration, default_value = "5s")]
+    pub lead: Duration,
+    /// Start at a fixed time, such as 2030-01-31T12:00:00Z
+    #[arg(value_name = "TIME", long, value_parser = parse_time)]
+    pub at: Option<DateTime<Utc>>,
+    /// Let runners with an arrival rate keep the same beat, so that their requests arrive in bursts
+    #[arg(long)]
+    pub no_interleave: bool,
+    /// If a runner is not ready at the start time: `refuse` = exit with an error, `join` = start anyway, `skip` = exit
+    /// with 0, without running the test [default: skip in a warm-up, otherwise refuse]
+    #[arg(value_name = "POLICY", long)]
+    pub late: Option<LatePolicy>,
+    /// How late a runner can start and still count as on time
+    #[arg(value_name = "TIME", long, value_parser = humantime::parse_duration, default_value = "1s")]
+    pub late_tolerance: Duration,
+    /// If a runner is killed or its node is lost: `continue` without it, or `abort` the others
+    #[arg(value_name = "POLICY", long, default_value = "continue")]
+    pub on_lost: Others,
+    /// If k6 fails in a runner: `continue` with the others, or `abort` them [default: abort if a threshold with
+    /// abortOnFail failed, otherwise continue]
+    #[arg(value_name = "POLICY", long)]
+    pub on_failure: Option<Others>,
+}
+
+/// What the other runners do when one is lost or fails.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+pub enum Others {
+    Continue,
+    Abort,
+}
+
+fn parse_time(text: &str) -> Result<DateTime<Utc>, &'static str> {
+    match DateTime::parse_from_rfc3339(text) {
+        Ok(time) => Ok(time.to_utc()),
+        Err(_) => Err("write it like 2030-01-31T12:00:00Z"),
+    }
+}

@@ -1,0 +1,44 @@
+//! Chooses the start time, by the runners' clocks.
+
+use std::time::Duration;
+
+use chrono::{DateTime, SubsecRound, Utc};
+use model::Error;
+
+use crate::{Place, Run, machine_now};
+
+/// The start time is at least this far ahead. Runners receive it within milliseconds, and then measure their clocks
+/// again.
+pub const LEAST_LEAD: Duration = Duration::from_secs(1);
+
+impl<P: Place> Run<P> {
+    /// The current time on the runners' clocks. `None` if it is not known yet.
+    pub(super) fn now_for_runners(&self) -> Option<DateTime<Utc>> {
+        let by_reports = self.time.runners_now(machine_now());
+        if by_reports.is_none() && self.place.has_single_runner() {
+            // The single runner of `tminus local` shares this program's clock.
+            return Some(machine_now());
+        }
+        by_reports
+    }
+
+    /// The time from `--at`, or else `lead` after `now`. Fails if it is too late for `--at`.
+    pub(super) fn choose_start_time(
+        &self,
+        now: DateTime<Utc>,
+        lead: Duration,
+    ) -> Result<DateTime<Utc>, Error> {
+        if let Some(at) = self.options.at {
+            if at < now + LEAST_LEAD {
+                return Err(Error::TooSoon(at, LEAST_LEAD));
+            }
+            return Ok(at);
+        }
+        if self.place.has_single_runner() {
+            // There are no other runners to start together with.
+            return Ok(now);
+        }
+        // Use whole milliseconds, so that the time is exactly what the user is shown.
+        Ok((now + lead).trunc_subsecs(3))
+    }
+}

@@ -1,0 +1,366 @@
+//! Waits until enough runners are ready for a test stage, has them run setup(), and then has the plan published.
+
+use std::collections::HashSet;
+use std::time::Duration;
+
+use model::{Error, Runner, Status, Stuck};
+use program::warn_once;
+use protocol::{Notice, Plan, Published, RENEW_EVERY};
+use tokio::time::sleep;
+use tracing::info;
+
+use super::quorum::{Verdict, count_awaiting_setup, count_ready};
+use super::{ConditionTimer, Run, interleave, progress, setup_turns};
+use crate::{Place, Publishing, machine_now};
+
+/// The progress line appears only after this time, because it is not needed if all runners are ready at once.
+const SHOW_PROGRESS_AFTER: Duration = Duration::from_secs(1);
+/// After this time, the progress line also shows how much longer the wait can take.
+const SHOW_TIME_LEFT_AFTER: Duration = Duration::from_secs(10);
+/// How often the progress line is printed if the output is a log. On a terminal, it is redrawn in place.
+const LOG_EVERY: Duration = Duration::from_secs(10);
+
+// If too few runners can become ready, the scheduler gives up after one of these times.
+
+/// Too many runners have ended, and nothing replaces them. They may have finished a test that an earlier scheduler
+/// started, so this leaves time to read its plan.
+const GIVE_UP_ENDED_AFTER: Duration = Duration::from_secs(2);
+/// Too many runners have ended, but the Job may replace their pods. This covers the 30 s that an evicted pod has to
+/// end, plus the Job's back-off of 20 s after a second failure.
+const GIVE_UP_REPLACEABLE_AFTER: Duration = Duration::from_secs(55);
+/// Too many runners are stuck, but Kubernetes retries. In this time, it tries three times to pull an image.
+const GIVE_UP_STUCK_AFTER: Duration = Duration::from_secs(45);
+/// A runner is stuck because something is missing, such as a ConfigMap that is created right after the Job.
+const GIVE_UP_MISSING_OBJECT_AFTER: Duration = Duration::from_secs(10);
+
+/// State that is kept between looks at the runners. Each timer measures how long a condition has been true without
+/// interruption.
+struct Gathering {
+    /// How long the runners have had to become ready. Time in a Kueue queue does not count.
+    waiting_timer: ConditionTimer,
+    /// The time measured by `waiting_timer` so far.
+    waited: Duration,
+    /// How long Kueue has kept the Job suspended in its queue.
+    queue_timer: ConditionTimer,
+    /// How long the minimum number of runners (`--min-runners`) has been ready.
+    minimum_ready_timer: ConditionTimer,
+    /// How long it has looked as if there will never be enough runners.
+    hopeless_timer: ConditionTimer,
+    /// The last decision on whether to start, wait or give up. It is kept so that only changes are logged.
+    last_verdict: Verdict,
+    /// The reasons already shown to the user why runners cannot become ready.
+    shown_obstacles: HashSet<String>,
+}
+
+impl<P: Place> Run<P> {
+    /// Waits until enough runners are ready, and publishes the plan. Returns the plan that applies, which may be
+    /// another scheduler's.
+    ///
+    /// `scheduler_judges_thresholds`: whether this scheduler will wait for the results and evaluate the thresholds over
+    /// all runners.
+    pub(super) async fn wait_for_quorum_and_publish(
+        &mut self,
+        scheduler_judges_thresholds: bool,
+    ) -> Result<Plan, Error> {
+        // The start time depends on the runners' clocks, and only a fresh report shows what time it is there. Look once
+        // now, so that later looks can tell fresh reports from old ones.
+        self.update_runners_and_notices().await?;
+        // The notice `MaxWait` tells the runners how long this scheduler waits, and each answers with a fresh report.
+        // The `select!` below sends it, and keeps resending it in case the ConfigMap that contains it is deleted.
+        let mut sending_max_wait = self.send_max_wait_after(Duration::ZERO);
+        let mut gathering = Gathering {
+            waiting_timer: ConditionTimer::default(),
+            waited: Duration::ZERO,
+            queue_timer: ConditionTimer::default(),
+            minimum_ready_timer: ConditionTimer::default(),
+            hopeless_timer: ConditionTimer::default(),
+            last_verdict: Verdict::Wait,
+            shown_obstacles: HashSet::new(),
+        };
+        loop {
+            self.update_runners_and_notices().await?;
+            // Another scheduler, or an earlier attempt of this loop, may have published a plan.
+            if let Some(plan) = self.published.plan.clone() {
+                return Ok(plan);
+            }
+            if let Some(reason) = self.published.abort.clone() {
+                return Err(Error::Aborted(reason));
+            }
+            // `update` returns how long its condition has been true. `is_queued` means that Kueue holds the Job back.
+            gathering.waited = gathering.waiting_timer.update(!self.is_queued);
+            let queued_for = gathering.queue_timer.update(self.is_queued);
+            if gathering.waited > SHOW_PROGRESS_AFTER || self.is_queued {
+                self.show_waiting_progress(&mut gathering, queued_for);
+            }
+            let has_enough_runners = self.decide_on_start(&mut gathering)?;
+            if has_enough_runners && self.have_run_setup(&gathering) {
+                // `--find-limit` supervises the runs that it starts, and rejects runners that would generate another
+                // load than it asked for.
+                if let Some(supervisor) = &self.supervisor {
+                    supervisor.check_runners(&self.outcome)?;
+                }
+                if let Some(plan) = self.publish_plan(scheduler_judges_thresholds).await? {
+                    self.warn_of_old_agents();
+                    return Ok(plan);
+                }
+            } else if has_enough_runners {
+                self.start_setup().await?;
+            }
+            // Check this last, so that the stage still starts if `--min-runners` are ready when the time is up.
+            if gathering.waited > self.options.max_wait {
+                return Err(Error::TimedOut(self.options.max_wait));
+            }
+            tokio::select! {
+                sent = &mut sending_max_wait => {
+                    sent?;
+                    sending_max_wait = self.send_max_wait_after(RENEW_EVERY);
+                }
+                result = self.wait_for_next_look() => result?,
+            }
+        }
+    }
+
+    /// Shows how many runners are ready, and what the others are waiting for.
+    fn show_waiting_progress(&mut self, gathering: &mut Gathering, queued_for: Duration) {
+        let runners = &self.outcome.runners;
+        let mut line = progress::line_before_plan(runners, self.quorum.wanted);
+        // Ask as if the wait for the last runners had just begun, so that `Wait` means that more may become ready.
+        let minimum_ready_for = Duration::ZERO;
+        let may_become_ready = self.quorum.verdict(runners, minimum_ready_for) == Verdict::Wait;
+        // A log gets a new line only if the text has changed, so add a time that changes every minute. Some build
+        // servers end a job that prints nothing for ten minutes.
+        if gathering.waited > SHOW_TIME_LEFT_AFTER && may_become_ready {
+            let left = self.options.max_wait.saturating_sub(gathering.waited);
+            line += &format!("; waiting {}", progress::time_left(left));
+        }
+        if self.is_queued {
+            line += &format!("; {} min so far", queued_for.as_secs() / 60);
+        }
+        // Log a new obstacle at once, because the user may have to fix it.
+        let has_new_obstacle = gathering.note_obstacles(runners);
+        let log_every = if has_new_obstacle { Duration::ZERO } else { LOG_EVERY };
+        self.show_progress(&line, log_every);
+    }
+
+    fn warn_of_old_agents(&mut self) {
+        for note in setup_turns::notes_on_old_agents(&self.outcome.runners, &self.published) {
+            self.say(&note);
+        }
+        if !self.options.no_interleave {
+            for note in interleave::notes_on_old_agents(&self.outcome.runners) {
+                // Only once, because this is the same in each trial of `--find-limit`.
+                warn_once(note);
+            }
+        }
+    }
+
+    /// Returns a future that first waits for `delay`. Then it tells the runners how long this scheduler waits for them,
+    /// and that it will announce when to run setup().
+    fn send_max_wait_after(&self, delay: Duration) -> Publishing<Published> {
+        let stage = &self.outcome.stage;
+        let send_setup_follows = self.place.publish(stage, Notice::SetupFollows);
+        let send_max_wait = self
+            .place
+            .publish(stage, Notice::MaxWait(self.options.max_wait));
+        Box::pin(async move {
+            sleep(delay).await;
+            // The order matters: a runner that sees only `MaxWait` assumes that setup() will not be announced.
+            send_setup_follows.await?;
+            send_max_wait.await
+        })
+    }
+
+    /// Whether the runners have finished setup(). Once `--max-wait` is over, `--min-runners` of them are enough.
+    fn have_run_setup(&self, gathering: &Gathering) -> bool {
+        let runners = &self.outcome.runners;
+        let is_time_up = gathering.waited > self.options.max_wait;
+        let is_minimum_ready = count_ready(runners) >= self.quorum.minimum;
+        count_awaiting_setup(runners) == 0 || (is_time_up && is_minimum_ready)
+    }
+
+    /// Makes the runners run setup(), now that enough of them are ready. It does not run earlier because its data, such
+    /// as a token, may soon expire.
+    async fn start_setup(&mut self) -> Result<(), Error> {
+        let is_announced = self.published.set_up_now;
+        if !is_announced {
+            self.publish(Notice::SetUpNow).await?;
+        }
+        let runners = &self.outcome.runners;
+        // With `--setup once`, announce which runner runs setup(), and later where the others find its data.
+        if let Some(notice) = setup_turns::next_notice_for_setup_once(runners, &self.published) {
+            info!(?notice);
+            self.publish(notice).await?;
+        }
+        Ok(())
+    }
+
+    /// Decides after each look whether the stage starts now. Fails if it clearly never can.
+    fn decide_on_start(&self, gathering: &mut Gathering) -> Result<bool, Error> {
+        let runners = &self.outcome.runners;
+        let ready = count_ready(runners) + count_awaiting_setup(runners);
+        let mut minimum_ready_for = gathering
+            .minimum_ready_timer
+            .update(ready >= self.quorum.minimum);
+        let is_time_up = gathering.waited > self.options.max_wait;
+        if is_time_up {
+            // Start with the runners that are ready, as if the wait for the others were over.
+            minimum_ready_for = Duration::MAX;
+        }
+        let verdict = self.quorum.verdict(runners, minimum_ready_for);
+        if verdict != gathering.last_verdict {
+            info!(?verdict, ready, wanted = self.quorum.wanted, "quorum");
+            gathering.last_verdict = verdict;
+        }
+
+        // There is still hope while the Job is queued: Kueue may remove its pods, and admit it again later.
+        let is_hopeless =
+            matches!(verdict, Verdict::Impossible | Verdict::Stuck) && !self.is_queued;
+        let hopeless_for = gathering.hopeless_timer.update(is_hopeless);
+        let (gives_up_after, error) = match verdict {
+            Verdict::Start => return Ok(true),
+            Verdict::Wait => return Ok(false),
+            // Too many runners have ended for the minimum to be reached.
+            Verdict::Impossible => (self.give_up_ended_after(), Error::Impossible),
+            Verdict::Stuck => (give_up_stuck_after(runners), Error::Stuck),
+        };
+        if hopeless_for <= gives_up_after {
+            return Ok(false);
+        }
+        // The real cause may be a cluster with a wrong clock, which makes its runners seem stuck or lost.
+        match self.time.contradiction_of_clusters(runners, machine_now()) {
+            Some(times) => Err(Error::DifferentClocks(times)),
+            None => Err(error),
+        }
+    }
+
+    /// How long to wait for replacements of the runners that have ended.
+    fn give_up_ended_after(&self) -> Duration {
+        for runner in &self.outcome.runners {
+            let has_ended = matches!(runner.status, Status::Ended(_) | Status::Lost(_));
+            if !has_ended {
+                continue;
+            }
+            // If the runner reported its own end, k6 failed, and would fail again in another pod.
+            let has_reported_end = runner.report.is_some() && !runner.status.is_lost();
+            if !has_reported_end && self.place.may_replace(&runner.name) {
+                return GIVE_UP_REPLACEABLE_AFTER;
+            }
+        }
+        let mut runners = self.outcome.runners.iter();
+        if runners.all(has_ended_without_report) {
+            // No earlier scheduler can have started these runners, so there is no plan to wait for.
+            Duration::ZERO
+        } else {
+            GIVE_UP_ENDED_AFTER
+        }
+    }
+}
+
+/// Whether a runner ended before its first report, for example because of an error in the script.
+fn has_ended_without_report(runner: &Runner) -> bool {
+    matches!(runner.status, Status::Ended(_)) && runner.report.is_none()
+}
+
+impl Gathering {
+    /// Records why runners have ended or are stuck. Returns whether any of these reasons is new.
+    fn note_obstacles(&mut self, runners: &[Runner]) -> bool {
+        let mut has_new_obstacle = false;
+        for runner in runners {
+            if let Status::Ended(_) | Status::Stuck(_) = runner.status {
+                let is_new = self.shown_obstacles.insert(runner.status.to_string());
+                has_new_obstacle |= is_new;
+            }
+        }
+        has_new_obstacle
+    }
+}
+
+/// How long to wait for stuck runners.
+fn give_up_stuck_after(runners: &[Runner]) -> Duration {
+    for runner in runners {
+        if let Status::Stuck(Stuck::NeedsChange(_)) = runner.status {
+            return GIVE_UP_MISSING_OBJECT_AFTER;
+        }
+    }
+    GIVE_UP_STUCK_AFTER
+}
+
+#[cfg(test)]
+mod tests {
+    use std::path::Path;
+
+    use clap::Parser;
+    use model::samples;
+    use program::Signals;
+    use protocol::{StageName, Store, exit, store};
+    use tokio::time::Instant;
+
+    use super::*;
+    use crate::quorum::Quorum;
+    use crate::{Notices, Snapshot};
+
+    #[derive(Parser)]
+    struct Options {
+        #[command(flatten)]
+        stage: crate::StageOptions,
+    }
+
+    /// A Job waiting in a queue, which has taken its only runner back.
+    struct QueuedJob {
+        notices: Notices,
+        queued_until: Instant,
+    }
+
+    impl QueuedJob {
+        fn new(directory: &Path, queued_for: Duration) -> Self {
+            let store = store::directory::Store::open(directory, "a").expect("there is room");
+            Self {
+                notices: Notices::new(Store::Directory(store)),
+                queued_until: Instant::now() + queued_for,
+            }
+        }
+    }
+
+    impl Place for QueuedJob {
+        const IS_ONE_MACHINE: bool = false;
+
+        fn test_name(&self) -> String {
+            "a".to_owned()
+        }
+
+        fn has_stages(&self) -> bool {
+            true
+        }
+
+        async fn look(&mut self, _stage: &StageName) -> Result<Snapshot, Error> {
+            let removed = samples::not_started("a", exit::INTERRUPTED, "stopped by SIGTERM");
+            Ok(Snapshot {
+                runners: vec![removed],
+                published: Published::default(),
+                is_current: true,
+                is_queued: Instant::now() < self.queued_until,
+            })
+        }
+
+        fn notices(&self) -> &Notices {
+            &self.notices
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn no_limit_counts_while_the_runners_are_in_a_queue() {
+        let folder = tempfile::tempdir().expect("there is room");
+        let in_queue = Duration::from_secs(3600);
+        let job = QueuedJob::new(folder.path(), in_queue);
+        let options = Options::parse_from(["tminus", "--max-wait", "5m"]);
+        let quorum = Quorum::new(&options.stage, 1).expect("it is valid");
+        let mut run = Run::new(job, quorum, options.stage, Signals::listen());
+        let began = Instant::now();
+        let error = run
+            .wait_for_quorum_and_publish(true)
+            .await
+            .expect_err("no runner comes");
+        assert!(matches!(error, Error::Impossible), "{error}");
+        assert!(began.elapsed() > in_queue);
+    }
+}

@@ -1,0 +1,1 @@
+../../docker/kubernetes/setup.yaml

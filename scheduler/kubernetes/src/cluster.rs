@@ -1,0 +1,370 @@
+//! Runners on Kubernetes. They are a Job's pods. Each one writes its status reports to a Lease, and reads notices from
+//! a ConfigMap: messages from `tminus`, such as the start time or an abort.
+//!
+//! `tminus` keeps copies of the Job, its pods and their reports. Watches keep these up to date, so checking the runners
+//! needs no request.
+
+use std::fmt::Debug;
+use std::hash::Hash;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use coordinator::{Notices, Place, Snapshot, machine_now};
+use futures_util::StreamExt;
+use k8s_openapi::api::batch::v1::Job;
+use k8s_openapi::api::core::v1::{Event, Pod};
+use kube::api::{ListParams, Patch, PatchParams};
+use kube::runtime::{WatchStreamExt, reflector, watcher};
+use kube::{Api, Client, Resource, ResourceExt};
+use model::{Error, LOST_AFTER};
+use program::warn_if_it_lasts;
+use protocol::store::kubernetes;
+use protocol::store::kubernetes::{pause_after_watch_error, watch_config};
+use protocol::store::retry::{retry_unless_refused, retry_while_busy};
+use protocol::{Published, RunNotice, RunnerName, StageName, Store, StoreError};
+use serde::de::DeserializeOwned;
+use serde_json::json;
+use tokio::time::{Instant, sleep};
+
+use super::known_pods::KnownPods;
+use super::reports::Reports;
+use super::runner_status::{self, ClusterState};
+use super::{job_objects, login};
+use crate::{ClusterOptions, JobAddress};
+
+/// How long to wait for a missing Job. A pipeline may create the Job and start `tminus` at the same time.
+const JOB_CREATION_TIMEOUT: Duration = Duration::from_secs(30);
+const JOB_POLL_INTERVAL: Duration = Duration::from_millis(500);
+
+/// One Job and its runners, with the connection to their cluster.
+pub struct Cluster {
+    /// The Job as it was when `tminus` connected.
+    pub job: Job,
+    client: Client,
+    notices: Notices,
+    /// The watched copy of the Job with `job`'s name. It is empty if that Job was deleted, and contains a different Job
+    /// if the user created it again.
+    jobs: reflector::Store<Job>,
+    /// The pods of the Job.
+    pods: reflector::Store<Pod>,
+    /// All events of the namespace. They explain why the Job cannot create pods, and what prevents a pod from starting.
+    events: reflector::Store<Event>,
+    reports: Reports,
+    /// All pods that the Job has had, including deleted ones, to tell real reports from forged ones.
+    known_pods: KnownPods,
+    last_outage: LastOutage,
+}
+
+/// The last time that a watch could not start, because the API server was unreachable or rejected it.
+#[derive(Clone, Default)]
+struct LastOutage {
+    noticed_at: Arc<Mutex<Option<Instant>>>,
+}
+
+impl LastOutage {
+    fn set_to_now(&self) {
+        *self.lock() = Some(Instant::now());
+    }
+
+    /// Whether the outage may be the reason for old reports. A runner normally counts as lost if it does not report
+    /// for `LOST_AFTER`, so it gets that much time again after an outage.
+    fn is_recent(&self) -> bool {
+        match *self.lock() {
+            Some(noticed_at) => noticed_at.elapsed() <= LOST_AFTER,
+            None => false,
+        }
+    }
+
+    fn lock(&self) -> MutexGuard<'_, Option<Instant>> {
+        self.noticed_at
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Cluster {
+    /// Waits until a Job of this name exists, then watches its pods and reports.
+    pub async fn connect(address: &JobAddress) -> Result<Self, Error> {
+        let client = client(&address.cluster).await?;
+        let job = wait_for_job(&client, &address.name).await?;
+        Self::watch(client, job).await
+    }
+
+    /// Watches a Job's pods and reports. Fails if the Job does not exist.
+    pub async fn open(address: &JobAddress) -> Result<Self, Error> {
+        let client = client(&address.cluster).await?;
+        let job = existing_job(&client, &address.name).await?;
+        Self::watch(client, job).await
+    }
+
+    async fn watch(client: Client, job: Job) -> Result<Self, Error> {
+        let jobs = Api::default_namespaced(client.clone());
+        let pods = Api::default_namespaced(client.clone());
+        let events = Api::default_namespaced(client.clone());
+        let leases = Api::default_namespaced(client.clone());
+
+        let uid = uid_of(&job);
+
+        // Check that the user is allowed to read pods and events, and fail with the API server's message if not. The
+        // watches below would just retry forever.
+        let one_object = ListParams::default().limit(1);
+        retry_unless_refused(async || {
+            tokio::try_join!(pods.list(&one_object), events.list(&one_object))
+        })
+        .await?;
+
+        let last_outage = LastOutage::default();
+        let jobs_of_name = watch_config().fields(&format!("metadata.name={}", job.name_any()));
+        let pods_of_job =
+            watch_config().labels(&format!("batch.kubernetes.io/controller-uid={uid}"));
+        let mut cluster = Self {
+            notices: Notices::new(store(&client, &job)),
+            jobs: keep_copy(jobs, jobs_of_name, &last_outage),
+            pods: keep_copy(pods, pods_of_job, &last_outage),
+            events: keep_copy(events, watch_config(), &last_outage),
+            reports: Reports::watch(leases, &uid).await?,
+            // This is filled in below, once the watch has delivered the pods.
+            known_pods: KnownPods::default(),
+            last_outage,
+            job,
+            client,
+        };
+        // Wait for the first copies of the Job and its pods, or the Job would look deleted, and all runners missing.
+        // There is no need to wait for the events, which only explain problems.
+        let cannot_fail = "each watch writes its copy until this program ends";
+        cluster.jobs.wait_until_ready().await.expect(cannot_fail);
+        cluster.pods.wait_until_ready().await.expect(cannot_fail);
+        let current_pods = cluster.pods.state();
+        cluster.known_pods = KnownPods::new(&cluster.job, &current_pods, &cluster.reports.all());
+        Ok(cluster)
+    }
+
+    /// The Job and its pods as they are now. Fails if the Job was deleted.
+    pub fn job_and_pods(&self) -> Result<(Arc<Job>, Vec<Arc<Pod>>), Error> {
+        Ok((self.current_job()?, self.pods.state()))
+    }
+
+    /// Ends the Job. This deletes all pods that are still running or waiting, and no more are created.
+    pub async fn end_job(&self) -> Result<(), Error> {
+        Ok(end_job(&self.client, &self.job).await?)
+    }
+
+    /// Whether Kubernetes ended the pods because of the Job's deadline.
+    pub fn is_past_deadline(&self) -> bool {
+        self.current_job()
+            .is_ok_and(|job| job_objects::is_past_deadline(&job))
+    }
+
+    /// The Job as it is now. Fails if it was deleted, even if there is a new one with the same name.
+    fn current_job(&self) -> Result<Arc<Job>, Error> {
+        for job in self.jobs.state() {
+            if job.uid() == self.job.uid() && !is_being_deleted(&job) {
+                return Ok(job);
+            }
+        }
+        Err(Error::JobDeleted)
+    }
+}
+
+impl Place for Cluster {
+    const IS_ONE_MACHINE: bool = false;
+
+    fn test_name(&self) -> String {
+        self.job.name_any()
+    }
+
+    fn has_stages(&self) -> bool {
+        true
+    }
+
+    async fn look(&mut self, stage: &StageName) -> Result<Snapshot, Error> {
+        let (job, pods) = self.job_and_pods()?;
+        self.known_pods.update(&job, &pods);
+        // Kueue keeps a Job suspended while it waits in its queue.
+        let is_queued = job_objects::is_suspended(&job) && job_objects::queue(&job).is_some();
+        let mut reports = self.reports.all();
+        // Anyone who can write Leases can forge a report. Drop the reports that match no pod, but list their senders
+        // with the runners, so that the user sees them.
+        let unknown_senders = self.known_pods.take_invented(&mut reports, stage);
+        let events = self.events.state();
+        let state = ClusterState { job, pods, events, reports, now: machine_now() };
+        let mut runners = runner_status::runners(stage, &state);
+        for runner in &mut runners {
+            runner.removal_reason = self.known_pods.removal_reason(&runner.name);
+        }
+        runners.extend(unknown_senders);
+        Ok(Snapshot {
+            runners,
+            published: self.notices.of_stage(stage),
+            is_current: !self.last_outage.is_recent(),
+            is_queued,
+        })
+    }
+
+    async fn refresh(&self) {
+        if let Err(error) = self.reports.read_all().await {
+            warn_if_it_lasts(StoreError::from(error));
+        }
+    }
+
+    fn notices(&self) -> &Notices {
+        &self.notices
+    }
+
+    fn may_replace(&self, runner: &RunnerName) -> bool {
+        if job_objects::replaces_failed_pods(&self.job) {
+            return true;
+        }
+        // A runner has the name of its pod.
+        let pod_name: &str = runner;
+        match self.pods.find(|pod| pod.name_any() == pod_name) {
+            // Even a Job that does not replace failed pods replaces evicted and deleted ones.
+            Some(pod) => job_objects::is_evicted_or_deleted(&pod),
+            // The pod has been deleted, for example together with its node.
+            None => true,
+        }
+    }
+}
+
+/// Aborts a Job's run, which may not have started yet. Returns false if the run was already over.
+pub async fn abort(address: &JobAddress, why: &str) -> Result<bool, Error> {
+    let client = client(&address.cluster).await?;
+    let job = existing_job(&client, &address.name).await?;
+    // Check the notices too, because a sidecar keeps the Job running after the main test is over.
+    if job_objects::is_over(&job) || notices_for_main_load(&client, &job).await?.is_over {
+        return Ok(false);
+    }
+    let notice = RunNotice::Abort(why.to_owned());
+    store(&client, &job).publish_to_run(&notice).await?;
+    Ok(true)
+}
+
+/// Ends a Job whose runners will never get a start time. This needs only the Job's address, so it works even if
+/// `tminus` gave up before it had connected to the Job.
+///
+/// `why`: the reason that the runners log.
+pub async fn end_unstarted_job(address: &JobAddress, why: &str) -> Result<(), Error> {
+    let client = client(&address.cluster).await?;
+    let job = existing_job(&client, &address.name).await?;
+    let notice = RunNotice::Abort(why.to_owned());
+    // Abort the run, and also end the Job. Either stops the runners, and a pipeline may have permission for only one,
+    // so continue even if the abort fails.
+    let _ = store(&client, &job).publish_to_run(&notice).await;
+    Ok(end_job(&client, &job).await?)
+}
+
+/// Ends a Job by setting a deadline of one second. Kubernetes then deletes all unfinished pods, and creates no more.
+async fn end_job(client: &Client, job: &Job) -> kube::Result<()> {
+    let jobs = Api::<Job>::default_namespaced(client.clone());
+    let change =
+        Patch::Merge(json!({"spec": {"activeDeadlineSeconds": job_objects::DEADLINE_TO_END_JOB}}));
+    let options = PatchParams::default();
+    let name = job.name_any();
+    retry_while_busy(|| jobs.patch(&name, &options, &change)).await?;
+    Ok(())
+}
+
+/// The notices for a Job's main test. Empty if they cannot be parsed, which can happen if another version of `tminus`
+/// wrote them.
+pub async fn notices_for_main_load(client: &Client, job: &Job) -> kube::Result<Published> {
+    let stages = job_objects::stages(job).unwrap_or_default();
+    // The main test is the last stage. Any others are warm-ups.
+    let main_stage = stages.last().cloned().unwrap_or(StageName::main());
+    let store = kubernetes::Store::new(client.clone(), &uid_of(job), Some(job));
+    let entries = retry_while_busy(|| store.entries()).await?;
+    Ok(Published::from_entries(&entries, &main_stage).unwrap_or_default())
+}
+
+/// Where the notices for a Job's runners are published. They belong to the Job, and are deleted with it.
+fn store(client: &Client, job: &Job) -> Store {
+    let kubernetes_store = kubernetes::Store::new(client.clone(), &uid_of(job), Some(job));
+    Store::Kubernetes(Box::new(kubernetes_store))
+}
+
+fn uid_of(job: &Job) -> String {
+    job.uid().expect("the API server gives each Job a UID")
+}
+
+/// Finds the cluster and the namespace as kubectl does.
+pub async fn client(place: &ClusterOptions) -> Result<Client, Error> {
+    login::client(place.context.as_deref(), place.namespace.as_deref()).await
+}
+
+/// Finds a Job that may be about to be created.
+async fn wait_for_job(client: &Client, name: &str) -> Result<Job, Error> {
+    let jobs = Api::default_namespaced(client.clone());
+    let began = Instant::now();
+    loop {
+        if let Some(job) = retry_while_busy(|| find_job(&jobs, name)).await? {
+            return Ok(job);
+        }
+        if began.elapsed() > JOB_CREATION_TIMEOUT {
+            return Err(missing_job_error(&jobs, name));
+        }
+        sleep(JOB_POLL_INTERVAL).await;
+    }
+}
+
+/// Finds a Job that must already exist.
+async fn existing_job(client: &Client, name: &str) -> Result<Job, Error> {
+    let jobs = Api::default_namespaced(client.clone());
+    match retry_while_busy(|| find_job(&jobs, name)).await? {
+        Some(job) => Ok(job),
+        None => Err(missing_job_error(&jobs, name)),
+    }
+}
+
+/// Finds a Job by the name in its manifest. Its actual name can differ, because `tminus run` replaces dots and shortens
+/// long names.
+pub async fn find_job(jobs: &Api<Job>, name_in_manifest: &str) -> kube::Result<Option<Job>> {
+    for name in job_objects::possible_names(name_in_manifest) {
+        // Skip a Job that is being deleted, because another one may be about to replace it.
+        if let Some(job) = jobs.get_opt(&name).await?
+            && !is_being_deleted(&job)
+        {
+            return Ok(Some(job));
+        }
+    }
+    Ok(None)
+}
+
+fn missing_job_error(jobs: &Api<Job>, name: &str) -> Error {
+    let namespace = jobs.namespace().unwrap_or_default();
+    Error::Cluster(format!(
+        "there is no Job {name} in the namespace {namespace}: check --job and --namespace"
+    ))
+}
+
+fn is_being_deleted(job: &Job) -> bool {
+    job.meta().deletion_timestamp.is_some()
+}
+
+/// Returns a copy of all objects that match `selection`. A background watch keeps it up to date until this program
+/// ends, and records in `last_outage` when the API server is unreachable.
+fn keep_copy<K>(
+    api: Api<K>,
+    selection: watcher::Config,
+    last_outage: &LastOutage,
+) -> reflector::Store<K>
+where
+    K: Resource + Clone + Debug + DeserializeOwned + Send + Sync + 'static,
+    K::DynamicType: Clone + Default + Eq + Hash,
+{
+    let (copy, writer) = reflector::store();
+    let mut changes = watcher(api, selection).reflect(writer).boxed();
+    let last_outage = last_outage.clone();
+    tokio::spawn(async move {
+        while let Some(change) = changes.next().await {
+            let Err(watch_error) = change else {
+                // `reflect` has already written this change to the copy.
+                continue;
+            };
+            // This returns `None` if the watch was only interrupted, which is normal. kube restarts it in any case.
+            if let Some(error) = pause_after_watch_error(watch_error).await {
+                last_outage.set_to_now();
+                warn_if_it_lasts(error);
+            }
+        }
+    });
+    copy
+}

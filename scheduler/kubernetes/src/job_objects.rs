@@ -1,0 +1,332 @@
+//! Pure functions that read facts about a load test from its Job and pods.
+//!
+//! The runners are the Job's pods. Each pod has one container per test stage, which is a warm-up or the main test. In
+//! that container, the agent (tminus-agent) starts and controls k6.
+
+mod containers;
+mod job_names;
+mod remainder;
+
+use k8s_openapi::api::batch::v1::{Job, JobCondition};
+use k8s_openapi::api::core::v1::{Pod, PodCondition};
+use kube::ResourceExt;
+use model::{Error, check};
+use protocol::StageName;
+use tracing::warn;
+
+use crate::ClusterOptions;
+pub use containers::{AGENT_MOUNT, PodContainer, containers, containers_of_job, pod_spec};
+pub use job_names::{name_of_run, possible_names};
+pub use remainder::{
+    CONTAINERS_END_WITHIN, Remainder, UNPACKING, containers_with_second_load, ends_with_its_load,
+    remainder,
+};
+
+/// The environment variable with the index of a Job's first runner. Runners are numbered across all clusters: if the
+/// first cluster has four, the second one's begin at 4.
+pub const FIRST_INDEX: &str = "TMINUS_FIRST_INDEX";
+
+/// How many pods the Job runs at the same time.
+pub fn pods_at_once(job: &Job) -> usize {
+    let Some(spec) = &job.spec else {
+        return 1;
+    };
+    let parallelism = spec.parallelism.unwrap_or(1);
+    // A Job never runs more pods than its `completions`.
+    let pods = match spec.completions {
+        Some(completions) => parallelism.min(completions),
+        None => parallelism,
+    };
+    // The API server rejects negative numbers.
+    usize::try_from(pods).unwrap_or(0)
+}
+
+/// Whether the Job replaces a pod whose k6 failed. Jobs that `tminus run` creates do not.
+pub fn replaces_failed_pods(job: &Job) -> bool {
+    let Some(spec) = &job.spec else {
+        // Kubernetes retries by default.
+        return true;
+    };
+    if let Some(policy) = &spec.pod_failure_policy {
+        for rule in &policy.rules {
+            // `Ignore` replaces the pod without counting it towards the backoff limit.
+            if rule.on_exit_codes.is_some() && rule.action == "Ignore" {
+                return true;
+            }
+        }
+    }
+    let backoff_limit = spec.backoff_limit_per_index.or(spec.backoff_limit);
+    // Without a limit, Kubernetes retries by default.
+    backoff_limit != Some(0)
+}
+
+/// Whether the pod is being evicted or deleted. The Job replaces such a pod even if it does not replace failed ones.
+pub fn is_evicted_or_deleted(pod: &Pod) -> bool {
+    disruption(pod).is_some() || pod.metadata.deletion_timestamp.is_some()
+}
+
+/// Why Kubernetes is removing the pod from its node: for instance, it is evicted or must make room for another pod.
+pub fn disruption(pod: &Pod) -> Option<&PodCondition> {
+    let mut conditions = pod.status.as_ref()?.conditions.iter().flatten();
+    conditions.find(|condition| condition.type_ == "DisruptionTarget" && condition.status == "True")
+}
+
+/// The Kueue queue that decides when the Job runs. Only the queue may resume such a Job, and it can suspend it again.
+pub fn queue(job: &Job) -> Option<&str> {
+    let queue = job.labels().get("kueue.x-k8s.io/queue-name")?;
+    if queue.is_empty() { None } else { Some(queue) }
+}
+
+/// Whether the Job is suspended, and creates its pods only after it is resumed, for instance by Kueue.
+pub fn is_suspended(job: &Job) -> bool {
+    match &job.spec {
+        Some(spec) => spec.suspend == Some(true),
+        None => false,
+    }
+}
+
+/// Whether the Job has completed or failed.
+pub fn is_over(job: &Job) -> bool {
+    true_condition(job, ["Complete", "Failed"]).is_some()
+}
+
+/// The first condition that is true and has one of these types.
+fn true_condition<'a>(job: &'a Job, types: [&str; 2]) -> Option<&'a JobCondition> {
+    let mut conditions = job.status.as_ref()?.conditions.iter().flatten();
+    conditions
+        .find(|condition| condition.status == "True" && types.contains(&condition.type_.as_str()))
+}
+
+/// `tminus` ends a Job by setting its `activeDeadlineSeconds` to this value.
+pub const DEADLINE_TO_END_JOB: i64 = 1;
+
+/// Whether the user limited how long the Job or its pods may run.
+pub fn has_deadline(job: &Job) -> bool {
+    let pod_deadline = pod_spec(job).and_then(|pod| pod.active_deadline_seconds);
+    deadline(job).is_some() || pod_deadline.is_some()
+}
+
+/// How many seconds the Job may run. `None` if there is no limit.
+fn deadline(job: &Job) -> Option<i64> {
+    job.spec.as_ref()?.active_deadline_seconds
+}
+
+/// Whether Kubernetes ended the pods because they ran for longer than the user's `activeDeadlineSeconds`.
+pub fn is_past_deadline(job: &Job) -> bool {
+    let reason = failure_condition(job).and_then(|failure| failure.reason.as_deref());
+    let was_ended_by_tminus = deadline(job) == Some(DEADLINE_TO_END_JOB);
+    reason == Some("DeadlineExceeded") && !was_ended_by_tminus
+}
+
+/// The condition that marks the Job as failed. It first gets FailureTarget, and then Failed once its pods have ended.
+fn failure_condition(job: &Job) -> Option<&JobCondition> {
+    true_condition(job, ["FailureTarget", "Failed"])
+}
+
+/// Describes the failure that stops the Job from creating its missing pods. `None` if there is no such failure.
+pub fn failure_reason(job: &Job) -> Option<String> {
+    if let Some(failure) = failure_condition(job) {
+        let message = failure.message.clone();
+        return Some(message.unwrap_or("the Job has failed".to_owned()));
+    }
+    // An Indexed Job may continue after a pod failed, but does not replace that pod.
+    let failed_indexes = job.status.as_ref()?.failed_indexes.as_ref()?;
+    if failed_indexes.is_empty() {
+        return None;
+    }
+    Some("pod failed, and the Job does not replace it".to_owned())
+}
+
+/// The names of all stages, in the order in which a pod runs them. Fails if the Job's containers cannot take part in a
+/// load test.
+pub fn stages(job: &Job) -> Result<Vec<StageName>, Error> {
+    let job_containers = containers_of_job(job);
+    for container in &job_containers {
+        if container.runs_k6_without_agent() {
+            return Err(Error::Usage(format!(
+                "the container {} starts k6 without tminus-agent: create the Job with `tminus run -f`, which \
+                 includes the agent; or remove its `command:`, and put what follows `k6` into `args:`",
+                container.spec.name
+            )));
+        }
+    }
+
+    let mut stages = Vec::new();
+    for container in &job_containers {
+        let Some(stage) = container.stage() else {
+            // Only a container with the variable TMINUS_RUN starts the agent, and so runs a stage.
+            continue;
+        };
+        if !stage.is_valid() {
+            // The stage's result is written to a directory of this name.
+            return Err(Error::Usage(format!(
+                "the container {} has a TMINUS_STAGE that is not a valid name: use letters, digits, `-` and `_`",
+                container.spec.name
+            )));
+        }
+        if is_reserved(&stage) {
+            return Err(Error::Usage(format!(
+                "a stage cannot have the name {stage}: choose another one with TMINUS_STAGE in the container {}",
+                container.spec.name
+            )));
+        }
+        if stages.contains(&stage) {
+            return Err(Error::Usage(format!(
+                "two containers run the stage {stage}: choose one with `run --stage {stage}=CONTAINER`, or with \
+                TMINUS_STAGE"
+            )));
+        }
+        stages.push(stage);
+    }
+    if stages.is_empty() {
+        return Err(Error::Usage(
+            "no container of this Job has the variable TMINUS_RUN: see docs/manifests.md"
+                .to_owned(),
+        ));
+    }
+    Ok(stages)
+}
+
+/// Fails if this Job's runners cannot run one test together with those of other Jobs.
+///
+/// `are_several_clusters`: whether the load test runs in several clusters.
+pub fn check_for_several_jobs(job: &Job, are_several_clusters: bool) -> Result<(), Error> {
+    for container in containers_of_job(job) {
+        check(
+            container.variable("TMINUS_SETUP") != Some("once"),
+            "--setup once works only with one script in one cluster, because runners cannot read the setup() data of \
+            another Job: leave it out",
+        )?;
+        let splits_load_over_clusters =
+            are_several_clusters && container.has_variable("TMINUS_SPLIT");
+        if splits_load_over_clusters {
+            // A runner's index selects its part of the load. Without this variable, every cluster would count its
+            // runners from 0, and generate the same parts.
+            check(
+                container.has_variable(FIRST_INDEX),
+                "to split a load over several clusters, use this version's agent with --agent, or set \
+                TMINUS_FIRST_INDEX in each Job",
+            )?;
+        }
+    }
+    Ok(())
+}
+
+/// The options that kubectl and `tminus` need to find a Job, each with a space before it.
+pub fn options_to_find(job: &Job, cluster: &ClusterOptions) -> String {
+    let mut options = String::new();
+    if let Some(namespace) = &job.metadata.namespace {
+        options += &format!(" -n {namespace}");
+    }
+    if let Some(context) = &cluster.context {
+        options += &format!(" --context {context}");
+    }
+    options
+}
+
+/// Whether a stage cannot have this name. The run's ConfigMap stores each stage's start time under the stage's name,
+/// and already uses the keys `abort` and `kill` to tell all runners to stop.
+pub fn is_reserved(stage: &str) -> bool {
+    stage == "abort" || stage == "kill"
+}
+
+/// Warns about settings of the Job that may surprise the user.
+pub fn warn_of_surprises(job: &Job) {
+    let restart_policy = pod_spec(job).and_then(|pod| pod.restart_policy.as_deref());
+    if restart_policy == Some("OnFailure") {
+        warn!(
+            "this Job has `restartPolicy: OnFailure`: a container that fails is restarted without running the test \
+             again, and each restart counts towards `backoffLimit`, which ends all pods. Use `restartPolicy: Never`"
+        );
+    }
+    if let Some(spec) = &job.spec
+        && let Some(completions) = spec.completions
+        && completions > spec.parallelism.unwrap_or(1)
+    {
+        warn!(
+            "this Job has more `completions` than `parallelism`: pods that are created after others finish are too \
+            late"
+        );
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{Value, json};
+
+    use super::*;
+
+    fn job(spec: Value) -> Job {
+        serde_json::from_value(json!({"spec": spec})).expect("it is a Job")
+    }
+
+    fn with_containers(init: Value, containers: Value) -> Job {
+        let pod = json!({"initContainers": init, "containers": containers});
+        job(json!({"template": {"spec": pod}}))
+    }
+
+    #[test]
+    fn a_job_runs_no_more_pods_at_once_than_it_needs() {
+        for (spec, pods) in [
+            (json!({"template": {}}), 1),
+            (json!({"template": {}, "parallelism": 6}), 6),
+            (json!({"template": {}, "parallelism": 3, "completions": 2}), 2),
+            (json!({"template": {}, "parallelism": 2, "completions": 6}), 2),
+        ] {
+            assert_eq!(pods_at_once(&job(spec.clone())), pods, "{spec}");
+        }
+    }
+
+    #[test]
+    fn rules_decide_whether_a_failed_pod_is_replaced() {
+        let codes = json!({"operator": "In", "values": [99]});
+        let ignores = json!({"rules": [{"action": "Ignore", "onExitCodes": codes}]});
+        for (spec, replaces) in [
+            (json!({"template": {}}), true),
+            (json!({"template": {}, "backoffLimit": 6}), true),
+            (json!({"template": {}, "backoffLimit": 0}), false),
+            (json!({"template": {}, "backoffLimit": 6, "backoffLimitPerIndex": 0}), false),
+            (json!({"template": {}, "backoffLimit": 0, "podFailurePolicy": ignores}), true),
+        ] {
+            assert_eq!(replaces_failed_pods(&job(spec.clone())), replaces, "{spec}");
+        }
+    }
+
+    #[test]
+    fn the_stages_are_the_containers_that_take_part() {
+        let run = json!({"name": "TMINUS_RUN", "value": "1"});
+        let warm_up =
+            json!({"name": "w", "env": [run, {"name": "TMINUS_STAGE", "value": "warmup"}]});
+        let main = json!({"name": "m", "env": [run]});
+        let stages = |init, containers| {
+            stages(&with_containers(init, containers)).map_err(|error| error.to_string())
+        };
+        assert_eq!(
+            stages(json!([warm_up]), json!([main])),
+            Ok(vec!["warmup".into(), "main".into()])
+        );
+        for (containers, says) in [
+            (json!([{"name": "m"}]), "TMINUS_RUN"),
+            (json!([main, main]), "two containers"),
+            (
+                json!([{"name": "m", "env": [run, {"name": "TMINUS_STAGE", "value": "../a"}]}]),
+                "not a valid name",
+            ),
+            (
+                json!([{"name": "m", "env": [run, {"name": "TMINUS_STAGE", "value": "kill"}]}]),
+                "name kill",
+            ),
+            (
+                json!([{"name": "m", "command": ["k6", "run", "a.js"]}]),
+                "remove its `command:`",
+            ),
+            (
+                json!([{"name": "m", "command": ["sh", "-c", "k6 run a.js"]}]),
+                "remove its `command:`",
+            ),
+        ] {
+            let error = stages(json!([]), containers).expect_err("it is wrong");
+            assert!(error.contains(says), "{error}");
+        }
+    }
+}

@@ -1,0 +1,144 @@
+//! The containers of a runner's pod. Each test stage (a warm-up, or the main test) has its own container, in which the
+//! agent (tminus-agent) starts and controls k6.
+
+use program::K6Command;
+use program::guessed_k6::{makes_load, read_command};
+use protocol::StageName;
+
+use k8s_openapi::api::batch::v1::Job;
+use k8s_openapi::api::core::v1::{Container, PodSpec};
+
+/// Where `tminus run` mounts the agent, so that the command `k6` starts the agent instead. This works because
+/// `/usr/local/sbin` comes first in the PATH of k6's image, and of nearly all other images.
+pub const AGENT_MOUNT: &str = "/usr/local/sbin/k6";
+
+/// A container as described in a pod's spec.
+pub struct PodContainer<'a> {
+    pub spec: &'a Container,
+    pub is_init: bool,
+    /// Its position in `initContainers` or in `containers`.
+    index: usize,
+}
+
+/// The spec of the pods that a Job creates.
+pub fn pod_spec(job: &Job) -> Option<&PodSpec> {
+    job.spec.as_ref()?.template.spec.as_ref()
+}
+
+/// All containers of a Job's pods, in the order in which they run.
+pub fn containers_of_job(job: &Job) -> Vec<PodContainer<'_>> {
+    match pod_spec(job) {
+        Some(pod) => containers(pod),
+        None => Vec::new(),
+    }
+}
+
+/// All containers of a pod, in the order in which they run.
+pub fn containers(pod: &PodSpec) -> Vec<PodContainer<'_>> {
+    let mut containers = Vec::new();
+    for (index, spec) in pod.init_containers.iter().flatten().enumerate() {
+        containers.push(PodContainer { spec, is_init: true, index });
+    }
+    for (index, spec) in pod.containers.iter().enumerate() {
+        containers.push(PodContainer { spec, is_init: false, index });
+    }
+    containers
+}
+
+impl PodContainer<'_> {
+    /// The JSON pointer to the container in its pod's spec, such as `/initContainers/0`.
+    pub fn json_pointer(&self) -> String {
+        let list = if self.is_init { "initContainers" } else { "containers" };
+        format!("/{list}/{}", self.index)
+    }
+
+    /// The stage that the container runs. `None` if the container does not start the agent.
+    pub fn stage(&self) -> Option<StageName> {
+        if !self.starts_agent() {
+            return None;
+        }
+        match self.variable("TMINUS_STAGE") {
+            Some(name) => Some(StageName::new(name)),
+            None => Some(StageName::main()),
+        }
+    }
+
+    /// Whether the container starts the agent, judging by the environment variable TMINUS_RUN, which gives the agent
+    /// the ID of its run.
+    pub fn starts_agent(&self) -> bool {
+        self.has_variable("TMINUS_RUN")
+    }
+
+    pub fn has_variable(&self, name: &str) -> bool {
+        let mut variables = self.spec.env.iter().flatten();
+        variables.any(|variable| variable.name == name)
+    }
+
+    /// The value of an environment variable. `None` if the variable is missing, or is set with `valueFrom`.
+    pub fn variable(&self, name: &str) -> Option<&str> {
+        let mut variables = self.spec.env.iter().flatten();
+        let variable = variables.find(|variable| variable.name == name)?;
+        variable.value.as_deref()
+    }
+
+    /// The container's command. If it does not name a program, its image is assumed to start k6.
+    pub fn command(&self) -> K6Command {
+        let program = self.spec.command.as_deref().unwrap_or_default();
+        let arguments = self.spec.args.as_deref().unwrap_or_default();
+        let mut words = Vec::new();
+        if program.is_empty() {
+            words.push("k6".into());
+        }
+        for word in program.iter().chain(arguments) {
+            words.push(word.into());
+        }
+        read_command(words)
+    }
+
+    /// Converts a position in [`command()`](Self::command) to a position in the manifest, so that the caller can insert
+    /// words there. Returns the field, `command` or `args`, and the index in that field's list.
+    ///
+    /// `position` can be one past the last word.
+    pub fn place_of_word(&self, position: usize) -> (&'static str, usize) {
+        let words_in_command = self.spec.command.as_ref().map_or(0, Vec::len);
+        let words_in_args = self.spec.args.as_ref().map_or(0, Vec::len);
+        if words_in_command == 0 {
+            // `command()` added `k6` as the first word, which is not in the manifest.
+            let position_without_k6 = position - 1;
+            return ("args", position_without_k6);
+        }
+        // Without `args`, the position after the last word belongs to `command` too.
+        if position < words_in_command || words_in_args == 0 {
+            ("command", position)
+        } else {
+            ("args", position - words_in_command)
+        }
+    }
+
+    /// Whether the container runs a test with k6, judging by its command.
+    pub fn runs_k6(&self) -> bool {
+        // k6 in a sidecar cannot be the test, because Kubernetes restarts sidecars whenever they exit.
+        let is_sidecar = self.spec.restart_policy.as_deref() == Some("Always");
+        makes_load(&self.command()) && !is_sidecar
+    }
+
+    /// Whether the container starts k6 directly, so that no agent can make it wait for the start time.
+    pub fn runs_k6_without_agent(&self) -> bool {
+        let program = self.spec.command.as_deref().unwrap_or_default();
+        if program.is_empty() {
+            // The image chooses the program, which may be the agent.
+            return false;
+        }
+        let words = self.command().words;
+        let command_mentions_agent = words
+            .iter()
+            .any(|word| word.to_string_lossy().contains("tminus-agent"));
+        self.runs_k6() && !command_mentions_agent && !self.has_agent_as_k6()
+    }
+
+    /// Whether `tminus run` mounted the agent in place of k6.
+    fn has_agent_as_k6(&self) -> bool {
+        let mut mounts = self.spec.volume_mounts.iter().flatten();
+        mounts.any(|mount| mount.mount_path == AGENT_MOUNT)
+    }
+}

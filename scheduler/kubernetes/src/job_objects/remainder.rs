@@ -1,0 +1,306 @@
+//! What is left of a Job when its run is over: pods that are still waiting for a node or an image, or containers that
+//! keep running, such as a sidecar.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use k8s_openapi::api::batch::v1::Job;
+use k8s_openapi::api::core::v1::{ContainerStateTerminated, ContainerStatus, Pod};
+use program::Action;
+use protocol::exit;
+
+use super::{
+    PodContainer, containers, is_evicted_or_deleted, is_over, is_suspended, pods_at_once,
+    replaces_failed_pods,
+};
+
+/// How long the containers may take to exit on their own after the test has ended or was aborted.
+pub const CONTAINERS_END_WITHIN: Duration = Duration::from_secs(10);
+/// How long Kubernetes may take to mark a Job as finished after its last pod has ended. A Job that takes longer is
+/// about to create more pods.
+const JOB_ENDS_WITHIN: Duration = Duration::from_secs(3);
+
+/// The name of the init container that unpacks tminus-agent.
+pub const UNPACKING: &str = "tminus-agent";
+
+/// What to do about a Job whose run is over.
+#[derive(Debug, PartialEq)]
+pub enum Remainder {
+    /// Do nothing: the Job has ended, or Kubernetes is about to mark it as finished.
+    Nothing,
+    /// Check again soon: the Job and its pods may still end on their own.
+    MayEnd,
+    /// End the Job, which deletes its unfinished pods: they are waiting to start, or the Job would create more.
+    MustBeEnded,
+    /// Leave the Job as it is: these containers are still running, and the user may need their logs or files.
+    Runs(BTreeSet<String>),
+}
+
+/// A pod's progress, which shows whether deleting the pod would lose any logs.
+enum PodState {
+    /// The pod has finished, or is already being deleted.
+    Ended,
+    /// None of the user's containers has run, so there are no logs.
+    NeverStarted,
+    /// A container has run, and the next one has not started yet.
+    BetweenContainers,
+    /// One of the user's containers is running.
+    Running,
+}
+
+/// Decides what to do about a Job whose run is over.
+///
+/// `waited`: how long the pods and the Job have had to end on their own.
+pub fn remainder(job: &Job, pods: &[Arc<Pod>], waited: Duration) -> Remainder {
+    if is_over(job) {
+        return Remainder::Nothing;
+    }
+    if is_suspended(job) && pods.is_empty() {
+        // End the Job, because it would create its pods if Kueue or a user resumed it later.
+        return Remainder::MustBeEnded;
+    }
+    let mut has_unstarted_pod = false;
+    let mut has_pod_between_containers = false;
+    let mut running = BTreeSet::new();
+    for pod in pods {
+        match state_of(pod) {
+            PodState::Ended => {}
+            PodState::NeverStarted => has_unstarted_pod = true,
+            PodState::BetweenContainers => has_pod_between_containers = true,
+            PodState::Running => running.extend(running_containers(pod)),
+        }
+    }
+    let is_time_up = waited > CONTAINERS_END_WITHIN;
+    // Check this first, because ending the Job deletes running pods and their logs.
+    if !running.is_empty() {
+        return if is_time_up { Remainder::Runs(running) } else { Remainder::MayEnd };
+    }
+    if has_pod_between_containers && !is_time_up {
+        // The pod may still end on its own: if the run was aborted, its next container exits right after it starts.
+        return Remainder::MayEnd;
+    }
+    if has_unstarted_pod || has_pod_between_containers {
+        // No container is running, so end the Job.
+        return Remainder::MustBeEnded;
+    }
+
+    // All existing pods have ended. What remains is whether the Job will create new ones.
+    if have_all_succeeded(job, pods) || creates_no_more_pods(job, pods) {
+        // Kubernetes will soon mark the Job as finished. Ending the Job now would mark even a successful one as failed.
+        return Remainder::Nothing;
+    }
+    if waited > JOB_ENDS_WITHIN {
+        // The Job is still not finished, so it is about to create more pods. End it.
+        Remainder::MustBeEnded
+    } else {
+        Remainder::MayEnd
+    }
+}
+
+/// Whether enough pods have succeeded to reach the Job's `completions`.
+fn have_all_succeeded(job: &Job, pods: &[Arc<Pod>]) -> bool {
+    let Some(completions) = job.spec.as_ref().and_then(|spec| spec.completions) else {
+        return false;
+    };
+    let succeeded_pods = pods.iter().filter(|pod| phase_of(pod) == Some("Succeeded"));
+    succeeded_pods.count() as i32 >= completions
+}
+
+fn phase_of(pod: &Pod) -> Option<&str> {
+    pod.status.as_ref()?.phase.as_deref()
+}
+
+/// Whether the Job has created a pod for each runner, and replaces none of them.
+fn creates_no_more_pods(job: &Job, pods: &[Arc<Pod>]) -> bool {
+    let has_all_pods = pods.len() >= pods_at_once(job);
+    // A Job replaces an evicted or deleted pod even if it does not replace failed ones.
+    let replaces_removed_pod = pods.iter().any(|pod| is_evicted_or_deleted(pod));
+    has_all_pods && !replaces_failed_pods(job) && !replaces_removed_pod
+}
+
+fn state_of(pod: &Pod) -> PodState {
+    let has_ended = matches!(phase_of(pod), Some("Succeeded" | "Failed"));
+    if has_ended || pod.metadata.deletion_timestamp.is_some() {
+        return PodState::Ended;
+    }
+    if !running_containers(pod).is_empty() {
+        return PodState::Running;
+    }
+    if container_statuses(pod).into_iter().any(has_ever_exited) {
+        PodState::BetweenContainers
+    } else {
+        PodState::NeverStarted
+    }
+}
+
+fn has_ever_exited(container: &ContainerStatus) -> bool {
+    termination(container).is_some() || container.restart_count > 0
+}
+
+/// How a container exited. `None` if it is waiting or running.
+fn termination(container: &ContainerStatus) -> Option<&ContainerStateTerminated> {
+    container.state.as_ref()?.terminated.as_ref()
+}
+
+/// The statuses of the user's containers: all except the init container that `tminus run` adds.
+fn container_statuses(pod: &Pod) -> Vec<&ContainerStatus> {
+    let Some(status) = &pod.status else {
+        return Vec::new();
+    };
+    let mut statuses: Vec<&ContainerStatus> = Vec::new();
+    statuses.extend(status.init_container_statuses.iter().flatten());
+    statuses.extend(status.container_statuses.iter().flatten());
+    statuses.retain(|container| container.name != UNPACKING);
+    statuses
+}
+
+fn running_containers(pod: &Pod) -> BTreeSet<String> {
+    let mut running = BTreeSet::new();
+    for container in container_statuses(pod) {
+        if let Some(state) = &container.state
+            && state.running.is_some()
+        {
+            running.insert(container.name.clone());
+        }
+    }
+    running
+}
+
+/// Whether a Job's pods end as soon as their test has ended: they run only k6, and no other pods follow.
+///
+/// `pods`: the Job's pods, to which a cluster policy may have added containers, such as a sidecar.
+pub fn ends_with_its_load(job: &Job, pods: &[Arc<Pod>]) -> bool {
+    let spec = job.spec.as_ref();
+    let parallelism = spec.and_then(|spec| spec.parallelism).unwrap_or(1);
+    let completions = spec
+        .and_then(|spec| spec.completions)
+        .unwrap_or(parallelism);
+    let more_pods_follow = completions > parallelism;
+    let pod_specs = pods.iter().filter_map(|pod| pod.spec.as_ref());
+    let mut all_containers = pod_specs.flat_map(containers);
+    !more_pods_follow && all_containers.all(exits_by_end_of_test)
+}
+
+/// Whether a container exits before the main test, or as soon as its k6 has run the test.
+fn exits_by_end_of_test(container: PodContainer) -> bool {
+    // tminus-agent wraps k6, and exits with it. A shell around `k6 run` could go on with other work.
+    let runs_only_k6 = container.starts_agent() && container.command().action == Action::Run;
+    container.is_init || runs_only_k6
+}
+
+/// The names of a pod's containers whose shell tried to start k6 a second time. tminus-agent refuses that, because the
+/// second test could not start together with the other runners.
+pub fn containers_with_second_load(pod: &Pod) -> Vec<String> {
+    let Some(spec) = &pod.spec else {
+        return Vec::new();
+    };
+    let mut names = Vec::new();
+    let statuses = container_statuses(pod);
+    for container in containers(spec) {
+        let status = statuses
+            .iter()
+            .find(|status| status.name == container.spec.name);
+        if let Some(status) = status
+            && container.starts_agent()
+            && was_second_test_refused(status)
+        {
+            names.push(status.name.clone());
+        }
+    }
+    names
+}
+
+fn was_second_test_refused(container: &ContainerStatus) -> bool {
+    let Some(end) = termination(container) else {
+        return false;
+    };
+    // Check the termination message too, because a shell can hide tminus-agent's exit code.
+    let message = end.message.as_deref().unwrap_or_default();
+    let was_refused = end.exit_code == i32::from(exit::ALREADY_STARTED)
+        || message.contains(exit::DOES_NOT_REPEAT);
+    // tminus-agent gives the same refusal if Kubernetes restarts the container, but that is not a second test.
+    let was_restarted = container.restart_count > 0;
+    was_refused && !was_restarted
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{Value, json};
+
+    use super::*;
+
+    /// A pod whose containers `warmup`, `k6` and `sidecar` are in these states.
+    fn pod(phase: &str, warm_up: Value, k6: Value, sidecar: Value) -> Arc<Pod> {
+        let status = |name: &str, state: Value| json!({"name": name, "image": "", "imageID": "", "ready": false, "restartCount": 0, "state": state});
+        let pod = json!({"metadata": {}, "status": {
+            "phase": phase,
+            "initContainerStatuses": [status(UNPACKING, json!({"running": {}})), status("warmup", warm_up)],
+            "containerStatuses": [status("k6", k6), status("sidecar", sidecar)],
+        }});
+        Arc::new(serde_json::from_value(pod).expect("it is a pod"))
+    }
+
+    #[test]
+    fn a_container_that_a_policy_adds_may_outlive_the_load() {
+        let k6 = json!({"name": "k6", "args": ["run", "a.js"], "env": [{"name": "TMINUS_RUN"}]});
+        let proxy = json!({"name": "proxy", "command": ["proxy"]});
+        let native_sidecar = json!({"name": "proxy", "restartPolicy": "Always"});
+        for (init, containers, expected) in [
+            (json!([]), json!([k6]), true),
+            (json!([native_sidecar]), json!([k6]), true),
+            (json!([]), json!([k6, proxy]), false),
+        ] {
+            let pod = json!({"spec": {"initContainers": init, "containers": containers}});
+            let pod = Arc::new(serde_json::from_value(pod).expect("it is a pod"));
+            assert_eq!(ends_with_its_load(&Job::default(), &[pod]), expected, "{containers}");
+        }
+    }
+
+    #[test]
+    fn a_job_is_ended_when_its_pods_would_wait() {
+        let (waits, runs) = (json!({"waiting": {}}), json!({"running": {}}));
+        let ended = json!({"terminated": {"exitCode": 0}});
+        let pending = || pod("Pending", waits.clone(), waits.clone(), waits.clone());
+        let between = || pod("Pending", ended.clone(), waits.clone(), waits.clone());
+        let at_work = || pod("Running", ended.clone(), runs.clone(), runs.clone());
+        let with_sidecar = || pod("Running", ended.clone(), ended.clone(), runs.clone());
+        let complete = || pod("Succeeded", ended.clone(), ended.clone(), ended.clone());
+        let sidecar = || Remainder::Runs(BTreeSet::from(["sidecar".to_owned()]));
+        let k6_and_sidecar =
+            || Remainder::Runs(BTreeSet::from(["k6".to_owned(), "sidecar".to_owned()]));
+        let job = Job::default();
+        for (pods, at_first, in_the_end) in [
+            (vec![pending(), pending()], Remainder::MustBeEnded, Remainder::MustBeEnded),
+            (vec![pending(), at_work()], Remainder::MayEnd, k6_and_sidecar()),
+            (vec![between()], Remainder::MayEnd, Remainder::MustBeEnded),
+            (vec![with_sidecar(), complete()], Remainder::MayEnd, sidecar()),
+            (vec![complete()], Remainder::MayEnd, Remainder::MustBeEnded),
+        ] {
+            assert_eq!(remainder(&job, &pods, Duration::ZERO), at_first, "{pods:?}");
+            assert_eq!(remainder(&job, &pods, Duration::from_secs(11)), in_the_end, "{pods:?}");
+        }
+        let soon = Duration::from_secs(4);
+        assert_eq!(remainder(&job, &[at_work()], soon), Remainder::MayEnd);
+        assert_eq!(remainder(&job, &[complete()], soon), Remainder::MustBeEnded);
+        let tries_once = json!({"spec": {"completions": 2, "parallelism": 2, "backoffLimitPerIndex": 0, "template": {}}});
+        let tries_once = serde_json::from_value(tries_once).expect("it is a Job");
+        let failed = || pod("Failed", ended.clone(), ended.clone(), ended.clone());
+        assert_eq!(remainder(&tries_once, &[failed(), failed()], soon), Remainder::Nothing);
+        assert_eq!(
+            remainder(&tries_once, &[failed()], soon),
+            Remainder::MustBeEnded,
+            "one is missing"
+        );
+        let wants_one = json!({"spec": {"completions": 1, "template": {}}});
+        let wants_one = serde_json::from_value(wants_one).expect("it is a Job");
+        assert_eq!(remainder(&wants_one, &[complete()], soon), Remainder::Nothing);
+        let suspended = serde_json::from_value(json!({"spec": {"suspend": true, "template": {}}}));
+        let suspended = suspended.expect("it is a Job");
+        assert_eq!(remainder(&suspended, &[], Duration::ZERO), Remainder::MustBeEnded);
+        let condition = json!({"type": "Complete", "status": "True"});
+        let job = serde_json::from_value(json!({"status": {"conditions": [condition]}}));
+        let job = job.expect("it is a Job");
+        assert_eq!(remainder(&job, &[complete()], soon), Remainder::Nothing);
+    }
+}

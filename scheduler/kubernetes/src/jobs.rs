@@ -1,0 +1,424 @@
+//! The Jobs of a load test. There is one for each script in each cluster, so usually just one.
+//!
+//! `tminus` sends the runners messages called notices, separately for each test stage (a warm-up, or the main test).
+//! The most important notice is the start plan, which contains the start time.
+//!
+//! `tminus` publishes the start plan for the first Job, then copies it to the others. If the first Job already has a
+//! plan, `tminus` copies that one. This way, all runners get the same start time, even if two `tminus` processes start
+//! the same run, or if one is killed and another takes over.
+
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::slice;
+use std::time::Duration;
+
+use coordinator::{Notices, Place, Publishing, Snapshot};
+use futures_util::future::join_all;
+use kube::ResourceExt;
+use model::{Error, Script, check};
+use protocol::{Notice, Plan, Published, RunNotice, RunnerName, ScriptSummary, StageName};
+use tokio::time::timeout;
+
+use super::cluster::Cluster;
+use super::job_objects;
+use crate::JobAddress;
+
+pub struct Jobs {
+    test_name: String,
+    /// At least one, sorted by their Jobs' UIDs. The start time of the first one applies to all.
+    members: Vec<Member>,
+    /// Whether the Jobs have different scripts. Otherwise, they run the same one in several clusters.
+    has_several_scripts: bool,
+    /// The position in `members` of each runner's Job. `look` adds each runner that it sees.
+    member_of_runner: HashMap<RunnerName, usize>,
+}
+
+/// A Job that takes part in the load test.
+pub struct Member {
+    /// How the user specified the Job.
+    pub address: JobAddress,
+    /// The Job itself, and the connection to its cluster.
+    pub cluster: Cluster,
+}
+
+impl Jobs {
+    /// Fails if these Jobs cannot run one test together.
+    pub fn new(mut members: Vec<Member>) -> Result<Self, Error> {
+        let test_name = display_name(&members);
+        let scripts: BTreeSet<_> = members.iter().map(Member::script).collect();
+        let has_several_scripts = scripts.len() > 1;
+        // Sort by UID, because all `tminus` processes of a run must choose the same first Job. Cluster names may differ
+        // between their kubeconfigs, but the UIDs do not.
+        members.sort_by_key(|member| member.cluster.job.uid());
+        for member in &members {
+            // A cluster has a name only if the user specified several. Counting the members would not work, because
+            // with `--min-runners`, unreachable clusters can be missing from them.
+            let are_several_clusters = member.cluster_name().is_some();
+            if are_several_clusters || has_several_scripts {
+                // For instance, `--setup once` works only within one Job.
+                job_objects::check_for_several_jobs(&member.cluster.job, are_several_clusters)?;
+            }
+        }
+        // Comparing neighbours is enough to find duplicates, because the members are sorted by UID.
+        for neighbours in members.windows(2) {
+            let one = &neighbours[0].cluster.job;
+            let other = &neighbours[1].cluster.job;
+            check(one.uid() != other.uid(), "--job and --context select the same Job twice")?;
+            let have_same_stages = job_objects::stages(one)? == job_objects::stages(other)?;
+            check(
+                have_same_stages,
+                "the Jobs have different stages, and can start together only if all have the same warm-ups",
+            )?;
+        }
+        Ok(Self {
+            test_name,
+            members,
+            has_several_scripts,
+            member_of_runner: HashMap::new(),
+        })
+    }
+
+    /// The options that `tminus` needs to find this run, each with a space before it.
+    pub fn options_to_find(&self) -> String {
+        let mut namespaces = BTreeSet::new();
+        let mut job_options = BTreeSet::new();
+        let mut context_options = BTreeSet::new();
+        for Member { address, cluster } in &self.members {
+            if let Some(namespace) = cluster.job.namespace() {
+                namespaces.insert(namespace);
+            }
+            job_options.insert(format!(" --job {}", address.name));
+            if let Some(context) = &address.cluster.context {
+                context_options.insert(format!(" --context {context}"));
+            }
+        }
+        let mut options = String::from_iter(job_options);
+        // If the namespaces differ, each comes from its kubeconfig context, and `-n` would override all of them.
+        if let [only_namespace] = Vec::from_iter(namespaces).as_slice() {
+            options += &format!(" -n {only_namespace}");
+        }
+        options.extend(context_options);
+        options
+    }
+
+    pub fn members(&self) -> &[Member] {
+        &self.members
+    }
+
+    /// The warm-ups and the main test, which are the same in all Jobs.
+    pub fn stages(&self) -> Result<Vec<StageName>, Error> {
+        job_objects::stages(&self.members[0].cluster.job)
+    }
+
+    /// This runner's Job, and the name of its pod. Panics unless `look` has returned this runner.
+    fn job_and_pod_of(&self, runner: &RunnerName) -> (&Member, RunnerName) {
+        let known_position = self.member_of_runner.get(runner);
+        let position = known_position.expect("`look` has found each runner in one of the clusters");
+        let member = &self.members[*position];
+        let pod = pod_name(member.cluster_name(), runner);
+        (member, pod.expect("the runner is in this cluster"))
+    }
+}
+
+/// The load test's display name: `Job checkout in load-test`, `Jobs checkout, search in load-test`, or with the
+/// clusters `eu` and `us`, `Job checkout in load-test of eu, us`.
+fn display_name(members: &[Member]) -> String {
+    // A script goes by the name of its Job, so these are the Jobs' names.
+    let mut jobs = Vec::from_iter(members.iter().map(Member::script));
+    jobs.sort();
+    jobs.dedup();
+    let word = if jobs.len() > 1 { "Jobs" } else { "Job" };
+    let namespace = members[0].cluster.job.namespace().unwrap_or_default();
+    let mut name = format!("{word} {} in {namespace}", jobs.join(", "));
+    let mut clusters = Vec::from_iter(members.iter().filter_map(Member::cluster_name));
+    clusters.sort();
+    clusters.dedup();
+    if !clusters.is_empty() && members.len() > 1 {
+        name += &format!(" of {}", clusters.join(", "));
+    }
+    name
+}
+
+impl Member {
+    /// `None` if the user named only one cluster.
+    fn cluster_name(&self) -> Option<&str> {
+        self.address.cluster.name.as_deref()
+    }
+
+    /// The name of the Job's script. A script goes by the name of its Job.
+    fn script(&self) -> String {
+        // With `generateName`, leave out the random suffix, so that the name is the same in each run.
+        match &self.cluster.job.metadata.generate_name {
+            Some(prefix) => prefix.trim_end_matches('-').to_owned(),
+            None => self.cluster.job.name_any(),
+        }
+    }
+
+    /// Publishes a notice for this Job's runners. Returns all notices that are now in effect for them.
+    fn publish(&self, stage: &StageName, notice: Notice) -> Publishing<Published> {
+        let cluster_name = self.address.cluster.name.clone();
+        let cluster = cluster_name.as_deref();
+        // Two kinds of notices name runners. Convert `eu/load-0-x7k2p` to `load-0-x7k2p` in them, because a runner
+        // knows only its pod's name.
+        let notice = match notice {
+            Notice::Plan(plan) => Notice::Plan(with_pod_names(cluster, plan)),
+            Notice::FiguresOfScript { runner, figures } => {
+                let runner = pod_name(cluster, &runner).unwrap_or(runner);
+                Notice::FiguresOfScript { runner, figures }
+            }
+            other => other,
+        };
+        let publishing = self.cluster.publish(stage, notice);
+        Box::pin(async move {
+            match publishing.await {
+                Ok(published) => Ok(with_full_names(cluster_name.as_deref(), published)),
+                Err(error) => Err(error.in_cluster(cluster_name.as_deref())),
+            }
+        })
+    }
+
+    /// Copies the first Job's start plan to this Job. Fails if its runners do not get the same start time.
+    async fn copy_plan(
+        &self,
+        stage: &StageName,
+        plan: &Plan,
+        longest_wait: Duration,
+    ) -> Result<(), Error> {
+        let publishing = self.publish(stage, Notice::Plan(plan.clone()));
+        let published = match timeout(longest_wait, publishing).await {
+            Ok(published) => published?,
+            Err(_too_late) => {
+                let start_at = plan.start_at;
+                let error = Error::Cluster(format!(
+                    "the API server did not confirm the start time. If the runners received it anyway, they start at \
+                    {start_at}"
+                ));
+                return Err(error.in_cluster(self.cluster_name()));
+            }
+        };
+        // Publishing does not replace a plan that this Job already had.
+        let start_here = published.plan.map(|plan_in_effect| plan_in_effect.start_at);
+        if start_here != Some(plan.start_at) {
+            let error = Error::Cluster("its runners already have another start time".to_owned());
+            return Err(error.in_cluster(self.cluster_name()));
+        }
+        Ok(())
+    }
+}
+
+/// The name that `tminus` uses for a runner. If there are several clusters, the cluster's name comes before the pod's:
+/// `eu/load-0-x7k2p`. The runner itself knows only the pod's name.
+fn full_name(cluster: Option<&str>, runner: &RunnerName) -> RunnerName {
+    // A start plan can name runners in other clusters, by their full names. Pod names contain no `/`.
+    let is_full_name = runner.contains('/');
+    match cluster {
+        Some(cluster) if !is_full_name => RunnerName::new(format!("{cluster}/{runner}")),
+        _ => runner.clone(),
+    }
+}
+
+/// The name of a runner's pod in this cluster. `None` if the runner is in another cluster.
+fn pod_name(cluster: Option<&str>, full_name: &RunnerName) -> Option<RunnerName> {
+    let Some(cluster) = cluster else {
+        // There is only one cluster, so the full name is the pod's name.
+        return Some(full_name.clone());
+    };
+    let after_cluster = full_name.strip_prefix(cluster)?;
+    let pod = after_cluster.strip_prefix('/')?;
+    Some(RunnerName::new(pod))
+}
+
+/// Replaces pod names with full names in the notices that were read from this cluster.
+fn with_full_names(cluster: Option<&str>, mut published: Published) -> Published {
+    if let Some(plan) = &mut published.plan {
+        rename_runners(plan, |runner| full_name(cluster, runner));
+    }
+    published
+}
+
+/// Replaces the full names of this cluster's runners with their pod names. Runners in other clusters keep their full
+/// names.
+fn with_pod_names(cluster: Option<&str>, mut plan: Plan) -> Plan {
+    rename_runners(&mut plan, |runner| pod_name(cluster, runner).unwrap_or(runner.clone()));
+    plan
+}
+
+/// Applies `new_name` to every runner that the plan mentions.
+fn rename_runners(plan: &mut Plan, new_name: impl Fn(&RunnerName) -> RunnerName) {
+    if let Some(runner) = &mut plan.runner_for_teardown {
+        *runner = new_name(runner);
+    }
+    if let Some(runner) = &mut plan.runner_for_summary {
+        *runner = new_name(runner);
+    }
+    for runner in &mut plan.wrong_clocks {
+        *runner = new_name(runner);
+    }
+    for runner in &mut plan.runners_for_script_summaries {
+        *runner = new_name(runner);
+    }
+    plan.offsets.rename_runners(new_name);
+}
+
+impl Place for Jobs {
+    const IS_ONE_MACHINE: bool = false;
+
+    fn test_name(&self) -> String {
+        self.test_name.clone()
+    }
+
+    fn has_stages(&self) -> bool {
+        true
+    }
+
+    /// Each script with its number of runners in all clusters. Empty if there is only one script.
+    fn scripts(&self) -> Vec<Script> {
+        if !self.has_several_scripts {
+            return Vec::new();
+        }
+        let mut runners_by_script: BTreeMap<String, usize> = BTreeMap::new();
+        for member in &self.members {
+            let runners = job_objects::pods_at_once(&member.cluster.job);
+            *runners_by_script.entry(member.script()).or_default() += runners;
+        }
+        let mut scripts = Vec::new();
+        for (name, runners) in runners_by_script {
+            scripts.push(Script { name, wanted: runners });
+        }
+        scripts
+    }
+
+    /// Combines the current state of a stage in all Jobs.
+    async fn look(&mut self, stage: &StageName) -> Result<Snapshot, Error> {
+        let mut runners = Vec::new();
+        // The first Job's notices apply to all Jobs. The exception is an abort, which counts if any Job has one.
+        let mut notices_of_first_job = None;
+        let mut abort = None;
+        // Whether the reports from all clusters are up to date. They are not while an API server is unreachable.
+        let mut is_current = true;
+        // Whether any Job is waiting in a Kueue queue.
+        let mut is_queued = false;
+        for (position, member) in self.members.iter_mut().enumerate() {
+            let result = member.cluster.look(stage).await;
+            let snapshot = result.map_err(|error| error.in_cluster(member.cluster_name()))?;
+            for mut runner in snapshot.runners {
+                runner.name = full_name(member.cluster_name(), &runner.name);
+                runner.cluster = member.address.cluster.name.clone();
+                runner.script = self.has_several_scripts.then(|| member.script());
+                self.member_of_runner.insert(runner.name.clone(), position);
+                runners.push(runner);
+            }
+            if abort.is_none() {
+                abort = snapshot.published.abort.clone();
+            }
+            if position == 0 {
+                notices_of_first_job =
+                    Some(with_full_names(member.cluster_name(), snapshot.published));
+            }
+            is_current &= snapshot.is_current;
+            is_queued |= snapshot.is_queued;
+        }
+        // Sort by cluster, then by script. The sort is stable, so the runners of each Job stay sorted by name.
+        runners.sort_by(|one, other| {
+            (&one.cluster, &one.script).cmp(&(&other.cluster, &other.script))
+        });
+
+        let published = Published { abort, ..notices_of_first_job.unwrap_or_default() };
+        Ok(Snapshot { runners, published, is_current, is_queued })
+    }
+
+    /// Reads the reports in all clusters again, in case a connection that delivers new ones is dead.
+    async fn refresh(&self) {
+        for member in &self.members {
+            member.cluster.refresh().await;
+        }
+    }
+
+    /// Required by [`Place`], but never called: only its default methods use this, and `Jobs` overrides those.
+    fn notices(&self) -> &Notices {
+        self.members[0].cluster.notices()
+    }
+
+    /// Whether Kubernetes may replace this runner's pod.
+    fn may_replace(&self, runner: &RunnerName) -> bool {
+        let (member, pod) = self.job_and_pod_of(runner);
+        member.cluster.may_replace(&pod)
+    }
+
+    fn publish(&self, stage: &StageName, notice: Notice) -> Publishing<Published> {
+        let recipients = match &notice {
+            // A plan goes only to the first Job, which may already have one from another `tminus` process. The caller
+            // then uses `share_plan` to copy the plan that is in effect to the other Jobs.
+            Notice::Plan(_) => &self.members[..1],
+            // These metrics are only for the one runner that calls its script's handleSummary().
+            Notice::FiguresOfScript { runner, .. } => {
+                let (member, _pod) = self.job_and_pod_of(runner);
+                slice::from_ref(member)
+            }
+            _ => &self.members,
+        };
+        let mut publishing = Vec::new();
+        for member in recipients {
+            publishing.push(member.publish(stage, notice.clone()));
+        }
+        Box::pin(async move {
+            // `join_all` waits for all clusters, so if one fails, the others still get the notice.
+            let mut published_in_each = Vec::new();
+            for published in join_all(publishing).await {
+                published_in_each.push(published?);
+            }
+            // Return the first Job's notices, which apply to all Jobs.
+            Ok(published_in_each.swap_remove(0))
+        })
+    }
+
+    /// Copies the first Job's start plan to all other Jobs.
+    async fn share_plan(
+        &self,
+        stage: &StageName,
+        plan: &Plan,
+        longest_wait: Duration,
+    ) -> Result<(), Error> {
+        let mut copying = Vec::new();
+        for member in &self.members[1..] {
+            copying.push(member.copy_plan(stage, plan, longest_wait));
+        }
+        // `join_all` waits for all clusters, so if one fails, the others still get the plan.
+        for copied in join_all(copying).await {
+            copied?;
+        }
+        Ok(())
+    }
+
+    /// Publishes a notice for the runners of all stages.
+    fn publish_to_run(&self, notice: RunNotice) -> Publishing<()> {
+        let mut publishing = Vec::new();
+        for member in &self.members {
+            let cluster = member.address.cluster.name.clone();
+            let publishing_here = member.cluster.publish_to_run(notice.clone());
+            publishing.push(async move {
+                let result = publishing_here.await;
+                result.map_err(|error| error.in_cluster(cluster.as_deref()))
+            });
+        }
+        Box::pin(async move {
+            // `join_all` waits for all clusters, so if one fails, the others still get the notice.
+            for result in join_all(publishing).await {
+                result?;
+            }
+            Ok(())
+        })
+    }
+
+    /// Reads what the script's handleSummary() returned in this runner.
+    ///
+    /// `parts`: the number of parts in which the runner stored it.
+    async fn read_summary(
+        &self,
+        stage: &StageName,
+        runner: &RunnerName,
+        parts: usize,
+    ) -> Result<ScriptSummary, Error> {
+        let (member, pod) = self.job_and_pod_of(runner);
+        member.cluster.read_summary(stage, &pod, parts).await
+    }
+}

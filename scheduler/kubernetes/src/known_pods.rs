@@ -1,0 +1,181 @@
+//! Remembers the Job's pods, including those that are gone by now.
+//!
+//! This has two purposes:
+//! - To detect invented status reports, which come from none of these pods. Runners write their reports to Leases, so
+//!   anyone who can write Leases can invent one.
+//! - To show why a pod was removed during the test, even after it is gone.
+
+use std::collections::{HashMap, HashSet};
+use std::sync::Arc;
+
+use k8s_openapi::api::batch::v1::Job;
+use k8s_openapi::api::core::v1::Pod;
+use kube::ResourceExt;
+use model::{Runner, Status};
+use protocol::{Report, RunnerName, StageName};
+
+use super::runner_status::removal_reason;
+
+/// A pod annotation from Kubernetes: how many earlier pods with the same completion index failed without being counted
+/// by the Job, for example because they were evicted.
+const IGNORED_FAILURES: &str = "batch.kubernetes.io/job-index-ignored-failure-count";
+
+/// All pods that the Job has had, as far as `tminus` knows.
+#[derive(Debug, Default)]
+pub struct KnownPods {
+    /// Has an entry for each known pod, under its name, which is also its runner's name. The value is why the pod was
+    /// removed, or `None` if no removal was seen.
+    removal_reasons: HashMap<RunnerName, Option<String>>,
+}
+
+impl KnownPods {
+    /// `pods` and `reports`: those that exist when `tminus` starts.
+    pub fn new(job: &Job, pods: &[Arc<Pod>], reports: &[Arc<Report>]) -> Self {
+        let mut known = Self::default();
+        known.update(job, pods);
+        let mut runners_without_pod = HashSet::new();
+        for report in reports {
+            if known.claims_start_without_known_pod(report) {
+                runners_without_pod.insert(report.runner.clone());
+            }
+        }
+        // These runners are real if their pods ran the test and were deleted before `tminus` started. If there are more
+        // of them than deleted pods, some are invented. There is no way to know which, so none is accepted then.
+        let can_all_be_real = runners_without_pod.len() <= count_gone_pods(job, pods);
+        if can_all_be_real {
+            for name in runners_without_pod {
+                // An entry makes the pod known, so its runner's reports are accepted.
+                known.removal_reasons.insert(name, None);
+            }
+        }
+        known
+    }
+
+    /// Adds the pods that exist now, and records which of them are being removed.
+    pub fn update(&mut self, job: &Job, pods: &[Arc<Pod>]) {
+        for pod in pods {
+            let name = RunnerName::new(pod.name_any());
+            self.removal_reasons.insert(name, removal_reason(pod, job));
+        }
+    }
+
+    /// Why this runner's pod was removed. `None` if it was not.
+    pub fn removal_reason(&self, runner: &RunnerName) -> Option<String> {
+        self.removal_reasons.get(runner).cloned().flatten()
+    }
+
+    /// Whether a report claims that its runner started the test, although no known pod has that runner's name. Reports
+    /// from before the start are not checked, because they contain no results.
+    fn claims_start_without_known_pod(&self, report: &Report) -> bool {
+        let has_started_test = report.start.is_some();
+        let is_pod_known = self.removal_reasons.contains_key(&report.runner);
+        has_started_test && !is_pod_known
+    }
+
+    /// Removes all invented reports from `reports`. For those that belong to `stage` (a warm-up, or the main test),
+    /// returns placeholder runners with the status `Unexpected`, so that the user sees them.
+    pub fn take_invented(&self, reports: &mut Vec<Arc<Report>>, stage: &StageName) -> Vec<Runner> {
+        let mut invented = Vec::new();
+        reports.retain(|report| {
+            let is_invented = self.claims_start_without_known_pod(report);
+            if is_invented && report.stage == *stage {
+                let no_report = None;
+                invented.push(Runner::new(&report.runner, no_report, Status::Unexpected));
+            }
+            !is_invented
+        });
+        invented
+    }
+}
+
+/// How many of the Job's pods have ended and no longer exist.
+///
+/// `pods`: the pods that still exist.
+fn count_gone_pods(job: &Job, pods: &[Arc<Pod>]) -> usize {
+    let Some(status) = &job.status else {
+        return 0;
+    };
+    let mut ended = status.succeeded.unwrap_or(0) + status.failed.unwrap_or(0);
+    let mut ended_but_present = 0;
+    for pod in pods {
+        // The Job's status leaves out evicted pods. Their number is in an annotation of the pod that replaced them.
+        if let Some(count) = pod.annotations().get(IGNORED_FAILURES) {
+            ended = ended.saturating_add(count.parse().unwrap_or(0));
+        }
+        let phase = pod
+            .status
+            .as_ref()
+            .and_then(|status| status.phase.as_deref());
+        let has_ended = matches!(phase, Some("Succeeded" | "Failed"));
+        if has_ended {
+            ended_but_present += 1;
+        }
+    }
+    let all_ended = usize::try_from(ended).unwrap_or(0);
+    all_ended.saturating_sub(ended_but_present)
+}
+
+#[cfg(test)]
+mod tests {
+    use model::samples;
+    use protocol::Start;
+    use serde_json::json;
+
+    use super::*;
+
+    /// Pods that have ended. A name ending in `+1` means that the pod replaced an evicted one.
+    fn pods(names: &[&str]) -> Vec<Arc<Pod>> {
+        let mut pods = Vec::new();
+        for name in names {
+            let (name, evicted) = name.split_once('+').unwrap_or((name, "0"));
+            let annotations = json!({ IGNORED_FAILURES: evicted });
+            let pod = json!({
+                "metadata": {"name": name, "annotations": annotations},
+                "status": {"phase": "Succeeded"},
+            });
+            pods.push(Arc::new(serde_json::from_value(pod).expect("it is a pod")));
+        }
+        pods
+    }
+
+    fn reports(names: &[&str]) -> Vec<Arc<Report>> {
+        let mut reports = Vec::new();
+        for name in names {
+            let mut report = Report::new(&StageName::main(), &(*name).into());
+            report.start = Some(Start { at: samples::start_at(), ..Start::default() });
+            reports.push(Arc::new(report));
+        }
+        reports
+    }
+
+    #[test]
+    fn a_report_counts_only_if_a_pod_stands_for_it() {
+        // How many pods ended by the Job's own count, the pods and reports at the beginning, and later pods.
+        for (ended, first_pods, first_reports, later_pods, invented) in [
+            (0, vec!["a", "b"], vec![], vec![], vec!["c", "d"]),
+            // The pod `a` is gone, for example because its node was removed, and `c` has replaced it.
+            (0, vec!["a", "b"], vec![], vec!["b", "c"], vec!["d"]),
+            // One pod was gone before this program started.
+            (2, vec!["a"], vec!["a", "b"], vec![], vec!["c", "d"]),
+            // One pod was evicted, which the Job does not count.
+            (1, vec!["a+1"], vec!["a", "b"], vec![], vec!["c", "d"]),
+            // One pod was gone, and two runners claim to be that pod.
+            (2, vec!["a"], vec!["a", "b", "c"], vec![], vec!["b", "c", "d"]),
+            // The Job had not created its pods yet.
+            (0, vec![], vec!["c"], vec!["a", "b"], vec!["c", "d"]),
+        ] {
+            let job = json!({"metadata": {}, "status": {"succeeded": ended}});
+            let job = serde_json::from_value(job).expect("it is a Job");
+            let mut known = KnownPods::new(&job, &pods(&first_pods), &reports(&first_reports));
+            known.update(&job, &pods(&later_pods));
+            let mut all_reports = reports(&["a", "b", "c", "d"]);
+            let mut names = Vec::new();
+            for runner in known.take_invented(&mut all_reports, &StageName::main()) {
+                assert_eq!(runner.status, Status::Unexpected);
+                names.push(runner.name.to_string());
+            }
+            assert_eq!(names, invented);
+            assert_eq!(all_reports.len(), 4 - invented.len());
+        }
+    }
+}

@@ -1,0 +1,27 @@
+//! Everything that the scheduler does in a cluster.
+//!
+//! - [`manifest`] builds and creates the Jobs of `tminus run`, with their RBAC.
+//! - [`jobs`] watches them, and is the coordinator's backend.
+//! - [`observe`] records what the target's pods do.
+
+pub mod cluster;
+mod cluster_options;
+mod context_config;
+pub mod job_objects;
+mod job_options;
+pub mod jobs;
+mod known_pods;
+mod kubeconfig;
+mod login;
+pub mod manifest;
+pub mod observe;
+mod observe_options;
+mod proxy;
+mod quantity;
+mod reports;
+mod runner_status;
+
+pub use cluster_options::{ClusterOptions, ClustersOptions, JobAddress, RunnerCounts};
+pub use job_options::{JobOptions, Resource, parse_resource};
+pub use observe_options::{ObserveOptions, PodSelection, ServicePort, is_kubernetes_name};
+pub use quantity::{multiply, parse_quantity};

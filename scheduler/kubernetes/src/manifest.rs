@@ -1,0 +1,230 @@
+//! The load test that `tminus run` creates in a cluster: a Job whose pods are the runners.
+//!
+//! The user provides a manifest with a Job, or only a script, for which this module creates a Job. Either way, the Job
+//! is then changed so that its pods start tminus-agent, which starts k6.
+
+mod agent_in_pods;
+mod agents;
+mod choice;
+mod cloud_output;
+mod create_objects;
+mod duplicates;
+mod exported_job;
+mod field_owners;
+mod for_clusters;
+mod grant;
+mod lists;
+mod mistaken_file;
+mod objects;
+mod old_job;
+mod overrides;
+mod package;
+mod placeholder;
+mod pod_changes;
+mod prepare;
+mod printed;
+mod pull_secrets;
+mod read;
+mod resources;
+mod rights;
+pub mod script;
+mod stage_containers;
+mod test_run;
+mod token;
+mod upload;
+
+use std::path::PathBuf;
+
+use k8s_openapi::api::batch::v1::Job;
+use protocol::StageName;
+use rand::distr::{Alphanumeric, SampleString};
+use serde_json::{Value, json};
+
+pub use package::Package;
+pub use pod_changes::PodChanges;
+pub use rights::{AGENT_ACCOUNT, gives_rights, is_role_of_older_version, namespace_with_rights};
+
+use model::{Error, check};
+
+use crate::{JobOptions, job_objects};
+
+/// The objects to create for a load test.
+#[derive(Clone)]
+pub struct Manifest {
+    /// The Job as JSON, so that fields unknown to this program survive.
+    job: Value,
+    /// The other objects in the user's files, such as a ConfigMap with the script.
+    other_objects: Vec<Value>,
+    /// The number of runners in each cluster, in the order of the clusters' names. `set_runners` fills it in.
+    runners_in_clusters: Vec<usize>,
+    /// The files that the pods get from this machine: the user's script, then the files that it needs. Empty if the
+    /// user provides a manifest.
+    script_files: Vec<ScriptFile>,
+}
+
+/// A file on this machine that the pods get.
+#[derive(Clone)]
+pub struct ScriptFile {
+    /// Its path on this machine.
+    pub path: PathBuf,
+    /// Its path in the pods' directory for these files, such as `load/main.js`.
+    relative_path: String,
+}
+
+impl Manifest {
+    /// Reads the load tests in the user's manifest, or creates one for each of the user's scripts.
+    pub async fn from_options(options: &JobOptions) -> Result<Vec<Self>, Error> {
+        let mut manifests = if options.scripts.is_empty() {
+            read::read_manifests(options)?
+        } else {
+            script::make_manifests(options).await?
+        };
+        if manifests.len() > 1 {
+            check(options.name.is_none(), "--name needs a single script or Job")?;
+        }
+        for manifest in &mut manifests {
+            manifest.add_user_options(options)?;
+            if let Some(changes) = &options.pod {
+                manifest.change_pods(changes);
+            }
+        }
+        set_runners(&mut manifests, options)?;
+        for manifest in &mut manifests {
+            if let Some(name) = &options.name {
+                manifest.rename(name);
+            }
+            // Each pod's host name is the Job's name plus the pod's index. So the name loses its dots, and is shortened
+            // if the host name of the last runner would be too long.
+            let valid_name = job_objects::name_of_run(manifest.name(), manifest.runners()?);
+            manifest.job["metadata"]["name"] = json!(valid_name);
+        }
+        Ok(manifests)
+    }
+
+    /// Gives the Job the name from `--name`.
+    fn rename(&mut self, name: &str) {
+        if let Some(metadata) = self.job["metadata"].as_object_mut() {
+            metadata.insert("name".to_owned(), json!(name));
+            // `--history` finds a test's earlier runs by `generateName` if there is one, and would ignore the new name.
+            metadata.remove("generateName");
+        }
+    }
+
+    /// The files that are sent with the script.
+    pub fn files_beside_script(&self) -> &[ScriptFile] {
+        match self.script_files.split_first() {
+            Some((_script, others)) => others,
+            None => &[],
+        }
+    }
+
+    /// The resource limits in a Job that was created for a script, such as `cpu=2,memory=2Gi`.
+    pub fn limits_of_script(&self) -> String {
+        let k6_container = &self.job["spec"]["template"]["spec"]["containers"][0];
+        resources::limits_text(k6_container)
+    }
+
+    /// Whether the Job's images seem to contain tminus-agent: a container sets the agent's variable `TMINUS_RUN`, or an
+    /// image is named like `tminus-k6`.
+    pub fn has_agent(&self) -> Result<bool, Error> {
+        let job = self.typed_job()?;
+        for container in job_objects::containers_of_job(&job) {
+            let image = container.spec.image.as_deref().unwrap_or_default();
+            if container.starts_agent() || image.contains("tminus") {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    /// The number of runners.
+    pub fn runners(&self) -> Result<usize, Error> {
+        Ok(job_objects::pods_at_once(&self.typed_job()?))
+    }
+
+    /// The test stages: any warm-ups, then the main test.
+    ///
+    /// Call `turn_pods_into_runners` first. Fails if the Job's containers cannot take part in a load test.
+    pub fn stages(&self) -> Result<Vec<StageName>, Error> {
+        job_objects::stages(&self.typed_job()?)
+    }
+
+    /// A typed copy of the Job, for reading. Changes must go to `self.job`.
+    fn typed_job(&self) -> Result<Job, Error> {
+        // The error names the field, such as `spec.template.spec.containers[0].env[1].value`.
+        let job = serde_path_to_error::deserialize(&self.job);
+        job.map_err(|error| Error::Usage(format!("the Job {} is not valid: {error}", self.name())))
+    }
+
+    /// Fails if the Job's runners cannot run one test together with those of another script.
+    pub fn check_beside_others(&self) -> Result<(), Error> {
+        // This check is only about several scripts. `for_clusters` repeats it if there are several clusters.
+        let are_several_clusters = false;
+        job_objects::check_for_several_jobs(&self.typed_job()?, are_several_clusters)
+    }
+
+    /// The name of the Job.
+    pub fn name(&self) -> &str {
+        self.job["metadata"]["name"].as_str().unwrap_or_default()
+    }
+
+    /// The Job's namespace: from `-n`, or else from the manifest. `None` if neither names one.
+    pub fn namespace(&self, named_by_user: Option<&str>) -> Result<Option<String>, Error> {
+        if let Some(by_user) = named_by_user {
+            check_namespace(&self.job, by_user)?;
+        }
+        let namespace = named_by_user.or(namespace_of(&self.job));
+        Ok(namespace.map(str::to_owned))
+    }
+}
+
+/// Sets how many runners each load test has in each cluster.
+fn set_runners(manifests: &mut [Manifest], options: &JobOptions) -> Result<(), Error> {
+    // Each Job's own number of runners applies unless the user specifies `--runners`.
+    let mut default_counts = Vec::new();
+    for manifest in manifests.iter() {
+        default_counts.push((manifest.name(), manifest.runners()?));
+    }
+    // This has a row for each Job, with its number of runners in each cluster.
+    let counts_of_all_jobs = options.count_runners(&default_counts)?;
+    for (manifest, runners_in_clusters) in manifests.iter_mut().zip(counts_of_all_jobs) {
+        let are_several_clusters = runners_in_clusters.len() > 1;
+        if options.runners.is_some() || are_several_clusters {
+            // The Job gets the total for now. `for_clusters` later divides it into one Job per cluster.
+            let runners: usize = runners_in_clusters.iter().sum();
+            // Set both fields, because the lower one decides how many pods run at once.
+            manifest.job["spec"]["parallelism"] = json!(runners);
+            manifest.job["spec"]["completions"] = json!(runners);
+        }
+        manifest.runners_in_clusters = runners_in_clusters;
+    }
+    Ok(())
+}
+
+/// The namespace that an object names.
+fn namespace_of(object: &Value) -> Option<&str> {
+    let namespace = object["metadata"]["namespace"].as_str()?;
+    if namespace.is_empty() { None } else { Some(namespace) }
+}
+
+/// Fails if an object names a different namespace than `-n`.
+fn check_namespace(object: &Value, by_user: &str) -> Result<(), Error> {
+    let Some(in_manifest) = namespace_of(object) else {
+        return Ok(());
+    };
+    let kind = object["kind"].as_str().unwrap_or("object");
+    let name = object["metadata"]["name"].as_str().unwrap_or_default();
+    check(
+        by_user == in_manifest,
+        format!(
+            "the {kind} {name} specifies the namespace {in_manifest}, but -n specifies {by_user}: remove one of them"
+        ),
+    )
+}
+
+/// Five letters and digits that make a name unique.
+fn random_suffix() -> String {
+    let suffix = Alphanumeric.sample_string(&mut rand::rng(), 5);
+    // Names in Kubernetes must be lowercase.
+    suffix.to_lowercase()
+}

@@ -1,0 +1,107 @@
+//! Deletes an old Job with the same name as a new one.
+
+use std::time::Duration;
+
+use k8s_openapi::api::batch::v1::Job;
+use kube::api::{DeleteParams, Preconditions};
+use kube::{Api, Client, ResourceExt};
+use model::Error;
+use program::progress_line::with_signs_of_life;
+use protocol::store::retry::retry_while_busy;
+use tokio::time::{Instant, sleep};
+
+use super::Manifest;
+use crate::cluster::notices_for_main_load;
+use crate::{ClusterOptions, job_objects};
+
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
+/// How long Kubernetes may take to mark a Job as complete after its last pod finished.
+const MARKED_COMPLETE_WITHIN: Duration = Duration::from_secs(5);
+/// How long a deleted Job may take to disappear. It stays until its pods have stopped.
+const GONE_WITHIN: Duration = Duration::from_secs(120);
+
+impl Manifest {
+    /// Deletes the old Job, if there is one, and waits until it is gone. Fails if it is still running.
+    ///
+    /// - `place`: the options that select the cluster, for the error message.
+    /// - `replace`: delete the old Job even if it is still running.
+    pub async fn delete_old_job(
+        &self,
+        client: &Client,
+        place: &ClusterOptions,
+        replace: bool,
+    ) -> Result<(), Error> {
+        let name = self.name();
+        let deletion = self.delete_and_wait_until_gone(client, place, replace);
+        // `with_signs_of_life` awaits the deletion, and prints this line now and then if that takes long.
+        let progress_line =
+            || format!("still waiting for the pods of the old Job {name} to finish");
+        with_signs_of_life(deletion, progress_line).await
+    }
+
+    async fn delete_and_wait_until_gone(
+        &self,
+        client: &Client,
+        place: &ClusterOptions,
+        replace: bool,
+    ) -> Result<(), Error> {
+        let name = self.name();
+        let jobs = Api::<Job>::default_namespaced(client.clone());
+        let mut old_job = retry_while_busy(|| jobs.get_opt(name)).await?;
+        let found_at = Instant::now();
+        while let Some(job) = old_job {
+            let is_being_deleted = job.metadata.deletion_timestamp.is_some();
+            if is_being_deleted {
+                if found_at.elapsed() > GONE_WITHIN {
+                    return Err(Error::Cluster(format!(
+                        "the pods of the old Job {name} did not finish: delete them"
+                    )));
+                }
+            } else {
+                let may_be_deleted =
+                    replace || job_objects::is_over(&job) || is_run_over(&job, client).await?;
+                if may_be_deleted {
+                    delete(&job, &jobs).await?;
+                } else if found_at.elapsed() > MARKED_COMPLETE_WITHIN {
+                    // The Job really is running. Had it only just finished, it would be marked as complete by now.
+                    return Err(still_runs(&job, place));
+                }
+            }
+            sleep(POLL_INTERVAL).await;
+            old_job = retry_while_busy(|| jobs.get_opt(name)).await?;
+        }
+        Ok(())
+    }
+}
+
+/// The error if a Job with the same name is still running. `place`: the options that select its cluster.
+pub fn still_runs(job: &Job, place: &ClusterOptions) -> Error {
+    let name = job.name_any();
+    // Such as ` -n load-test --context eu`, with a leading space.
+    let options = job_objects::options_to_find(job, place);
+    Error::Usage(format!(
+        "the Job {name} is still running: follow it with `tminus start --job {name}{options} --wait`, stop it with \
+         --replace, or give the new one another name with --name"
+    ))
+}
+
+/// Whether a Job's run finished or was aborted. Its pods may still exist, for example if a sidecar never exits.
+async fn is_run_over(job: &Job, client: &Client) -> kube::Result<bool> {
+    // `tminus` announces the end of a run, or its abort, in messages to the runners, which stay in the cluster.
+    let messages = notices_for_main_load(client, job).await?;
+    Ok(messages.is_over || messages.abort.is_some())
+}
+
+/// Deletes a Job with its pods.
+async fn delete(job: &Job, jobs: &Api<Job>) -> kube::Result<()> {
+    // Another pipeline may have replaced the Job by now. The UID protects the new one: the API server then answers with
+    // a conflict, which means that the old Job is gone.
+    let only_this_job = Preconditions { uid: job.uid(), resource_version: None };
+    let options = DeleteParams::foreground().preconditions(only_this_job);
+    let name = job.name_any();
+    match retry_while_busy(|| jobs.delete(&name, &options)).await {
+        Ok(_) => Ok(()),
+        Err(kube::Error::Api(status)) if status.is_not_found() || status.is_conflict() => Ok(()),
+        Err(error) => Err(error),
+    }
+}

@@ -1,0 +1,157 @@
+//! Finds the stages of a load test in a Job: the containers that run k6. An init container runs a warm-up, and a
+//! regular container runs the main test.
+
+use k8s_openapi::api::batch::v1::Job;
+use model::Error;
+use program::warn_once;
+use protocol::StageName;
+
+use crate::job_objects;
+use crate::job_objects::PodContainer;
+
+/// A stage, and the container that runs it.
+pub struct Stage<'a> {
+    pub name: StageName,
+    pub container: PodContainer<'a>,
+}
+
+/// Finds the stages among a pod's containers, in the order in which the pod runs them.
+///
+/// `named_by_user`: stages with their containers' names, from `--stage NAME=CONTAINER`.
+pub fn find_stages<'a>(
+    containers: Vec<PodContainer<'a>>,
+    named_by_user: &[(StageName, String)],
+) -> Result<Vec<Stage<'a>>, Error> {
+    let mut stages = Vec::new();
+    let mut unassigned_containers = Vec::new();
+    for container in containers {
+        if let Some(name) = stage_of(&container, named_by_user) {
+            stages.push(Stage { name, container });
+        } else if !container.is_init {
+            unassigned_containers.push(container);
+        }
+    }
+
+    // If no container seems to run the main test, but only one regular container is left, assume that it does.
+    let has_main_stage = stages.iter().any(|stage| !stage.container.is_init);
+    if !has_main_stage && unassigned_containers.len() == 1 {
+        let container = unassigned_containers.remove(0);
+        stages.push(Stage { name: StageName::main(), container });
+    }
+    if stages.is_empty() {
+        return Err(Error::Usage(
+            "no container of this Job seems to run k6: specify the one that does with --stage main=CONTAINER"
+                .to_owned(),
+        ));
+    }
+    Ok(stages)
+}
+
+/// Warns of containers that run k6 but are not stages, for example if the user chose one of two with `--stage`.
+pub fn warn_of_other_tests(job: &Job, stages: &[Stage]) {
+    for container in job_objects::containers_of_job(job) {
+        let name = &container.spec.name;
+        let is_stage = stages
+            .iter()
+            .any(|stage| stage.container.spec.name == *name);
+        if !is_stage && definitely_runs_k6(&container) {
+            warn_once(format!(
+                "the container {name} also runs k6: it starts as soon as its pod does, and the result does not \
+                 include it. To run both tests together, make them scenarios of one script"
+            ));
+        }
+    }
+}
+
+/// Stricter than `runs_k6`, which accepts the bare arguments `run FILE`, although they may be for another program. The
+/// container's command or its image has to name k6 too.
+fn definitely_runs_k6(container: &PodContainer) -> bool {
+    // If the container sets `command`, `runs_k6` has seen the program's name, and not only its arguments.
+    let names_program = container.spec.command.is_some();
+    let image = container.spec.image.as_deref().unwrap_or_default();
+    container.runs_k6() && (names_program || image.contains("k6"))
+}
+
+/// The stage that a container runs. `None` if neither the user nor the container's command says that it runs k6.
+fn stage_of(container: &PodContainer, named_by_user: &[(StageName, String)]) -> Option<StageName> {
+    for (stage, container_name) in named_by_user {
+        if *container_name == container.spec.name {
+            return Some(stage.clone());
+        }
+    }
+
+    let stage = if container.is_init {
+        warm_up_name(container)
+    } else {
+        StageName::main()
+    };
+    let is_stage_taken = named_by_user
+        .iter()
+        .any(|(named_stage, _container)| *named_stage == stage);
+    if is_stage_taken {
+        // The user named another container for this stage. This one may run a program whose command looks like k6's,
+        // such as `collector run`.
+        return None;
+    }
+    let seems_to_run_k6 = container.runs_k6() || container.starts_agent();
+    if seems_to_run_k6 { Some(stage) } else { None }
+}
+
+/// A warm-up is named after its init container. The names `main`, `abort` and `kill` get the prefix `init-`, because
+/// they are taken: by the main test, and by the messages that stop the runners.
+fn warm_up_name(container: &PodContainer) -> StageName {
+    let name = &container.spec.name;
+    if name == protocol::MAIN || job_objects::is_reserved(name) {
+        return StageName::new(format!("init-{name}"));
+    }
+    StageName::new(name)
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn a_stage_is_a_container_that_runs_k6() {
+        let k6 = json!({"name": "k6", "args": ["run", "a.js"]});
+        // This is another program with arguments like k6's.
+        let collector = json!({"name": "collector", "args": ["run", "a.conf"]});
+        let tests = json!({"name": "tests"});
+        let main = [("main".into(), "k6".to_owned())];
+        let abort = json!({"name": "abort", "args": ["run", "a.js"]});
+        let init_main = json!({"name": "main", "args": ["run", "a.js"]});
+        for (init, containers, named, expected) in [
+            (vec![], vec![&k6], &[][..], vec!["/containers/0 main"]),
+            (vec![], vec![&tests], &[], vec!["/containers/0 main"]),
+            (vec![&k6], vec![&tests], &[], vec!["/initContainers/0 k6", "/containers/0 main"]),
+            // These names have another meaning.
+            (
+                vec![&abort, &init_main],
+                vec![&k6],
+                &[],
+                vec![
+                    "/initContainers/0 init-abort",
+                    "/initContainers/1 init-main",
+                    "/containers/0 main",
+                ],
+            ),
+            (
+                vec![],
+                vec![&collector, &k6],
+                &[],
+                vec!["/containers/0 main", "/containers/1 main"],
+            ),
+            (vec![], vec![&collector, &k6], &main, vec!["/containers/1 main"]),
+        ] {
+            let pod = json!({"initContainers": init, "containers": containers});
+            let spec = serde_json::from_value(pod.clone()).expect("it is a pod's spec");
+            let mut stages = Vec::new();
+            for stage in find_stages(job_objects::containers(&spec), named).expect("there is one") {
+                stages.push(format!("{} {}", stage.container.json_pointer(), stage.name));
+            }
+            assert_eq!(stages, expected, "{pod}");
+        }
+    }
+}

@@ -1,0 +1,371 @@
+//! Determines each runner's status from the Job, its pods, their events and the runners' status reports. A runner has
+//! a separate status in each test stage, which is a warm-up or the main test.
+//!
+//! The status texts must suit one runner or several, so they avoid "is" and "are": "3 runners: pod being deleted".
+
+mod container;
+mod pod_security;
+mod refused_pod;
+mod removal;
+
+use std::cell::OnceCell;
+use std::collections::HashMap;
+use std::sync::Arc;
+
+use chrono::{DateTime, Utc};
+use k8s_openapi::api::batch::v1::Job;
+use k8s_openapi::api::core::v1::{Event, Pod};
+use kube::{Resource, ResourceExt};
+use model::{Runner, RunnerEnd, Status, Stuck, Waiting};
+use protocol::{Phase, Report, RunnerName, StageName};
+
+use super::job_objects::{failure_reason, is_suspended, pods_at_once, queue};
+use container::container_status;
+use refused_pod::refused_pod_status;
+pub use removal::removal_reason;
+
+/// The state of the cluster at one moment.
+pub struct ClusterState {
+    pub job: Arc<Job>,
+    pub pods: Vec<Arc<Pod>>,
+    pub events: Vec<Arc<Event>>,
+    /// The reports of all runners. Each runner has one for every stage that it has reached.
+    pub reports: Vec<Arc<Report>>,
+    /// The time on this machine's clock.
+    pub now: DateTime<Utc>,
+}
+
+/// All runners of a stage, sorted by name. Each pod has a separate container for the stage.
+pub fn runners(stage: &StageName, cluster: &ClusterState) -> Vec<Runner> {
+    let mut reports_of_stage = HashMap::new();
+    // For runners that are still busy with another stage: a text that says what they are waiting for.
+    let mut waits_in_other_stages = HashMap::new();
+    for report in &cluster.reports {
+        if report.stage == *stage {
+            reports_of_stage.insert(report.runner.clone(), report.clone());
+        } else if report.phase == Phase::Ready {
+            let text = format!("waiting for stage {} to start", report.stage);
+            waits_in_other_stages.insert(report.runner.clone(), text);
+        } else if let Phase::Armed | Phase::Running = report.phase {
+            // An armed runner has its start time, and is about to run.
+            let text = format!("waiting for stage {} to finish", report.stage);
+            waits_in_other_stages.insert(report.runner.clone(), text);
+        }
+    }
+    let events = Events { all: &cluster.events, last_by_uid: OnceCell::new() };
+
+    let mut runners = Vec::new();
+    for pod in &cluster.pods {
+        let name = RunnerName::new(pod.name_any());
+        // Remove the report, so that only those without a pod remain after this loop.
+        let report = reports_of_stage.remove(&name);
+        let has_started_test = report.as_ref().is_some_and(|report| report.start.is_some());
+        let is_being_deleted = pod.meta().deletion_timestamp.is_some();
+        // A runner that has started its test may still finish it before its pod is gone.
+        let status = if is_being_deleted && !has_started_test {
+            ended_without_code("pod being deleted")
+        } else {
+            let status_of_container = container_status(pod, stage, cluster.now);
+            let wait_in_other_stage = waits_in_other_stages.remove(&name);
+            with_reason_to_wait(status_of_container, pod, wait_in_other_stage, &events)
+        };
+        runners.push(Runner::new(&name, report, status));
+    }
+    // The remaining reports are from runners whose pods are gone. If such a report says how its runner ended,
+    // `Runner::update_status` replaces this status.
+    for (name, report) in reports_of_stage {
+        runners.push(Runner::new(&name, Some(report), ended_without_code("pod gone")));
+    }
+    // Shorter names come first, so that `load-9` is before `load-10`.
+    runners.sort_by_cached_key(|runner| (runner.name.len(), runner.name.clone()));
+
+    // A pod that the Job has not created yet counts as a runner too.
+    let first_missing = runners.len() + 1;
+    for number in first_missing..=pods_at_once(&cluster.job) {
+        let name = RunnerName::new(format!("pod {number}"));
+        let status = missing_pod_status(&cluster.job, number, &events);
+        runners.push(Runner::new(&name, None, status));
+    }
+    runners
+}
+
+/// The status of a runner that ended without an exit code, for instance because its pod is gone or was never created.
+/// It counts as killed.
+fn ended_without_code(why: &str) -> Status {
+    Status::Ended(RunnerEnd::killed(Some(why.to_owned())))
+}
+
+fn waiting_because(why: String) -> Status {
+    Status::Waiting(Waiting::Because(why))
+}
+
+/// The status of a runner whose pod cannot start yet. It is stuck if the user must first create a missing object, such
+/// as a Secret or a PersistentVolumeClaim.
+///
+/// `why`: the message from Kubernetes. Only its wording shows that an object is missing, because it has no error code.
+fn waiting_or_stuck(why: String) -> Status {
+    let is_object_missing = why.ends_with("not found");
+    if is_object_missing {
+        Status::Stuck(Stuck::NeedsChange(why))
+    } else {
+        waiting_because(why)
+    }
+}
+
+/// The status of a runner whose pod the Job has not created yet. `number`: the pod's number in the Job, starting at 1.
+fn missing_pod_status(job: &Job, number: usize, events: &Events) -> Status {
+    if let Some(why) = failure_reason(job) {
+        return ended_without_code(&why);
+    }
+    if is_suspended(job) {
+        // Kueue keeps a Job suspended while it waits in a queue.
+        let why = match queue(job) {
+            Some(queue) => format!("waiting in the queue {queue}"),
+            None => "not created yet, because the Job is suspended".to_owned(),
+        };
+        return waiting_because(why);
+    }
+    // If the API server rejects a pod, the Job gets a warning event with the reason.
+    if let Some(event) = events.last_on(job)
+        && is_warning(event)
+        && let Some(message) = &event.message
+    {
+        let namespace = event.involved_object.namespace.as_deref();
+        // This changes the message only if the namespace's PodSecurity level forbids the pod.
+        let explanation = pod_security::with_advice(message.clone(), namespace.unwrap_or_default());
+        return refused_pod_status(&explanation, number);
+    }
+    waiting_because("not created yet".to_owned())
+}
+
+/// Adds the reason if a stage's container has not started.
+///
+/// - `status`: the status of the container itself.
+/// - `wait_in_other_stage`: what the runner is waiting for, if it is still busy with another stage.
+fn with_reason_to_wait(
+    status: Status,
+    pod: &Pod,
+    wait_in_other_stage: Option<String>,
+    events: &Events,
+) -> Status {
+    if status != Status::Waiting(Waiting::ContainerNotStarted) {
+        return status;
+    }
+    if let Some(why) = wait_in_other_stage {
+        return waiting_because(why);
+    }
+    if let Some(event) = events.last_on(pod)
+        && let Some(status_with_reason) = status_from_event(event)
+    {
+        return status_with_reason;
+    }
+    status
+}
+
+/// The events of the namespace.
+struct Events<'a> {
+    all: &'a [Arc<Event>],
+    /// The last event on each object, by the object's UID. Its name would be ambiguous: an object of another kind can
+    /// have the same name, and so can the previous run's Job, whose events are kept for an hour.
+    ///
+    /// Built only when an event is needed, because there may be thousands.
+    last_by_uid: OnceCell<HashMap<&'a str, &'a Event>>,
+}
+
+impl<'a> Events<'a> {
+    /// The last event on this object.
+    fn last_on(&self, object: &impl ResourceExt) -> Option<&'a Event> {
+        let last_by_uid = self.last_by_uid.get_or_init(|| self.find_last_by_uid());
+        let uid = object.uid()?;
+        last_by_uid.get(uid.as_str()).copied()
+    }
+
+    fn find_last_by_uid(&self) -> HashMap<&'a str, &'a Event> {
+        let mut last_by_uid: HashMap<&str, &Event> = HashMap::new();
+        for event in self.all {
+            let Some(uid) = event.involved_object.uid.as_deref() else {
+                continue;
+            };
+            let has_later_event = match last_by_uid.get(uid) {
+                Some(last_so_far) => is_later(last_so_far, event),
+                None => false,
+            };
+            if !has_later_event {
+                last_by_uid.insert(uid, event);
+            }
+        }
+        last_by_uid
+    }
+}
+
+/// Whether `event` happened after `other`.
+fn is_later(event: &Event, other: &Event) -> bool {
+    if event.last_timestamp == other.last_timestamp {
+        // Times are in whole seconds. Within one second, a warning probably came last.
+        return is_warning(event) && !is_warning(other);
+    }
+    event.last_timestamp > other.last_timestamp
+}
+
+fn is_warning(event: &Event) -> bool {
+    event.type_.as_deref() == Some("Warning")
+}
+
+/// A runner's status according to an event on its pod. `None` if the event does not explain why the runner is waiting.
+fn status_from_event(event: &Event) -> Option<Status> {
+    let message = event.message.clone()?;
+    if is_warning(event) {
+        return Some(waiting_or_stuck(message));
+    }
+    match event.reason.as_deref() {
+        Some("Pulling" | "Pulled" | "Created" | "Started") => {
+            Some(Status::Waiting(Waiting::Starting))
+        }
+        _ => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use chrono::TimeDelta;
+    use serde_json::{Value, json};
+
+    use super::*;
+
+    /// The only runner of a Job, with this pod status.
+    fn status(pod_status: Value, event: Value, reports: &[Report]) -> Status {
+        let container = json!({"name": "k6", "env": [{"name": "TMINUS_RUN", "value": "1"}]});
+        let pod = json!({"metadata": {"name": "a", "uid": "1"}, "spec": {"containers": [container]}, "status": pod_status});
+        let event = json!({"metadata": {}, "involvedObject": {"name": "a", "uid": "1"}, "type": "Warning", "message": event});
+        let seen = ClusterState {
+            job: Arc::default(),
+            pods: vec![Arc::new(serde_json::from_value(pod).expect("it is a pod"))],
+            events: vec![Arc::new(serde_json::from_value(event).expect("it is an event"))],
+            reports: reports.iter().cloned().map(Arc::new).collect(),
+            now: DateTime::UNIX_EPOCH + TimeDelta::minutes(1),
+        };
+        let mut runners = runners(&StageName::main(), &seen);
+        assert_eq!(runners.len(), 1, "{runners:?}");
+        runners.remove(0).status
+    }
+
+    fn container(state: Value) -> Value {
+        let container = json!({"name": "k6", "image": "k6:typo", "imageID": "", "ready": false, "restartCount": 0, "state": state});
+        json!({"containerStatuses": [container]})
+    }
+
+    #[test]
+    fn a_pod_says_what_holds_its_runner_up() {
+        let unscheduled = json!({"conditions": [{"type": "PodScheduled", "status": "False", "message": "0/3 nodes are available. No preemption"}]});
+        let without_volume = json!({"conditions": [{"type": "PodScheduled", "status": "False", "message": "0/1 nodes are available: persistentvolumeclaim \"a\" not found. no new claims"}]});
+        for (pod, event, text, is_stuck) in [
+            (json!({}), json!(null), "container not started yet", false),
+            (json!({}), json!("exceeded quota"), "exceeded quota", false),
+            (json!({}), json!("configmap \"a\" not found"), "configmap \"a\" not found", true),
+            (unscheduled, json!(null), "0/3 nodes are available", false),
+            (
+                without_volume,
+                json!(null),
+                "0/1 nodes are available: persistentvolumeclaim \"a\" not found",
+                true,
+            ),
+            (
+                container(json!({"running": {"startedAt": "1970-01-01T00:00:45Z"}})),
+                json!(null),
+                "starting",
+                false,
+            ),
+            (
+                container(json!({"running": {"startedAt": "1970-01-01T00:00:30Z"}})),
+                json!(null),
+                "no report from tminus-agent yet: the container's shell may still be busy, or the pod cannot reach \
+                the API server",
+                false,
+            ),
+            (
+                container(json!({"waiting": {"reason": "ErrImagePull"}})),
+                json!(null),
+                "image k6:typo cannot be pulled",
+                true,
+            ),
+            (
+                container(json!({"terminated": {"exitCode": 137, "reason": "OOMKilled"}})),
+                json!(null),
+                "exit code 137: OOMKilled",
+                false,
+            ),
+            (
+                json!({"phase": "Failed", "reason": "Evicted"}),
+                json!(null),
+                "exit code 137: Evicted",
+                false,
+            ),
+        ] {
+            let status = status(pod.clone(), event, &[]);
+            assert_eq!(status.to_string(), text, "{pod}");
+            assert_eq!(matches!(status, Status::Stuck(_)), is_stuck, "{pod}");
+        }
+    }
+
+    #[test]
+    fn a_runner_that_is_busy_with_another_stage_says_so() {
+        for (phase, says) in [
+            (Phase::Ready, "waiting for stage warmup to start"),
+            (Phase::Running, "waiting for stage warmup to finish"),
+            (Phase::Finished, "container not started yet"),
+        ] {
+            let mut report = Report::new(&"warmup".into(), &"a".into());
+            report.phase = phase;
+            let status = status(json!({}), json!(null), &[report]);
+            assert_eq!(status.to_string(), says);
+        }
+    }
+
+    #[test]
+    fn only_events_of_the_job_itself_say_why_a_pod_is_missing() {
+        let event = |uid: &str, time: &str, message: &str| {
+            let object = json!({"name": "shop", "uid": uid});
+            json!({"metadata": {}, "involvedObject": object, "type": "Warning", "lastTimestamp": time, "message": message})
+        };
+        let events = [
+            event("of-job", "2026-01-01T00:00:00Z", "exceeded quota: small"),
+            event("of-autoscaler", "2026-01-01T00:00:15Z", "no metrics"),
+        ];
+        let mut parsed = Vec::new();
+        for event in events {
+            parsed.push(Arc::new(serde_json::from_value(event).expect("it is an event")));
+        }
+        let job = json!({"metadata": {"name": "shop", "uid": "of-job"}});
+        let seen = ClusterState {
+            job: Arc::new(serde_json::from_value(job).expect("it is a Job")),
+            pods: Vec::new(),
+            events: parsed,
+            reports: Vec::new(),
+            now: DateTime::UNIX_EPOCH,
+        };
+        let runners = runners(&StageName::main(), &seen);
+        assert_eq!(runners[0].status.to_string(), "exceeded quota: small");
+    }
+
+    #[test]
+    fn pods_that_are_missing_are_runners_as_well() {
+        let job = json!({"metadata": {"name": "load"}, "spec": {"parallelism": 2, "template": {}}});
+        let mut seen = ClusterState {
+            job: Arc::new(serde_json::from_value(job).expect("it is a Job")),
+            pods: Vec::new(),
+            events: Vec::new(),
+            reports: vec![Arc::new(Report::new(&StageName::main(), &"load-1".into()))],
+            now: DateTime::UNIX_EPOCH,
+        };
+        let names = |seen: &ClusterState| -> Vec<String> {
+            let runners = runners(&StageName::main(), seen);
+            runners
+                .iter()
+                .map(|runner| runner.name.to_string())
+                .collect()
+        };
+        assert_eq!(names(&seen), ["load-1", "pod 2"]);
+        seen.reports.clear();
+        assert_eq!(names(&seen), ["pod 1", "pod 2"]);
+    }
+}

@@ -1,0 +1,172 @@
+//! Derives a runner's status from its pod. Each test stage (a warm-up, or the main test) has its own container there.
+
+use chrono::{DateTime, Utc};
+use k8s_openapi::api::core::v1::{ContainerStateTerminated, ContainerStatus, Pod, PodStatus};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
+use model::{RunnerEnd, Status, Stuck, Waiting};
+use protocol::StageName;
+
+use super::{ended_without_code, waiting_or_stuck};
+use crate::job_objects::containers;
+
+/// How long a running container counts as starting. Within this time, its tminus-agent should have read the script and
+/// sent its first status report.
+const STARTUP_SECONDS: i64 = 20;
+
+/// A runner's status in a stage, according to its pod. `now`: the time on this machine's clock.
+pub fn container_status(pod: &Pod, stage: &StageName, now: DateTime<Utc>) -> Status {
+    let Some(pod_status) = &pod.status else {
+        return Status::Waiting(Waiting::ContainerNotStarted);
+    };
+    if let Some(why) = why_unscheduled(pod_status) {
+        // The runner is stuck if the pod needs a missing object, such as a volume claim. Otherwise it waits for a node.
+        return waiting_or_stuck(why);
+    }
+
+    let mut statuses: Vec<&ContainerStatus> = Vec::new();
+    statuses.extend(pod_status.init_container_statuses.iter().flatten());
+    statuses.extend(pod_status.container_statuses.iter().flatten());
+    let stage_container_name = container_name(pod, stage);
+    let container_of_stage = statuses
+        .iter()
+        .find(|container| Some(&container.name) == stage_container_name);
+    // Check the container before the pod, because its own exit code says more than the pod's failure.
+    if let Some(container) = container_of_stage
+        && let Some(end) = end_of(container)
+    {
+        return Status::Ended(runner_end(end));
+    }
+    if pod_status.phase.as_deref() == Some("Failed") {
+        return failed_pod_status(pod_status, &statuses);
+    }
+
+    // If any container cannot start, the whole pod waits for it.
+    for container in &statuses {
+        if let Some(stuck) = why_stuck(container) {
+            return Status::Stuck(stuck);
+        }
+    }
+    if let Some(container) = container_of_stage
+        && let Some(state) = &container.state
+        && let Some(running) = &state.running
+    {
+        let has_just_started = match &running.started_at {
+            Some(started_at) => now.timestamp() - unix_seconds(started_at) < STARTUP_SECONDS,
+            None => false,
+        };
+        // The pod shows only that the container is running. If the runner has sent a status report,
+        // `Runner::update_status` replaces this status.
+        return Status::Waiting(if has_just_started {
+            Waiting::Starting
+        } else {
+            Waiting::RunningWithoutReport
+        });
+    }
+    Status::Waiting(Waiting::ContainerNotStarted)
+}
+
+/// The name of the container that runs a stage.
+fn container_name<'a>(pod: &'a Pod, stage: &StageName) -> Option<&'a String> {
+    for container in containers(pod.spec.as_ref()?) {
+        if container.stage().as_ref() == Some(stage) {
+            return Some(&container.spec.name);
+        }
+    }
+    None
+}
+
+/// Why the pod cannot be scheduled on any node. `None` if Kubernetes reports no such problem.
+fn why_unscheduled(pod_status: &PodStatus) -> Option<String> {
+    for condition in pod_status.conditions.iter().flatten() {
+        if condition.type_ == "PodScheduled" && condition.status == "False" {
+            let message = condition.message.as_deref().unwrap_or_default();
+            // The first sentence gives the reason, and the others are about preemption.
+            let first_sentence = message.split(". ").next().unwrap_or_default();
+            return Some(first_sentence.to_owned());
+        }
+    }
+    None
+}
+
+/// The status of a runner whose pod failed before the stage's container could end.
+fn failed_pod_status(pod_status: &PodStatus, containers: &[&ContainerStatus]) -> Status {
+    // If Kubernetes ended the pod, it gives a reason, such as `Evicted`.
+    if let Some(why) = pod_status.message.as_ref().or(pod_status.reason.as_ref()) {
+        return ended_without_code(why);
+    }
+    // Otherwise another container failed, such as an init container.
+    for container in containers {
+        if let Some(end) = end_of(container)
+            && end.exit_code != 0
+        {
+            return Status::Ended(runner_end(end));
+        }
+    }
+    ended_without_code("pod failed")
+}
+
+fn end_of(container: &ContainerStatus) -> Option<&ContainerStateTerminated> {
+    container.state.as_ref()?.terminated.as_ref()
+}
+
+/// Converts a Kubernetes timestamp to seconds since 1970, so that it can be used with chrono.
+fn unix_seconds(time: &Time) -> i64 {
+    time.0.as_second()
+}
+
+/// The end of a runner whose container has exited.
+fn runner_end(end: &ContainerStateTerminated) -> RunnerEnd {
+    let mut reason = end.message.clone();
+    // Without a termination message, use Kubernetes' reason, such as `OOMKilled`. After a success, that would only be
+    // `Completed`, which adds nothing.
+    if reason.is_none() && end.exit_code != 0 {
+        reason.clone_from(&end.reason);
+    }
+    let finished_at = end.finished_at.as_ref().map(unix_seconds);
+    RunnerEnd {
+        // On Linux, all exit codes are from 0 to 255.
+        code: u8::try_from(end.exit_code).unwrap_or(u8::MAX),
+        reason,
+        at: finished_at.and_then(DateTime::from_timestamp_secs),
+    }
+}
+
+/// Why a container cannot start. `None` if it has started, or may start on its own.
+fn why_stuck(container: &ContainerStatus) -> Option<Stuck> {
+    let waiting = container.state.as_ref()?.waiting.as_ref()?;
+    // A code such as `ErrImagePull` or `CreateContainerConfigError`.
+    let reason = waiting.reason.as_deref()?;
+    let message = waiting.message.as_deref().unwrap_or_default();
+    let is_about_image = reason.contains("Image");
+    if is_about_image {
+        let why = format!("image {} cannot be pulled", container.image);
+        let is_refused = message.contains("not found")
+            || message.contains("denied")
+            || message.contains("unauthorized");
+        // Other reasons, such as `InvalidImageName`, arise before a registry is contacted, so retrying cannot help.
+        let has_asked_registry = reason == "ErrImagePull" || reason == "ImagePullBackOff";
+        // If the registry did not reject the image, it may only have been unreachable.
+        return Some(if has_asked_registry && !is_refused {
+            Stuck::MayRecover(why)
+        } else {
+            Stuck::NeedsChange(why)
+        });
+    }
+    // The pod must not run as root, but the image's user is root, or has no numeric ID.
+    if message.contains("runAsNonRoot") {
+        return Some(Stuck::NeedsChange(format!(
+            "{message}: choose another user with --pod '{{spec: {{securityContext: {{runAsUser: 12345}}}}}}'"
+        )));
+    }
+    if reason.ends_with("Error") || reason == "CrashLoopBackOff" {
+        let why = format!("{reason}: {message}");
+        // The user has to create a missing object, such as a Secret or a ConfigMap.
+        let is_object_missing = message.ends_with("not found");
+        return Some(if is_object_missing {
+            Stuck::NeedsChange(why)
+        } else {
+            Stuck::MayRecover(why)
+        });
+    }
+    None
+}

@@ -1,0 +1,110 @@
+//! Explains why Kubernetes removes a pod, and how the user can prevent that.
+
+use k8s_openapi::api::batch::v1::Job;
+use k8s_openapi::api::core::v1::{Pod, PodCondition};
+use protocol::clean::first_clean_line;
+
+use crate::job_objects::{disruption, failure_reason, is_suspended};
+
+/// Why a pod is being removed. `None` if it stays.
+pub fn removal_reason(pod: &Pod, job: &Job) -> Option<String> {
+    let is_being_deleted = pod.metadata.deletion_timestamp.is_some();
+    // Check first for a disruption, such as an eviction. It gives the more specific reason, and a disrupted pod is
+    // often being deleted too.
+    let reason = if let Some(condition) = disruption(pod) {
+        reason_of_disruption(condition)
+    } else if is_being_deleted {
+        reason_of_deletion(job)
+    } else {
+        return None;
+    };
+    // The reason can quote a message from the cluster, which may have several lines or control characters.
+    Some(first_clean_line(&reason))
+}
+
+/// Why one of this Job's pods is being deleted.
+fn reason_of_deletion(job: &Job) -> String {
+    if is_suspended(job) {
+        "pod deleted because the Job was suspended, for example by a queue, to make room for a higher-priority Job"
+            .to_owned()
+    } else if let Some(why) = failure_reason(job) {
+        format!("pod deleted by its Job: {why}")
+    } else {
+        "pod deleted".to_owned()
+    }
+}
+
+/// `disruption`: the pod's condition `DisruptionTarget`.
+fn reason_of_disruption(disruption: &PodCondition) -> String {
+    let reason = match disruption.reason.as_deref() {
+        Some("EvictionByEvictionAPI") => {
+            "pod evicted from its node, for example by `kubectl drain` or an autoscaler: a PodDisruptionBudget \
+            prevents that"
+        }
+        Some("PreemptionByScheduler") => {
+            "pod preempted by one with a higher priority: a priorityClassName prevents that"
+        }
+        Some("DeletionByTaintManager" | "DeletionByPodGC") => {
+            "pod deleted because its node failed or was shut down, as can happen to spot nodes"
+        }
+        // Otherwise, use Kubernetes' own message, such as `The node was low on resource: memory`.
+        _ => disruption.message.as_deref().unwrap_or("pod disrupted"),
+    };
+    reason.to_owned()
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{Value, json};
+
+    use super::*;
+
+    #[test]
+    fn a_pod_that_is_taken_away_tells_why() {
+        let deleted = json!({"deletionTimestamp": "2026-01-01T00:00:00Z"});
+        let condition = |reason: &str| {
+            let message = format!("message of {reason}");
+            json!({"type": "DisruptionTarget", "status": "True", "reason": reason, "message": message})
+        };
+        let running = json!({"spec": {"template": {}}});
+        let suspended = json!({"spec": {"template": {}, "suspend": true}});
+        let failure =
+            json!({"type": "FailureTarget", "status": "True", "message": "backoff limit"});
+        let failed = json!({"spec": {"template": {}}, "status": {"conditions": [failure]}});
+        for (metadata, condition, job, expected) in [
+            (json!({}), Value::Null, &running, None),
+            (
+                json!({}),
+                condition("EvictionByEvictionAPI"),
+                &running,
+                Some("PodDisruptionBudget"),
+            ),
+            (
+                deleted.clone(),
+                condition("PreemptionByScheduler"),
+                &running,
+                Some("priorityClass"),
+            ),
+            (
+                deleted.clone(),
+                condition("DeletionByTaintManager"),
+                &running,
+                Some("node failed"),
+            ),
+            (json!({}), condition("TerminationByKubelet"), &running, Some("message of Term")),
+            (deleted.clone(), Value::Null, &running, Some("pod deleted")),
+            (deleted.clone(), Value::Null, &suspended, Some("was suspended")),
+            (deleted, Value::Null, &failed, Some("backoff limit")),
+        ] {
+            let conditions: Vec<Value> =
+                [condition].into_iter().filter(|it| !it.is_null()).collect();
+            let pod = json!({"metadata": metadata, "status": {"conditions": conditions}});
+            let pod = serde_json::from_value(pod).expect("it is a pod");
+            let job = serde_json::from_value(job.clone()).expect("it is a Job");
+            let reason = removal_reason(&pod, &job);
+            assert_eq!(reason.is_some(), expected.is_some(), "{reason:?}");
+            let reason = reason.unwrap_or_default();
+            assert!(reason.contains(expected.unwrap_or_default()), "{reason}");
+        }
+    }
+}

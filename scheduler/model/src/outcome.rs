@@ -1,0 +1,77 @@
+//! How a test stage (a warm-up or the main test) went, or is going. `stage/` collects this, and `result/` evaluates it.
+
+use protocol::{Plan, StageName};
+
+use crate::{Error, ReportedFigures, Runner};
+
+pub struct Outcome {
+    /// The display name of the load test: `Job checkout in load-test`, or a script's name.
+    pub test_name: String,
+    pub stage: StageName,
+    /// Whether the main test is still to come.
+    pub is_warm_up: bool,
+    /// Whether messages name the stage. `tminus local` omits the name, because it has only one stage.
+    pub shows_stage: bool,
+    /// How many runners the user asked for.
+    pub wanted: usize,
+    /// The scripts of the load test. Empty if all runners have the same one.
+    pub scripts: Vec<Script>,
+    /// The start plan, which tells the runners when to start. `None` until tminus has published it.
+    pub plan: Option<Plan>,
+    /// Why the stage did not start, or why tminus stopped waiting for its end.
+    pub error: Option<Error>,
+    /// If one runner's failure aborted the others: its name, and what happened to it.
+    pub aborted_for: Option<String>,
+    /// The runners, each with its latest known status.
+    pub runners: Vec<Runner>,
+    /// The metrics that the runners sent in their status reports during the test.
+    pub reported: ReportedFigures,
+    /// Whether all runners are on one machine. If so, clock errors do not affect the gap between their starts.
+    pub share_a_clock: bool,
+    /// Whether the terminal shows all of k6's output, as it does for `tminus local` with a single runner.
+    pub shows_k6: bool,
+}
+
+/// One of several scripts that a load test runs at the same time.
+#[derive(Debug, Clone)]
+pub struct Script {
+    pub name: String,
+    /// How many runners should run this script.
+    pub wanted: usize,
+}
+
+impl Outcome {
+    /// How many runners started the test.
+    pub fn count_started(&self) -> usize {
+        let plan = self.plan.as_ref();
+        let started = self
+            .runners
+            .iter()
+            .filter(|runner| runner.has_started(plan));
+        started.count()
+    }
+
+    /// Whether offsets spread the runners' arrivals. Latencies are then lower than with bursts.
+    pub fn is_interleaved(&self) -> bool {
+        self.runners.iter().any(|runner| !runner.offset().is_zero())
+    }
+
+    /// How many runners should run this script. `script_name` is `None` if all runners have the same one.
+    pub fn wanted_for(&self, script_name: Option<&str>) -> usize {
+        for script in &self.scripts {
+            if script_name == Some(script.name.as_str()) {
+                return script.wanted;
+            }
+        }
+        self.wanted
+    }
+
+    /// Puts the stage's name before a line, as in `main: starts in 3 s`, unless messages omit that name.
+    pub fn with_stage(&self, line: &str) -> String {
+        if self.shows_stage {
+            format!("{}: {line}", self.stage)
+        } else {
+            line.to_owned()
+        }
+    }
+}

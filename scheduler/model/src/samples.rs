@@ -1,0 +1,98 @@
+//! Examples for tests: runners, and a test stage with them.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use chrono::{DateTime, TimeDelta, Utc};
+use protocol::{LatePolicy, Offsets, Phase, Plan, Report, RunnerResult, StageName, Start, VERSION};
+use serde_json::Value;
+
+use crate::{Outcome, ReportedFigures, Runner, Status, Waiting};
+
+pub fn start_at() -> DateTime<Utc> {
+    DateTime::from_timestamp_secs(1_800_000_000).expect("it is a time")
+}
+
+/// The start plan of a stage.
+pub fn plan() -> Plan {
+    Plan {
+        version: VERSION.to_owned(),
+        start_at: start_at(),
+        runners: 1,
+        late: LatePolicy::Refuse,
+        late_tolerance: Duration::from_secs(1),
+        scheduler_judges_thresholds: true,
+        wrong_clocks: Vec::new(),
+        runner_for_teardown: None,
+        runner_for_summary: None,
+        runners_for_script_summaries: Vec::new(),
+        reads_packed_figures: true,
+        offsets: Offsets::default(),
+    }
+}
+
+/// A stage that started with all of these runners, and was followed to its end.
+pub fn outcome(runners: Vec<Runner>) -> Outcome {
+    let mut reported = ReportedFigures::default();
+    reported.collect(&runners);
+    Outcome {
+        test_name: "a test".to_owned(),
+        stage: StageName::main(),
+        is_warm_up: false,
+        shows_stage: true,
+        wanted: runners.len(),
+        scripts: Vec::new(),
+        plan: Some(plan()),
+        error: None,
+        aborted_for: None,
+        runners,
+        reported,
+        share_a_clock: false,
+        shows_k6: false,
+    }
+}
+
+/// A runner with this status, and without a report.
+pub fn with_status(name: &str, status: Status) -> Runner {
+    let report = None;
+    Runner::new(&name.into(), report, status)
+}
+
+/// A runner whose last report contains this exit code, but no start.
+pub fn not_started(name: &str, exit_code: u8, reason: &str) -> Runner {
+    let mut report = last_report(name, exit_code);
+    report.reason = Some(reason.to_owned());
+    from_report(report)
+}
+
+/// A runner that started on time, and ended with this code. `metrics`: in the form of k6's summary.
+pub fn finished(name: &str, exit_code: u8, metrics: Value) -> Runner {
+    let result = RunnerResult {
+        metrics: serde_json::from_value(metrics).expect("they are metrics"),
+        ..RunnerResult::default()
+    };
+    let mut report = last_report(name, exit_code);
+    report.start = Some(Start { at: start_at(), ..Start::default() });
+    report.result = Some(result.pack().expect("it is small"));
+    from_report(report)
+}
+
+/// What a runner reports when it ends.
+fn last_report(runner: &str, exit_code: u8) -> Report {
+    let mut report = Report::new(&StageName::main(), &runner.into());
+    report.phase = Phase::Finished;
+    report.written_at = Some(start_at() + TimeDelta::seconds(9));
+    report.exit_code = Some(exit_code);
+    report
+}
+
+/// A runner of which only this report is known.
+pub fn from_report(report: Report) -> Runner {
+    let name = report.runner.clone();
+    let status_of_process = Status::Waiting(Waiting::NoReport);
+    let mut runner = Runner::new(&name, Some(Arc::new(report)), status_of_process);
+    // However old the report is, the runner is not lost.
+    let earliest_renewal = None;
+    runner.update_status(earliest_renewal);
+    runner
+}

@@ -1,0 +1,173 @@
+//! The HTML report. It uses no JavaScript and loads only its stylesheet, so that build servers can display it.
+
+pub mod charts;
+mod frame;
+pub mod history_page;
+mod line_chart;
+mod points;
+mod target_charts;
+
+use maud::{Markup, html};
+
+pub use frame::{PAGE_RENEWED_EVERY, STYLES, STYLES_FILE, page};
+
+use super::document::{Document, Mood, Part, Row, Table};
+use super::facts::Fact;
+use super::key_figures::Figure;
+use super::target_lines::TARGET_TITLE;
+
+pub fn render(document: &Document) -> String {
+    let Document { name, verdict, mood, lines, target, facts, parts } = document;
+    let body = html! {
+        header {
+            h1 { (name) " " b class=(verdict_class(*mood)) { (verdict) } }
+            // report.css chooses the colour by `data-mark`.
+            @for line in lines { p data-mark=(line.mark) { (line.text) } }
+            (draw_facts(facts))
+        }
+        // `target` describes what `--observe` saw of the system under test.
+        @if !target.is_empty() {
+            section {
+                h2 { (TARGET_TITLE) }
+                ul { @for line in target { li { (line) } } }
+            }
+        }
+        @for part in parts {
+            @match part {
+                Part::Figures(figures) => (draw_figures(figures)),
+                Part::Table(table) => (draw_table(table)),
+                // Charts are already markup.
+                Part::Charts(charts) => (charts),
+            }
+        }
+    };
+    let reloads_itself = *mood == Mood::Unfinished;
+    page(&format!("{name}: {verdict}"), reloads_itself, &body)
+}
+
+/// The class in report.css that sets the verdict's colour.
+fn verdict_class(mood: Mood) -> &'static str {
+    match mood {
+        Mood::Passed => "passed",
+        Mood::Doubtful => "doubtful",
+        Mood::Failed => "failed",
+        Mood::Unknown | Mood::Unfinished => "unfinished",
+    }
+}
+
+/// Draws details such as the tested hosts and the k6 version on one line.
+fn draw_facts(facts: &[Fact]) -> Markup {
+    html! {
+        @if !facts.is_empty() {
+            p {
+                @for (number, Fact { name, text, is_link }) in facts.iter().enumerate() {
+                    @if number > 0 { "; " }
+                    (name) ": "
+                    @if *is_link { a href=(text) { (text) } } @else { (text) }
+                }
+            }
+        }
+    }
+}
+
+/// Draws the key numbers in large type, red if their threshold failed.
+fn draw_figures(figures: &[Figure]) -> Markup {
+    html! {
+        @if !figures.is_empty() {
+            section.tiles {
+                @for Figure { name, text, has_failed, .. } in figures {
+                    // `.failed[…]` adds the class `failed` only if the condition is true.
+                    div { (name) strong.failed[*has_failed] { (text) } }
+                }
+            }
+        }
+    }
+}
+
+/// Draws nothing if the table has no rows.
+fn draw_table(table: &Table) -> Markup {
+    html! {
+        @if !table.rows.is_empty() {
+            section {
+                h2 { (table.title) }
+                table {
+                    // The first two columns are for the marks and the names.
+                    tr {
+                        th colspan="2" {}
+                        @for column in &table.columns { th { (column) } }
+                    }
+                    @for row in &table.rows { (draw_row(row)) }
+                }
+            }
+        }
+    }
+}
+
+fn draw_row(row: &Row) -> Markup {
+    html! {
+        tr data-mark=(row.mark) {
+            td { (row.mark) }
+            @for (column, cell) in row.cells.iter().enumerate() {
+                td {
+                    // The first cell contains the row's name, which may link to another page.
+                    @if column == 0 && let Some(link) = &row.link {
+                        a href=(link) { (cell) }
+                    } @else { (cell) }
+                }
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use model::{Outcome, Status};
+    use protocol::exit;
+    use results::{samples, summarize_so_far};
+    use serde_json::json;
+
+    use super::*;
+    use crate::run_document::document;
+
+    #[test]
+    fn the_page_of_a_stage_that_is_not_over_tells_how_old_it_is() {
+        let started = samples::finished("a", 0, json!({}));
+        let waiting = samples::with_status("a", Status::Armed);
+        for (runner, plan, verdict) in [
+            (started, Some(samples::plan()), "is running"),
+            (waiting.clone(), Some(samples::plan()), "is about to start"),
+            (waiting, None, "is waiting for its runners"),
+        ] {
+            let outcome = Outcome { plan, ..samples::outcome(vec![runner]) };
+            let page = render(&document(&summarize_so_far(&outcome, "9 s, 1 running", &[])));
+            let headline = format!(r#"<b class="unfinished">{verdict}</b>"#);
+            assert!(page.contains(&headline) && page.contains("9 s, 1 running"), "{page}");
+            assert!(page.contains("This page was written at "), "{page}");
+        }
+        let page = render(&document(&samples::summary(&samples::outcome(Vec::new()))));
+        assert!(!page.contains("This page was written at "), "{page}");
+    }
+
+    #[test]
+    fn a_runner_with_a_problem_is_there_however_many_there_are() {
+        let mut runners = Vec::new();
+        for latency in 10..40 {
+            let metrics = json!({"http_req_duration": {
+                "count": 9, "avg": latency, "min": latency, "max": latency, "distribution": vec![latency; 5],
+            }});
+            runners.push(samples::finished(&format!("fine-{latency}"), 0, metrics));
+        }
+        runners.push(samples::not_started("late", exit::LATE, "too late"));
+        let page = render(&document(&samples::summary(&samples::outcome(runners))));
+
+        let (_, table_with_title) = page.split_once("<h2>Runners").expect("it is there");
+        let (title, table) = table_with_title
+            .split_once("</h2>")
+            .expect("it has a title");
+        assert_eq!(title, ", those with problems first, then the slowest (20 of 31)");
+        // The runner with a problem, the slowest one, and the last of the 20.
+        let positions = ["late", "fine-39", "fine-21"].map(|name| table.find(name));
+        assert!(positions.is_sorted() && positions[0].is_some(), "{table}");
+        assert!(!table.contains("fine-20"), "{table}");
+    }
+}

@@ -1,0 +1,277 @@
+//! The charts of the HTML report: how fast the target responded over time, how much load there was, and whether the
+//! runners had enough CPU time.
+//!
+//! A runner reports metrics for each interval of a few seconds. A [`Timeline`] is the list of these intervals.
+
+use maud::{Markup, html};
+use program::units::{duration_text, number_text};
+use protocol::{FEW_NAMES, Interval, Timeline};
+use results::{MergedResult, State, Summary, TargetActivity};
+
+use super::line_chart::{BLUE, COLOURS, Chart, LimitLine, Line, Mark, RED, YELLOW};
+use super::target_charts::{marks, query_charts, usage_chart};
+use crate::threshold_limits::{Figure, is_named, limit};
+
+/// The last interval still counts as complete if the test ended at most this share of an interval too early.
+const INTERVAL_TOLERANCE: f64 = 0.1;
+
+/// Whether and how a chart draws a threshold.
+enum Placement {
+    /// The threshold belongs in another chart, if any.
+    Elsewhere,
+    /// The threshold applies to one of the chart's lines, and is drawn in that line's colour.
+    WithLine(usize),
+    /// The threshold belongs in this chart, but is about a percentile that has no line.
+    WithoutLine,
+}
+
+pub fn all_charts(summary: &Summary) -> Markup {
+    let timeline = &complete_intervals(summary, &summary.merged);
+    let has_results = summary.state == State::Ended && summary.has_results();
+    html! {
+        @if !timeline.intervals.is_empty() {
+            (charts_over_time(summary, timeline))
+        } @else if has_results {
+            p {
+                "There are no metrics over time: k6 generated no load, or the runners' tminus-agent is older than 0.5."
+            }
+        }
+        (waits_for_cpu(summary))
+    }
+}
+
+fn charts_over_time(summary: &Summary, timeline: &Timeline) -> Markup {
+    let no_target = TargetActivity::default();
+    let target = summary.target.as_ref().unwrap_or(&no_target);
+    let target_event_marks = marks(target);
+    let latency = latency_chart(summary, timeline, target_event_marks);
+    let by_script = charts_by_script(summary, timeline.step);
+    let by_request = latency_by_request(summary, timeline);
+    let load = html! { (requests(timeline)) (vus(timeline)) };
+    html! {
+        @if let Some(usage) = usage_chart(target, timeline) {
+            // Charts normally fill the page row by row. A column keeps the target's usage right below the latency.
+            div.column { (latency) (usage) }
+            div.column { (load) }
+            (by_script) (by_request)
+        } @else {
+            (latency) (by_script) (by_request) (load)
+        }
+        (iterations(timeline))
+        (query_charts(target, timeline))
+    }
+}
+
+/// The timeline of `merged`, without its last interval if the test ended partway through it. That interval has fewer
+/// requests, which would look as if the target had broken down.
+fn complete_intervals(summary: &Summary, merged: &MergedResult) -> Timeline {
+    let mut timeline = merged.live_figures.timeline.clone();
+    if summary.state == State::Ended && summary.has_results() {
+        let seconds_per_interval = timeline.step as f64;
+        let intervals = merged.load_seconds / seconds_per_interval;
+        let complete = (intervals + INTERVAL_TOLERANCE).floor() as usize;
+        // Keep one interval even if the test was shorter, so that there is something to draw.
+        timeline.intervals.truncate(complete.max(1));
+    }
+    timeline
+}
+
+/// A line with a value for each interval of the timeline.
+///
+/// `value`: returns the value for an interval. None leaves a gap, for example in the latency if no request ended.
+fn line(
+    name: &str,
+    colour: usize,
+    timeline: &Timeline,
+    value: impl Fn(&Interval) -> Option<f64>,
+) -> Line {
+    let values = timeline.intervals.iter().map(value).collect();
+    Line { name: name.to_owned(), colour, values }
+}
+
+fn latency_chart(summary: &Summary, timeline: &Timeline, marks: Vec<Mark>) -> Markup {
+    let percentiles = [
+        ("median", BLUE, 50.0),
+        ("95th percentile", YELLOW, 95.0),
+        ("99th percentile", RED, 99.0),
+    ];
+    let mut lines = Vec::new();
+    for (name, colour, percent) in percentiles {
+        lines.push(line(name, colour, timeline, |interval| interval.latency.percentile(percent)));
+    }
+    let limits = limit_lines(summary, None, timeline, |figure| {
+        // `request: None` means that the threshold covers all requests, not only those with a certain name.
+        let Figure::Latency { percent, request: None } = figure else {
+            return Placement::Elsewhere;
+        };
+        for (_name, colour, percent_of_line) in percentiles {
+            if percent_of_line == percent {
+                return Placement::WithLine(colour);
+            }
+        }
+        Placement::WithoutLine
+    });
+    let title = "Latency over time";
+    let chart = Chart {
+        limits,
+        marks,
+        ..Chart::new(title, timeline.step, lines, duration_text)
+    };
+    chart.draw()
+}
+
+/// Shows each script's latency and requests, if there are several scripts.
+///
+/// `seconds_per_value`: the interval length of the whole test's timeline. All scripts' timelines are converted to it,
+/// because a script that ran for less time can have shorter intervals.
+fn charts_by_script(summary: &Summary, seconds_per_value: usize) -> Markup {
+    let mut latency_lines = Vec::new();
+    let mut request_lines = Vec::new();
+    let mut limits_of_scripts = Vec::new();
+    // A colour is a number below `COLOURS`, so a chart has room for only that many scripts.
+    for (colour, script) in summary.scripts.iter().take(COLOURS).enumerate() {
+        let name = &script.name;
+        let timeline = &complete_intervals(summary, &script.merged).with_step(seconds_per_value);
+        latency_lines
+            .push(line(name, colour, timeline, |interval| interval.latency.percentile(95.0)));
+        request_lines.push(line(name, colour, timeline, |interval| {
+            Some(interval.requests as f64 / seconds_per_value as f64)
+        }));
+        let limits = limit_lines(summary, Some(name), timeline, |figure| match figure {
+            Figure::Latency { percent: 95.0, request: None } => Placement::WithLine(colour),
+            Figure::Latency { request: None, .. } => Placement::WithoutLine,
+            _ => Placement::Elsewhere,
+        });
+        limits_of_scripts.extend(limits);
+    }
+    let title = "95th percentile by script";
+    let latency = Chart {
+        limits: limits_of_scripts,
+        ..Chart::new(title, seconds_per_value, latency_lines, duration_text)
+    };
+    let title = "Finished requests per second by script";
+    let requests = Chart::new(title, seconds_per_value, request_lines, number_text);
+    html! { (latency.draw()) (requests.draw()) }
+}
+
+fn latency_by_request(summary: &Summary, timeline: &Timeline) -> Markup {
+    // If all requests have the same name, this chart would only repeat the first one. Above `FEW_NAMES` names, the
+    // runners do not report the latency of each.
+    let name_count = summary.merged.live_figures.requests.len();
+    if !(2..=FEW_NAMES).contains(&name_count) {
+        return Markup::default();
+    }
+    let mut lines = Vec::new();
+    let slowest_first = summary.merged.live_figures.slowest();
+    for (colour, (name, _metrics)) in slowest_first.into_iter().take(COLOURS).enumerate() {
+        lines.push(line(name, colour, timeline, |interval| {
+            let latency = interval.by_name.get(name)?;
+            latency.percentile(95.0)
+        }));
+    }
+    let limits = limit_lines(summary, None, timeline, |figure| {
+        let Figure::Latency { percent: 95.0, request: Some(name) } = figure else {
+            return Placement::Elsewhere;
+        };
+        // A line's name includes the method, as in `GET /orders`, but the threshold only names `/orders`.
+        match lines.iter().find(|line| is_named(&line.name, name)) {
+            Some(line) => Placement::WithLine(line.colour),
+            None => Placement::Elsewhere,
+        }
+    });
+    let title = "95th percentile by request";
+    let chart = Chart { limits, ..Chart::new(title, timeline.step, lines, duration_text) };
+    chart.draw()
+}
+
+/// The horizontal lines for the thresholds that belong in a chart.
+///
+/// - `script`: whose thresholds to show. None for those that apply to all runners.
+/// - `placement`: gets what a threshold measures, and returns whether and how this chart draws that threshold.
+fn limit_lines(
+    summary: &Summary,
+    script: Option<&str>,
+    timeline: &Timeline,
+    placement: impl Fn(Figure) -> Placement,
+) -> Vec<LimitLine> {
+    let mut lines = Vec::new();
+    for threshold in summary.thresholds_of(script) {
+        let Some(limit) = limit(threshold) else {
+            // No chart shows this threshold's metric.
+            continue;
+        };
+        let colour = match placement(limit.figure) {
+            Placement::Elsewhere => continue,
+            Placement::WithLine(colour) => Some(colour),
+            Placement::WithoutLine => None,
+        };
+        lines.push(LimitLine {
+            name: threshold.with_script(&threshold.expression),
+            colour,
+            value: limit.value(),
+            // The chart shades the intervals in which the threshold was missed.
+            missed: limit.missed(timeline),
+        });
+    }
+    lines
+}
+
+fn requests(timeline: &Timeline) -> Markup {
+    let seconds = timeline.step as f64;
+    let lines = vec![
+        line("all", BLUE, timeline, |interval| Some(interval.requests as f64 / seconds)),
+        line("failed", RED, timeline, |interval| Some(interval.failed as f64 / seconds)),
+    ];
+    let title = "Finished requests per second";
+    Chart::new(title, timeline.step, lines, number_text).draw()
+}
+
+fn vus(timeline: &Timeline) -> Markup {
+    let lines = vec![line("VUs", BLUE, timeline, |interval| Some(interval.vus as f64))];
+    let title = "Active VUs, which can rise when responses slow down";
+    Chart::new(title, timeline.step, lines, number_text).draw()
+}
+
+/// Shows when the runners ran fewer iterations than the script plans. Draws nothing if they ran all.
+fn iterations(timeline: &Timeline) -> Markup {
+    let mut intervals = timeline.intervals.iter();
+    if intervals.all(|interval| interval.dropped == 0) {
+        return Markup::default();
+    }
+    let seconds = timeline.step as f64;
+    let completed = |interval: &Interval| Some(interval.iterations as f64 / seconds);
+    // k6 drops an iteration if no VU is free at the planned time.
+    let planned =
+        |interval: &Interval| Some((interval.iterations + interval.dropped) as f64 / seconds);
+    let lines = vec![
+        line("planned", RED, timeline, planned),
+        line("completed", BLUE, timeline, completed),
+    ];
+    let title = "Iterations per second: some were dropped, because no VU was free";
+    Chart::new(title, timeline.step, lines, number_text).draw()
+}
+
+/// Shows runners that had to wait for a CPU, because their latencies may be too high.
+fn waits_for_cpu(summary: &Summary) -> Markup {
+    let seconds_per_value = summary.merged.live_figures.timeline.step;
+    let mut lines = Vec::new();
+    for runner in &summary.runners {
+        if let Some(measured) = &runner.measured
+            && !measured.waits_for_cpu.is_empty()
+            && lines.len() < COLOURS
+        {
+            lines.push(Line {
+                name: runner.runner.to_string(),
+                colour: lines.len(),
+                values: measured.waits_for_cpu.iter().copied().map(Some).collect(),
+            });
+        }
+    }
+    let title = "Share of the time that runners had to wait for a CPU";
+    // `draw` draws nothing if there are no lines, which means that no runner was short of CPU time.
+    Chart::new(title, seconds_per_value, lines, percent_text).draw()
+}
+
+fn percent_text(percent: f64) -> String {
+    format!("{}%", number_text(percent))
+}

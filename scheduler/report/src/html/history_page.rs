@@ -1,0 +1,255 @@
+//! The page of `--history`: how each test has changed over its last runs.
+
+use maud::{Markup, html};
+use program::units::{counted, duration_text, number_text};
+use results::history::{Fate, Level, PastRun, levels};
+
+use super::page;
+use super::points::{self, Point};
+
+/// With fewer runs than this, the page does not point out changes or unusual runs.
+const MIN_RUNS_TO_JUDGE: usize = 5;
+/// The page shows this many of each test's last runs.
+const MAX_RUNS_PER_TEST: usize = 60;
+
+/// A number that is compared from run to run.
+struct Figure {
+    name: &'static str,
+    /// Reads the number from a run's `summary.json`. The paths below are JSON pointers into that file.
+    value: fn(&PastRun) -> Option<f64>,
+    /// Formats the number with its unit.
+    label: fn(f64) -> String,
+}
+
+const FIGURES: [Figure; 7] = [
+    Figure {
+        name: "Highest sustained load",
+        value: |run| run.number("/tminus/limit/holds"),
+        label: number_text,
+    },
+    // The median varies less from run to run than higher percentiles, so it shows smaller changes.
+    Figure {
+        name: "Median request duration",
+        value: |run| run.number("/metrics/http_req_duration/med"),
+        label: duration_text,
+    },
+    Figure {
+        name: "95th percentile of request duration",
+        value: |run| run.number("/metrics/http_req_duration/p(95)"),
+        label: duration_text,
+    },
+    Figure {
+        name: "95th percentile of iteration duration",
+        value: iteration_p95_if_no_requests,
+        label: duration_text,
+    },
+    Figure {
+        name: "Requests per second",
+        value: |run| run.number("/metrics/http_reqs/rate"),
+        label: number_text,
+    },
+    Figure {
+        name: "Failed requests",
+        // k6 exports a Rate metric's share under the name `value`.
+        value: |run| run.number("/metrics/http_req_failed/value"),
+        label: percent_text,
+    },
+    Figure {
+        name: "Planned iterations completed",
+        value: PastRun::made_share,
+        label: percent_text,
+    },
+];
+
+/// The p(95) of the iterations' durations. None if the run sent HTTP requests, whose latency is more informative.
+fn iteration_p95_if_no_requests(run: &PastRun) -> Option<f64> {
+    let has_requests = run.number("/metrics/http_reqs/count").is_some();
+    if has_requests {
+        return None;
+    }
+    run.number("/metrics/iteration_duration/p(95)")
+}
+
+fn percent_text(share: f64) -> String {
+    format!("{}%", number_text(100.0 * share))
+}
+
+/// Renders the page from the runs of all tests, which must be sorted oldest first.
+pub fn render(runs: &[PastRun]) -> String {
+    let body = html! {
+        @for runs_of_test in runs_by_test(runs) { (render_test(&runs_of_test)) }
+    };
+    let is_unfinished = false;
+    page("Load tests over time", is_unfinished, &body)
+}
+
+/// Groups the latest runs by test, oldest run first. The test that ran most recently is the first group.
+fn runs_by_test(runs: &[PastRun]) -> Vec<Vec<&PastRun>> {
+    let mut groups: Vec<Vec<&PastRun>> = Vec::new();
+    // Go from the newest run to the oldest, so that a full group omits the oldest runs.
+    for run in runs.iter().rev() {
+        // A test is identified by its name and its stage, so a warm-up gets a group of its own. So do runs with
+        // bursts, because their higher latencies say nothing about a change in the target.
+        let group_of_same_test = groups.iter_mut().find(|group| {
+            group[0].is_of(&run.test_name, &run.stage)
+                && group[0].is_interleaved() == run.is_interleaved()
+        });
+        let Some(group) = group_of_same_test else {
+            groups.push(vec![run]);
+            continue;
+        };
+        if group.len() < MAX_RUNS_PER_TEST {
+            group.push(run);
+        }
+    }
+    for group in &mut groups {
+        group.reverse();
+    }
+    groups
+}
+
+/// Renders the part of the page about one test, which has at least one run.
+fn render_test(runs: &[&PastRun]) -> Markup {
+    let last = runs[runs.len() - 1];
+    let (css_class, verdict) = match last.fate() {
+        Fate::Passed => ("passed", "passed"),
+        Fate::ThresholdFailed => ("failed", "failed"),
+        Fate::Incomplete => ("unfinished", "not complete"),
+    };
+    let mut remarks = Vec::new();
+    let mut charts = Vec::new();
+    for figure in FIGURES {
+        if let Some(chart) = Chart::new(&figure, runs) {
+            remarks.extend(chart.remarks());
+            charts.push(chart.draw());
+        }
+    }
+    html! {
+        header {
+            h1 { (last.test_name) " " b class=(css_class) { "last run " (verdict) } }
+            p {
+                "Stage " (last.stage) @if last.is_interleaved() { ", arrivals interleaved" }
+                ": " (counted(runs.len(), "run")) " since " (date(runs[0])) ". "
+                "A band shows a metric's usual range, and a dashed line marks a change that lasted for several runs."
+            }
+            @if runs.len() < MIN_RUNS_TO_JUDGE {
+                p { "There are too few runs to tell what is usual." }
+            } @else if remarks.is_empty() {
+                p { "There is no lasting change, and no run was unusual." }
+            } @else {
+                ul { @for line in remarks { li { (line) } } }
+            }
+        }
+        @for chart in charts { (chart) }
+    }
+}
+
+/// The chart of one figure, with a point for each run that measured it.
+struct Chart<'a> {
+    figure: &'a Figure,
+    points: Vec<Point>,
+    /// Each level is a range of consecutive points with about the same value. A new level means a lasting change.
+    levels: Vec<Level>,
+}
+
+impl<'a> Chart<'a> {
+    /// None if there is nothing to draw, because the number is 0 or missing in all runs.
+    fn new(figure: &'a Figure, runs: &[&PastRun]) -> Option<Self> {
+        let mut points = Vec::new();
+        for run in runs {
+            if let Some(value) = (figure.value)(run) {
+                points.push(Point { date: date(run), value, fate: run.fate() });
+            }
+        }
+        let is_always_zero = points.iter().all(|point| point.value <= f64::MIN_POSITIVE);
+        if is_always_zero {
+            return None;
+        }
+        let levels = levels_of_complete_runs(&points);
+        Some(Self { figure, points, levels })
+    }
+
+    fn draw(&self) -> Markup {
+        html! {
+            section {
+                h2 { (self.figure.name) }
+                (points::draw(&self.points, &self.levels, self.figure.label))
+            }
+        }
+    }
+
+    /// A sentence for each lasting change, and for each unusual run.
+    fn remarks(&self) -> Vec<String> {
+        let Figure { name, label, .. } = self.figure;
+        let mut remarks = Vec::new();
+        for pair in self.levels.windows(2) {
+            let old_level = &pair[0];
+            let new_level = &pair[1];
+            let before = old_level.median;
+            let after = new_level.median;
+            let since = &self.points[new_level.runs.start].date;
+            let change = change_text(before, after);
+            let runs = counted(new_level.runs.len(), "run");
+            remarks.push(format!(
+                "Since {since}, for {runs}: {name} {}, {change} ({} before)",
+                label(after),
+                label(before)
+            ));
+        }
+        for level in &self.levels {
+            for index in level.runs.clone() {
+                let Point { date, value, fate } = &self.points[index];
+                if *fate != Fate::Incomplete && level.is_unusual(*value) {
+                    remarks.push(format!(
+                        "Only on {date}: {name} {} (usually {})",
+                        label(*value),
+                        label(level.median)
+                    ));
+                }
+            }
+        }
+        remarks
+    }
+}
+
+/// Finds the levels from the complete runs only, because incomplete runs say little about the target.
+fn levels_of_complete_runs(points: &[Point]) -> Vec<Level> {
+    let mut values = Vec::new();
+    let mut point_index_of_value = Vec::new();
+    for (index, point) in points.iter().enumerate() {
+        if point.fate != Fate::Incomplete {
+            values.push(point.value);
+            point_index_of_value.push(index);
+        }
+    }
+    let mut found_levels = levels(&values);
+    // So far, `level.runs` are indexes into `values`. Convert them to indexes into `points`. Each level extends to the
+    // start of the next one, so that together they cover the incomplete runs, too.
+    for level in &mut found_levels {
+        let is_first = level.runs.start == 0;
+        let is_last = level.runs.end == values.len();
+        let start = if is_first { 0 } else { point_index_of_value[level.runs.start] };
+        let end = if is_last {
+            points.len()
+        } else {
+            point_index_of_value[level.runs.end]
+        };
+        level.runs = start..end;
+    }
+    found_levels
+}
+
+/// Returns a text such as `15% more` or `8% less`. It has no percentage if `before` is 0.
+fn change_text(before: f64, after: f64) -> String {
+    let percent = 100.0 * (after - before) / before;
+    let direction = if after > before { "more" } else { "less" };
+    if percent.is_finite() {
+        format!("{:.0}% {direction}", percent.abs())
+    } else {
+        direction.to_owned()
+    }
+}
+
+fn date(run: &PastRun) -> String {
+    run.start_at.format("%-d %b %H:%M").to_string()
+}

@@ -1,0 +1,127 @@
+//! Draws the history of a metric: a point for each run, in front of a band that shows the usual range.
+
+use maud::{Markup, html};
+use results::history::{Fate, Level};
+
+use crate::axes::{Axes, ticks};
+
+const WIDTH: f64 = 1080.0;
+const HEIGHT: f64 = 240.0;
+const AXES: Axes = Axes { left: 80.0, right: 1060.0, top: 14.0, bottom: 210.0 };
+/// How many dates are shown below the chart at most.
+const MAX_DATES: usize = 6;
+
+/// The chart is cut off at this multiple of the highest usual value, so that one outlier does not flatten the rest.
+const CUTOFF_FACTOR: f64 = 1.5;
+/// The vertical axis is this many times as long as needed, to leave some room above the highest point.
+const HEADROOM_FACTOR: f64 = 1.05;
+
+/// One run in a chart.
+pub struct Point {
+    pub date: String,
+    pub value: f64,
+    /// Whether the run passed, failed or was incomplete.
+    pub fate: Fate,
+}
+
+/// Draws the chart.
+///
+/// - `levels`: the ranges of consecutive runs in which the metric had about the same value.
+/// - `label`: formats a value.
+pub fn draw(points: &[Point], levels: &[Level], label: impl Fn(f64) -> String) -> Markup {
+    let cutoff = cutoff(points, levels);
+    let scale = Scale { run_count: points.len(), axis_end: HEADROOM_FACTOR * cutoff };
+    let runs_per_date_label = points.len().div_ceil(MAX_DATES).max(1);
+    html! {
+        svg viewBox=(format!("0 0 {WIDTH} {HEIGHT}")) role="img" {
+            // The horizontal grid lines, with their labels.
+            @for value in ticks(scale.axis_end) {
+                (AXES.line(scale.y(value), &label(value)))
+            }
+            @for level in levels { (draw_level(level, &scale)) }
+            @for (index, point) in points.iter().enumerate() {
+                @let x = scale.middle_of_column(index);
+                @let y = scale.y(point.value.min(cutoff));
+                circle.(css_class(point.fate)) cx=(x) cy=(y) r="4" {
+                    title { (point.date) ": " (label(point.value)) (tooltip_suffix(point.fate)) }
+                }
+                // An outlier is drawn at the cutoff, with its real value to the right of it.
+                @if point.value > cutoff {
+                    text x=(x + 8.0) y=(y + 4.0) { "↑ " (label(point.value)) }
+                }
+                @if index % runs_per_date_label == 0 {
+                    text x=(x) y=(HEIGHT - 8.0) text-anchor="middle" { (point.date) }
+                }
+            }
+        }
+    }
+}
+
+/// The highest value that is drawn to scale.
+fn cutoff(points: &[Point], levels: &[Level]) -> f64 {
+    let highest_value = points.iter().map(|point| point.value).fold(0.0, f64::max);
+    let mut highest_usual_value = 0.0;
+    for level in levels {
+        highest_usual_value = f64::max(highest_usual_value, level.usual.end);
+    }
+    if highest_usual_value > 0.0 {
+        highest_value.min(CUTOFF_FACTOR * highest_usual_value)
+    } else {
+        // A cutoff at 0 would leave the chart without a height.
+        highest_value
+    }
+}
+
+/// Draws a band for a level's usual range of values, a line for its median, and a vertical line where it begins.
+fn draw_level(level: &Level, scale: &Scale) -> Markup {
+    let left = scale.left_of_column(level.runs.start);
+    let right = scale.left_of_column(level.runs.end);
+    let top = scale.y(level.usual.end);
+    let bottom = scale.y(level.usual.start);
+    let middle = scale.y(level.median);
+    let follows_another_level = level.runs.start > 0;
+    html! {
+        rect.usual x=(left) y=(top) width=(right - left) height=(bottom - top) {}
+        line.level x1=(left) x2=(right) y1=(middle) y2=(middle) {}
+        @if follows_another_level {
+            line.change x1=(left) x2=(left) y1=(AXES.top) y2=(AXES.bottom) {}
+        }
+    }
+}
+
+fn css_class(fate: Fate) -> &'static str {
+    match fate {
+        Fate::Passed => "passed",
+        Fate::ThresholdFailed => "failed",
+        Fate::Incomplete => "incomplete",
+    }
+}
+
+fn tooltip_suffix(fate: Fate) -> &'static str {
+    match fate {
+        Fate::Passed => "",
+        Fate::ThresholdFailed => ", failed",
+        Fate::Incomplete => ", not complete",
+    }
+}
+
+/// Converts runs and values to positions in the drawing. Each run has a column of the same width.
+struct Scale {
+    run_count: usize,
+    /// The value at the top of the vertical axis.
+    axis_end: f64,
+}
+
+impl Scale {
+    fn left_of_column(&self, index: usize) -> f64 {
+        AXES.x(index as f64, self.run_count as f64)
+    }
+
+    fn middle_of_column(&self, index: usize) -> f64 {
+        AXES.x(index as f64 + 0.5, self.run_count as f64)
+    }
+
+    fn y(&self, value: f64) -> f64 {
+        AXES.y(value, self.axis_end)
+    }
+}

@@ -1,0 +1,237 @@
+//! The result as JSON, in the format of k6's `--summary-export`, so that the same programs can read it. Additional
+//! fields are under the key `tminus`.
+
+use protocol::{Interval, Kind, Timeline};
+use results::{Group, MergedResult, Summary, TREND_STATISTICS, Threshold};
+use serde_json::{Map, Value, json};
+
+use super::findings::{complete_problems, notes};
+use super::key_figures::{Figure, figures};
+use super::target_json::target_fields;
+
+pub fn render(summary: &Summary) -> Value {
+    // If there are several scripts, their own thresholds are listed under `tminus.scripts` instead.
+    let no_script = None;
+    let thresholds_of_all_runners = summary.thresholds_of(no_script);
+    json!({
+        "root_group": summary.merged.root_group,
+        "metrics": metrics(&summary.merged, &thresholds_of_all_runners),
+        "tminus": tminus_fields(summary),
+    })
+}
+
+/// An object with the statistics and thresholds of each metric, by the metric's name.
+fn metrics(merged: &MergedResult, thresholds: &[&Threshold]) -> Value {
+    let mut metrics = Map::new();
+    for (name, kind) in merged.metrics() {
+        metrics.insert(name.to_owned(), metric_fields(merged, thresholds, name, kind));
+    }
+    metrics.into()
+}
+
+fn metric_fields(
+    merged: &MergedResult,
+    thresholds: &[&Threshold],
+    name: &str,
+    kind: Kind,
+) -> Value {
+    let mut statistics = match kind {
+        Kind::Trend => TREND_STATISTICS.to_vec(),
+        Kind::Counter => vec!["count", "rate"],
+        Kind::Rate => vec!["passes", "fails", "value"],
+        Kind::Gauge => vec!["value", "min", "max"],
+    };
+    if kind == Kind::Trend {
+        // Add the statistics that the user chose with k6's `--summary-trend-stats`.
+        statistics.extend(merged.chosen_statistics.iter().map(String::as_str));
+    }
+    let mut fields = Map::new();
+    for statistic in statistics {
+        if let Some(value) = merged.value(name, statistic) {
+            fields.insert(statistic.to_owned(), number(value));
+        }
+    }
+    let mut thresholds_of_metric = Map::new();
+    for threshold in thresholds {
+        if threshold.metric == name {
+            // As in k6, `true` means that the threshold failed.
+            thresholds_of_metric
+                .insert(threshold.expression.clone(), threshold.has_failed().into());
+        }
+    }
+    if !thresholds_of_metric.is_empty() {
+        fields.insert("thresholds".to_owned(), thresholds_of_metric.into());
+    }
+    fields.into()
+}
+
+/// Writes a whole number without a decimal point, as k6 does.
+fn number(value: f64) -> Value {
+    if value.fract() == 0.0 { json!(value as i64) } else { json!(value) }
+}
+
+/// The fields under `tminus`.
+fn tminus_fields(summary: &Summary) -> Value {
+    let timeline = &summary.merged.live_figures.timeline;
+    let requests_per_interval: Vec<u64> = timeline
+        .intervals
+        .iter()
+        .map(|interval| interval.requests)
+        .collect();
+    // The key metrics that the reports show, such as the request rate, as formatted text.
+    let mut key_figures = Map::new();
+    for Figure { name, text, .. } in figures(summary) {
+        key_figures.insert(name.to_owned(), text.into());
+    }
+    let mut fields = json!({
+        "subject": summary.test_name,
+        "stage": summary.stage,
+        "startAt": summary.start_at,
+        // How many runners should have started, and how many did.
+        "wanted": summary.wanted,
+        "started": summary.started,
+        "runners": summary.runners,
+        // How far from their plans the runners started.
+        "spread": summary.spread,
+        "interleaved": summary.is_interleaved,
+        "problems": complete_problems(summary),
+        "notes": notes(summary),
+        // The runners that ended without reporting a result.
+        "unfinished": summary.unfinished,
+        "exitCode": summary.reason.exit_code(),
+        "thresholds": summary.thresholds,
+        "baseline": summary.differences,
+        "tested": summary.tested,
+        // How many iterations the script planned, and how many completed.
+        "load": summary.made_load,
+        "figures": key_figures,
+        "iterationsThatThrew": summary.iterations_that_threw,
+        // These numbers are also in `overTime`, but programs written for version 0.2 look for them here.
+        "requests": {"step": timeline.step, "counts": requests_per_interval},
+        "overTime": over_time(timeline),
+        "byRequest": by_request(summary),
+        "failures": summary.merged.live_figures.failures,
+    });
+    // What `--observe` measured in the system under test.
+    if let Some(target) = &summary.target {
+        fields["target"] = target_fields(summary, target);
+    }
+    if !summary.clusters.is_empty() {
+        let mut clusters = Vec::new();
+        for cluster in &summary.clusters {
+            clusters.push(group_fields("cluster", cluster));
+        }
+        fields["clusters"] = clusters.into();
+    }
+    if !summary.scripts.is_empty() {
+        let mut scripts = Vec::new();
+        for script in &summary.scripts {
+            let mut script_fields = group_fields("script", script);
+            let thresholds = summary.thresholds_of(Some(&script.name));
+            script_fields["metrics"] = metrics(&script.merged, &thresholds);
+            script_fields["overTime"] = over_time(&script.merged.live_figures.timeline);
+            scripts.push(script_fields);
+        }
+        fields["scripts"] = scripts.into();
+    }
+    fields
+}
+
+/// What the runners of a cluster or a script measured. `name_key`: "cluster" or "script".
+fn group_fields(name_key: &str, group: &Group) -> Value {
+    let Group { name, started, merged } = group;
+    json!({
+        name_key: name,
+        "started": started,
+        "requests": merged.value("http_reqs", "count").map(number),
+        "failed": merged.value("http_req_failed", "rate"),
+        "med": merged.value("http_req_duration", "med"),
+        "p(95)": merged.value("http_req_duration", "p(95)"),
+        "iterations": merged.value("iterations", "count").map(number),
+    })
+}
+
+/// The requests by method and name, such as `GET /orders`.
+fn by_request(summary: &Summary) -> Value {
+    let mut requests = Map::new();
+    for (name, totals) in &summary.merged.live_figures.requests {
+        let fields = json!({
+            "requests": totals.requests,
+            "failed": totals.failed,
+            "med": totals.latency.percentile(50.0),
+            "p(95)": totals.latency.percentile(95.0),
+            "p(99)": totals.latency.percentile(99.0),
+        });
+        requests.insert(name.clone(), fields);
+    }
+    requests.into()
+}
+
+fn over_time(timeline: &Timeline) -> Value {
+    let mut over_time = Vec::new();
+    let seconds_per_interval = timeline.step;
+    for (index, interval) in timeline.intervals.iter().enumerate() {
+        over_time.push(interval_fields(index * seconds_per_interval, interval));
+    }
+    over_time.into()
+}
+
+/// `second`: how long after the start time the interval begins.
+fn interval_fields(second: usize, interval: &Interval) -> Value {
+    json!({
+        "second": second,
+        "requests": interval.requests,
+        "failed": interval.failed,
+        "vus": interval.vus,
+        "iterations": interval.iterations,
+        "dropped": interval.dropped,
+        "med": interval.latency.percentile(50.0),
+        "p(95)": interval.latency.percentile(95.0),
+        "p(99)": interval.latency.percentile(99.0),
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use protocol::RunnerResult;
+    use results::samples;
+
+    use super::*;
+
+    #[test]
+    fn the_statistics_that_the_user_has_chosen_are_there_as_well() {
+        let trend = json!({"count": 2, "avg": 5, "min": 4, "max": 6, "med": 5, "distribution": [4, 4, 5, 6, 6]});
+        let result = json!({"metrics": {"took": trend}, "trend_stats": ["med", "p(75)"]});
+        let result: RunnerResult = serde_json::from_value(result).expect("it is a result");
+        let json = metrics(&MergedResult::new(&[&result]), &[]);
+        let took = json["took"].as_object().expect("it is there");
+        for statistic in ["med", "p(75)", "p(95)"] {
+            assert!(took.contains_key(statistic), "{statistic}: {json}");
+        }
+    }
+
+    /// GitLab shows them in merge requests, for `artifacts: reports: load_performance`.
+    #[test]
+    fn the_figures_that_gitlab_reads_are_there() {
+        let waiting = json!({
+            "count": 2, "avg": 5, "min": 4, "max": 6, "med": 5, "distribution": [4, 4, 5, 6, 6],
+        });
+        let metrics = json!({
+            "http_reqs": {"count": 2, "rate": 1},
+            "http_req_waiting": waiting,
+            "checks": {"passes": 1, "fails": 1, "value": 0.5},
+        });
+        let outcome = samples::outcome(vec![samples::finished("a", 0, metrics)]);
+        let json = render(&samples::summary(&outcome));
+        for path in [
+            "/metrics/http_reqs/rate",
+            "/metrics/http_req_waiting/p(90)",
+            "/metrics/http_req_waiting/p(95)",
+            "/metrics/checks/passes",
+            "/metrics/checks/fails",
+        ] {
+            let value = json.pointer(path);
+            assert!(value.is_some_and(Value::is_number), "{path}: {json}");
+        }
+    }
+}

@@ -1,0 +1,72 @@
+//! The numbers that people look for first. Add a new one here, and every format shows it.
+
+use program::units::number_text;
+use results::{State, Summary};
+
+use super::values::GOOD_REQUESTS;
+use super::verdict::has_many_failed_requests;
+
+pub struct Figure {
+    pub name: &'static str,
+    pub text: String,
+    /// Whether a threshold on it failed.
+    pub has_failed: bool,
+    /// Whether it is one of k6's own metrics. The log lists those anyway, so it does not repeat them as key figures.
+    pub is_in_k6: bool,
+}
+
+/// The key figures that come from k6's metrics, each as (name to show, metric, statistic).
+const METRICS: [(&str, &str, &str); 7] = [
+    ("Requests", "http_reqs", "count"),
+    ("Request rate", "http_reqs", "rate"),
+    ("Failed requests", "http_req_failed", "rate"),
+    ("Median", "http_req_duration", "med"),
+    ("95th percentile", "http_req_duration", "p(95)"),
+    // Shown only if many requests failed, because quick failures make the latency of all requests look too good.
+    ("95th percentile of good requests", GOOD_REQUESTS, "p(95)"),
+    ("Checks", "checks", "rate"),
+];
+
+/// The key figures of a test. Empty until it ends, because the runners report their results only then.
+pub fn figures(summary: &Summary) -> Vec<Figure> {
+    let mut figures = Vec::new();
+    if summary.state != State::Ended {
+        return figures;
+    }
+    for (name, metric, statistic) in METRICS {
+        let text = summary.merged.text(metric, statistic);
+        let was_measured = !text.is_empty();
+        let is_redundant = metric == GOOD_REQUESTS && !has_many_failed_requests(summary);
+        if !was_measured || is_redundant {
+            continue;
+        }
+        let has_failed = has_failed_threshold(summary, metric, statistic);
+        figures.push(Figure { name, text, has_failed, is_in_k6: true });
+    }
+    // If the script plans a fixed number of iterations, show how many of them completed.
+    if let Some(load) = summary.made_load {
+        // Round down, because 99.6% must not look like 100%.
+        let percent = (100.0 * load.made_share()).floor();
+        let misses_min_load = load.is_too_small();
+        figures.push(Figure {
+            name: "Iterations completed",
+            text: format!("{percent}% of {}", number_text(load.planned)),
+            has_failed: misses_min_load,
+            is_in_k6: false,
+        });
+    }
+    figures
+}
+
+/// Whether a threshold on this statistic failed for all runners together.
+fn has_failed_threshold(summary: &Summary, metric: &str, statistic: &str) -> bool {
+    for threshold in &summary.thresholds {
+        // With several scripts, a threshold that names one of them covers only the runners of that script.
+        let covers_all_runners = threshold.script.is_none();
+        let is_on_statistic = threshold.metric == metric && threshold.statistic == statistic;
+        if covers_all_runners && is_on_statistic && threshold.has_failed() {
+            return true;
+        }
+    }
+    false
+}

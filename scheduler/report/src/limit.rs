@@ -1,0 +1,41 @@
+//! Shows the result of `--find-limit`: the highest load that the target sustains.
+//!
+//! Each output format has its own module.
+
+pub mod answer_text;
+pub mod chart;
+pub mod search_json;
+mod search_junit;
+pub mod search_table;
+
+pub use answer_text::answer_text;
+
+use anyhow::Result;
+use program::warn_once;
+use results::OutputFolder;
+use results::search::Search;
+
+use super::result_files::{self, Contents};
+use super::search_document::document;
+use super::{html, markdown};
+
+/// Writes the result files, which have the same names as those of a normal test. During the search, they contain what
+/// is known so far.
+pub fn write_files(search: &Search, directory: &OutputFolder) {
+    if let Err(error) = try_to_write(search, directory) {
+        // The files are written repeatedly during a search, so the same error may recur.
+        warn_once(format!("the result cannot be written: {error:#}"));
+    }
+}
+
+fn try_to_write(search: &Search, directory: &OutputFolder) -> Result<()> {
+    // The HTML report and the Markdown show the same content, which is called a document.
+    let document = document(search, &directory.path());
+    let contents = Contents {
+        page: html::render(&document),
+        markdown: markdown::render(&document),
+        junit: search_junit::render(search)?,
+        json: search_json::render(search),
+    };
+    result_files::write_files(directory, &contents)
+}

@@ -1,0 +1,449 @@
+//! Puts the answer of a `--find-limit` search and the results of its trials into words, for all output formats.
+//!
+//! A trial runs the test with part of the script's load. A load *holds* if the target sustains it.
+
+use program::units::number_text;
+use results::search::{
+    Answer, Bound, Ending, Failing, Failure, LoadUnit, MissingRunner, Search, TargetShortage,
+    Trial, Verdict, Weakness, lightest_that_holds,
+};
+
+/// How many of the target's shortages a sentence names.
+const MOST_TARGET_SHORTAGES: usize = 3;
+
+/// Whether the answer is good, bad or incomplete.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Mark {
+    Good,
+    Bad,
+    Unsure,
+}
+
+impl Mark {
+    pub fn symbol(self) -> &'static str {
+        match self {
+            Self::Good => "✓",
+            Self::Bad => "✗",
+            Self::Unsure => "?",
+        }
+    }
+}
+
+/// Returns a sentence such as `holds 2,390 requests/s, fails at 2,460: http_req_duration p(95)<500`.
+pub fn answer_text(search: &Search) -> String {
+    if search.trials.is_empty()
+        && let Some(Ending::TrialFailed(_, why)) = &search.ending
+    {
+        // The first trial could not run, so there is only its error to report.
+        return why.clone();
+    }
+    let answer = search.answer();
+    // `holds` is the highest load that holds, and `fails` is the lowest load above it that does not.
+    let mut text = match (&answer.holds, &answer.fails) {
+        (Some(holds), Some(fails)) => text_of_bounds(search, &answer, holds, fails),
+        (Some(holds), None) => {
+            let load = load_text(search.unit, holds.load);
+            // A complete search without a failing load has reached the script's full load.
+            if search.ending == Some(Ending::Complete) {
+                format!("holds {load}, the script's full load: raise it to find the limit")
+            } else {
+                format!("holds at least {load}")
+            }
+        }
+        (None, Some(fails)) => {
+            let load = load_text(search.unit, fails.load);
+            let target = target_at_failing_load(search);
+            format!("does not hold even {load}{target}: {}", reason_text(&fails.verdict))
+        }
+        (None, None) => "nothing is known yet".to_owned(),
+    };
+    if let Some(before) = &answer.held_before {
+        let load = load_text(search.unit, before.load);
+        text += &format!("; {load} held at first, but not later");
+    }
+    // `--baseline` compares the answer with those of earlier searches.
+    if let Some(difference) = &search.difference {
+        let percent = 100.0 * difference.change;
+        let direction = if percent < 0.0 { "less" } else { "more" };
+        text += &format!("; {:.0}% {direction} than before", percent.abs());
+    }
+    if let Some(ending) = early_ending_text(search) {
+        text += &format!("; {ending}");
+    }
+    text
+}
+
+/// The answer if one load holds and a higher one does not.
+fn text_of_bounds(search: &Search, answer: &Answer, holds: &Bound, fails: &Bound) -> String {
+    let load = load_text(search.unit, holds.load);
+    if let Verdict::Fails(failure) = &fails.verdict {
+        let why = failure_text(failure);
+        let target = target_at_failing_load(search);
+        return format!("holds {load}, fails at {}{target}: {why}", amount_text(fails.load));
+    }
+    // The runners could not generate the higher load, so the target may sustain more.
+    let mut text = format!("holds at least {load}: {}", reason_text(&fails.verdict));
+    // `whole_load` is the script's full load, extrapolated from the load that holds.
+    if let (Some(runners), Some(whole_load)) = (answer.runners_needed, answer.whole_load) {
+        text += &format!("; {} would need about {runners} such runners", amount_text(whole_load));
+    }
+    text
+}
+
+/// What the target lacked at the lowest load that failed, as in [`target_text`].
+fn target_at_failing_load(search: &Search) -> String {
+    let Some(failed) = search.failed_trial() else {
+        return String::new();
+    };
+    // A load that fails is tried twice. Look at both trials, because one may lack the target's CPU and memory metrics.
+    for trial in &search.trials {
+        let failed_at_same_load =
+            trial.part == failed.part && matches!(trial.verdict, Verdict::Fails(_));
+        let text = target_text(search, trial);
+        if failed_at_same_load && !text.is_empty() {
+            return text;
+        }
+    }
+    String::new()
+}
+
+/// What the target lacked during a trial, such as `, when cart had no CPU left`. Empty if nothing is known.
+pub fn target_text(search: &Search, trial: &Trial) -> String {
+    // Leave out what the target lacks even under the lightest load, such as CPU for a worker that is always busy.
+    let lightest = lightest_that_holds(&search.trials);
+    let always_lacking = lightest.map_or(&[][..], |lightest| &lightest.measured.target_shortages);
+    let mut texts = Vec::new();
+    for shortage in &trial.measured.target_shortages {
+        if always_lacking.contains(shortage) {
+            continue;
+        }
+        texts.push(match shortage {
+            TargetShortage::AtCpuLimit(name) => format!("{name} had no CPU left"),
+            TargetShortage::KilledForMemory(name) => format!("{name} was killed for memory"),
+            TargetShortage::NotReady(name) => format!("{name} was not ready"),
+        });
+    }
+    if texts.is_empty() {
+        return String::new();
+    }
+    // The trial's own report lists all of them.
+    texts.truncate(MOST_TARGET_SHORTAGES);
+    format!(", when {}", texts.join(" and "))
+}
+
+/// Why the search ended before it found the maximum load. None if it found it, or is still running.
+fn early_ending_text(search: &Search) -> Option<String> {
+    let text = match search.ending.as_ref()? {
+        Ending::Complete => return None,
+        Ending::NoTrialsLeft(trials) => format!("ended after {trials} trials (--trials)"),
+        Ending::NoTimeLeft => "ended because time ran out (--for)".to_owned(),
+        Ending::NotRecovered => {
+            "ended because the target is still slow or rejects requests, even under a light load: restart it"
+                .to_owned()
+        }
+        Ending::Interrupted => "ended early because it was stopped".to_owned(),
+        Ending::TrialFailed(_, why) => format!("ended because a trial failed: {why}"),
+    };
+    Some(text)
+}
+
+/// A caveat about the answer, if there is one.
+pub fn note(search: &Search) -> Option<&'static str> {
+    let trial = search.failed_trial()?;
+    let is_blamed_on_target = matches!(trial.verdict, Verdict::Fails(_));
+    if is_blamed_on_target && trial.measured.had_busy_neighbours {
+        Some("other programs kept the runners' CPUs busy, so the limit may be higher")
+    } else {
+        None
+    }
+}
+
+pub fn answer_mark(search: &Search) -> Mark {
+    let answer = search.answer();
+    let is_worse_than_baseline = search
+        .difference
+        .as_ref()
+        .is_some_and(|difference| difference.fails);
+    let no_load_holds = search.ending == Some(Ending::Complete) && answer.holds.is_none();
+    let is_conclusive = match &answer.fails {
+        // The target must have caused the failure, not the runners.
+        Some(fails) => matches!(fails.verdict, Verdict::Fails(_)),
+        // No load failed.
+        None => true,
+    };
+    if is_worse_than_baseline || no_load_holds {
+        Mark::Bad
+    } else if search.ending == Some(Ending::Complete) && is_conclusive {
+        Mark::Good
+    } else {
+        Mark::Unsure
+    }
+}
+
+/// A trial's result, such as `holds` or `fails: http_req_duration p(95)<500`.
+pub fn trial_text(trial: &Trial) -> String {
+    match &trial.verdict {
+        Verdict::Holds => "holds".to_owned(),
+        Verdict::Fails(failure) => format!("fails: {}", failure_text(failure)),
+        Verdict::RunnersTooWeak(_) => format!("inconclusive: {}", reason_text(&trial.verdict)),
+        Verdict::NoLoad => {
+            "generated no load: this part is too small for the script's VUs".to_owned()
+        }
+    }
+}
+
+pub fn trial_mark(trial: &Trial) -> Mark {
+    match trial.verdict {
+        Verdict::Holds => Mark::Good,
+        Verdict::Fails(_) => Mark::Bad,
+        Verdict::RunnersTooWeak(_) | Verdict::NoLoad => Mark::Unsure,
+    }
+}
+
+/// Why a load is too high.
+fn reason_text(verdict: &Verdict) -> String {
+    match verdict {
+        // With these two, the load is not too high.
+        Verdict::Holds | Verdict::NoLoad => String::new(),
+        Verdict::Fails(failure) => failure_text(failure),
+        Verdict::RunnersTooWeak(Weakness::Shortage(shortage)) => format!("a runner {shortage}"),
+        Verdict::RunnersTooWeak(Weakness::Loss(MissingRunner::Lost { runner, status })) => {
+            format!("a runner was lost ({runner}: {status})")
+        }
+        Verdict::RunnersTooWeak(Weakness::Loss(MissingRunner::NotStarted { started, wanted })) => {
+            format!("a runner was lost (only {started} of {wanted} runners started)")
+        }
+        Verdict::RunnersTooWeak(Weakness::Vus) => {
+            "all VUs were busy, although responses were fast: raise maxVUs in the script".to_owned()
+        }
+    }
+}
+
+/// `http_req_duration p(95)<500`, or `31.2% of the requests failed, compared with 4.0% under a light load`
+pub fn failure_text(failure: &Failure) -> String {
+    match failure {
+        Failure::Thresholds(thresholds) => thresholds.join(", "),
+        // A runner failed on its own, for example because of abortOnFail. The line names the runner and the reason.
+        Failure::Runners(line) => line.clone(),
+        Failure::Share { of, share, usual } => {
+            let what_failed = match of {
+                Failing::Requests => "requests failed",
+                Failing::Checks => "checks failed",
+                Failing::Iterations => "iterations threw an exception",
+            };
+            let mut text = format!("{:.1}% of the {what_failed}", 100.0 * share);
+            if let Some(usual) = usual {
+                text += &format!(", compared with {:.1}% under a light load", 100.0 * usual);
+            }
+            text
+        }
+        Failure::LeftOut(share) => {
+            format!("{:.1}% of the iterations were dropped because no VU was free", 100.0 * share)
+        }
+        Failure::Hangs => "no iteration finished".to_owned(),
+    }
+}
+
+/// `2,390 requests/s`, `40 users`
+pub fn load_text(unit: LoadUnit, load: f64) -> String {
+    format!("{} {}", amount_text(load), unit.name())
+}
+
+/// Rounds to one decimal below 100, and otherwise to a whole number with commas: `23.7`, `191`, `72,000`.
+pub fn amount_text(amount: f64) -> String {
+    if amount < 100.0 {
+        let with_one_decimal = (10.0 * amount).round() / 10.0;
+        return number_text(with_one_decimal);
+    }
+    let digits = format!("{amount:.0}");
+    let mut text = String::new();
+    for (index, digit) in digits.chars().enumerate() {
+        let digits_left = digits.len() - index;
+        if index > 0 && digits_left.is_multiple_of(3) {
+            text.push(',');
+        }
+        text.push(digit);
+    }
+    text
+}
+
+/// `47%`, `6.3%`, `0.39%`
+pub fn share_text(share: f64) -> String {
+    let percent = 100.0 * share;
+    let decimals = if percent < 1.0 {
+        2
+    } else if percent < 99.95 {
+        1
+    } else {
+        // One decimal would show as `100.0`.
+        0
+    };
+    format!("{percent:.decimals$}%")
+}
+
+#[cfg(test)]
+mod tests {
+    use protocol::{LoadPart, Shortage};
+    use results::ExitReason;
+    use results::search::calculated_targets::{answers, trial};
+
+    use super::*;
+    use crate::limit::{search_junit, search_table};
+
+    /// A search whose whole load is 72,000 requests per second. Each trial has a percentage of that.
+    fn search(trials: &[(f64, &Verdict)], ending: Option<Ending>) -> Search {
+        let mut search = Search {
+            test_name: "a test".to_owned(),
+            runners: 6,
+            start_at: chrono::DateTime::UNIX_EPOCH,
+            unit: LoadUnit::RequestsPerSecond,
+            trials: Vec::new(),
+            ending,
+            difference: None,
+        };
+        for (percent, verdict) in trials {
+            let part = LoadPart::near(percent / 100.0, 1e-4);
+            let measured = answers(720.0 * percent, 20.0);
+            search
+                .trials
+                .push(trial(part, measured, (*verdict).clone()));
+        }
+        search
+    }
+
+    #[test]
+    fn the_answer_says_only_what_is_known() {
+        let holds = &Verdict::Holds;
+        let fails =
+            &Verdict::Fails(Failure::Thresholds(vec!["http_req_failed rate<0.01".to_owned()]));
+        let weakness = |weakness| Verdict::RunnersTooWeak(weakness);
+        let no_cpu = &weakness(Weakness::Shortage(Shortage::NoCpuLeft));
+        let no_vus = &weakness(Weakness::Vus);
+        let complete = || Some(Ending::Complete);
+        let ended = |why: &str| Some(Ending::TrialFailed(ExitReason::Runner(107), why.to_owned()));
+        for (trials, ending, mark, code, expected) in [
+            (
+                &[(50.0, fails), (50.0, fails), (48.0, holds)][..],
+                complete(),
+                Mark::Good,
+                0,
+                "holds 34,560 requests/s, fails at 36,000: http_req_failed rate<0.01",
+            ),
+            (
+                &[(7.5, no_cpu), (7.5, no_cpu), (7.2, holds)],
+                complete(),
+                Mark::Unsure,
+                78,
+                "holds at least 5,184 requests/s: a runner had no CPU left; 72,000 would need about 84 such \
+                 runners",
+            ),
+            (
+                &[(7.5, no_vus), (7.5, no_vus), (7.2, holds)],
+                complete(),
+                Mark::Unsure,
+                78,
+                "holds at least 5,184 requests/s: all VUs were busy, although responses were fast: raise \
+                 maxVUs in the script",
+            ),
+            (
+                &[(100.0, holds)],
+                complete(),
+                Mark::Good,
+                0,
+                "holds 72,000 requests/s, the script's full load: raise it to find the limit",
+            ),
+            (
+                &[(0.1, fails), (0.1, fails)],
+                complete(),
+                Mark::Bad,
+                99,
+                "does not hold even 72 requests/s: http_req_failed rate<0.01",
+            ),
+            (
+                &[(50.0, holds), (25.0, fails), (25.0, fails), (24.0, holds)],
+                complete(),
+                Mark::Good,
+                0,
+                "holds 17,280 requests/s, fails at 18,000: http_req_failed rate<0.01; 36,000 requests/s held \
+                 at first, but not later",
+            ),
+            (
+                &[(25.0, holds)],
+                Some(Ending::Interrupted),
+                Mark::Unsure,
+                76,
+                "holds at least 18,000 requests/s; ended early because it was stopped",
+            ),
+            (
+                &[(25.0, holds)],
+                ended("a: no such file"),
+                Mark::Unsure,
+                107,
+                "holds at least 18,000 requests/s; ended because a trial failed: a: no such file",
+            ),
+            (&[], ended("a: no such file"), Mark::Unsure, 107, "a: no such file"),
+        ] {
+            let search = search(trials, ending);
+            assert_eq!(answer_text(&search), expected);
+            assert_eq!(answer_mark(&search), mark, "{expected}");
+            assert_eq!(search.exit_reason().exit_code(), code, "{expected}");
+        }
+    }
+
+    #[test]
+    fn the_answer_says_what_the_target_lacked_at_the_load_that_failed() {
+        let fails = &Verdict::Fails(Failure::Hangs);
+        let trials = [(100.0, fails), (50.0, fails), (50.0, fails), (48.0, &Verdict::Holds)];
+        let cpu = TargetShortage::AtCpuLimit("cart".to_owned());
+        let memory = TargetShortage::KilledForMemory("db".to_owned());
+        for (trial, shortages, expected) in [
+            (0, vec![cpu.clone()], "36,000: no"),
+            (1, vec![cpu.clone()], "36,000, when cart had no CPU left: no"),
+            (
+                2,
+                vec![cpu.clone(), memory],
+                "36,000, when cart had no CPU left and db was killed for memory: no",
+            ),
+            (3, vec![cpu], "36,000: no"),
+        ] {
+            let mut search = search(&trials, Some(Ending::Complete));
+            search.trials[trial].measured.target_shortages = shortages;
+            for trial in &mut search.trials {
+                let always_busy = TargetShortage::AtCpuLimit("worker".to_owned());
+                trial.measured.target_shortages.push(always_busy);
+            }
+            let answer = answer_text(&search);
+            assert!(answer.contains(&format!("fails at {expected}")), "{answer}");
+        }
+    }
+
+    #[test]
+    fn the_table_and_junit_have_both_bounds() {
+        let fails =
+            &Verdict::Fails(Failure::Thresholds(vec!["http_req_failed rate<0.01".to_owned()]));
+        let mut search = search(&[(6.25, &Verdict::Holds)], None);
+        assert_eq!(
+            search_table::trial_line(&search),
+            "\n      load      requests/s      p(95)\n      6.2%         4,500/s       20ms   holds\n"
+        );
+        let failed = trial(LoadPart::near(0.065, 1e-4), answers(4680.0, 20.0), fails.clone());
+        search.trials.extend([failed.clone(), failed]);
+        let line = search_table::trial_line(&search);
+        assert!(
+            line.ends_with("4,680/s       20ms   fails: http_req_failed rate<0.01  (twice)\n"),
+            "{line}"
+        );
+
+        search.ending = Some(Ending::Complete);
+        let junit = search_junit::render(&search).expect("it can be written");
+        for expected in [
+            r#"tests="2" skipped="0" failures="0""#,
+            r#"name="a load holds""#,
+            "<system-out>4,500 requests/s</system-out>",
+            r#"name="the limit is known""#,
+            "fails at 4,680",
+        ] {
+            assert!(junit.contains(expected), "{expected}: {junit}");
+        }
+    }
+}

@@ -1,0 +1,167 @@
+//! Draws an SVG chart for `--find-limit`, which runs the test several times with different loads. Each such trial is a
+//! point, with its load on the horizontal axis and a measured value, such as its latency, as its height.
+
+use maud::{Markup, html};
+
+use super::answer_text::{Mark, amount_text};
+use crate::axes::{Axes, ticks};
+
+const WIDTH: f64 = 1080.0;
+const HEIGHT: f64 = 280.0;
+/// The edges of the plot area within the drawing.
+const AXES: Axes = Axes { left: 70.0, right: 1050.0, top: 14.0, bottom: 236.0 };
+/// The horizontal axis is this many times as long as needed, to leave some room to the right of the last point.
+const MARGIN_FACTOR: f64 = 1.05;
+/// The shaded area between two loads is at least this wide, so that it remains visible.
+const MIN_GAP_WIDTH: f64 = 2.0;
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Scale {
+    Linear,
+    /// For latencies, because overload makes them many times longer.
+    Logarithmic,
+}
+
+pub struct Chart {
+    pub title: &'static str,
+    /// The unit of the loads, such as `requests/s`.
+    pub unit: &'static str,
+    pub scale: Scale,
+    /// Formats a measured value as a label on the vertical axis.
+    pub label: fn(f64) -> String,
+    pub points: Vec<Point>,
+    /// The load that the target sustained, and the load at which it failed. The area between them is shaded, because
+    /// the maximum load is there. None unless both are known.
+    pub gap: Option<(f64, f64)>,
+}
+
+pub struct Point {
+    pub load: f64,
+    /// The measured value, such as a latency. It is not a length in the drawing.
+    pub height: f64,
+    /// Whether the target sustained the load. This determines the point's colour.
+    pub mark: Mark,
+    /// What the browser shows when the mouse is over the point.
+    pub text: String,
+    /// The link to the trial's HTML report.
+    pub link: Option<String>,
+}
+
+impl Chart {
+    /// Draws nothing if all heights are 0 or there are none.
+    pub fn draw(&self) -> Markup {
+        let mut max_height = 0.0;
+        let mut max_load = 0.0;
+        for point in &self.points {
+            max_height = f64::max(max_height, point.height);
+            max_load = f64::max(max_load, point.load);
+        }
+        // Positions are divided by these two, so neither must be 0.
+        if max_height <= f64::MIN_POSITIVE || max_load <= f64::MIN_POSITIVE {
+            return html! {};
+        }
+        let grid_heights = self.grid_heights(max_height);
+        let load_axis_end = MARGIN_FACTOR * max_load;
+        let x = |load: f64| AXES.x(load, load_axis_end);
+        let y = |height: f64| self.y(height, &grid_heights, max_height);
+        html! {
+            section {
+                h2 {
+                    (self.title)
+                    (legend_entry(Mark::Good, "holds"))
+                    (legend_entry(Mark::Bad, "fails"))
+                    (legend_entry(Mark::Unsure, "inconclusive"))
+                }
+                svg viewBox=(format!("0 0 {WIDTH} {HEIGHT}")) role="img" {
+                    @if let Some((sustained_load, failed_load)) = self.gap {
+                        @let left = x(sustained_load);
+                        @let width = f64::max(x(failed_load) - left, MIN_GAP_WIDTH);
+                        rect x=(left) y=(AXES.top) width=(width) height=(AXES.bottom - AXES.top)
+                            fill="currentColor" fill-opacity="0.08" {
+                            title { "The limit is here." }
+                        }
+                    }
+                    // The horizontal grid lines, with their labels.
+                    @for &height in &grid_heights {
+                        @let label = (self.label)(height);
+                        (AXES.line(y(height), &label))
+                    }
+                    // The labels of the horizontal axis, at round numbers.
+                    @for load in ticks(load_axis_end) {
+                        (AXES.label_below(x(load), &amount_text(load)))
+                    }
+                    @let baseline_of_title = HEIGHT - 6.0;
+                    (AXES.title_below(baseline_of_title, self.unit))
+                    @for point in &self.points {
+                        // The brackets make maud omit `href` if there is no link.
+                        a href=[&point.link] {
+                            circle.(colour_class(point.mark)) cx=(x(point.load)) cy=(y(point.height)) r="6"
+                                fill="currentColor" {
+                                title { (point.text) }
+                            }
+                        }
+                    }
+                }
+            }
+        }
+    }
+
+    /// The heights that get a grid line and a label, lowest first.
+    fn grid_heights(&self, max_height: f64) -> Vec<f64> {
+        if self.scale == Scale::Linear {
+            return ticks(max_height);
+        }
+        let mut min_height = max_height;
+        for point in &self.points {
+            // A logarithmic scale cannot show 0.
+            if point.height > 0.0 {
+                min_height = min_height.min(point.height);
+            }
+        }
+        // Use the powers of ten, from the one below all points to the one above them.
+        let first_exponent = min_height.log10().floor() as i32;
+        let exponent_above_points = max_height.log10().ceil() as i32;
+        // The axis needs at least two grid lines, one for each end.
+        let last_exponent = exponent_above_points.max(first_exponent + 1);
+        (first_exponent..=last_exponent)
+            .map(|exponent| 10f64.powi(exponent))
+            .collect()
+    }
+
+    /// The position of a height in the drawing. A logarithmic axis goes from the first grid line to the last, and a
+    /// linear one from 0 to `max_height`.
+    fn y(&self, height: f64, grid_heights: &[f64], max_height: f64) -> f64 {
+        if self.scale == Scale::Logarithmic
+            && let [axis_start, .., axis_end] = *grid_heights
+        {
+            // A height of 0 is drawn at the start of the axis.
+            let height_on_axis = height.max(axis_start);
+            // A decade is a factor of ten.
+            let decades_below_point = (height_on_axis / axis_start).log10();
+            let decades_of_axis = (axis_end / axis_start).log10();
+            return y_of_share(decades_below_point / decades_of_axis);
+        }
+        y_of_share(height / max_height)
+    }
+}
+
+/// The position at this share of the vertical axis: 0 is the bottom, and 1 is the top.
+fn y_of_share(share: f64) -> f64 {
+    AXES.y(share, 1.0)
+}
+
+/// A sample of a colour, followed by what it means. `report.css` draws the empty `i` element as the sample.
+fn legend_entry(mark: Mark, meaning: &str) -> Markup {
+    html! {
+        small { i.(colour_class(mark)) {} (meaning) }
+    }
+}
+
+/// The class in `report.css` that sets the colour for this mark.
+fn colour_class(mark: Mark) -> &'static str {
+    match mark {
+        Mark::Good => "c1",
+        Mark::Bad => "c5",
+        Mark::Unsure => "c2",
+    }
+}

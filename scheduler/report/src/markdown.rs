@@ -1,0 +1,245 @@
+//! A result as Markdown, for a job summary, a merge request comment or a chat. It is at most one screen long.
+
+use super::document::{Document, Line, Part, Table};
+use super::facts::Fact;
+use super::key_figures::Figure;
+use super::target_lines::TARGET_TITLE;
+
+/// The maximum number of table rows.
+const MOST_ROWS: usize = 12;
+/// The summary shows at most this many problems, and at most this many notes.
+const MOST_LINES: usize = 3;
+
+pub fn render(document: &Document) -> String {
+    let Document { name, verdict, mood, lines, target, facts, parts } = document;
+    let mut text = format!("### {} {}: {}\n", mood.symbol(), escape(name), escape(verdict));
+    for part in parts {
+        match part {
+            Part::Figures(figures) => text += &figures_table(figures),
+            Part::Table(table) => text += &short_table(table),
+            Part::Charts(_) => {}
+        }
+    }
+    text += &target_list(target);
+    text += &short_lines(lines);
+    text += &facts_line(facts);
+    text
+}
+
+/// The key numbers, such as the request rate, as a table with one row.
+fn figures_table(figures: &[Figure]) -> String {
+    if figures.is_empty() {
+        return String::new();
+    }
+    let mut names = String::from("|");
+    let mut alignment = String::from("|");
+    let mut values = String::from("|");
+    for Figure { name, text, .. } in figures {
+        names += &format!(" {name} |");
+        alignment += "---:|";
+        values += &format!(" {} |", escape(text));
+    }
+    format!("\n{names}\n{alignment}\n{values}\n")
+}
+
+/// The first rows of a table. Empty if the table is only for the HTML report.
+fn short_table(table: &Table) -> String {
+    // The Markdown is as short as the log, so it shows the same rows.
+    let shown = table.rows_in_log.min(MOST_ROWS).min(table.rows.len());
+    if shown == 0 {
+        return String::new();
+    }
+    // The first column is for each row's mark, such as ✗. The title is the heading of the second, with the names.
+    let mut text = format!("\n| | {} |", table.title);
+    let mut alignment = String::from("|---|---|");
+    for column in &table.columns {
+        text += &format!(" {column} |");
+        alignment += "---:|";
+    }
+    text += &format!("\n{alignment}\n");
+    for row in &table.rows[..shown] {
+        text += &format!("| {} |", row.mark);
+        for cell in &row.cells {
+            text += &format!(" {} |", escape(cell));
+        }
+        text += "\n";
+    }
+    let more = table.rows.len() - shown;
+    if more > 0 {
+        text += &format!("| | and {more} more |\n");
+    }
+    text
+}
+
+/// What was observed of the system under test, as a list.
+fn target_list(lines: &[String]) -> String {
+    if lines.is_empty() {
+        return String::new();
+    }
+    let mut text = format!("\n{TARGET_TITLE}:\n");
+    for line in lines {
+        let mut item = escape(line);
+        // A line can begin with the user's `--query`, whose first character could start a list, a heading or a quote,
+        // as `-` or `1.` do. `escape` keeps these, so replace that character with its HTML entity.
+        if let Some(first) = item.chars().next()
+            && (first.is_ascii_digit() || "-+#> ".contains(first))
+        {
+            item.replace_range(..1, &format!("&#{};", u32::from(first)));
+        }
+        text += &format!("- {item}\n");
+    }
+    text
+}
+
+/// The first few problems and notes. Lines of the same kind are adjacent, and have the same mark, such as ✗.
+fn short_lines(lines: &[Line]) -> String {
+    let mut text = String::new();
+    for same_mark in lines.chunk_by(|one, other| one.mark == other.mark) {
+        text += "\n";
+        for Line { mark, text: line } in same_mark.iter().take(MOST_LINES) {
+            // A line without a mark is a paragraph instead of a list item.
+            let bullet = if mark.is_empty() { String::new() } else { format!("- {mark} ") };
+            text += &format!("{bullet}{}\n", escape(line));
+        }
+        if same_mark.len() > MOST_LINES {
+            let more = same_mark.len() - MOST_LINES;
+            text += &format!("- {} and {more} more\n", same_mark[0].mark);
+        }
+    }
+    text
+}
+
+fn facts_line(facts: &[Fact]) -> String {
+    let mut texts = Vec::new();
+    for Fact { name, text, is_link } in facts {
+        let text = if *is_link {
+            // Markdown makes a link of `<URL>`, unless the URL contains one of these characters.
+            format!("<{}>", text.replace(['<', '>', ' '], ""))
+        } else {
+            escape(text)
+        };
+        texts.push(format!("{name}: {text}"));
+    }
+    if texts.is_empty() {
+        String::new()
+    } else {
+        format!("\n{}\n", texts.join("; "))
+    }
+}
+
+/// Escapes a text so that it appears unchanged. Scripts can put anything into a name, and a name must not become a
+/// table, a link or HTML, or notify anyone.
+///
+/// Escapes no more than necessary, because some chats do not show `&#95;` as `_`.
+fn escape(text: &str) -> String {
+    let chars: Vec<char> = text.chars().collect();
+    let mut escaped = String::new();
+    for (position, char) in chars.iter().enumerate() {
+        let before = chars[..position].last().copied();
+        let after = chars.get(position + 1).copied();
+        if char.is_control() || char.is_whitespace() {
+            escaped.push(' ');
+        } else if *char == '<' {
+            escaped += "&lt;";
+        } else if may_be_markup(before, *char, after) {
+            escaped += &format!("&#{};", u32::from(*char));
+        } else {
+            escaped.push(*char);
+        }
+    }
+    // GitHub turns a word that starts with `www.` into a link.
+    escaped.replace("www.", "www&#46;")
+}
+
+/// Whether Markdown may treat a character between these two as markup. This does not cover the characters that
+/// are markup only at the start of a line.
+fn may_be_markup(before: Option<char>, char: char, after: Option<char>) -> bool {
+    let follows_word = before.is_some_and(char::is_alphanumeric);
+    let precedes_word = after.is_some_and(char::is_alphanumeric);
+    match char {
+        '|' | '`' | '*' | '[' | ']' | '\\' | '~' | '$' | '@' => true,
+        // Within a word, as in `http_reqs`, an underscore does not start italics.
+        '_' => !(follows_word && precedes_word),
+        // A colon can be part of a link such as `https://a.example`, or start an emoji such as `:tada:`.
+        ':' => after == Some('/') || !follows_word,
+        // GitHub or GitLab turn `#12`, `!12` and `%12` into links. `&` starts an entity such as `&amp;` or `&#95;`.
+        '#' | '!' | '%' | '&' => precedes_word || after == Some('#'),
+        _ => false,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use comrak::{Options, markdown_to_html};
+    use results::{ExitReason, Finding, samples};
+    use serde_json::json;
+
+    use super::*;
+    use crate::run_document::document;
+
+    /// As GitHub does it.
+    fn html(markdown: &str) -> String {
+        let mut options = Options::default();
+        options.extension.autolink = true;
+        options.extension.strikethrough = true;
+        options.extension.table = true;
+        options.extension.tasklist = true;
+        options.render.r#unsafe = true;
+        markdown_to_html(markdown, &options)
+    }
+
+    #[test]
+    fn any_name_stays_text() {
+        for name in [
+            "a | b",
+            "`code` and ~~struck~~ and **bold** _it_",
+            "<script>alert(1)</script> <!-- ",
+            "line\nbreak\r\n\n# heading",
+            "[link](http://a.example) https://a.example www.a.example WWW.a.example a@a.example",
+            "@everyone #1 !2 :tada: $x$ &amp; \\| ![](a)",
+            "1. one - two + three",
+        ] {
+            let metric = format!("orders{{page:{name}}}");
+            let metrics =
+                json!({metric.clone(): {"count": 9, "rate": 3, "thresholds": {"count>10": true}}});
+            let outcome = samples::outcome(vec![samples::finished("a", 0, metrics)]);
+            let mut summary = samples::summary(&outcome);
+            name.clone_into(&mut summary.test_name);
+            summary.findings = vec![Finding::note(name)];
+            let html = html(&render(&document(&summary)));
+
+            let as_text = name
+                .replace('&', "&amp;")
+                .replace('<', "&lt;")
+                .replace('>', "&gt;");
+            let words: Vec<&str> = as_text.split_whitespace().collect();
+            let html_words: Vec<&str> = html.split_whitespace().collect();
+            let expected = words.join(" ");
+            let html = html_words.join(" ");
+            // In the heading, in the list, and twice as the metric: in the verdict and in the table.
+            assert_eq!(html.matches(&expected).count(), 4, "{expected}: {html}");
+            for element in ["<a ", "<code", "<em", "<strong", "<del", "<script", "<img", "<h1"] {
+                assert!(!html.contains(element), "{html}");
+            }
+        }
+    }
+
+    #[test]
+    fn it_is_at_most_a_screen_long() {
+        let mut thresholds = serde_json::Map::new();
+        for limit in 0..100 {
+            thresholds.insert(format!("count>{limit}"), json!(true));
+        }
+        let metrics = json!({"orders": {"count": 9, "rate": 3, "thresholds": thresholds}});
+        let outcome = samples::outcome(vec![samples::finished("a", 0, metrics)]);
+        let mut summary = samples::summary(&outcome);
+        for number in 0..100 {
+            let why = format!("reason {number}");
+            summary.findings.push(Finding::note(&why));
+            let problem = Finding::about_all(ExitReason::Incomplete, why);
+            summary.findings.push(problem);
+        }
+        let text = render(&document(&summary));
+        assert!(text.lines().count() < 40, "{text}");
+    }
+}

@@ -1,0 +1,31 @@
+//! Marks that show at a glance how something went. k6 uses the same `✓` and `✗`.
+
+use results::{Difference, Meaning, ThresholdVerdict};
+
+pub const PASSED: &str = "✓";
+pub const FAILED: &str = "✗";
+/// Neither passed nor failed.
+pub const UNDECIDED: &str = "?";
+/// A remark, which does not fail the run.
+pub const NOTE: &str = "!";
+
+pub fn threshold_mark(verdict: ThresholdVerdict) -> &'static str {
+    match verdict {
+        ThresholdVerdict::Passed => PASSED,
+        ThresholdVerdict::Failed => FAILED,
+        ThresholdVerdict::NoSamples => UNDECIDED,
+    }
+}
+
+/// The mark of a number that is compared with earlier runs. Empty if the number does not stand out.
+pub fn difference_mark(difference: &Difference) -> &'static str {
+    // `fails` means that the number is so much worse that it fails the run.
+    if difference.fails {
+        return FAILED;
+    }
+    match difference.meaning {
+        // `Different` means that the number changed, but it is unknown whether that is good or bad.
+        Meaning::Worse | Meaning::Different => NOTE,
+        Meaning::Usual | Meaning::Better => "",
+    }
+}

@@ -1,0 +1,98 @@
+//! Builds the content of a run's report, which is then rendered as HTML, Markdown or terminal text.
+
+use results::{ExitReason, State, Summary};
+
+use super::document::{Document, Line, Mood, Part};
+use super::facts::{Fact, facts};
+use super::findings::{notes, problems};
+use super::html::PAGE_RENEWED_EVERY;
+use super::html::charts::all_charts;
+use super::key_figures::figures;
+use super::marks::{FAILED, NOTE};
+use super::runners_line::{runners_line, runners_line_with_stage};
+use super::tables;
+use super::target_lines::target_lines;
+use super::verdict::{has_warnings, verdict};
+
+pub fn document(summary: &Summary) -> Document {
+    let mut parts = vec![
+        Part::Table(tables::thresholds(summary)),
+        Part::Figures(figures(summary)),
+        Part::Charts(all_charts(summary)),
+    ];
+    for table in tables::all_others(summary) {
+        parts.push(Part::Table(table));
+    }
+    Document {
+        name: summary.test_name.clone(),
+        verdict: verdict(summary),
+        mood: mood(summary),
+        lines: lines(summary),
+        target: target_lines(summary),
+        facts: facts_with_start(summary),
+        parts,
+    }
+}
+
+/// The kind of verdict, which determines its colour and its symbol.
+fn mood(summary: &Summary) -> Mood {
+    // A runner that was short of CPU or memory may have measured latencies that are too high.
+    let mut had_shortage = false;
+    for runner in &summary.runners {
+        if let Some(measured) = &runner.measured {
+            had_shortage |= !measured.shortages.is_empty();
+        }
+    }
+    if summary.state != State::Ended {
+        Mood::Unfinished
+    } else if summary.reason != ExitReason::Passed {
+        Mood::Failed
+    } else if had_shortage || has_warnings(summary) {
+        Mood::Doubtful
+    } else {
+        Mood::Passed
+    }
+}
+
+/// The lines that go with the verdict: problems, notes, and how many runners took part.
+fn lines(summary: &Summary) -> Vec<Line> {
+    let mut lines = Vec::new();
+    for text in problems(summary) {
+        lines.push(Line { mark: FAILED, text });
+    }
+    for text in notes(summary) {
+        lines.push(Line { mark: NOTE, text });
+    }
+    let has_any_runner_started = summary.started > 0;
+    if has_any_runner_started {
+        // `tminus local` has no warm-ups, so it does not name the stage.
+        let text = if summary.shows_stage {
+            runners_line_with_stage(summary)
+        } else {
+            runners_line(summary)
+        };
+        lines.push(Line { mark: "", text });
+    }
+    if summary.state != State::Ended {
+        // If tminus is killed, this time shows that the page is out of date.
+        let written_at = summary.made_at.format("%H:%M:%S UTC on %-d %B %Y");
+        let seconds = PAGE_RENEWED_EVERY.as_secs();
+        let text = format!(
+            "This page was written at {written_at}, and is refreshed every {seconds} s. If that time is more than a \
+             minute ago, tminus was stopped, and this is not the final result."
+        );
+        lines.push(Line { mark: "", text });
+    }
+    lines
+}
+
+/// The start time, followed by details such as the tested hosts and the k6 version.
+fn facts_with_start(summary: &Summary) -> Vec<Fact> {
+    let mut all = Vec::new();
+    if let Some(at) = summary.start_at {
+        let text = at.format("%A, %-d %B %Y, %H:%M:%S UTC").to_string();
+        all.push(Fact { name: "started", text, is_link: false });
+    }
+    all.extend(facts(&summary.tested));
+    all
+}

@@ -1,0 +1,36 @@
+//! The line about a stage's runners: how many started, how long they ran, and how far from their plans they started.
+
+use program::units::{counted, duration_text};
+use results::{State, Summary};
+
+/// Returns a text such as `4 of 4 runners for 30.2s, each started within 2.9ms of its plan`.
+pub fn runners_line(summary: &Summary) -> String {
+    let mut line = format!("{} of {}", summary.started, counted(summary.wanted, "runner"));
+    // The test's duration is known only after the runners have ended and reported their results.
+    if summary.state == State::Ended && summary.has_results() {
+        let milliseconds = 1e3 * summary.merged.load_seconds;
+        line += &format!(" for {}", duration_text(milliseconds));
+    }
+    if summary.started > 1
+        && let Some(spread) = summary.spread
+    {
+        line += &format!(", each started within {} of its plan", duration_text(spread.measured));
+        match spread.at_most {
+            Some(at_most) if at_most > spread.measured => {
+                line += &format!(" (at most {} with clock error)", duration_text(at_most));
+            }
+            // Clock errors add nothing, for example if all runners are on one machine.
+            Some(_) => {}
+            None => line += " (clock error unknown)",
+        }
+    }
+    if summary.is_interleaved {
+        line += ", arrivals interleaved";
+    }
+    line
+}
+
+/// Returns a text such as `main: 4 of 4 runners for 30.2s, each started within 2.9ms of its plan`.
+pub fn runners_line_with_stage(summary: &Summary) -> String {
+    format!("{}: {}", summary.stage, runners_line(summary))
+}

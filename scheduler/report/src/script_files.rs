@@ -1,0 +1,162 @@
+//! Shows what the script's handleSummary() returned for the whole test, and writes its files.
+
+use std::path::{Component, Path, PathBuf};
+
+use anyhow::{Context, Result};
+use program::terminal::{print, print_error_line, printable};
+use program::units::counted;
+use program::{Output, progress_line, without_commands};
+use protocol::{Content, ScriptSummary};
+use results::OutputFolder;
+use tracing::warn;
+
+/// The subdirectory of `--results` for the script's files. It keeps them from overwriting tminus's own files.
+pub const FOLDER: &str = "handleSummary";
+
+/// Prints the text that handleSummary() returned, and writes its files.
+///
+/// - `script`: the script's name, if there are several. Its files then get a directory of their own.
+/// - `output`: whether standard output is text for people, or data for a program.
+/// - `directory`: the `--results` directory. None if the user did not name one.
+pub fn show_script_summary(
+    summary: &ScriptSummary,
+    script: Option<&str>,
+    output: Output,
+    directory: Option<&OutputFolder>,
+) {
+    let files = match summary {
+        ScriptSummary::Files(files) => files,
+        ScriptSummary::Failed(reason) => {
+            // The reason may come from the script, and span several lines.
+            let first_line = printable(reason.lines().next().unwrap_or_default());
+            warn!(
+                "the script's own report is missing because handleSummary() failed: {first_line}"
+            );
+            return;
+        }
+    };
+    let mut written = Vec::new();
+    let mut files_without_directory = 0;
+    for (path, content) in files {
+        if path == "stdout" || path == "stderr" {
+            print_to_stream(path, content, output);
+        } else if let Some(directory) = directory {
+            let mut folder = directory.join(FOLDER);
+            if let Some(script) = script {
+                folder = folder.join(script);
+            }
+            match write(&folder, path, content) {
+                Ok(full_path) => written.push(full_path.display().to_string()),
+                Err(error) => warn!("{path} from handleSummary() cannot be written: {error:#}"),
+            }
+        } else {
+            files_without_directory += 1;
+        }
+    }
+    if !written.is_empty() {
+        print_error_line(format_args!("written by handleSummary(): {}", written.join(", ")));
+    }
+    if files_without_directory > 0 {
+        let files = counted(files_without_directory, "file");
+        warn!("handleSummary() returned {files}: specify an output directory with --results");
+    }
+}
+
+/// Prints what handleSummary() returned for a `stream`, which is `stdout` or `stderr`.
+fn print_to_stream(stream: &str, content: &Content, output: Output) {
+    let bytes = content.bytes().unwrap_or_default();
+    let colored = with_colors_only(&String::from_utf8_lossy(&bytes));
+    // Build servers run commands that they find in a log, such as `::error::`. A script must not send any.
+    let text = without_commands(&colored);
+    // If a program reads standard output, it expects only the result, so the text goes to standard error.
+    let goes_to_stdout = stream == "stdout" && output == Output::Text;
+    if goes_to_stdout {
+        print(&text);
+    } else {
+        progress_line::write_error_text(text.as_bytes());
+    }
+}
+
+/// Writes a file into a directory. Returns its path.
+fn write(folder: &OutputFolder, path: &str, content: &Content) -> Result<PathBuf> {
+    let safe_path = path_inside(path).context("this is not a file path")?;
+    let name = safe_path.file_name().context("this is not a file path")?;
+    let subfolder = folder.join(safe_path.parent().unwrap_or(Path::new("")));
+    subfolder.write(name, &content.bytes()?)?;
+    Ok(subfolder.path().join(name))
+}
+
+/// Removes `..` and a leading `/` from a path, so that a runner cannot make tminus write outside the directory.
+/// `/tmp/a.html` becomes `tmp/a.html`, and `../a.html` becomes `a.html`. None if nothing is left.
+fn path_inside(path: &str) -> Option<PathBuf> {
+    let mut inside = PathBuf::new();
+    for component in Path::new(path).components() {
+        if let Component::Normal(name) = component {
+            inside.push(name);
+        }
+    }
+    let is_empty = inside.as_os_str().is_empty();
+    if is_empty { None } else { Some(inside) }
+}
+
+/// Removes all control characters except line breaks, tabs and colours, such as `ESC [ 3 2 m`. The text comes from a
+/// runner, and must not do anything else to the terminal.
+fn with_colors_only(text: &str) -> String {
+    let mut cleaned = String::new();
+    let mut rest = text;
+    while let Some(char) = rest.chars().next() {
+        if let Some(length) = color_length(rest) {
+            cleaned.push_str(&rest[..length]);
+            rest = &rest[length..];
+            continue;
+        }
+        if !char.is_control() || char == '\n' || char == '\t' {
+            cleaned.push(char);
+        }
+        rest = &rest[char.len_utf8()..];
+    }
+    cleaned
+}
+
+/// The length of the colour escape sequence at the start of the text. None if there is none.
+fn color_length(text: &str) -> Option<usize> {
+    // The sequence consists of `ESC [`, then numbers separated by `;`, and finally `m`.
+    let after_start = text.strip_prefix("\u{1b}[")?;
+    let after_numbers =
+        after_start.trim_start_matches(|char: char| char.is_ascii_digit() || char == ';');
+    let after_sequence = after_numbers.strip_prefix('m')?;
+    Some(text.len() - after_sequence.len())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_path_stays_in_the_folder() {
+        for (path, expected) in [
+            ("a.html", Some("a.html")),
+            ("reports/a.html", Some("reports/a.html")),
+            ("../a.html", Some("a.html")),
+            ("/tmp/../a.html", Some("tmp/a.html")),
+            ("./", None),
+            ("..", None),
+        ] {
+            assert_eq!(path_inside(path).as_deref(), expected.map(Path::new), "{path}");
+        }
+    }
+
+    #[test]
+    fn only_colors_reach_the_terminal() {
+        for (text, expected) in [
+            ("\u{1b}[32m✓\u{1b}[0m a\tb\r\n", "\u{1b}[32m✓\u{1b}[0m a\tb\n"),
+            ("\u{1b}[1;31mred\u{1b}[m", "\u{1b}[1;31mred\u{1b}[m"),
+            // This would clear the terminal, and the next one change its title.
+            ("\u{1b}[2Jgone", "[2Jgone"),
+            ("\u{1b}]0;title\u{7}", "]0;title"),
+            ("\u{1b}[", "["),
+        ] {
+            assert_eq!(with_colors_only(text), expected);
+        }
+    }
+}

@@ -1,0 +1,181 @@
+//! Builds the content of the report on a search for the highest load (`--find-limit`). A search consists of trials,
+//! each of which runs the test with part of the script's load.
+
+use std::path::Path;
+
+use program::units::{counted, duration_text, number_text};
+use results::search::{Search, Trial};
+
+use super::document::{Document, Line, Mood, Part, Row, Table};
+use super::key_figures::Figure;
+use super::limit::answer_text::{
+    Mark, amount_text, answer_mark, answer_text, load_text, note, share_text, target_text,
+    trial_mark, trial_text,
+};
+use super::limit::chart::{Chart, Point, Scale};
+use super::marks::NOTE;
+use super::result_files::HTML_REPORT_FILE;
+
+/// `directory`: where the HTML report will be written. The trials' own reports are in its subdirectories.
+pub fn document(search: &Search, directory: &Path) -> Document {
+    let latency = chart(
+        search,
+        directory,
+        "95th percentile of latency over load",
+        Scale::Logarithmic,
+        duration_text,
+        |trial| trial.measured.p95,
+    );
+    let failures = chart(
+        search,
+        directory,
+        "Failed requests and dropped iterations, in %",
+        Scale::Linear,
+        percent_text,
+        percent_failed_or_dropped,
+    );
+    Document {
+        name: search.test_name.clone(),
+        verdict: answer_text(search),
+        mood: mood(search),
+        lines: lines(search),
+        // There are no separate lines about the target, because each trial's row says what the target lacked.
+        target: Vec::new(),
+        facts: Vec::new(),
+        parts: vec![
+            Part::Figures(figures(search)),
+            Part::Charts(latency.draw()),
+            Part::Charts(failures.draw()),
+            Part::Table(table_of_trials(search, directory)),
+        ],
+    }
+}
+
+/// A percentage with at most one decimal, such as `2.5%`.
+fn percent_text(percent: f64) -> String {
+    let rounded = (10.0 * percent).round() / 10.0;
+    format!("{}%", number_text(rounded))
+}
+
+fn percent_failed_or_dropped(trial: &Trial) -> Option<f64> {
+    let failed_share = trial.measured.failed.requests;
+    let dropped_share = trial.measured.left_out_share;
+    Some(100.0 * (failed_share + dropped_share))
+}
+
+/// The kind of answer, which determines its colour and its symbol.
+fn mood(search: &Search) -> Mood {
+    if search.ending.is_none() {
+        return Mood::Unfinished;
+    }
+    match answer_mark(search) {
+        Mark::Good => Mood::Passed,
+        Mark::Bad => Mood::Failed,
+        Mark::Unsure => Mood::Unknown,
+    }
+}
+
+/// The lines that accompany the answer: a caveat if there is one, and the number of trials.
+fn lines(search: &Search) -> Vec<Line> {
+    let mut lines = Vec::new();
+    if let Some(caveat) = note(search) {
+        lines.push(Line { mark: NOTE, text: caveat.to_owned() });
+    }
+    let mut text = format!(
+        "A search for the highest sustained load, with {}",
+        counted(search.trials.len(), "trial")
+    );
+    if search.ending.is_none() {
+        text += " so far. It is still running, and this page refreshes automatically";
+    }
+    lines.push(Line { mark: "", text: text + "." });
+    lines
+}
+
+/// The key numbers of the search, as far as they are known.
+fn figures(search: &Search) -> Vec<Figure> {
+    let answer = search.answer();
+    let mut figures = Vec::new();
+    if let Some(bound) = answer.holds {
+        figures.push(figure("Holds", load_text(search.unit, bound.load)));
+    }
+    if let Some(bound) = answer.fails {
+        figures.push(figure("Does not hold", load_text(search.unit, bound.load)));
+    }
+    if let Some(load) = answer.whole_load {
+        figures.push(figure("The script's full load", load_text(search.unit, load)));
+    }
+    if let Some(runners) = answer.runners_needed {
+        figures.push(figure("Runners needed for the full load", format!("about {runners}")));
+    }
+    figures
+}
+
+/// A key number that has no threshold, and is not one of k6's own metrics.
+fn figure(name: &'static str, text: String) -> Figure {
+    Figure { name, text, has_failed: false, is_in_k6: false }
+}
+
+fn table_of_trials(search: &Search, directory: &Path) -> Table {
+    let mut rows = Vec::new();
+    for trial in &search.trials {
+        // Such as `, when cart had no CPU left`, or empty.
+        let target_shortages = target_text(search, trial);
+        let cells = vec![
+            format!("Trial {}: {}{}", trial.number, trial_text(trial), target_shortages),
+            share_text(trial.part.share()),
+            amount_text(search.load(trial)),
+            amount_text(trial.measured.rate),
+            trial.measured.median.map(duration_text).unwrap_or_default(),
+            trial.measured.p95.map(duration_text).unwrap_or_default(),
+        ];
+        let mark = trial_mark(trial).symbol();
+        rows.push(Row { mark, cells, link: page_of_trial(trial, directory) });
+    }
+    // The first cell of each row is its name, which comes before these columns.
+    let columns =
+        ["part of the load", search.unit.name(), "measured requests/s", "median", "p(95)"];
+    let all_rows = usize::MAX;
+    Table::new("Trials", &columns, rows).with_rows_in_log(all_rows)
+}
+
+/// A chart with a point for each trial, and the load on the x axis.
+///
+/// - `label`: formats a value on the y axis.
+/// - `value`: a trial's value on the y axis, if it has one.
+fn chart(
+    search: &Search,
+    directory: &Path,
+    title: &'static str,
+    scale: Scale,
+    label: fn(f64) -> String,
+    value: impl Fn(&Trial) -> Option<f64>,
+) -> Chart {
+    let mut points = Vec::new();
+    for trial in &search.trials {
+        if let Some(height) = value(trial) {
+            let load = search.load(trial);
+            let load_text = load_text(search.unit, load);
+            points.push(Point {
+                load,
+                height,
+                mark: trial_mark(trial),
+                text: format!("{load_text}: {}, {}", label(height), trial_text(trial)),
+                link: page_of_trial(trial, directory),
+            });
+        }
+    }
+    let answer = search.answer();
+    // The maximum load is between the one that holds and the one that fails, so the chart shades this range.
+    let gap = match (answer.holds, answer.fails) {
+        (Some(holds), Some(fails)) => Some((holds.load, fails.load)),
+        _ => None,
+    };
+    Chart { title, unit: search.unit.name(), scale, label, points, gap }
+}
+
+/// The path of a trial's page, relative to the search's page.
+fn page_of_trial(trial: &Trial, directory: &Path) -> Option<String> {
+    let folder = trial.directory.as_ref()?.strip_prefix(directory).ok()?;
+    Some(folder.join(HTML_REPORT_FILE).display().to_string())
+}

@@ -1,0 +1,294 @@
+//! The tables in a run's report. The HTML report shows all rows. The log and the Markdown summary show only as many as
+//! `with_rows_in_log` sets, and none by default.
+//!
+//! A row consists of a mark such as ✗, which can be empty, and its cells. The first cell is the row's name and has no
+//! column heading, so each row has one more cell than its table has `columns`.
+
+use std::cmp::Reverse;
+use std::ops::Range;
+
+use program::units::{duration_text, number_text};
+use protocol::{Kind, checks};
+use results::{Group, RunnerRow, Summary, Threshold};
+
+use super::document::{Row, Table};
+use super::marks::{FAILED, PASSED, difference_mark, threshold_mark};
+use super::threshold_limits;
+use super::values::{comparison_text, measured_text, missing_runners_text};
+
+/// How many runners are shown. Those with a problem are always shown, even if there are more.
+const SHOWN_RUNNERS: usize = 20;
+const TREND_STATISTICS: [&str; 8] =
+    ["avg", "min", "med", "p(90)", "p(95)", "p(99)", "p(99.9)", "max"];
+
+// How many rows of these tables the log and the Markdown summary show.
+const CHECKS_IN_LOG: usize = 8;
+const REQUESTS_IN_LOG: usize = 3;
+const FAILURES_IN_LOG: usize = 5;
+
+/// All tables except the thresholds, which come first.
+pub fn all_others(summary: &Summary) -> impl Iterator<Item = Table> {
+    let tables = [
+        groups("Scripts", &summary.scripts),
+        groups("Clusters", &summary.clusters),
+        requests(summary),
+        failures(summary),
+        comparison(summary),
+        checks_table(summary),
+        runners(summary),
+        metrics_table(summary, "Trends", Kind::Trend, &TREND_STATISTICS),
+        metrics_table(summary, "Counters", Kind::Counter, &["count", "rate"]),
+        metrics_table(summary, "Rates", Kind::Rate, &["rate", "count"]),
+        metrics_table(summary, "Gauges", Kind::Gauge, &["value", "min", "max"]),
+    ];
+    tables.into_iter()
+}
+
+/// A row for each script or cluster. `groups` is empty if the test has only one.
+fn groups(title: &str, groups: &[Group]) -> Table {
+    let mut rows = Vec::new();
+    for Group { name, started: started_runners, merged } in groups {
+        let mut cells = vec![name.clone(), started_runners.to_string()];
+        for (metric, statistic) in [
+            ("http_reqs", "count"),
+            ("http_req_failed", "rate"),
+            ("http_req_duration", "med"),
+            ("http_req_duration", "p(95)"),
+            ("iterations", "count"),
+        ] {
+            cells.push(merged.text(metric, statistic));
+        }
+        rows.push(Row::new("", cells));
+    }
+    let columns = ["runners", "requests", "failed", "median", "p(95)", "iterations"];
+    Table::new(title, &columns, rows).with_rows_in_log(usize::MAX)
+}
+
+/// The requests by name, such as `GET /orders`.
+fn requests(summary: &Summary) -> Table {
+    let mut rows = Vec::new();
+    for (name, figures) in summary.merged.live_figures.slowest() {
+        let mut cells =
+            vec![name.clone(), figures.requests.to_string(), figures.failed.to_string()];
+        for percent in [50.0, 95.0, 99.0] {
+            let latency = figures.latency.percentile(percent);
+            cells.push(text_or_empty(latency, duration_text));
+        }
+        rows.push(Row::new("", cells));
+    }
+    let columns = ["count", "failed", "median", "p(95)", "p(99)"];
+    // With only one request name, the table would repeat the totals.
+    let rows_in_log = if rows.len() > 1 { REQUESTS_IN_LOG } else { 0 };
+    Table::new("Requests, slowest first", &columns, rows).with_rows_in_log(rows_in_log)
+}
+
+/// Formats a value with the function `write`. Empty if the value is unknown.
+fn text_or_empty(value: Option<f64>, write: fn(f64) -> String) -> String {
+    match value {
+        Some(value) => write(value),
+        None => String::new(),
+    }
+}
+
+fn failures(summary: &Summary) -> Table {
+    let mut rows = Vec::new();
+    for (reason, count) in summary.merged.live_figures.failures() {
+        rows.push(Row::new(FAILED, vec![reason.clone(), count.to_string()]));
+    }
+    Table::new("Why requests failed", &["times"], rows).with_rows_in_log(FAILURES_IN_LOG)
+}
+
+/// This run's metrics next to those of earlier runs.
+pub fn comparison(summary: &Summary) -> Table {
+    let mut rows = Vec::new();
+    for difference in &summary.differences {
+        let metric = &difference.metric;
+        let statistic = &difference.statistic;
+        let text = |value| summary.merged.format(metric, statistic, value);
+        let before = &difference.before;
+        let cells = vec![
+            format!("{metric} {statistic}"),
+            text(difference.now),
+            text(before.median),
+            format!("{} to {}", text(before.lowest), text(before.highest)),
+            comparison_text(difference),
+        ];
+        rows.push(Row::new(difference_mark(difference), cells));
+    }
+    let columns = ["now", "before", "earlier range", "change"];
+    Table::new("Compared with earlier runs", &columns, rows).with_rows_in_log(usize::MAX)
+}
+
+/// The thresholds. Failed ones come first, in the order in which they were missed.
+pub fn thresholds(summary: &Summary) -> Table {
+    let mut thresholds = Vec::new();
+    for threshold in &summary.thresholds {
+        let timeline = &summary.merged_for(threshold).live_figures.timeline;
+        // When the threshold was missed for the longest time, in seconds after the start.
+        let missed = match threshold_limits::limit(threshold) {
+            Some(limit) => limit.longest_miss(timeline),
+            // Only the latency and the failures of requests can be checked over time.
+            None => None,
+        };
+        thresholds.push((threshold, missed));
+    }
+    thresholds.sort_by_key(|(threshold, missed)| {
+        let missed_from = missed.as_ref().map_or(usize::MAX, |time| time.start);
+        // `false` sorts before `true`, so failed thresholds come first.
+        (!threshold.has_failed(), missed_from)
+    });
+
+    let mut rows = Vec::new();
+    for (threshold, missed) in thresholds {
+        let measured = measured_text(summary, threshold);
+        let mut value = measured.value;
+        // A merged percentile is an estimate. Show its bounds if the exact value could change the verdict.
+        if let Some(bounds) = measured.bounds
+            && threshold.is_close_to_limit()
+        {
+            value += &format!(" ({bounds})");
+        }
+        if let Some(missing) = missing_runners_text(summary, &threshold.metric) {
+            value += &format!(" ({missing})");
+        }
+        let cells = vec![threshold.name(), value, missed_text(summary, threshold, missed)];
+        rows.push(Row::new(threshold_mark(threshold.verdict), cells));
+    }
+    // If there are several scripts, each threshold is evaluated over the runners of one of them.
+    let heading = if summary.scripts.is_empty() { "all runners" } else { "measured" };
+    Table::new("Thresholds", &[heading, ""], rows).with_rows_in_log(usize::MAX)
+}
+
+/// When or where a threshold was missed, such as `missed from 20s to 34s`. Empty if there is nothing to add.
+fn missed_text(summary: &Summary, threshold: &Threshold, missed: Option<Range<usize>>) -> String {
+    // In these runners, k6 failed the threshold on that runner's samples alone.
+    let failing = threshold.failing_runners;
+    let merged = summary.merged_for(threshold);
+    let runners = merged.runners;
+    if let Some(time) = missed {
+        let text = |seconds| duration_text(1e3 * seconds as f64);
+        let timeline = &merged.live_figures.timeline;
+        // The last interval may extend beyond the end of the test.
+        let timeline_seconds = timeline.intervals.len() * timeline.step;
+        let is_until_end = time.end >= timeline_seconds;
+        let end = if is_until_end { "the end".to_owned() } else { text(time.end) };
+        format!("missed from {} to {end}", text(time.start))
+    } else if failing > 0 && failing < runners {
+        format!("missed in {failing} of {runners} runners")
+    } else {
+        String::new()
+    }
+}
+
+/// The checks that failed most often come first.
+fn checks_table(summary: &Summary) -> Table {
+    let mut checks = checks(&summary.merged.root_group);
+    checks.sort_by_key(|check| Reverse(check.fails));
+    // Failed checks are not marked as a problem if the script has a threshold on `checks`, and it passed.
+    let mut thresholds = summary.thresholds.iter();
+    let has_threshold_failed =
+        thresholds.any(|threshold| threshold.metric == "checks" && threshold.has_failed());
+    let are_failures_tolerated = summary.has_threshold_on("checks") && !has_threshold_failed;
+    let has_failed_check = checks.iter().any(|check| check.fails > 0);
+    let mut rows = Vec::new();
+    for check in checks {
+        let total = check.total();
+        let percent = 100.0 * check.passes as f64 / total.max(1) as f64;
+        let cells = vec![
+            check.name(),
+            format!("{percent:.2}%"),
+            check.fails.to_string(),
+            total.to_string(),
+        ];
+        let mark = if check.fails == 0 {
+            PASSED
+        } else if are_failures_tolerated {
+            ""
+        } else {
+            FAILED
+        };
+        rows.push(Row::new(mark, cells));
+    }
+    let rows_in_log = if has_failed_check { CHECKS_IN_LOG } else { 0 };
+    let columns = ["succeeded", "failed", "of"];
+    Table::new("Checks", &columns, rows).with_rows_in_log(rows_in_log)
+}
+
+/// The table of runners. Those with a problem come first, and all of them are shown. The rest are sorted by latency,
+/// the highest first: if only one runner measured high latencies, the cause may be that runner, not the target.
+fn runners(summary: &Summary) -> Table {
+    let mut runners = Vec::from_iter(&summary.runners);
+    runners.sort_by(|one, other| p95_latency(other).total_cmp(&p95_latency(one)));
+    // Move those with a problem to the front. The sort is stable, so both groups stay sorted by latency.
+    runners.sort_by_key(|runner| !runner.has_problem);
+
+    let with_problem = runners.iter().filter(|runner| runner.has_problem).count();
+    let all = runners.len();
+    runners.truncate(with_problem.max(SHOWN_RUNNERS));
+    let mut title = if with_problem > 0 {
+        "Runners, those with problems first, then the slowest".to_owned()
+    } else {
+        "Runners, slowest first".to_owned()
+    };
+    if runners.len() < all {
+        title += &format!(" ({} of {all})", runners.len());
+    }
+
+    let mut rows = Vec::new();
+    for runner in runners {
+        let measured = runner.measured.as_ref();
+        let requests = measured.and_then(|measured| measured.requests);
+        let p95 = measured.and_then(|measured| measured.p95);
+        let cells = vec![
+            runner.runner.to_string(),
+            text_or_empty(requests, number_text),
+            text_or_empty(p95, duration_text),
+            text_or_empty(runner.lateness, duration_text),
+            runner.status.clone(),
+        ];
+        rows.push(Row::new("", cells));
+    }
+    let status_without_heading = "";
+    let columns = ["requests", "p(95)", "first request after", status_without_heading];
+    Table::new(&title, &columns, rows)
+}
+
+/// The 95th percentile of a runner's requests. 0 if it made none.
+fn p95_latency(runner: &RunnerRow) -> f64 {
+    let measured = runner.measured.as_ref();
+    measured.and_then(|measured| measured.p95).unwrap_or(0.0)
+}
+
+/// All metrics of a type, with a column for each of these statistics.
+fn metrics_table(summary: &Summary, title: &str, kind: Kind, statistics: &[&'static str]) -> Table {
+    let mut rows = Vec::new();
+    for (name, its_kind) in summary.merged.metrics() {
+        if its_kind != kind {
+            continue;
+        }
+        let mut cells = vec![name.to_owned()];
+        for statistic in statistics {
+            cells.push(summary.merged.text(name, statistic));
+        }
+        rows.push(Row::new("", cells));
+    }
+    Table::new(title, statistics, rows)
+}
+
+#[cfg(test)]
+mod tests {
+    use results::samples;
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn a_runner_with_only_grpc_requests_shows_them() {
+        let trend = |count: u64| json!({"count": count, "avg": 5, "min": 5, "max": 5, "distribution": [5, 5, 5, 5, 5]});
+        // A threshold names the HTTP request metric, so it exists without samples.
+        let metrics = json!({"http_req_duration": trend(0), "grpc_req_duration": trend(9)});
+        let summary = samples::summary(&samples::outcome(vec![samples::finished("a", 0, metrics)]));
+        let table = runners(&summary);
+        assert_eq!(table.rows[0].cells[1], "9");
+    }
+}

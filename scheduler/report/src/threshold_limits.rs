@@ -1,0 +1,219 @@
+//! Finds the thresholds that can be drawn in the charts over time, and the intervals in which they were missed.
+
+use std::ops::Range;
+
+use protocol::{Condition, Interval, LatencyHistogram, Timeline};
+use results::Threshold;
+
+/// A threshold on the latency or on the failures of requests.
+pub struct Limit<'a> {
+    pub threshold: &'a Threshold,
+    /// The parsed expression, such as `p(95)<500`.
+    condition: Condition<'a>,
+    pub figure: Figure<'a>,
+}
+
+/// What a threshold is about.
+#[derive(Clone, Copy, PartialEq)]
+pub enum Figure<'a> {
+    /// A latency percentile. `request`: the value of the threshold's tag `name`, such as `/orders`. None if the
+    /// threshold is about all requests.
+    Latency { percent: f64, request: Option<&'a str> },
+    /// The share of requests that failed.
+    FailedShare,
+}
+
+/// Interprets a threshold for the charts. None unless it is about the latency or the failures of requests.
+pub fn limit(threshold: &Threshold) -> Option<Limit<'_>> {
+    let condition = Condition::parse(&threshold.expression)?;
+    let figure = if threshold.metric == "http_req_failed" {
+        Figure::FailedShare
+    } else {
+        latency_figure(&threshold.metric, &condition)?
+    };
+    Some(Limit { threshold, condition, figure })
+}
+
+/// Recognizes a percentile of `http_req_duration` or `http_req_duration{name:/orders}`. None for any other metric, and
+/// for a statistic that is not recorded per interval, such as `avg`.
+fn latency_figure<'a>(metric: &'a str, condition: &Condition) -> Option<Figure<'a>> {
+    let percent = match condition.statistic {
+        "med" => 50.0,
+        _ => condition.percent()?,
+    };
+    let tags = metric.strip_prefix("http_req_duration")?;
+    if tags.is_empty() {
+        return Some(Figure::Latency { percent, request: None });
+    }
+    let name = tags.strip_prefix("{name:")?.strip_suffix('}')?;
+    Some(Figure::Latency { percent, request: Some(name) })
+}
+
+impl Limit<'_> {
+    /// `500` for `p(95)<500`.
+    pub fn value(&self) -> f64 {
+        self.condition.limit
+    }
+
+    /// For each interval of the timeline, whether the threshold was missed. All false if it passed for the whole test.
+    pub fn missed(&self, timeline: &Timeline) -> Vec<bool> {
+        let mut missed = Vec::new();
+        for interval in &timeline.intervals {
+            let is_met = match self.figure.measured(interval) {
+                Some(value) => self.condition.holds(value),
+                // There were no such requests in this interval.
+                None => true,
+            };
+            // If a threshold passes for the whole test, an occasional slow second does not count.
+            missed.push(self.threshold.has_failed() && !is_met);
+        }
+        missed
+    }
+
+    /// The longest uninterrupted time for which the threshold was missed, in seconds after the start.
+    pub fn longest_miss(&self, timeline: &Timeline) -> Option<Range<usize>> {
+        let mut longest = 0..0;
+        // The first interval of the current streak of misses.
+        let mut missed_since = 0;
+        for (index, is_missed) in self.missed(timeline).into_iter().enumerate() {
+            let next_index = index + 1;
+            if !is_missed {
+                missed_since = next_index;
+                continue;
+            }
+            let current = missed_since..next_index;
+            if current.len() > longest.len() {
+                longest = current;
+            }
+        }
+        if longest.is_empty() {
+            return None;
+        }
+        let seconds_per_interval = timeline.step;
+        let start_second = longest.start * seconds_per_interval;
+        let end_second = longest.end * seconds_per_interval;
+        Some(start_second..end_second)
+    }
+}
+
+impl Figure<'_> {
+    /// The value in one interval of the timeline. None if there was no such request.
+    fn measured(&self, interval: &Interval) -> Option<f64> {
+        match self {
+            Self::Latency { percent, request: None } => interval.latency.percentile(*percent),
+            Self::Latency { percent, request: Some(name) } => {
+                // `by_name` lists `GET /orders` and `POST /orders` separately, but k6's tag `name:/orders` covers both.
+                let mut latency_of_name = LatencyHistogram::default();
+                for (full_name, latency) in &interval.by_name {
+                    if is_named(full_name, name) {
+                        latency_of_name.add(latency);
+                    }
+                }
+                latency_of_name.percentile(*percent)
+            }
+            Self::FailedShare => Some(interval.failed_share()),
+        }
+    }
+}
+
+/// Whether a request such as `GET /orders` has the name `/orders`.
+pub fn is_named(full_name: &str, name: &str) -> bool {
+    match full_name.split_once(' ') {
+        Some((_method, name_without_method)) => name_without_method == name,
+        None => false,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeMap;
+
+    use protocol::{LatencyHistogram, LiveFigures, Report, RunnerResult};
+    use results::samples;
+    use serde_json::json;
+
+    use super::*;
+
+    fn histogram(milliseconds: f64) -> LatencyHistogram {
+        let mut histogram = LatencyHistogram::default();
+        histogram.count_in(LatencyHistogram::bucket_of(milliseconds));
+        histogram
+    }
+
+    /// 2 s per interval. The first order is slow, and later all are. Some fail at the end.
+    fn timeline() -> Timeline {
+        let mut intervals = Vec::new();
+        for (latency, failed) in [(900.0, 0), (10.0, 0), (900.0, 0), (900.0, 1)] {
+            intervals.push(Interval {
+                requests: 2,
+                failed,
+                latency: histogram(latency),
+                by_name: [("POST /orders".to_owned(), histogram(latency))].into(),
+                ..Interval::default()
+            });
+        }
+        Timeline { step: 2, intervals }
+    }
+
+    #[test]
+    fn nobody_knows_when_a_request_was_slow_if_there_are_many_names() {
+        let trend = json!({
+            "count": 3, "avg": 900, "min": 900, "max": 900, "distribution": [900, 900, 900, 900, 900],
+            "thresholds": {"med<500": true},
+        });
+        // A runner reports latencies by name until it has seen too many names.
+        let mut timeline = timeline();
+        timeline.intervals[1].by_name.clear();
+        timeline.intervals[2].by_name.clear();
+        timeline.intervals[3].by_name.clear();
+        let mut requests = BTreeMap::new();
+        for number in 0..30 {
+            requests.insert(format!("GET /{number}"), Interval::default());
+        }
+        let result = RunnerResult {
+            metrics: serde_json::from_value(json!({"http_req_duration{name:/orders}": trend}))
+                .expect("they are metrics"),
+            live: Some(LiveFigures { timeline, requests, ..LiveFigures::default() }),
+            ..RunnerResult::default()
+        };
+        let mut runner = samples::finished("a", 99, json!({}));
+        let mut report = Report::clone(runner.report.as_ref().expect("it has ended"));
+        report.result = Some(result.pack().expect("it is small"));
+        runner.report = Some(report.into());
+        let summary = samples::summary(&samples::outcome(vec![runner]));
+        let limit = limit(&summary.thresholds[0]).expect("it is about latency");
+        assert_eq!(limit.longest_miss(&summary.merged.live_figures.timeline), None);
+    }
+
+    #[test]
+    fn a_failed_threshold_tells_when_it_was_missed() {
+        let trend = |thresholds| {
+            json!({
+                "count": 3, "avg": 600, "min": 10, "max": 900, "distribution": [10, 900, 900, 900, 900],
+                "thresholds": thresholds,
+            })
+        };
+        let metrics = json!({
+            "http_req_duration": trend(json!({"p(95)<500": true, "p(95)<5000": false, "max<500": true})),
+            "http_req_duration{name:/orders}": trend(json!({"med<500": true})),
+            "http_req_failed": {"passes": 1, "fails": 5, "value": 0.16, "thresholds": {"rate<0.01": true}},
+        });
+        let runner = samples::finished("a", 99, metrics);
+        let summary = samples::summary(&samples::outcome(vec![runner]));
+        let mut missed = Vec::new();
+        for threshold in &summary.thresholds {
+            let time = limit(threshold).and_then(|limit| limit.longest_miss(&timeline()));
+            missed.push((threshold.expression.as_str(), time));
+        }
+        missed.sort_by_key(|(expression, _)| *expression);
+        let expected = [
+            // The charts do not show the highest latency.
+            ("max<500", None),
+            ("med<500", Some(4..8)),
+            ("p(95)<500", Some(4..8)),
+            ("p(95)<5000", None),
+            ("rate<0.01", Some(6..8)),
+        ];
+        assert_eq!(missed, expected);
+    }
+}

@@ -1,0 +1,126 @@
+//! Measured values and their changes as text.
+
+use program::terminal;
+use protocol::RunnerName;
+use results::{Difference, Meaning, Summary, Threshold, ThresholdVerdict};
+
+/// k6's metric with the durations of the requests that did not fail.
+pub const GOOD_REQUESTS: &str = "http_req_duration{expected_response:true}";
+
+/// The share of requests that failed, from 0 to 1.
+pub fn failed_share(summary: &Summary) -> f64 {
+    let share = summary.merged.value("http_req_failed", "rate");
+    share.unwrap_or_default()
+}
+
+/// Names the runners whose samples a metric lacks, as in `without runner-2`. None if the metric is complete.
+pub fn missing_runners_text(summary: &Summary, metric: &str) -> Option<String> {
+    let mut missing_entirely = Vec::new();
+    let mut missing_last_samples = Vec::new();
+    // An unfinished runner ended without a result, but it may have reported this metric while it ran.
+    for runner in &summary.unfinished {
+        let has_reported_metric = runner.metrics.iter().any(|name| name == metric);
+        if has_reported_metric {
+            missing_last_samples.push(&runner.name);
+        } else {
+            missing_entirely.push(&runner.name);
+        }
+    }
+    // A runner's result can also lack a metric, for instance if some of its samples were infinite.
+    for row in &summary.runners {
+        let Some(measured) = &row.measured else {
+            continue;
+        };
+        if measured.missing_metrics.iter().any(|name| name == metric) {
+            missing_entirely.push(&row.runner);
+        }
+    }
+    // Mention only the worse kind of gap.
+    if !missing_entirely.is_empty() {
+        Some(format!("without {}", name_or_number(&missing_entirely)))
+    } else if !missing_last_samples.is_empty() {
+        Some(format!("without the last samples of {}", name_or_number(&missing_last_samples)))
+    } else {
+        None
+    }
+}
+
+/// The name of a single runner, or a text such as `3 runners`.
+fn name_or_number(runners: &[&RunnerName]) -> String {
+    match runners {
+        [only] => only.to_string(),
+        _ => terminal::runners(runners.len()),
+    }
+}
+
+/// What was measured for a threshold, as text.
+pub struct MeasuredText {
+    /// The value over all runners, such as `8.45ms`.
+    pub value: String,
+    /// The range in which the exact value lies, such as `8.42ms to 8.5ms`. None if `value` is exact.
+    pub bounds: Option<String>,
+}
+
+pub fn measured_text(summary: &Summary, threshold: &Threshold) -> MeasuredText {
+    if threshold.verdict == ThresholdVerdict::NoSamples {
+        return MeasuredText { value: "no samples".to_owned(), bounds: None };
+    }
+    // With several scripts, a threshold may apply only to the metrics of its own script.
+    let merged = summary.merged_for(threshold);
+    let with_unit = |value| merged.format(&threshold.metric, &threshold.statistic, value);
+    let low = with_unit(threshold.measured.low);
+    let high = with_unit(threshold.measured.high);
+    // Compare the rounded texts, so that a range that is too narrow to show is left out.
+    let bounds = if low == high { None } else { Some(format!("{low} to {high}")) };
+    MeasuredText { value: with_unit(threshold.measured.value), bounds }
+}
+
+/// How a number differs from the median of the earlier runs, such as `+12%`. If it is itself a share, such as the
+/// share of failed requests, the change is in percentage points: from 1% to 3% is `+2 points`.
+pub fn change_text(difference: &Difference) -> String {
+    if let Some(points) = difference.points {
+        let text = format!("{points:+.1} points");
+        // `+2.0 points` becomes `+2 points`.
+        return text.replace(".0 ", " ");
+    }
+    let percent = (100.0 * difference.change).round();
+    // A tiny decrease is rounded to -0.0, which equals 0.0, but would be shown as `-0%`.
+    let shown_percent = if percent == 0.0 { 0.0 } else { percent };
+    format!("{shown_percent:+.0}%")
+}
+
+/// The change of a number, and what it means if it is larger than usual: `+12%, worse`.
+pub fn comparison_text(difference: &Difference) -> String {
+    let change = change_text(difference);
+    match difference.meaning {
+        Meaning::Usual => change,
+        Meaning::Better => format!("{change}, better"),
+        Meaning::Worse => format!("{change}, worse"),
+        Meaning::Different => format!("{change}, unusual"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use results::{MeasuredByRunner, RunnerRow, samples};
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn a_runner_with_infinite_samples_is_missing_in_a_threshold() {
+        let metrics = json!({"orders": {"count": 9, "rate": 3, "thresholds": {"count>5": false}}});
+        let outcome = samples::outcome(vec![samples::finished("a", 0, metrics)]);
+        let mut summary = samples::summary(&outcome);
+        assert_eq!(missing_runners_text(&summary, "orders"), None);
+        let measured = MeasuredByRunner {
+            missing_metrics: vec!["orders".to_owned()],
+            ..MeasuredByRunner::default()
+        };
+        let runner =
+            RunnerRow { runner: "b".into(), measured: Some(measured), ..RunnerRow::default() };
+        summary.runners.push(runner);
+        assert_eq!(missing_runners_text(&summary, "orders").as_deref(), Some("without b"));
+        assert_eq!(missing_runners_text(&summary, "http_reqs"), None);
+    }
+}

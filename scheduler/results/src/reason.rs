@@ -1,0 +1,176 @@
+//! Why a run ends with its exit code. If there are several reasons, the worst one decides.
+
+use std::io::ErrorKind;
+
+use model::{Error, Runner, Status};
+use protocol::{ExitMeaning, exit};
+
+/// Why a run ends with its exit code.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum ExitReason {
+    Passed,
+    WrongUsage,
+    /// The binary tminus-agent, which `local` starts on this machine, was not found.
+    AgentNotFound,
+    /// The binary was found, but cannot be run.
+    AgentCannotRun,
+    /// The cluster is unreachable, or denies what tminus needs.
+    NoAccess,
+    /// Not enough runners were ready for the start.
+    NoQuorum,
+    /// Runners are missing, were lost, or started late.
+    Incomplete,
+    ThresholdFailed,
+    /// A status report names a runner that the test does not have. It may be forged, so the result cannot be trusted.
+    Invented,
+    Aborted,
+    /// A runner ended with this code, and so does the run.
+    Runner(u8),
+}
+
+impl ExitReason {
+    pub fn exit_code(self) -> u8 {
+        match self {
+            Self::Passed => 0,
+            Self::WrongUsage => exit::USAGE,
+            Self::AgentNotFound => exit::NOT_FOUND,
+            Self::AgentCannotRun => exit::CANNOT_RUN,
+            Self::NoAccess => exit::NO_ACCESS,
+            // Without enough runners, no start time is published. `NO_PLAN` is the exit code for a missing start time.
+            Self::NoQuorum => exit::NO_PLAN,
+            Self::Incomplete | Self::Invented => exit::INCOMPLETE,
+            Self::ThresholdFailed => exit::THRESHOLDS,
+            Self::Aborted => exit::ABORTED,
+            Self::Runner(code) => code,
+        }
+    }
+
+    /// Returns the worse of two reasons. If they are equally bad, it is `self`.
+    #[must_use]
+    pub fn or_worse(self, other: Self) -> Self {
+        if other.is_worse_than(self) { other } else { self }
+    }
+
+    pub fn is_worse_than(self, other: Self) -> bool {
+        self.severity() > other.severity()
+    }
+
+    /// How bad a reason is: 0 for the best.
+    fn severity(self) -> u8 {
+        match self {
+            Self::Passed => 0,
+            Self::Incomplete => 1,
+            Self::ThresholdFailed => 2,
+            Self::WrongUsage
+            | Self::AgentNotFound
+            | Self::AgentCannotRun
+            | Self::NoAccess
+            | Self::Invented
+            | Self::NoQuorum => 3,
+            Self::Aborted => 4,
+            Self::Runner(code) => {
+                let was_killed = ExitMeaning::of(code) == ExitMeaning::Killed;
+                // If the runner was not killed, its k6 failed, which ranks with errors such as `WrongUsage`.
+                if was_killed { 5 } else { 3 }
+            }
+        }
+    }
+
+    /// What the exit code of one runner means for the run.
+    pub fn of_runner(code: u8) -> Self {
+        match ExitMeaning::of(code) {
+            ExitMeaning::Passed => Self::Passed,
+            ExitMeaning::ThresholdFailed => Self::ThresholdFailed,
+            ExitMeaning::Aborted => Self::Aborted,
+            // The runner's container was restarted during the test, and did not run the test a second time.
+            ExitMeaning::AlreadyStarted => Self::Incomplete,
+            // This runner's load is missing, at least in part.
+            ExitMeaning::NoLoad | ExitMeaning::Interrupted => Self::Incomplete,
+            ExitMeaning::Killed | ExitMeaning::FailedByScript | ExitMeaning::K6Failed => {
+                Self::Runner(code)
+            }
+        }
+    }
+
+    pub fn of_error(error: &Error) -> Self {
+        match error {
+            // This only wraps another error, to name the cluster in which it happened.
+            Error::InCluster { error, .. } => Self::of_error(error),
+            Error::Usage(_) => Self::WrongUsage,
+            Error::Agent { error: spawn_error, .. } => {
+                let was_found = spawn_error.kind() != ErrorKind::NotFound;
+                if was_found { Self::AgentCannotRun } else { Self::AgentNotFound }
+            }
+            // The cluster is unreachable, or lacks or denies what is needed.
+            Error::Cluster(_)
+            | Error::UnknownKind { .. }
+            | Error::Refused(_)
+            | Error::NoRights { .. } => Self::NoAccess,
+            // Messages to or from the runners could not be written or read.
+            Error::Store(_) => Self::NoAccess,
+            // No status reports arrived for a long time.
+            Error::Silent(_) => Self::NoAccess,
+            // Too many runners ended before the start.
+            Error::Impossible => Self::NoQuorum,
+            // Too many runners cannot become ready.
+            Error::Stuck => Self::NoQuorum,
+            // Any other reason why the test did not start gets the same exit code.
+            Error::EarlierStage(_)
+            | Error::TimedOut(_)
+            | Error::DifferentClocks(_)
+            | Error::JobDeleted
+            | Error::TooSoon(..) => Self::NoQuorum,
+            // `NotStopped` means that some runners did not confirm an abort.
+            Error::Aborted(_) | Error::NotStopped => Self::Aborted,
+        }
+    }
+
+    /// The exit reason for an error that prevented the start of a test stage, or ended it early.
+    ///
+    /// `had_start_time`: whether the runners already knew when to start.
+    pub fn of_stage(error: &Error, had_start_time: bool, runners: &[Runner]) -> Self {
+        // With several clusters, an error is wrapped in one that names the cluster.
+        let unwrapped_error = error.in_any_cluster();
+        match unwrapped_error {
+            // The runners were deleted with their Job, perhaps during the test.
+            Error::JobDeleted if had_start_time => Self::Incomplete,
+            Error::Impossible | Error::Stuck => Self::of_missing_quorum(runners),
+            _ => Self::of_error(unwrapped_error),
+        }
+    }
+
+    /// The exit reason for a stage that cannot start, because too many runners ended or cannot become ready.
+    ///
+    /// If a runner failed by itself, the run ends with that runner's exit code. For instance, if k6 finds an error in
+    /// the script, all runners end with the same code, which says more than [`NoQuorum`](Self::NoQuorum).
+    fn of_missing_quorum(runners: &[Runner]) -> Self {
+        for runner in runners {
+            if let Status::Ended(end) = &runner.status {
+                let meaning = end.meaning();
+                let was_stopped_from_outside = meaning.was_stopped();
+                let has_failed_by_itself = meaning.is_failure() && !was_stopped_from_outside;
+                if has_failed_by_itself {
+                    return Self::Runner(end.code);
+                }
+            }
+        }
+        Self::NoQuorum
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_worst_reason_decides() {
+        let from_good_to_bad =
+            [0, exit::LATE, 99, 107, exit::ABORTED, 137].map(ExitReason::of_runner);
+        for pair in from_good_to_bad.windows(2) {
+            let better = pair[0];
+            let worse = pair[1];
+            assert_eq!(better.or_worse(worse), worse);
+            assert_eq!(worse.or_worse(better), worse);
+        }
+    }
+}

@@ -1,0 +1,96 @@
+//! The options for evaluating and saving a result.
+
+use std::path::PathBuf;
+
+use clap::builder::{PathBufValueParser, TypedValueParser};
+use clap::{ArgGroup, Args};
+use program::Output;
+use protocol::AddedThreshold;
+
+use crate::thresholds::parse_threshold;
+use crate::{Baseline, OutputFolder};
+
+/// The ID of the clap group with `--baseline` and `--history`. `--baseline-fail` requires one of them.
+const EARLIER_RUNS: &str = "earlier runs";
+
+/// What a stage must achieve, and what becomes of its result.
+#[derive(Debug, Clone, Args)]
+#[command(next_help_heading = "Result", group = ArgGroup::new(EARLIER_RUNS).multiple(true))]
+pub struct ResultOptions {
+    /// Format of the result on standard output: `text`, or `json` with one line per test stage
+    #[arg(value_name = "FORMAT", long, default_value = "text")]
+    pub output: Output,
+    /// Write report.html, summary.md, junit.xml and summary.json to this directory, or to DIR/STAGE in a cluster
+    #[arg(long, value_name = "DIR", value_parser = PathBufValueParser::new().map(OutputFolder::named_by_user))]
+    pub results: Option<OutputFolder>,
+    /// Compare the result with earlier runs, using their summary.json files
+    #[arg(long = "baseline", value_name = "FILE", num_args = 1.., value_parser = Baseline::read, group = EARLIER_RUNS)]
+    pub baselines: Vec<Baseline>,
+    /// Save the result in this directory, and chart all saved results in DIR/history.html. Compares with the last 10
+    /// runs
+    /// that passed, unless --baseline is given
+    #[arg(long, value_name = "DIR", group = EARLIER_RUNS)]
+    pub history: Option<PathBuf>,
+    /// Exit with 99 if a built-in k6 rate, or the p(95) of a Trend that measures time, has regressed by more than
+    /// PERCENT, and is worse than in each of the earlier runs
+    #[arg(long, value_name = "PERCENT", requires = EARLIER_RUNS, value_parser = parse_percent)]
+    pub baseline_fail: Option<f64>,
+    /// A threshold in addition to the script's own, such as 'http_req_duration: p(95)<500'. It applies to all runners
+    /// together, and can be repeated
+    #[arg(long = "threshold", value_name = "METRIC: CONDITION", value_delimiter = '\n', value_parser = parse_threshold)]
+    pub thresholds: Vec<AddedThreshold>,
+    /// Exit with 99 if the runners together complete less than this percentage of the planned iterations
+    #[arg(long, value_name = "PERCENT", value_parser = parse_share)]
+    pub min_load: Option<f64>,
+}
+
+impl ResultOptions {
+    /// Creates the `OutputFolder` for another output directory, such as `--history`. Symbolic links inside `--results`
+    /// are refused, and that also applies to this directory if it is in there.
+    pub fn output_folder(&self, path: PathBuf) -> OutputFolder {
+        match &self.results {
+            Some(results) => results.other_folder(path),
+            None => OutputFolder::named_by_user(path),
+        }
+    }
+}
+
+/// Reads `10%` as 0.1.
+pub fn parse_percent(text: &str) -> Result<f64, &'static str> {
+    match text.trim_end_matches('%').trim().parse::<f64>() {
+        Ok(number) if number.is_finite() && number >= 0.0 => Ok(number / 100.0),
+        _ => Err("write it like 10%"),
+    }
+}
+
+/// Like [`parse_percent`], but accepts at most 100%.
+fn parse_share(text: &str) -> Result<f64, &'static str> {
+    let share = parse_percent(text)?;
+    // Reject `0.95`: the user probably means 95%, as in k6's thresholds, but it would be read as 0.95%.
+    let may_be_fraction = 0.0 < share && share < 0.01 && !text.contains('%');
+    if share > 1.0 || may_be_fraction {
+        return Err("write it like 95%, up to 100%");
+    }
+    Ok(share)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_percentage_is_not_taken_for_a_share() {
+        for (text, expected) in [
+            ("95%", Some(0.95)),
+            ("95", Some(0.95)),
+            ("0.5%", Some(0.005)),
+            ("0", Some(0.0)),
+            ("0.95", None),
+            (".95", None),
+            ("101%", None),
+            ("-5%", None),
+        ] {
+            assert_eq!(parse_share(text).ok(), expected, "{text}");
+        }
+    }
+}

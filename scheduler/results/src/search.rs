@@ -1,0 +1,136 @@
+//! The search for the highest load that the target sustains: `--find-limit` of `run` and `local`.
+//!
+//! A *trial* is an ordinary run whose runners generate part of the script's load. A load *holds* if all thresholds pass
+//! and no iterations were dropped. Otherwise it *fails*, unless the runners were the bottleneck: then the trial is
+//! inconclusive.
+//!
+//! `judge.rs` evaluates a trial, `bounds.rs` narrows down the limit, `next.rs` chooses the next step, and `answer.rs`
+//! gives the answer. These are pure functions of the trials so far. `commands/find_limit.rs` runs them.
+
+mod answer;
+mod bounds;
+#[cfg(any(test, feature = "samples"))]
+pub mod calculated_targets;
+mod failures;
+mod judge;
+mod measured;
+mod next;
+mod recovery;
+mod trial_verdict;
+
+use std::path::PathBuf;
+
+use chrono::{DateTime, Utc};
+use protocol::LoadPart;
+use serde::Serialize;
+use serde_json::Value;
+
+pub use answer::{Answer, Bound, Ending};
+pub use bounds::lightest_that_holds;
+pub use failures::{FailedShares, Failing, Failure};
+pub use judge::judge_all;
+pub use measured::{Measurements, MissingRunner, TargetShortage};
+pub use next::{Step, next_step};
+pub use recovery::RecoveryGoal;
+pub use trial_verdict::{Verdict, Weakness};
+
+use crate::Difference;
+use bounds::largest_that_holds;
+
+/// The state of a search.
+pub struct Search {
+    /// What was tested, such as `Job checkout in load-test`.
+    pub test_name: String,
+    /// How many runners generate the load.
+    pub runners: usize,
+    pub start_at: DateTime<Utc>,
+    pub unit: LoadUnit,
+    pub trials: Vec<Trial>,
+    /// None while the search goes on.
+    pub ending: Option<Ending>,
+    /// The comparison with the limits that earlier searches found (`--baseline`).
+    pub difference: Option<Difference>,
+}
+
+/// The unit of a load.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum LoadUnit {
+    RequestsPerSecond,
+    /// The script makes no HTTP requests.
+    IterationsPerSecond,
+    /// The script has no arrival rate. Its users wait for responses, so they send fewer requests once the target is
+    /// slow.
+    Users,
+}
+
+impl LoadUnit {
+    /// `has_arrival_rate`: whether the script's load is a rate, not a number of users.
+    pub fn of(has_arrival_rate: bool, trials: &[Trial]) -> Self {
+        // Look at all trials, because one in which the target never responded has no finished requests.
+        let has_requests = trials.iter().any(|trial| trial.measured.has_requests);
+        if !has_arrival_rate {
+            Self::Users
+        } else if has_requests {
+            Self::RequestsPerSecond
+        } else {
+            Self::IterationsPerSecond
+        }
+    }
+
+    /// `requests/s`
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::RequestsPerSecond => "requests/s",
+            Self::IterationsPerSecond => "iterations/s",
+            Self::Users => "users",
+        }
+    }
+}
+
+#[derive(Debug, Clone)]
+pub struct Trial {
+    /// Starts at 1.
+    pub number: usize,
+    /// The fraction of the script's load that the trial ran with, such as 3/16.
+    pub part: LoadPart,
+    pub measured: Measurements,
+    pub verdict: Verdict,
+    /// How many seconds after the start of the search this trial began.
+    pub began_after: f64,
+    /// The directory with this trial's result. `None` without `--results`.
+    pub directory: Option<PathBuf>,
+    /// This trial's result, in the format of k6's summary. The result of the search includes it.
+    pub summary: Value,
+}
+
+impl Search {
+    /// Whether offsets spread the runners' arrivals.
+    pub fn is_interleaved(&self) -> bool {
+        self.trials
+            .iter()
+            .any(|trial| trial.measured.is_interleaved)
+    }
+
+    /// A trial's load, in the search's unit. For a trial that does not hold, this is the intended load. The measured
+    /// one would be too low, because an overloaded target slows the runners down.
+    pub fn load(&self, trial: &Trial) -> f64 {
+        // Unlike a rate, the number of users does not drop when the target is slow.
+        let has_all_users = self.unit == LoadUnit::Users && trial.measured.missing_runner.is_none();
+        if trial.verdict == Verdict::Holds || has_all_users {
+            return self.measured_load(trial);
+        }
+        let Some(largest) = largest_that_holds(&self.trials) else {
+            return self.measured_load(trial);
+        };
+        // Extrapolate: if 1/4 of the script's load held at 100 requests/s, then 1/2 is meant to be 200 requests/s.
+        self.measured_load(largest) * trial.part.share() / largest.part.share()
+    }
+
+    fn measured_load(&self, trial: &Trial) -> f64 {
+        match self.unit {
+            LoadUnit::Users => trial.measured.users,
+            LoadUnit::RequestsPerSecond | LoadUnit::IterationsPerSecond => trial.measured.rate,
+        }
+    }
+}

@@ -1,0 +1,148 @@
+//! The answer of `--find-limit`: which load the target sustains, and which one is too much.
+//!
+//! The search runs *trials*, each with a part of the script's load. A load *holds* if the target sustains it, and the
+//! *limit* is the highest such load.
+
+use super::bounds::Bounds;
+use super::{Search, Trial, Verdict, Weakness};
+use crate::ExitReason;
+
+/// Why a search ended.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Ending {
+    /// There is no load left that is worth trying.
+    Complete,
+    /// The search ran this many trials, which is all that `--trials` allows.
+    NoTrialsLeft(u32),
+    /// The next trial would exceed the time limit of `--for`.
+    NoTimeLeft,
+    /// The target was still slow under a light load, long after a trial that was too much for it.
+    NotRecovered,
+    /// The search was stopped, for instance by Ctrl-C.
+    Interrupted,
+    /// A trial could not be run, for this reason.
+    TrialFailed(ExitReason, String),
+}
+
+/// What is known about the limit.
+#[derive(Debug, Clone, PartialEq)]
+pub struct Answer {
+    /// The highest load that holds.
+    pub holds: Option<Bound>,
+    /// The lowest load above `holds` that was too much for the target, or for the runners.
+    pub fails: Option<Bound>,
+    /// The highest load that held at first, but was ruled out by a later failure.
+    pub held_before: Option<Bound>,
+    /// The script's full load, extrapolated from `holds`. `None` if no load holds.
+    pub whole_load: Option<f64>,
+    /// How many runners could generate the full load. `None` unless the runners of this search were too weak for it.
+    pub runners_needed: Option<u64>,
+}
+
+/// One end of the range that contains the limit.
+#[derive(Debug, Clone, PartialEq)]
+pub struct Bound {
+    /// In requests/s, iterations/s or VUs, depending on the script.
+    pub load: f64,
+    pub verdict: Verdict,
+}
+
+impl Search {
+    /// The trial with the highest load that holds.
+    pub fn best_trial(&self) -> Option<&Trial> {
+        let lower_bound = Bounds::of(&self.trials).low;
+        // The lower bound may also be a trial that was too small to generate any load, which does not count.
+        lower_bound.filter(|trial| trial.verdict == Verdict::Holds)
+    }
+
+    /// The trial with the lowest load that does not hold.
+    pub fn failed_trial(&self) -> Option<&Trial> {
+        Bounds::of(&self.trials).high
+    }
+
+    pub fn answer(&self) -> Answer {
+        let bounds = Bounds::of(&self.trials);
+        let best_trial = self.best_trial();
+        let failed_trial = bounds.high;
+        let mut whole_load = None;
+        let mut runners_needed = None;
+        if let Some(best) = best_trial {
+            // For example, 0.25 if the trial generated a quarter of the script's load.
+            let share_of_whole_load = best.part.share();
+            whole_load = Some(self.load(best) / share_of_whole_load);
+            if failed_trial.is_some_and(would_more_runners_help) {
+                // Assume that each runner can generate as much load as it did in the best trial.
+                let needed = (self.runners as f64 / share_of_whole_load).ceil();
+                runners_needed = Some(needed as u64);
+            }
+        }
+        Answer {
+            holds: best_trial.map(|trial| self.to_bound(trial)),
+            fails: failed_trial.map(|trial| self.to_bound(trial)),
+            held_before: bounds.held_before.map(|trial| self.to_bound(trial)),
+            whole_load,
+            runners_needed,
+        }
+    }
+
+    fn to_bound(&self, trial: &Trial) -> Bound {
+        Bound { load: self.load(trial), verdict: trial.verdict.clone() }
+    }
+
+    /// The highest load that holds, if a higher one was too much for the target. `None` if unknown, for example if even
+    /// the script's full load holds.
+    pub fn limit(&self) -> Option<f64> {
+        let answer = self.answer();
+        let is_complete = self.ending == Some(Ending::Complete);
+        let lower_bound = answer.holds?;
+        let upper_bound = answer.fails?;
+        let was_too_much_for_target = matches!(upper_bound.verdict, Verdict::Fails(_));
+        if is_complete && was_too_much_for_target {
+            Some(lower_bound.load)
+        } else {
+            None
+        }
+    }
+
+    /// The reason for the exit code.
+    pub fn exit_reason(&self) -> ExitReason {
+        match &self.ending {
+            Some(Ending::Complete) => self.reason_of_complete_search(),
+            Some(Ending::Interrupted) => ExitReason::Aborted,
+            Some(Ending::TrialFailed(reason, _)) => *reason,
+            Some(Ending::NoTrialsLeft(_) | Ending::NoTimeLeft | Ending::NotRecovered) => {
+                ExitReason::Incomplete
+            }
+            // The search is still running.
+            None => ExitReason::Incomplete,
+        }
+    }
+
+    /// A search passes if it found the limit, or if the full load holds.
+    fn reason_of_complete_search(&self) -> ExitReason {
+        let answer = self.answer();
+        if let Some(Bound { verdict: Verdict::RunnersTooWeak(_), .. }) = answer.fails {
+            // The runners reached their limit before the target did.
+            return ExitReason::Incomplete;
+        }
+        // With `--baseline-fail`, the limit must not be much lower than in earlier searches.
+        let is_too_low = match &self.difference {
+            Some(difference_from_baseline) => difference_from_baseline.fails,
+            None => false,
+        };
+        if answer.holds.is_none() || is_too_low {
+            ExitReason::ThresholdFailed
+        } else {
+            ExitReason::Passed
+        }
+    }
+}
+
+/// More runners help if a runner lacked resources or went missing, but not if the script has too few VUs or the target
+/// is too slow.
+fn would_more_runners_help(failed_trial: &Trial) -> bool {
+    matches!(
+        failed_trial.verdict,
+        Verdict::RunnersTooWeak(Weakness::Shortage(_) | Weakness::Loss(_))
+    )
+}

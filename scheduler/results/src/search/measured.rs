@@ -1,0 +1,293 @@
+//! The parts of a trial's result that a search for the highest load needs.
+
+use protocol::{ExitMeaning, Kind, RunnerName, Shortage};
+
+use super::failures::{FailedShares, Failure};
+use crate::{EventKind, MeasuredByRunner, RunnerRow, Summary, TargetActivity, Threshold};
+
+/// If k6 uses more than this share of the CPU time, a CPU shortage is blamed on the load, not on other programs.
+const HIGH_CPU_SHARE: f64 = 0.4;
+
+/// What all runners of a trial measured together.
+#[derive(Debug, Clone, Default, PartialEq)]
+pub struct Measurements {
+    /// How many iterations finished.
+    pub iterations: f64,
+    /// How many iterations the script planned for each runner. `None` if it does not plan a number.
+    pub planned_iterations: Option<f64>,
+    /// Requests per second, or iterations per second if the script makes no HTTP requests.
+    pub rate: f64,
+    /// Whether the script makes HTTP requests.
+    pub has_requests: bool,
+    pub failed: FailedShares,
+    /// The highest number of VUs.
+    pub users: f64,
+    /// The median duration of requests in ms, or of iterations if there are no requests. `None` if there are neither.
+    pub median: Option<f64>,
+    /// The 95th percentile of the same durations.
+    pub p95: Option<f64>,
+    /// Why the test failed according to its thresholds or the script itself. `None` if it passed.
+    pub failed_test: Option<Failure>,
+    /// The share of iterations that k6 dropped because no VU was free.
+    pub left_out_share: f64,
+    /// A resource, such as CPU or memory, that the runners ran short of because of their own load.
+    pub shortage: Option<Shortage>,
+    /// Whether other programs kept the runners' CPUs busy. Latencies may then be too high.
+    pub had_busy_neighbours: bool,
+    /// Whether offsets spread the runners' arrivals.
+    pub is_interleaved: bool,
+    /// The first runner whose load was missing. `None` if all runners generated theirs.
+    pub missing_runner: Option<MissingRunner>,
+    /// The resources that the target ran short of. Empty without `--observe`.
+    pub target_shortages: Vec<TargetShortage>,
+}
+
+/// What a workload of the target lacked. Each variant contains the workload's name.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum TargetShortage {
+    AtCpuLimit(String),
+    KilledForMemory(String),
+    NotReady(String),
+}
+
+/// A runner that did not generate its load.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum MissingRunner {
+    /// The runner was killed or lost. `status`: the status text for the user.
+    Lost { runner: RunnerName, status: String },
+    /// Some runners never started. With `--min-runners`, a trial may begin without them.
+    NotStarted { started: usize, wanted: usize },
+}
+
+impl Measurements {
+    /// `planned_seconds`: the test's planned duration, without k6's `gracefulStop`. `None` if unknown.
+    pub fn of(summary: &Summary, planned_seconds: Option<f64>) -> Self {
+        let value = |metric: &str, statistic: &str| summary.merged.value(metric, statistic);
+        let iterations = value("iterations", "count").unwrap_or_default();
+        let checks = value("checks", "count").unwrap_or_default();
+        let failed_checks = value("checks", "fails").unwrap_or_default();
+        let exceptions = summary.iterations_that_threw.unwrap_or_default() as f64;
+        let dropped = value("dropped_iterations", "count").unwrap_or_default();
+        let (requests, failed_requests) = requests_during_load(summary);
+        // The test itself made HTTP requests only if both counts are above 0, because `requests` includes gRPC, and
+        // `http_reqs` includes requests in setup().
+        let has_requests = requests > 0.0 && value("http_reqs", "count").unwrap_or_default() > 0.0;
+        let count_for_rate = if has_requests { requests } else { iterations };
+        let duration_metric = if has_requests { "http_req_duration" } else { "iteration_duration" };
+        let mut seconds = summary.merged.load_seconds;
+        if let Some(planned) = planned_seconds {
+            // Do not count the time that k6 waited for hanging requests after the test, which would lower the rate.
+            // `max(1.0)` prevents a division by 0.
+            seconds = seconds.min(planned.max(1.0));
+        }
+        let (due_to_load, due_to_others) = shortages(summary);
+        let planned_by_runner =
+            measured_by_runners(summary).filter_map(|measured| measured.planned_iterations);
+        Self {
+            iterations,
+            planned_iterations: planned_by_runner.reduce(f64::max),
+            rate: count_for_rate / seconds,
+            has_requests,
+            // `max(1.0)` prevents a division by 0.
+            failed: FailedShares {
+                requests: failed_requests / requests.max(1.0),
+                checks: failed_checks / checks.max(1.0),
+                iterations: exceptions / iterations.max(1.0),
+            },
+            users: value("vus_max", "max").unwrap_or_default(),
+            median: value(duration_metric, "med"),
+            p95: value(duration_metric, "p(95)"),
+            failed_test: failed_test(summary),
+            left_out_share: dropped / (iterations + dropped).max(1.0),
+            had_busy_neighbours: !due_to_others.is_empty(),
+            shortage: due_to_load.first().copied(),
+            is_interleaved: summary.is_interleaved,
+            missing_runner: first_missing_runner(summary),
+            target_shortages: summary
+                .target
+                .as_ref()
+                .map(target_shortages)
+                .unwrap_or_default(),
+        }
+    }
+
+    /// How many requests per second succeeded.
+    pub fn good_rate(&self) -> f64 {
+        self.rate * (1.0 - self.failed.requests)
+    }
+}
+
+fn target_shortages(target: &TargetActivity) -> Vec<TargetShortage> {
+    let mut shortages = Vec::new();
+    for workload in &target.workloads {
+        if !workload.times_at_cpu_limit.is_empty() {
+            shortages.push(TargetShortage::AtCpuLimit(workload.name.clone()));
+        }
+        if workload.was_killed_for_memory() {
+            shortages.push(TargetShortage::KilledForMemory(workload.name.clone()));
+        }
+        if workload
+            .events
+            .iter()
+            .any(|event| event.kind == EventKind::NotReady)
+        {
+            shortages.push(TargetShortage::NotReady(workload.name.clone()));
+        }
+    }
+    shortages
+}
+
+/// What each runner with a result measured.
+fn measured_by_runners(summary: &Summary) -> impl Iterator<Item = &MeasuredByRunner> {
+    summary
+        .runners
+        .iter()
+        .filter_map(|runner| runner.measured.as_ref())
+}
+
+/// The runners' shortages as two lists: those caused by their own load, and those caused by other programs.
+fn shortages(summary: &Summary) -> (Vec<Shortage>, Vec<Shortage>) {
+    let mut due_to_load = Vec::new();
+    let mut due_to_others = Vec::new();
+    let all_shortages =
+        measured_by_runners(summary).flat_map(|measured| measured.shortages.clone());
+    for shortage in all_shortages {
+        let is_due_to_load = match shortage {
+            // A runner does not share these with other programs.
+            Shortage::Memory | Shortage::Ports | Shortage::OpenFiles => true,
+            // The CPUs are shared, so blame the load only if k6 itself used much of their time.
+            Shortage::NoCpuLeft | Shortage::WaitedForCpu => is_k6_busy(summary),
+        };
+        if is_due_to_load {
+            due_to_load.push(shortage);
+        } else {
+            due_to_others.push(shortage);
+        }
+    }
+    (due_to_load, due_to_others)
+}
+
+/// How many requests ended during the test, and how many of them failed. Unlike k6's metrics for HTTP requests, this
+/// includes gRPC requests, and excludes those of a setup() before the start time.
+fn requests_during_load(summary: &Summary) -> (f64, f64) {
+    let intervals = &summary.merged.live_figures.timeline.intervals;
+    if intervals.is_empty() {
+        // Agents of version 0.4 may send no timeline, so fall back on k6's HTTP metrics.
+        let all = summary.merged.value("http_reqs", "count");
+        // A Rate's `passes` are its true samples, which here are the failed requests.
+        let failed = summary.merged.value("http_req_failed", "passes");
+        return (all.unwrap_or_default(), failed.unwrap_or_default());
+    }
+    let mut all = 0.0;
+    let mut failed = 0.0;
+    for interval in intervals {
+        all += interval.requests as f64;
+        failed += interval.failed as f64;
+    }
+    (all, failed)
+}
+
+/// Why the test failed: the thresholds that failed because of the target, or else runners that were stopped by a
+/// threshold or whose script marked the test as failed. `None` if there are neither.
+fn failed_test(summary: &Summary) -> Option<Failure> {
+    let mut failed = Vec::new();
+    for threshold in &summary.thresholds {
+        if threshold.has_failed() && !needs_full_load(summary, threshold) {
+            failed.push(threshold.name());
+        }
+    }
+    if !failed.is_empty() {
+        return Some(Failure::Thresholds(failed));
+    }
+    // The thresholds pass over all runners together, but the test may have failed in a single runner. Any other
+    // problem, such as a late start, says nothing about the target.
+    let mut findings = summary.findings.iter();
+    let failed_runner = findings.find(|finding| finding.is_failed_test)?;
+    Some(Failure::Runners(summary.line_of(failed_runner)))
+}
+
+/// Whether a threshold only requires a high load, such as `http_reqs: count>5000`. It fails however fast the target is,
+/// because a trial generates only part of the load.
+fn needs_full_load(summary: &Summary, threshold: &Threshold) -> bool {
+    let is_counter = summary.merged_for(threshold).kind(&threshold.metric) == Some(Kind::Counter);
+    is_counter && threshold.condition.starts_with('>')
+}
+
+/// Whether k6 may have kept the CPUs busy. This adds up the use of all runners, because they may be on one machine.
+fn is_k6_busy(summary: &Summary) -> bool {
+    let mut sum = 0.0;
+    for measured in measured_by_runners(summary) {
+        // If a runner does not know how much CPU its k6 used, k6 may have used all of it.
+        sum += measured.cpu_use.unwrap_or(1.0);
+    }
+    sum > HIGH_CPU_SHARE
+}
+
+/// The first runner that was killed or lost. If there is none, `NotStarted` if some runners never started.
+fn first_missing_runner(summary: &Summary) -> Option<MissingRunner> {
+    if let Some(lost) = summary.runners.iter().find(|row| is_lost(row)) {
+        return Some(MissingRunner::Lost {
+            runner: lost.runner.clone(),
+            status: lost.status.clone(),
+        });
+    }
+    let Summary { started, wanted, .. } = *summary;
+    if started < wanted {
+        Some(MissingRunner::NotStarted { started, wanted })
+    } else {
+        None
+    }
+}
+
+fn is_lost(row: &RunnerRow) -> bool {
+    let was_stopped = match row.exit_code {
+        Some(code) => ExitMeaning::of(code).was_stopped(),
+        // The runner no longer reports anything.
+        None => true,
+    };
+    // A runner that was stopped because another one failed has no problem of its own.
+    row.has_problem && was_stopped
+}
+
+#[cfg(test)]
+mod tests {
+    use protocol::Interval;
+    use serde_json::json;
+
+    use super::*;
+    use crate::samples;
+
+    #[test]
+    fn what_a_runner_uses_alone_is_due_to_its_load() {
+        use Shortage::{NoCpuLeft, Ports};
+        for (shortages, shortage, had_busy_neighbours) in [
+            (vec![], None, false),
+            (vec![NoCpuLeft], None, true),
+            (vec![NoCpuLeft, Ports], Some(Ports), true),
+        ] {
+            let outcome = samples::outcome(vec![samples::finished("a", 0, json!({}))]);
+            let mut summary = samples::summary(&outcome);
+            let measured = summary.runners[0].measured.as_mut();
+            let measured = measured.expect("it has a result");
+            measured.cpu_use = Some(0.1);
+            measured.shortages = shortages;
+            let measured = Measurements::of(&summary, None);
+            assert_eq!(measured.shortage, shortage);
+            assert_eq!(measured.had_busy_neighbours, had_busy_neighbours);
+        }
+    }
+
+    #[test]
+    fn a_request_that_hangs_does_not_make_the_load_smaller() {
+        // k6 sent 100 requests in setup(), then 400 in 10 s, and waited 30 s for one more.
+        let metrics = json!({"http_reqs": {"count": 500, "rate": 12.5}});
+        let mut summary =
+            samples::summary(&samples::outcome(vec![samples::finished("a", 0, metrics)]));
+        let load = Interval { requests: 400, ..Interval::default() };
+        summary.merged.live_figures.timeline.intervals.push(load);
+        for (planned_seconds, expected) in [(Some(10.0), 40.0), (Some(60.0), 10.0), (None, 10.0)] {
+            let measured = Measurements::of(&summary, planned_seconds);
+            assert_eq!(measured.rate, expected, "{planned_seconds:?}");
+        }
+    }
+}

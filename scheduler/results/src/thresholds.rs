@@ -1,0 +1,338 @@
+//! Evaluates thresholds over the samples of all runners: the script's own, and those from `--threshold`.
+
+use std::collections::BTreeSet;
+
+use protocol::{AddedThreshold, Condition, Kind, RunnerResult};
+use serde::Serialize;
+
+use super::merge::{has_no_samples, merged_value, metric_kind};
+use super::percentile::Estimate;
+
+/// The statistics for thresholds in k6, except percentiles.
+const STATISTICS: [&str; 7] = ["count", "rate", "value", "avg", "min", "med", "max"];
+
+#[derive(Debug, Clone, Serialize)]
+pub struct Threshold {
+    /// If the test has several scripts, the one whose runners this threshold applies to. None if it applies to all
+    /// runners.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub script: Option<String>,
+    pub metric: String,
+    /// The whole text, as in the script: `p(95)<500`.
+    pub expression: String,
+    /// The first part of the expression: `p(95)`.
+    #[serde(rename = "method")]
+    pub statistic: String,
+    /// The rest of the expression: `<500`.
+    #[serde(skip)]
+    pub condition: String,
+    /// The number in the expression.
+    pub limit: f64,
+    /// The statistic over all runners, with a lower and an upper bound for its exact value.
+    pub measured: Estimate,
+    /// The value that was compared with the limit, usually `measured.value`. For a Gauge, each runner has its own
+    /// value, and this is the lowest one if that fails the threshold.
+    #[serde(skip)]
+    pub judged_value: f64,
+    pub verdict: ThresholdVerdict,
+    /// The number of runners in which k6 reported the threshold as failed, based on that runner's samples alone.
+    #[serde(rename = "failed_alone")]
+    pub failing_runners: usize,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum ThresholdVerdict {
+    Passed,
+    Failed,
+    /// The threshold is about a Rate or a Trend without samples, and k6 lets it pass.
+    // The name in JSON does not fit, but tminus 0.2 used it, and other programs may still look for it.
+    #[serde(rename = "too-close-to-tell")]
+    NoSamples,
+}
+
+impl Threshold {
+    /// Such as `http_req_duration p(95)<500`. If there are several scripts, the name of its script comes first:
+    /// `checkout: http_req_duration p(95)<500`.
+    pub fn name(&self) -> String {
+        self.with_script(&format!("{} {}", self.metric, self.expression))
+    }
+
+    /// Prefixes a text with the name of this threshold's script, if the test has several scripts.
+    pub fn with_script(&self, text: &str) -> String {
+        match &self.script {
+            Some(script) => format!("{script}: {text}"),
+            None => text.to_owned(),
+        }
+    }
+
+    /// Whether this is the same threshold as one that the user added with `--threshold`.
+    pub fn is_same(&self, added: &AddedThreshold) -> bool {
+        self.metric == added.metric && self.expression == added.expression
+    }
+
+    pub fn has_failed(&self) -> bool {
+        self.verdict == ThresholdVerdict::Failed
+    }
+
+    /// Whether the limit lies between the bounds of the estimate. If so, the exact value might change the verdict.
+    pub fn is_close_to_limit(&self) -> bool {
+        self.measured.low <= self.limit && self.limit <= self.measured.high
+    }
+}
+
+/// Reads a threshold that the user adds, such as `http_req_duration: p(95)<500`.
+pub fn parse_threshold(text: &str) -> Result<AddedThreshold, String> {
+    let threshold: AddedThreshold = text.parse()?;
+    let expression = &threshold.expression;
+    let Some(condition) = Condition::parse(expression) else {
+        return Err(format!("`{expression}` is not a condition: write it like p(95)<500"));
+    };
+    let statistic = condition.statistic;
+    let is_percentile = statistic.starts_with("p(") && statistic.ends_with(')');
+    if !is_percentile && !STATISTICS.contains(&statistic) {
+        let known = STATISTICS.join(", ");
+        return Err(format!(
+            "k6 does not support `{statistic}`: use {known} or a percentile such as p(95)"
+        ));
+    }
+    Ok(threshold)
+}
+
+/// Evaluates each threshold that any runner has.
+pub fn judge_thresholds(runners: &[&RunnerResult]) -> Vec<Threshold> {
+    // Runners of the same script have the same thresholds. The set removes duplicates.
+    let mut metrics_with_expressions = BTreeSet::new();
+    for runner in runners {
+        for (name, metric) in &runner.metrics {
+            for expression in metric.thresholds.keys() {
+                metrics_with_expressions.insert((name, expression));
+            }
+        }
+    }
+    let mut thresholds = Vec::new();
+    for (metric, expression) in metrics_with_expressions {
+        if let Some(threshold) = judge_threshold(runners, metric, expression) {
+            thresholds.push(threshold);
+        }
+    }
+    thresholds
+}
+
+/// For a runner whose k6 exited because of a failed threshold: whether the values in its result show that failure, too.
+///
+/// If they do not, something in the result is missing or wrong.
+pub fn confirms_failed_threshold(result: &RunnerResult) -> bool {
+    if !result.missing_metrics.is_empty() {
+        // The threshold that failed in k6 may be for a missing metric.
+        return false;
+    }
+    let mut has_failed_threshold = false;
+    for threshold in judge_thresholds(&[result]) {
+        let has_failed_in_k6 = threshold.failing_runners > 0;
+        let fails_with_reported_value = threshold.has_failed();
+        if fails_with_reported_value {
+            has_failed_threshold = true;
+        } else if has_failed_in_k6 {
+            // k6 failed this threshold, but the value in the result passes it, so that value is wrong. For instance,
+            // the script may have changed it in handleSummary().
+            return false;
+        }
+    }
+    // If no threshold failed here, the one that failed in k6 is missing from the result.
+    has_failed_threshold
+}
+
+/// The thresholds with abortOnFail that failed for this runner's samples alone. Call this only for a runner that such a
+/// threshold stopped.
+pub fn failed_aborting_thresholds(result: &RunnerResult) -> Vec<Threshold> {
+    let mut failed = Vec::new();
+    for threshold in judge_thresholds(&[result]) {
+        if threshold.has_failed() && may_abort(&threshold, result) {
+            failed.push(threshold);
+        }
+    }
+    failed
+}
+
+/// Whether a threshold has abortOnFail, or may have it. Call this only for a runner that such a threshold stopped.
+fn may_abort(threshold: &Threshold, result: &RunnerResult) -> bool {
+    if result.aborting_thresholds.is_empty() {
+        // The result must be from an agent of version 0.3.0, which does not list them. Any threshold may be the one.
+        return true;
+    }
+    match result.aborting_thresholds.get(&threshold.metric) {
+        Some(expressions) => expressions.contains(&threshold.expression),
+        None => false,
+    }
+}
+
+/// Evaluates one threshold. None if no runner has its metric, or if its syntax is invalid.
+pub fn judge_threshold(
+    runners: &[&RunnerResult],
+    metric: &str,
+    expression: &str,
+) -> Option<Threshold> {
+    let condition = Condition::parse(expression)?;
+    let measured = merged_value(runners, metric, condition.statistic)?;
+    let kind = metric_kind(runners, metric)?;
+
+    let mut judged_value = measured.value;
+    if kind == Kind::Gauge && !condition.holds(measured.low) {
+        // Each runner has its own value for a Gauge, and the condition must hold for all of them. `measured.value` is
+        // the highest, and `measured.low` is the lowest.
+        judged_value = measured.low;
+    }
+    // Without samples, k6 passes any threshold on a Rate, and evaluates one on a Trend with the value 0.
+    let passes_without_samples = kind == Kind::Rate || condition.holds(0.0);
+    let verdict = if has_no_samples(runners, metric) && passes_without_samples {
+        // Such a pass proves nothing, so it gets its own verdict. The usual cause is a misspelled tag.
+        ThresholdVerdict::NoSamples
+    } else if condition.holds(judged_value) {
+        ThresholdVerdict::Passed
+    } else {
+        ThresholdVerdict::Failed
+    };
+
+    Some(Threshold {
+        script: None,
+        metric: metric.to_owned(),
+        expression: expression.to_owned(),
+        statistic: condition.statistic.to_owned(),
+        condition: condition.text.to_owned(),
+        limit: condition.limit,
+        measured,
+        judged_value,
+        verdict,
+        failing_runners: count_failing_runners(runners, metric, expression),
+    })
+}
+
+/// Counts the runners in which k6 reported a threshold as failed. Runners without samples count too, because they can
+/// fail a threshold such as `count>5`.
+fn count_failing_runners(runners: &[&RunnerResult], metric: &str, expression: &str) -> usize {
+    let mut failing_runners = 0;
+    for runner in runners {
+        // In k6's summary, `true` means that a threshold failed.
+        if let Some(metric_of_runner) = runner.metrics.get(metric)
+            && metric_of_runner.thresholds.get(expression) == Some(&true)
+        {
+            failing_runners += 1;
+        }
+    }
+    failing_runners
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+    use crate::{Context, ExitReason, samples};
+
+    #[test]
+    fn what_k6_would_not_understand_is_refused() {
+        for (text, is_right) in [
+            ("http_req_duration{name:a}: p(99.9) < 1_000", true),
+            ("checks: rate>0.9", true),
+            ("checks: rat>0.9", false),
+            ("checks: rate", false),
+            ("rate>0.9", false),
+        ] {
+            assert_eq!(parse_threshold(text).is_ok(), is_right, "{text}");
+        }
+    }
+
+    #[test]
+    fn an_added_threshold_is_judged_or_fails_the_run() {
+        let metrics = json!({"orders": {"count": 9, "rate": 3, "thresholds": {"count>5": false}}});
+        let outcome = samples::outcome(vec![samples::finished("a", 0, metrics)]);
+        for (added, reason, thresholds, problems) in [
+            // The runner reported it like a script's own.
+            ("orders: count>5", ExitReason::Passed, 1, 0),
+            ("orders: count>8", ExitReason::Passed, 2, 0),
+            ("orders: count>9", ExitReason::ThresholdFailed, 2, 0),
+            ("orders{page:a}: count>1", ExitReason::ThresholdFailed, 1, 1),
+        ] {
+            let threshold = parse_threshold(added).expect("it is a threshold");
+            let context = Context { thresholds: &[threshold], ..Context::default() };
+            let summary = samples::summary_in(&context, &outcome);
+            assert_eq!(summary.reason, reason, "{added}");
+            assert_eq!(summary.thresholds.len(), thresholds, "{added}");
+            assert_eq!(summary.findings.len(), problems, "{added}");
+        }
+    }
+
+    #[test]
+    fn a_runner_that_does_not_know_the_kind_of_a_metric_hides_no_failed_threshold() {
+        let thresholds = json!({"rate<0.1": true});
+        let without_samples = json!({"errors": {
+            "count": 0, "avg": 0, "min": 0, "max": 0, "distribution": [0, 0, 0, 0, 0], "thresholds": thresholds,
+        }});
+        let with_samples =
+            json!({"errors": {"passes": 3, "fails": 0, "value": 1, "thresholds": thresholds}});
+        let outcome = samples::outcome(vec![
+            samples::finished("a", 0, without_samples),
+            samples::finished("b", 99, with_samples),
+        ]);
+        let summary = samples::summary(&outcome);
+        assert_eq!(summary.reason, ExitReason::ThresholdFailed);
+        assert_eq!(summary.thresholds.len(), 1);
+    }
+
+    #[test]
+    fn each_kind_of_metric_is_judged_as_k6_does() {
+        use ThresholdVerdict::{Failed, NoSamples, Passed};
+        let runner = |free_workers: u64| -> RunnerResult {
+            // Half of the items are 0, and half are 1.
+            let items = json!({
+                "count": 2, "avg": 0.5, "min": 0, "max": 1, "distribution": [0, 0, 1, 1, 1],
+                "thresholds": {"p(50)>5": true},
+            });
+            let result = json!({"metrics": {
+                "orders": {"count": 3, "rate": 1, "thresholds": {"count >= 6": true, "count<1_0": false}},
+                "free": {"value": free_workers, "min": 0, "max": 50, "thresholds": {"value>10": false}},
+                "items": items,
+                "checks{page:typo}": {"passes": 0, "fails": 0, "value": 0, "thresholds": {"rate>0.9": false}},
+            }});
+            serde_json::from_value(result).expect("it is a result")
+        };
+        let thresholds = judge_thresholds(&[&runner(5), &runner(50)]);
+        let mut judged = Vec::new();
+        for threshold in &thresholds {
+            judged.push((
+                threshold.metric.as_str(),
+                threshold.statistic.as_str(),
+                threshold.condition.as_str(),
+                threshold.judged_value,
+                threshold.verdict,
+            ));
+        }
+        assert_eq!(
+            judged,
+            [
+                ("checks{page:typo}", "rate", ">0.9", 0.0, NoSamples),
+                // The condition holds for the runner whose value is 50.
+                ("free", "value", ">10", 5.0, Failed),
+                ("items", "p(50)", ">5", 0.0, Failed),
+                ("orders", "count", ">= 6", 6.0, Passed),
+                ("orders", "count", "<1_0", 6.0, Passed),
+            ]
+        );
+        let items = &thresholds[2];
+        assert_eq!(items.measured, Estimate { low: 0.0, value: 0.0, high: 1.0 });
+        let orders = &thresholds[3];
+        assert_eq!(orders.failing_runners, 2);
+    }
+
+    #[test]
+    fn a_runner_without_samples_also_misses_a_threshold() {
+        let runner = |count: u64| -> RunnerResult {
+            let orders =
+                json!({"count": count, "rate": count, "thresholds": {"count>5": count <= 5}});
+            serde_json::from_value(json!({"metrics": {"orders": orders}})).expect("it is a result")
+        };
+        let thresholds = judge_thresholds(&[&runner(0), &runner(3), &runner(9)]);
+        assert_eq!(thresholds[0].failing_runners, 2);
+    }
+}

@@ -1,0 +1,170 @@
+//! Runners that started, but ended without reporting a result, for instance when killed. Their partial results contain
+//! what they reported while they ran.
+
+use std::collections::BTreeMap;
+
+use model::{FiguresOfRunner, ReportedFigures};
+use protocol::measurements::percentiles;
+use protocol::{LatencyHistogram, LiveFigures, Metric, RunnerName, RunnerResult};
+use serde::Serialize;
+
+/// A runner that started, but ended without reporting a result.
+#[derive(Debug, Clone, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct UnfinishedRunner {
+    #[serde(rename = "runner")]
+    pub name: RunnerName,
+    /// Whether this runner has a partial result, which the merged result then includes.
+    #[serde(rename = "isKnownInPart")]
+    pub has_partial_result: bool,
+    /// The names of the metrics in the partial result.
+    #[serde(skip)]
+    pub metrics: Vec<String>,
+}
+
+/// Builds a partial result for each runner that ended without a result, if it had reported any load. Returns an entry
+/// for each of these runners, whether or not it got a partial result.
+///
+/// - `results`: the results of the other runners. The partial results are added to them.
+/// - `names`: the runners without a result.
+/// - `reported`: what all runners reported while they ran.
+pub fn add_partial_results(
+    results: &mut Vec<RunnerResult>,
+    names: &[RunnerName],
+    reported: &ReportedFigures,
+) -> Vec<UnfinishedRunner> {
+    // Only complete results show whether the test uses gRPC, so judge by the other runners.
+    let are_requests_http = !have_grpc_requests(results);
+    let mut unfinished = Vec::new();
+    for name in names {
+        let mut runner =
+            UnfinishedRunner { name: name.clone(), has_partial_result: false, metrics: Vec::new() };
+        if let Some(figures) = reported.of_runner(name)
+            && has_any_load(figures)
+        {
+            let result = partial_result(name, figures, are_requests_http);
+            runner.has_partial_result = true;
+            runner.metrics = result.metrics.keys().cloned().collect();
+            results.push(result);
+        }
+        unfinished.push(runner);
+    }
+    unfinished
+}
+
+fn has_any_load(figures: &FiguresOfRunner) -> bool {
+    figures.requests > 0 || figures.iterations.unwrap_or(0) > 0
+}
+
+fn have_grpc_requests(results: &[RunnerResult]) -> bool {
+    results
+        .iter()
+        .any(|result| result.metrics.contains_key("grpc_req_duration"))
+}
+
+/// Builds a result from what a runner reported while it ran.
+///
+/// `are_requests_http`: whether all requests of the test are HTTP requests. If not, the result omits the requests,
+/// because a running runner reports only one count for HTTP and gRPC together.
+fn partial_result(
+    runner: &RunnerName,
+    figures: &FiguresOfRunner,
+    are_requests_http: bool,
+) -> RunnerResult {
+    // Counts are divided by this time, so it must not be 0.
+    let seconds = figures.load_seconds.max(1.0);
+    let mut metrics = BTreeMap::new();
+    if let Some(iterations) = figures.iterations {
+        metrics.insert("iterations".to_owned(), counter(iterations, seconds));
+    }
+    if are_requests_http && figures.requests > 0 {
+        metrics.insert("http_reqs".to_owned(), counter(figures.requests, seconds));
+        let failed = rate(figures.failed_requests, figures.requests);
+        metrics.insert("http_req_failed".to_owned(), failed);
+        // Merge the latencies of all intervals into one histogram for the whole test.
+        let mut latency = LatencyHistogram::default();
+        for interval in &figures.timeline.intervals {
+            latency.add(&interval.latency);
+        }
+        if let Some(duration) = trend(&latency) {
+            metrics.insert("http_req_duration".to_owned(), duration);
+        }
+    }
+    let live = LiveFigures { timeline: figures.timeline.clone(), ..LiveFigures::default() };
+    RunnerResult {
+        runner: runner.clone(),
+        metrics,
+        load_seconds: Some(seconds),
+        live: Some(live),
+        ..RunnerResult::default()
+    }
+}
+
+fn counter(count: u64, seconds: f64) -> Metric {
+    let count = count as f64;
+    metric(&[("count", count), ("rate", count / seconds)])
+}
+
+/// A metric of type Rate. `passes`: how many of `all` samples are true. In `http_req_failed`, these are the failed
+/// requests.
+fn rate(passes: u64, all: u64) -> Metric {
+    let fails = all.saturating_sub(passes);
+    let share = passes as f64 / all.max(1) as f64;
+    metric(&[("passes", passes as f64), ("fails", fails as f64), ("value", share)])
+}
+
+/// A Trend with the same percentiles as in reported results, but estimated from the latency buckets. None if there are
+/// no samples.
+fn trend(latency: &LatencyHistogram) -> Option<Metric> {
+    let min = latency.percentile(0.0)?;
+    let max = latency.percentile(100.0)?;
+    // A distribution lists the minimum, the value at each percentile, and the maximum.
+    let mut distribution = vec![min];
+    for percent in percentiles() {
+        distribution.push(latency.percentile(percent)?);
+    }
+    distribution.push(max);
+    // Omit fields such as `med` or `p(95)`: the merge treats such a field as exact, but here it would be an estimate.
+    let fields = [
+        ("avg", latency.mean()?),
+        ("min", min),
+        ("max", max),
+        ("count", latency.count() as f64),
+    ];
+    Some(Metric { distribution, ..metric(&fields) })
+}
+
+/// A metric with these statistics, such as `("count", 12.0)`, and without thresholds or percentiles.
+fn metric(fields: &[(&str, f64)]) -> Metric {
+    let mut fields_by_name = BTreeMap::new();
+    for (name, value) in fields {
+        fields_by_name.insert((*name).to_owned(), *value);
+    }
+    Metric {
+        thresholds: BTreeMap::new(),
+        distribution: Vec::new(),
+        fields: fields_by_name,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use model::{RunnerEnd, Status};
+    use protocol::{Phase, Report, StageName, Start};
+
+    use crate::samples;
+
+    #[test]
+    fn the_iterations_of_a_killed_runner_stay_without_requests() {
+        let mut report = Report::new(&StageName::main(), &"a".into());
+        report.phase = Phase::Running;
+        report.start = Some(Start { at: samples::start_at(), ..Start::default() });
+        report.iterations = Some(50);
+        let mut killed = samples::from_report(report);
+        killed.status = Status::Ended(RunnerEnd::killed(None));
+        let summary = samples::summary(&samples::outcome(vec![killed]));
+        let value = |metric: &str| summary.merged.value(metric, "count");
+        assert_eq!(value("iterations"), Some(50.0));
+        assert_eq!(value("http_reqs"), None);
+    }
+}

@@ -1,1 +1,0 @@
-../docker/kubernetes/setup.yaml

@@ -1,0 +1,272 @@
+//! Runners on this machine. Each runner is an agent (a tminus-agent process) that starts and controls one k6.
+//!
+//! The agents communicate with `tminus` through a shared directory. It contains their status reports, and the notices:
+//! messages from `tminus`, such as the start time.
+
+mod job_control;
+mod local_agent;
+mod runner_logs;
+mod start_agents;
+
+use std::collections::HashSet;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use chrono::Utc;
+use nix::unistd::Pid;
+use program::Output;
+use protocol::store::directory;
+use protocol::{Published, RunnerName, StageName, Store};
+use tempfile::TempDir;
+
+pub use local_agent::agent_program;
+
+use coordinator::{Notices, Place, Snapshot};
+use model::{Error, Runner, RunnerEnd, Script, Status, Waiting, check};
+use program::{progress_line, terminal};
+
+use local_agent::Agent;
+use runner_logs::NewLines;
+
+/// A run whose runners are all on this machine.
+pub struct Machine {
+    /// The display name of the load test: the script's name, or the run's.
+    test_name: String,
+    /// The directory shared with the runners.
+    store: directory::Store,
+    /// Reads and publishes the notices in that directory.
+    notices: Notices,
+    /// The agents that `tminus local` started, grouped by script. Empty for commands with `--store`, where the user
+    /// starts the agents.
+    agents: Vec<Agent>,
+    /// The directory with the agents' logs, as the user named it.
+    log_folder: PathBuf,
+    /// Whether the terminal shows all of k6's output. True if there is only one runner, and no `--find-limit`.
+    shows_all_k6_output: bool,
+    /// The format of the run's result on standard output.
+    result_format: Output,
+    /// The shared directory if `tminus local` created it. It is removed when this value is dropped.
+    temporary_directory: Option<TempDir>,
+}
+
+impl Machine {
+    /// Opens a run's shared directory, and creates it if it does not exist. This starts no agents.
+    pub fn open(path: &Path, run: &str) -> Result<Self, Error> {
+        let store = directory::Store::open(path, run)?;
+        let notices = Notices::new(Store::Directory(store.clone()));
+        Ok(Self {
+            test_name: format!("run {run}"),
+            store,
+            notices,
+            agents: Vec::new(),
+            log_folder: PathBuf::new(),
+            shows_all_k6_output: false,
+            result_format: Output::Text,
+            temporary_directory: None,
+        })
+    }
+
+    /// Opens a run's shared directory. Fails if neither an agent nor another `tminus` process has created it.
+    pub fn open_existing(path: &Path, run: &str) -> Result<Self, Error> {
+        let mistake = format!("there is no run {run} in {}", path.display());
+        check(path.join(run).exists(), mistake)?;
+        Self::open(path, run)
+    }
+
+    /// Waits for the agents, which exit on their own when their run is over or aborted.
+    pub async fn wait_for_agents(&mut self) {
+        for agent in &mut self.agents {
+            // An error means that the process is already gone.
+            let _ = agent.process.wait().await;
+        }
+    }
+
+    /// Finds a runner whose k6 passed, but whose command then failed, such as an `npm run load` that also uploads a
+    /// file. Call this after the agents have exited.
+    pub fn failure_after_k6(&mut self, runners: &[Runner]) -> Option<(RunnerName, RunnerEnd)> {
+        for agent in &mut self.agents {
+            // This records the process's exit code, which `Agent::failure_after_k6` reads.
+            agent.check_for_exit();
+            let runner = runners.iter().find(|runner| runner.name == agent.runner);
+            let report = runner.and_then(|runner| runner.report.as_ref());
+            let has_k6_passed = report.is_some_and(|report| report.exit_code == Some(0));
+            if has_k6_passed && let Some(end) = agent.failure_after_k6() {
+                return Some((agent.runner.clone(), end));
+            }
+        }
+        None
+    }
+
+    /// Forwards terminal events such as Ctrl-Z to the agents. The caller drops the future when all agents have exited.
+    pub fn follow_terminal(&self) -> impl Future<Output = ()> + use<> {
+        let mut processes = Vec::new();
+        for agent in &self.agents {
+            if let Some(id) = agent.process.id() {
+                processes.push(Pid::from_raw(id.cast_signed()));
+            }
+        }
+        job_control::follow_terminal(processes)
+    }
+
+    /// Kills the agent of a runner that stopped reporting, in case its process hangs or is suspended.
+    pub async fn kill_agent(&mut self, runner: &RunnerName) {
+        for agent in &mut self.agents {
+            if agent.runner == *runner {
+                agent.kill().await;
+            }
+        }
+    }
+
+    /// Kills all agents that are still running.
+    pub async fn kill_agents(&mut self) {
+        for agent in &mut self.agents {
+            agent.kill().await;
+        }
+    }
+
+    /// Copies the runners' new output to their logs, and shows some of it on the terminal: all of it if
+    /// `shows_all_k6_output` is set, and otherwise only what k6 logs before the test starts.
+    ///
+    /// `published`: the notices, which contain the start time once there is one.
+    pub fn show_output(&mut self, published: &Published) {
+        let has_test_started = match &published.plan {
+            Some(plan) => plan.start_at <= Utc::now(),
+            None => false,
+        };
+        let mut seen_scripts = HashSet::new();
+        for agent in &mut self.agents {
+            let NewLines { stdout, logged_by_k6 } = agent.output.copy_to_log();
+            let is_first_runner_of_script = seen_scripts.insert(agent.script.clone());
+            if self.shows_all_k6_output {
+                show_k6_stdout(&stdout, self.result_format);
+                progress_line::write_error_text(&logged_by_k6);
+            } else if has_test_started {
+                // `finish_output` later points the user to this log.
+                agent.log_has_unshown_text |= !logged_by_k6.is_empty();
+            } else if is_first_runner_of_script {
+                // Before the test, all runners of a script log the same warnings, so one runner's are enough.
+                progress_line::write_error_text(&logged_by_k6);
+            }
+        }
+    }
+}
+
+/// Shows what k6 wrote to its standard output.
+fn show_k6_stdout(stdout: &[u8], result_format: Output) {
+    match result_format {
+        Output::Text => terminal::print(&String::from_utf8_lossy(stdout)),
+        // Use standard error, because standard output must contain only the JSON result.
+        Output::Json => progress_line::write_error_text(stdout),
+    }
+}
+
+impl Place for Machine {
+    const IS_ONE_MACHINE: bool = true;
+
+    fn test_name(&self) -> String {
+        self.test_name.clone()
+    }
+
+    fn has_single_runner(&self) -> bool {
+        self.agents.len() == 1
+    }
+
+    /// Each script with its number of runners. Empty if there is only one script.
+    fn scripts(&self) -> Vec<Script> {
+        let mut scripts: Vec<Script> = Vec::new();
+        for agent in &self.agents {
+            let Some(name) = &agent.script else {
+                // All runners have the same script.
+                continue;
+            };
+            // Count each script's runners. The agents of one script are next to each other.
+            match scripts.last_mut() {
+                Some(script) if script.name == *name => script.wanted += 1,
+                _ => scripts.push(Script { name: name.clone(), wanted: 1 }),
+            }
+        }
+        scripts
+    }
+
+    /// Shows k6's last output. Returns a text that names the logs with output that the terminal has not shown.
+    fn finish_output(&mut self) -> Option<String> {
+        // Pass no start time, so that k6's last messages are shown like those before the test: once for each script.
+        self.show_output(&Published::default());
+        if self.shows_all_k6_output
+            && let [only_agent] = &mut self.agents[..]
+        {
+            show_k6_stdout(&only_agent.output.take_unfinished_line(), self.result_format);
+        }
+        let mut unshown_logs = Vec::new();
+        for agent in &self.agents {
+            if agent.log_has_unshown_text {
+                unshown_logs.push(format!("{}.log", agent.runner));
+            }
+        }
+        if unshown_logs.is_empty() {
+            return None;
+        }
+        // An agent's script has a name only if there are several.
+        let has_several_scripts = self.agents[0].script.is_some();
+        // With several scripts, runners are named after their scripts, so their logs have no common prefix.
+        let all_logs = if has_several_scripts { "*.log" } else { "runner-*.log" };
+        let logs = if unshown_logs.len() == self.agents.len() {
+            all_logs.to_owned()
+        } else {
+            unshown_logs.join(", ")
+        };
+        Some(format!("{logs} in {}", self.log_folder.display()))
+    }
+
+    fn has_stages(&self) -> bool {
+        // `agents` is empty if the user starts the agents, which can then run warm-ups too. `tminus local` runs only
+        // the main test.
+        self.agents.is_empty()
+    }
+
+    /// Returns the current state of a stage. It also shows the runners' new output.
+    async fn look(&mut self, stage: &StageName) -> Result<Snapshot, Error> {
+        // Check the processes before reading the reports, because an agent writes its last report before it exits. This
+        // way, the last report of each process that has exited is included.
+        for agent in &mut self.agents {
+            agent.check_for_exit();
+        }
+        let reports = self.store.reports(stage)?;
+        let published = self.notices.of_stage(stage);
+        self.show_output(&published);
+
+        let mut runners = Vec::new();
+        for agent in &self.agents {
+            let has_report = reports.iter().any(|report| report.runner == agent.runner);
+            if !has_report {
+                runners.push(Runner::new(&agent.runner, None, agent.status_without_report()));
+            }
+        }
+        for report in reports {
+            let name = report.runner.clone();
+            let agent = self.agents.iter().find(|agent| agent.runner == name);
+            // This is only the status of the process. The caller refines it with what the report says.
+            let process_status = match agent {
+                Some(agent) => agent.status(),
+                // The user started this agent, so its process is unknown. Use the status that `Agent::status` returns
+                // for any running process.
+                None => Status::Waiting(Waiting::NoReport),
+            };
+            runners.push(Runner::new(&name, Some(Arc::new(report)), process_status));
+        }
+        for runner in &mut runners {
+            let agent = self.agents.iter().find(|agent| agent.runner == runner.name);
+            runner.script = agent.and_then(|agent| agent.script.clone());
+        }
+        // Within each script, shorter names come first, so that runner-9 is before runner-10.
+        runners.sort_by_cached_key(|runner| {
+            (runner.script.clone(), runner.name.len(), runner.name.clone())
+        });
+        // The reports are current because they were just read from files. Only a Job can wait in a queue.
+        Ok(Snapshot { runners, published, is_current: true, is_queued: false })
+    }
+
+    fn notices(&self) -> &Notices {
+        &self.notices
+    }
+}
