@@ -2,7 +2,7 @@
 #
 #   docker build --file docker/scheduler.Dockerfile --tag tminus-scheduler:1 .
 #
-# from the project's folder, or the same with any other builder of OCI images.
+# from the project's directory, or the same with any other builder of OCI images.
 
 # Alpine, because a program built there is linked statically against musl and so runs on any base below.
 ARG RUST_IMAGE=rust:1.95-alpine@sha256:606fd313a0f49743ee2a7bd49a0914bab7deedb12791f3a846a34a4711db7ed2

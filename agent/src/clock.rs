@@ -19,7 +19,7 @@ use std::time::Duration;
 use program::warn_once;
 use tracing::debug;
 
-use crate::cli::{ClockSource, TimeSource};
+use crate::agent_options::{ClockSource, TimeSource};
 pub use measurement::{Bounds, ClockError, Measurement, largest_drift};
 
 /// What the clock showed when this runner resumed its paused k6. Empty before that.

@@ -19,8 +19,8 @@ const HELP_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Parses a command line that runs k6 directly. None if it starts k6 only through another program, or not at all.
 ///
-/// `folder`: where to put a link named `k6` that points to the agent. [`prints_help_of_k6`] needs it.
-pub async fn k6_command(words: &[OsString], folder: &Path) -> Option<K6Command> {
+/// `directory`: where to put a link named `k6` that points to the agent. [`prints_help_of_k6`] needs it.
+pub async fn k6_command(words: &[OsString], directory: &Path) -> Option<K6Command> {
     // Look for a `k6` whose subcommand is `run`. It need not be the first word, as in `sudo -u load k6 run script.js`,
     // or even the first `k6`: in `gosu k6 k6 run script.js`, that is a user name.
     for (position, word) in words.iter().enumerate() {
@@ -32,7 +32,7 @@ pub async fn k6_command(words: &[OsString], folder: &Path) -> Option<K6Command> 
     // The word before `run` may be a k6 binary of any name, or a script that passes its arguments on to one.
     let run_position = words.iter().position(|word| word == "run")?;
     let program_position = run_position.checked_sub(1)?;
-    if prints_help_of_k6(&words[..run_position], folder).await {
+    if prints_help_of_k6(&words[..run_position], directory).await {
         Some(K6Command::with_program(words.to_vec(), program_position))
     } else {
         None
@@ -53,7 +53,7 @@ pub fn is_other_command_of_k6(words: &[OsString]) -> bool {
 ///
 /// This is deliberately false for a wrapper script that starts the `k6` on the `PATH`. The agent handles such a script
 /// by posing as that `k6`, which also lets it see the flags that the script adds.
-async fn prints_help_of_k6(program: &[OsString], folder: &Path) -> bool {
+async fn prints_help_of_k6(program: &[OsString], directory: &Path) -> bool {
     let mut help_command = Command::new(&program[0]);
     help_command
         .args(&program[1..])
@@ -61,7 +61,7 @@ async fn prints_help_of_k6(program: &[OsString], folder: &Path) -> bool {
         .stdin(Stdio::null())
         .kill_on_drop(true);
     // Put a silent agent on the command's `PATH` under the name `k6`, so that a wrapper script prints no help.
-    if prepare_question(help_command.as_std_mut(), folder).is_err() {
+    if prepare_question(help_command.as_std_mut(), directory).is_err() {
         return false;
     }
     match timeout(HELP_TIMEOUT, help_command.output()).await {

@@ -87,8 +87,8 @@ pub fn agent_arguments() -> Vec<OsString> {
 /// Runs a command with a `PATH` on which the agent poses as `k6` and as the [`CONTAINER_PROGRAMS`]. The command
 /// replaces this process, so this returns only if that fails.
 ///
-/// `folder`: where to put the agent under these names.
-pub fn start_with_agent_as_k6(command: &[OsString], folder: &Path) -> io::Error {
+/// `directory`: where to put the agent under these names.
+pub fn start_with_agent_as_k6(command: &[OsString], directory: &Path) -> io::Error {
     // The agent's own options are the arguments before `--`.
     let mut options = Vec::new();
     for word in env::args_os().skip(1).take_while(|word| word != "--") {
@@ -100,7 +100,7 @@ pub fn start_with_agent_as_k6(command: &[OsString], folder: &Path) -> io::Error 
         .env(AGENT_OPTIONS, serde_json::json!(options).to_string())
         .env(K6_PAUSED, NEEDS_PLAIN_NAME);
     // An error can be ignored here: `K6_PAUSED` then keeps the real k6 from starting, and other commands still work.
-    if let Ok(path) = path_with_agent_as_k6(folder) {
+    if let Ok(path) = path_with_agent_as_k6(directory) {
         users_command.env("PATH", path);
     }
     users_command.exec()
@@ -108,18 +108,18 @@ pub fn start_with_agent_as_k6(command: &[OsString], folder: &Path) -> io::Error 
 
 /// Turns a command into a probe: if it starts the `k6` on the `PATH`, it gets an agent that exits without any output.
 ///
-/// `folder`: where to put the agent under the name `k6`.
-pub fn prepare_question(command: &mut Command, folder: &Path) -> io::Result<()> {
+/// `directory`: where to put the agent under the name `k6`.
+pub fn prepare_question(command: &mut Command, directory: &Path) -> io::Result<()> {
     command
-        .env("PATH", path_with_agent_as_k6(folder)?)
+        .env("PATH", path_with_agent_as_k6(directory)?)
         .env(IS_PROBE, "true")
         .env(K6_PAUSED, NEEDS_PLAIN_NAME);
     Ok(())
 }
 
 /// Puts links to this program into a directory, and returns a PATH that begins with it.
-fn path_with_agent_as_k6(folder: &Path) -> io::Result<OsString> {
-    fs::create_dir_all(folder)?;
+fn path_with_agent_as_k6(directory: &Path) -> io::Result<OsString> {
+    fs::create_dir_all(directory)?;
     let agent = env::current_exe()?;
     let mut names = vec!["k6"];
     // Do not pretend that Docker is installed where it is not.
@@ -130,16 +130,16 @@ fn path_with_agent_as_k6(folder: &Path) -> io::Result<OsString> {
     }
     for name in names {
         // An existing link is fine, because an earlier call may have created it.
-        if let Err(error) = symlink(&agent, folder.join(name))
+        if let Err(error) = symlink(&agent, directory.join(name))
             && error.kind() != io::ErrorKind::AlreadyExists
         {
             return Err(error);
         }
     }
     let old_path = env::var_os("PATH").unwrap_or_default();
-    let mut folders = vec![folder.to_owned()];
-    folders.extend(env::split_paths(&old_path));
-    env::join_paths(folders).map_err(io::Error::other)
+    let mut directories = vec![directory.to_owned()];
+    directories.extend(env::split_paths(&old_path));
+    env::join_paths(directories).map_err(io::Error::other)
 }
 
 /// The program that the agent poses as: `k6` for `k6 run script.js`. None if the command line is meant for the agent.
@@ -164,8 +164,8 @@ fn find_real_program(name: &str) -> Option<PathBuf> {
     // emulator, and only `current_exe` leads to this program.
     let running_file = FileId::of(Path::new("/proc/self/exe"));
     let this_program = env::current_exe().ok().and_then(|path| FileId::of(&path));
-    for folder in env::split_paths(&env::var_os("PATH")?) {
-        let path = folder.join(name);
+    for directory in env::split_paths(&env::var_os("PATH")?) {
+        let path = directory.join(name);
         let candidate = FileId::of(&path);
         let is_this_agent = candidate == running_file || candidate == this_program;
         if candidate.is_some() && !is_this_agent {

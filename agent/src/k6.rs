@@ -14,7 +14,7 @@ pub mod named_files;
 pub mod results;
 pub mod samples;
 pub mod script_facts;
-pub mod thresholds;
+pub mod script_thresholds;
 pub mod whole_test;
 
 use std::ffi::OsString;

@@ -3,14 +3,14 @@
 //!
 //! The runners get the start time from `tminus`, which is called the *scheduler* here.
 
-mod cli;
+mod agent_options;
 mod clock;
 mod end;
-mod figures;
 mod find_k6;
 mod health;
 mod in_place_of_k6;
 mod k6;
+mod metrics;
 mod pod;
 mod reporter;
 mod runner;
@@ -25,7 +25,7 @@ use program::{Output, Signals};
 use protocol::Store;
 use protocol::store::directory;
 
-use cli::{Cli, Command, OPTIONS_WITHOUT_EFFECT, RunOptions};
+use agent_options::{Cli, Command, OPTIONS_WITHOUT_EFFECT, RunOptions};
 use end::{EndReason, end_without_k6};
 use find_k6::{is_other_command_of_k6, k6_command};
 use in_place_of_k6::{container_program_of_k6, start_with_agent_as_k6};
@@ -74,12 +74,12 @@ async fn run(mut options: RunOptions) -> u8 {
         return end_without_k6(&cannot_run(error), &options);
     }
     // The next two calls may put a link named `k6` into this directory, which points to the agent.
-    let link_folder = options.folder_for_links();
+    let link_directory = options.directory_for_links();
     // If the program is not named k6, this may run it with `run --help` to find out whether it is k6.
-    let Some(command) = k6_command(&command_line, &link_folder).await else {
+    let Some(command) = k6_command(&command_line, &link_directory).await else {
         // The command is not k6, but may start it, as `npm run load` does. Run it with the agent on the `PATH` under
         // the name `k6`. The command replaces this process, so this call returns only if that fails.
-        let error = start_with_agent_as_k6(&command_line, &link_folder);
+        let error = start_with_agent_as_k6(&command_line, &link_directory);
         return end_without_k6(&cannot_run(error), &options);
     };
 

@@ -1,5 +1,4 @@
-//! Publishes this runner's status report, which shows the scheduler (the `tminus` command) what the runner is doing and
-//! how it ended.
+//! Publishes this runner's status report, which shows the scheduler what the runner is doing and how it ended.
 //!
 //! The report goes through the store: the cluster, or a directory that one machine's runners share with their
 //! scheduler. The scheduler's messages to the runners, such as the start plan with the start time, go the same way.
@@ -17,7 +16,7 @@ use tokio::sync::watch;
 use tokio::time::{Instant, sleep, timeout};
 use tracing::{debug, info, warn};
 
-use crate::cli::RunOptions;
+use crate::agent_options::RunOptions;
 use crate::clock::{Clock, ResumedAt, largest_drift};
 use crate::k6::samples::Samples;
 
@@ -91,11 +90,11 @@ impl Reporter {
             let report = report_changes.borrow_and_update().clone();
             let phase = report.phase;
             // Schedulers since version 0.5 announce in the start plan that they can read compressed metrics.
-            let reads_packed_figures = match &published.borrow().plan {
-                Some(plan) => plan.reads_packed_figures,
+            let reads_packed_metrics = match &published.borrow().plan {
+                Some(plan) => plan.reads_packed_metrics,
                 None => false,
             };
-            let next_report_in = match self.publish(report, reads_packed_figures).await {
+            let next_report_in = match self.publish(report, reads_packed_metrics).await {
                 Ok(()) => {
                     // Forget any earlier rejections.
                     patience.renew();
@@ -157,8 +156,8 @@ impl Reporter {
         loop {
             let report = self.report.borrow().clone();
             // The last report contains no recent metrics, so there is nothing to compress.
-            let packs_figures = false;
-            let Err(error) = self.publish(report, packs_figures).await else {
+            let packs_metrics = false;
+            let Err(error) = self.publish(report, packs_metrics).await else {
                 return true;
             };
             warn_once(&error);
@@ -184,22 +183,22 @@ impl Reporter {
 
     /// Publishes a report once, with the time and the latest metrics.
     ///
-    /// `packs_figures`: whether to compress the metrics of the last few seconds.
-    async fn publish(&self, mut report: Report, packs_figures: bool) -> Result<(), StoreError> {
+    /// `packs_metrics`: whether to compress the metrics of the last few seconds.
+    async fn publish(&self, mut report: Report, packs_metrics: bool) -> Result<(), StoreError> {
         if let Ok(now) = self.clock.now() {
             report.written_at = Some(now.best_guess());
         }
         if report.phase == Phase::Running {
-            let figures = self.samples.figures();
-            report.recent = figures.over_time.recent.clone();
+            let metrics = self.samples.metrics();
+            report.recent = metrics.over_time.recent.clone();
             for interval in report.recent.values_mut() {
                 // Omit the latencies per request name. Only the HTML report needs them, and gets them from the result.
                 interval.by_name.clear();
             }
-            (report.requests, report.failed_requests) = figures.request_counts();
-            report.iterations = Some(figures.iterations);
+            (report.requests, report.failed_requests) = metrics.request_counts();
+            report.iterations = Some(metrics.iterations);
         }
-        if packs_figures && !report.recent.is_empty() {
+        if packs_metrics && !report.recent.is_empty() {
             report.pack_recent();
         }
         report.start = self.start();
@@ -213,7 +212,7 @@ impl Reporter {
         let at = resumed_at.best_guess();
         // k6 stamps its samples with this machine's clock, which may be off. Shift them by the offset at the start.
         let clock_offset = at - resumed_at.machine_time;
-        let first_load = &self.samples.figures().first_load;
+        let first_load = &self.samples.metrics().first_load;
         let load_began_at = first_load.began_at().map(|time| time + clock_offset);
         let answered_at = first_load.answered_at().map(|time| time + clock_offset);
         let running_since = first_load.running_since().map(|time| time + clock_offset);

@@ -1,9 +1,9 @@
 //! A runner's life, from top to bottom: it starts k6 paused, gets ready, resumes k6 at the start time, runs the test,
 //! and ends.
 //!
-//! The runner and the scheduler (the `tminus` command) communicate through a [`Store`]: objects in the cluster, or a
-//! directory. The scheduler publishes *notices* there, which are messages to all runners, such as the start plan with
-//! the start time. The runner publishes its status report, which shows what it is doing, and finally its result.
+//! The runner and the scheduler communicate through a [`Store`]: objects in the cluster, or a directory. The scheduler
+//! publishes messages there, such as the start plan with the start time. The runner publishes its status report, which
+//! shows what it is doing, and finally its result.
 
 mod abort_on_fail;
 mod call_handle_summary;
@@ -12,11 +12,11 @@ mod joined_load;
 mod last_report;
 mod load_test;
 mod metric_kinds;
-mod read_notices;
+mod read_messages;
 mod run_setup;
 mod single_runner;
-mod start_time;
 mod stop;
+mod wait_for_start;
 
 use std::cell::{Cell, RefCell};
 use std::convert::Infallible;
@@ -32,7 +32,7 @@ use tokio::task::spawn_blocking;
 use tokio::time::{Instant, sleep, timeout};
 use tracing::info;
 
-use crate::cli::{RunOptions, Setup};
+use crate::agent_options::{RunOptions, Setup};
 use crate::clock::{Clock, ResumedAt};
 use crate::end::{EndReason, end_without_k6};
 use crate::k6::api::{PAUSED_BEFORE_RUN, SetupError, has_load_begun, is_load_over};
@@ -41,7 +41,7 @@ use crate::k6::samples::Samples;
 use crate::k6::{Api, Group};
 use crate::reporter::Reporter;
 use load_test::LoadTest;
-use read_notices::{read_notices, wait_for_error};
+use read_messages::{read_messages, wait_for_error};
 use single_runner::wait_for_start_time;
 
 /// How often to ask k6 for its status before the test.
@@ -118,7 +118,7 @@ async fn run_k6(
 ) -> Outcome {
     // Clones of this clock share its measurements.
     let clock = Clock::new(&options.clock);
-    let (notices, mut notice_reader) = read_notices(store.clone(), options.stage.clone());
+    let (messages, mut message_reader) = read_messages(store.clone(), options.stage.clone());
     // k6 writes its samples to a pipe, which must exist before k6 starts.
     let samples = match test.receive_samples() {
         Ok(samples) => Rc::new(samples),
@@ -138,7 +138,7 @@ async fn run_k6(
     });
     // A single local runner waits before it starts k6, so that k6 is barely paused and behaves as without tminus.
     if options.is_only_runner()
-        && let Err(end) = wait_for_start_time(&reporter, &notices, signals).await
+        && let Err(end) = wait_for_start_time(&reporter, &messages, signals).await
     {
         return Outcome::ExitWith(report_end_without_k6(&end, options, &reporter).await);
     }
@@ -161,7 +161,7 @@ async fn run_k6(
         samples,
         known_metrics: RefCell::new(test.known_metrics.clone()),
         has_unknown_thresholds: Cell::new(false),
-        notices: notices.clone(),
+        messages: messages.clone(),
         reporter,
         store,
     };
@@ -173,11 +173,11 @@ async fn run_k6(
         // This takes k6 through the test, and returns only if something goes wrong.
         Err(end) = runner.run_load() => end,
         signal = signals.next() => EndReason::Signal(signal),
-        reason = runner.wait_for_notice(|notices| notices.abort.clone()) => EndReason::Aborted(reason),
+        reason = runner.wait_for_message(|messages| messages.abort.clone()) => EndReason::Aborted(reason),
         // These two return only after an error, for example if this runner has no permission to read messages or to
         // write reports.
-        error = wait_for_error(&mut notice_reader) => EndReason::Store(error),
-        error = runner.reporter.keep_publishing(notices) => EndReason::Store(error),
+        error = wait_for_error(&mut message_reader) => EndReason::Store(error),
+        error = runner.reporter.keep_publishing(messages) => EndReason::Store(error),
         // This keeps the clock accurate, and never returns.
         never = runner.clock.keep_measuring() => match never {},
     };
@@ -210,7 +210,7 @@ async fn run_k6(
         tokio::select! {
             () = runner.read_metric_types_from_script() => {}
             // Keep reporting meanwhile: the script may take long to load, and a silent runner counts as lost.
-            _error = runner.reporter.keep_publishing(runner.notices.clone()) => {}
+            _error = runner.reporter.keep_publishing(runner.messages.clone()) => {}
             _signal = signals.next() => {}
         }
     }
@@ -268,7 +268,7 @@ struct Runner<'a> {
     has_unknown_thresholds: Cell<bool>,
 
     /// The messages that the scheduler has published so far.
-    notices: watch::Receiver<Published>,
+    messages: watch::Receiver<Published>,
     /// Publishes this runner's report.
     reporter: Reporter,
     /// Used to share the return values of setup() and handleSummary() with other runners and the scheduler.

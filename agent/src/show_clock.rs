@@ -4,7 +4,7 @@ use program::Output;
 use protocol::exit;
 use serde_json::json;
 
-use crate::cli::ClockOptions;
+use crate::agent_options::ClockOptions;
 use crate::clock::{Bounds, Clock, ClockError};
 
 /// Measures the clock, prints the time, and returns the exit code.

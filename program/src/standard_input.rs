@@ -17,9 +17,9 @@ pub struct StandardInput {
 impl StandardInput {
     /// Reads the standard input of this process to its end.
     ///
-    /// `folder`: where to store the copy if the system's temporary directory cannot be used.
-    pub fn read(folder: &Path) -> io::Result<Self> {
-        let mut copy = unnamed_file(folder)?;
+    /// `directory`: where to store the copy if the system's temporary directory cannot be used.
+    pub fn read(directory: &Path) -> io::Result<Self> {
+        let mut copy = unnamed_file(directory)?;
         io::copy(&mut io::stdin(), &mut copy)?;
         Self::from_file(copy)
     }
@@ -52,7 +52,7 @@ impl StandardInput {
 }
 
 /// Creates a file without a name, which is gone once it is closed. It goes into the system's temporary directory if
-/// possible. `folder` is only the fallback, because it may be a small file system in memory.
-pub fn unnamed_file(folder: &Path) -> io::Result<File> {
-    tempfile::tempfile().or_else(|_no_such_folder| tempfile::tempfile_in(folder))
+/// possible. `directory` is only the fallback, because it may be a small file system in memory.
+pub fn unnamed_file(directory: &Path) -> io::Result<File> {
+    tempfile::tempfile().or_else(|_no_such_directory| tempfile::tempfile_in(directory))
 }

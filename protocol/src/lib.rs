@@ -3,10 +3,10 @@
 //!
 //! - A *run* has one or more *stages*, such as a warm-up and the main test. Each has its own start time.
 //! - A *runner* is a k6 process with the agent that started it.
-//! - A [`Notice`] is a message from the scheduler to a stage's runners. The most important one is the [`Plan`], which
-//!   contains the start time.
+//! - A [`Message`] goes from the scheduler to a stage's runners. The most important one is the [`Plan`], which contains
+//!   the start time.
 //! - A [`Report`] is a runner's status report to the scheduler.
-//! - The [`Store`] carries notices and reports.
+//! - The [`Store`] carries messages and reports.
 //!
 //! Users' images may contain older agents, which also read and write these documents. So each new field must be
 //! optional, with a default that is correct for documents from those agents.
@@ -16,7 +16,7 @@ pub mod clean;
 mod condition;
 pub mod exit;
 mod latency_histogram;
-mod live_figures;
+mod live_metrics;
 mod load_part;
 pub mod measurements;
 mod names;
@@ -31,7 +31,7 @@ pub use added_threshold::AddedThreshold;
 pub use condition::{Condition, has_failed};
 pub use exit::ExitMeaning;
 pub use latency_histogram::LatencyHistogram;
-pub use live_figures::{LiveFigures, OTHERS};
+pub use live_metrics::{LiveMetrics, OTHERS};
 pub use load_part::LoadPart;
 pub use measurements::{Check, Kind, Metric, RunnerResult, checks, keep_worst_checks, percent_of};
 pub use names::{RunnerName, StageName};
@@ -39,7 +39,7 @@ pub use plan::{LatePolicy, MAX_OFFSET, Offsets, Plan, SharedSetup};
 pub use report::{Phase, RENEW_EVERY, Report, ScaledLoad, Start, report_interval_during_load};
 pub use script_summary::{Content, ScriptSummary};
 pub use shortage::Shortage;
-pub use store::{Notice, Published, RunNotice, Store, StoreError};
+pub use store::{Message, Published, RunMessage, Store, StoreError};
 pub use timeline::{FEW_NAMES, Interval, Timeline};
 
 use chrono::{DateTime, Datelike, Utc};

@@ -26,7 +26,7 @@ pub use packing::{deflate, inflate};
 pub use planned_load::{PlannedLoad, has_arrival_rate, seconds};
 pub use trend_stats::{USUAL_STATS, percent_of, percentiles, quantiles};
 
-use crate::{LiveFigures, RunnerName, Shortage};
+use crate::{LiveMetrics, RunnerName, Shortage};
 
 /// A runner's result. `metrics` and `root_group` have the names and the structure of k6's `--summary-export`.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
@@ -84,7 +84,7 @@ pub struct RunnerResult {
     pub thresholds_unknown: Option<String>,
     /// The metrics that k6 sent while it ran. None if it could not send any.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub live: Option<LiveFigures>,
+    pub live: Option<LiveMetrics>,
     /// A sentence for the user about what is missing because the result was too large. None if it is complete.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub left_out: Option<String>,

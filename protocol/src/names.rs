@@ -1,5 +1,5 @@
 //! The names of runners and of test stages, such as a warm-up and the main test. Each has its own type, so that the
-//! compiler notices if they are mixed up.
+//! compiler messages if they are mixed up.
 
 use std::fmt;
 use std::ops::Deref;
@@ -13,10 +13,10 @@ const MAX_NAME_LENGTH: usize = 253;
 
 /// Whether a name is safe to use in a file name, and safe to print.
 fn is_valid_name(name: &str) -> bool {
-    let is_hidden_or_parent_folder = name.starts_with('.');
+    let is_hidden_or_parent_directory = name.starts_with('.');
     !name.is_empty()
         && name.len() <= MAX_NAME_LENGTH
-        && !is_hidden_or_parent_folder
+        && !is_hidden_or_parent_directory
         && !name.contains('/')
         && is_safe_to_print(name)
 }
@@ -90,7 +90,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_name_cannot_leave_its_folder_or_its_line() {
+    fn a_name_cannot_leave_its_directory_or_its_line() {
         for valid in ["main", "warm-up_2.1", "load-0-x7k2p", "Füße 2"] {
             assert!(StageName::new(valid).is_valid(), "{valid}");
         }

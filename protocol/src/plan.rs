@@ -1,5 +1,5 @@
-//! The start plan: how the scheduler (the `tminus` command) tells the runners when to start. Each test stage, such as a
-//! warm-up or the main test, has its own.
+//! The start plan: how the scheduler tells the runners when to start. Each test stage, such as a warm-up or the main
+//! test, has its own.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -52,8 +52,8 @@ pub struct Plan {
     pub runners_for_script_summaries: Vec<RunnerName>,
     /// Whether runners may compress the live metrics in their status reports, into
     /// [`Report::packed_recent`](crate::Report::packed_recent). Schedulers before version 0.5 cannot read that.
-    #[serde(default)]
-    pub reads_packed_figures: bool,
+    #[serde(default, rename = "readsPackedFigures")]
+    pub reads_packed_metrics: bool,
     /// Empty if the runners have no arrival rate, or if the user wants bursts.
     #[serde(default, skip_serializing_if = "Offsets::is_empty")]
     pub offsets: Offsets,

@@ -1,5 +1,5 @@
 //! A runner's status report: whether it is ready, how the test is going, and at the end its result. The agent, which
-//! runs k6 in the runner, writes it to a Lease or a file. The scheduler (the `tminus` command) reads it.
+//! runs k6 in the runner, writes it to a Lease or a file. The scheduler reads it.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -81,8 +81,8 @@ pub struct Report {
     pub awaits_teardown: bool,
     /// Whether this runner has finished, and waits for the metrics of all runners, to call the script's handleSummary()
     /// with them.
-    #[serde(default, skip_serializing_if = "is_false")]
-    pub awaits_figures: bool,
+    #[serde(default, skip_serializing_if = "is_false", rename = "awaitsFigures")]
+    pub awaits_metrics: bool,
     /// How many parts this runner has stored of what handleSummary() returned. None if it has stored nothing.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub summary_parts: Option<usize>,
@@ -260,16 +260,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn packed_figures_are_read_as_they_were() {
+    fn packed_metrics_are_read_as_they_were() {
         let mut report = Report::new(&StageName::main(), &"a".into());
         report
             .recent
             .insert(7, Interval { requests: 200, ..Interval::default() });
-        let figures = report.recent.clone();
+        let metrics = report.recent.clone();
         report.pack_recent();
         assert!(report.recent.is_empty());
         let json = serde_json::to_string(&report).expect("it is JSON");
         let read = Report::read(&json).expect("it is a report");
-        assert_eq!(read.expect("it is sound").recent, figures);
+        assert_eq!(read.expect("it is sound").recent, metrics);
     }
 }

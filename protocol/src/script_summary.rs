@@ -110,7 +110,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_script_cannot_flood_the_folder_or_the_log() {
+    fn a_script_cannot_flood_the_directory_or_the_log() {
         let files = |count: usize| {
             let files = (0..count).map(|number| (number.to_string(), Content::Text(String::new())));
             serde_json::to_vec(&ScriptSummary::Files(files.collect())).expect("it can be written")

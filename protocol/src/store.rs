@@ -1,14 +1,14 @@
-//! Where the scheduler (the `tminus` command) and the runners exchange notices and reports: in a cluster, or in a
-//! directory for runners on one machine.
+//! Where the scheduler and the runners exchange messages and reports: in a cluster, or in a directory for runners on
+//! one machine.
 //!
-//! - A notice is a message from the scheduler to the runners, such as the start plan, which contains the start time.
-//!   Most notices are for one test stage, such as a warm-up or the main test. All of a run's notices are stored in one
-//!   map from keys to texts.
+//! - A message goes from the scheduler to the runners, such as the start plan, which contains the start time. Most
+//!   messages are for one test stage, such as a warm-up or the main test. All of a run's messages are stored in one map
+//!   from keys to texts.
 //! - A report is a runner's status report to the scheduler.
 
 pub mod directory;
 pub mod kubernetes;
-mod notices;
+mod messages;
 pub mod retry;
 
 use std::io;
@@ -19,13 +19,13 @@ use serde::Deserialize;
 use serde::de::{DeserializeOwned, Error as _};
 use tokio::sync::watch;
 
-pub use notices::{Entries, Notice, Published, RunNotice};
+pub use messages::{Entries, Message, Published, RunMessage};
 
 use crate::clean::clean_text;
 use crate::measurements::{deflate, inflate};
 use crate::{Report, RunnerName, StageName, VERSION};
 
-/// How long a runner that knows its start time waits at most after an error before it reads notices again.
+/// How long a runner that knows its start time waits at most after an error before it reads messages again.
 const READ_AGAIN_AFTER: Duration = Duration::from_secs(2);
 /// In a cluster, runners write their reports and data into the annotations of Lease objects. This is the longest text
 /// for one Lease, in bytes. Kubernetes allows 256 KiB for all of an object's annotations together.
@@ -66,7 +66,7 @@ impl DataOf {
 pub enum StoreError {
     #[error("{}", kubernetes::in_short(.0))]
     Kubernetes(#[from] kube::Error),
-    /// The API server lets this program read the run's notices, but not write them.
+    /// The API server lets this program read the run's messages, but not write them.
     #[error("{0}")]
     MayNotWrite(String),
     #[error("{}: {error}", path.display())]
@@ -109,7 +109,7 @@ fn is_refusal(status: u16) -> bool {
     matches!(status, 400..=403 | 422)
 }
 
-/// The place where one run's notices and reports are kept.
+/// The place where one run's messages and reports are kept.
 #[derive(Clone)]
 pub enum Store {
     Kubernetes(Box<kubernetes::Store>),
@@ -117,7 +117,7 @@ pub enum Store {
 }
 
 impl Store {
-    /// Keeps `published` up to date with a stage's notices.
+    /// Keeps `published` up to date with a stage's messages.
     ///
     /// Returns only if an error occurs before the start plan has arrived. Later errors are retried forever, because a
     /// runner that knows its start time can run the test without the store.
@@ -126,9 +126,9 @@ impl Store {
         stage: &StageName,
         published: &watch::Sender<Published>,
     ) -> StoreError {
-        let reader = NoticeReader { stage, published };
+        let reader = MessageReader { stage, published };
         loop {
-            // These calls keep passing notices to the reader, and return only if they fail.
+            // These calls keep passing messages to the reader, and return only if they fail.
             let error = match self {
                 Self::Kubernetes(store) => store.follow(&reader).await,
                 Self::Directory(store) => store.follow(&reader).await,
@@ -140,26 +140,26 @@ impl Store {
         }
     }
 
-    /// Publishes a notice for a stage's runners, unless there is one of its kind already. Returns all of the stage's
-    /// notices, so that the caller can see whether its own notice or an earlier one is in effect.
+    /// Publishes a message for a stage's runners, unless there is one of its kind already. Returns all of the stage's
+    /// messages, so that the caller can see whether its own message or an earlier one is in effect.
     pub async fn publish(
         &self,
         stage: &StageName,
-        notice: &Notice,
+        message: &Message,
     ) -> Result<Published, StoreError> {
-        let (key, value) = notice.entry(stage)?;
+        let (key, value) = message.entry(stage)?;
         let entries = self.set_once(&key, &value).await?;
         Published::from_entries(&entries, stage)
     }
 
-    /// Publishes a notice for the runners of all stages, unless there is one of its kind already.
-    pub async fn publish_to_run(&self, notice: &RunNotice) -> Result<(), StoreError> {
-        let (key, value) = notice.entry();
+    /// Publishes a message for the runners of all stages, unless there is one of its kind already.
+    pub async fn publish_to_run(&self, message: &RunMessage) -> Result<(), StoreError> {
+        let (key, value) = message.entry();
         self.set_once(key, value).await?;
         Ok(())
     }
 
-    /// Adds an entry to the map of notices, unless its key is there already. Returns the whole map.
+    /// Adds an entry to the map of messages, unless its key is there already. Returns the whole map.
     async fn set_once(&self, key: &str, value: &str) -> Result<Entries, StoreError> {
         match self {
             Self::Kubernetes(store) => store.set_once(key, value).await,
@@ -221,7 +221,7 @@ impl Store {
         parts: usize,
     ) -> Result<Vec<u8>, StoreError> {
         let mut packed = String::new();
-        // `parts` comes from a report or notice, which may be damaged and claim more parts than there can be.
+        // `parts` comes from a report or message, which may be damaged and claim more parts than there can be.
         for number in 0..parts.min(MOST_PARTS) {
             let part = match self {
                 Self::Kubernetes(store) => store.read_part(data_of, stage, runner, number).await?,
@@ -262,15 +262,15 @@ impl Store {
     }
 }
 
-/// Reads one stage's notices from the map that contains all of the run's notices.
-struct NoticeReader<'a> {
+/// Reads one stage's messages from the map that contains all of the run's messages.
+struct MessageReader<'a> {
     stage: &'a StageName,
-    /// Where the notices go. The runner waits there for changes.
+    /// Where the messages go. The runner waits there for changes.
     published: &'a watch::Sender<Published>,
 }
 
-impl NoticeReader<'_> {
-    /// Parses the stage's notices, and passes them on to the runner.
+impl MessageReader<'_> {
+    /// Parses the stage's messages, and passes them on to the runner.
     fn read(&self, entries: &Entries) -> Result<(), StoreError> {
         let new = Published::from_entries(entries, self.stage)?;
         // Wake the runner only if something has changed.

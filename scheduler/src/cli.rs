@@ -86,7 +86,7 @@ pub struct RunOptions {
 
 /// Where a command finds the runners: in Kubernetes Jobs, or through a directory that they share with tminus.
 #[derive(Debug, Clone, Args)]
-pub struct PlaceOptions {
+pub struct BackendOptions {
     /// The Kubernetes Job whose pods are the runners. Repeat it if the load test consists of several Jobs
     #[arg(
         value_name = "NAME",
@@ -108,7 +108,7 @@ pub struct PlaceOptions {
     pub clusters: ClustersOptions,
 }
 
-impl PlaceOptions {
+impl BackendOptions {
     /// The shared directory (`--store`) and the run's ID (`--run`). `None` if the runners are in a Kubernetes Job.
     pub fn directory(&self) -> Option<(&Path, &str)> {
         let path = self.store.as_deref()?;
@@ -162,13 +162,13 @@ pub struct StatusOptions {
     #[arg(value_name = "NAME", long = "stage", value_delimiter = ',')]
     pub stages: Vec<StageName>,
     #[command(flatten)]
-    pub place: PlaceOptions,
+    pub backend: BackendOptions,
 }
 
 #[derive(Debug, Args)]
 pub struct AbortOptions {
     #[command(flatten)]
-    pub place: PlaceOptions,
+    pub backend: BackendOptions,
     /// The reason, which each runner logs
     #[arg(value_name = "TEXT", long, default_value = "tminus abort", hide = true)]
     pub why: String,
@@ -186,7 +186,7 @@ pub struct StartOptions {
     #[arg(value_name = "N", long, required_unless_present = "jobs")]
     pub runners: Option<RunnerCounts>,
     #[command(flatten)]
-    pub place: PlaceOptions,
+    pub backend: BackendOptions,
     #[command(flatten)]
     pub test: TestOptions,
     #[command(flatten)]

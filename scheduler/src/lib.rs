@@ -44,7 +44,7 @@ pub async fn main() -> ExitCode {
         Command::Start(options) => commands::start(options).await,
         Command::Run(options) => commands::run(*options).await,
         Command::Local(options) => commands::local(options).await,
-        Command::Status(options) => commands::status(&options.place, &options.stages).await,
+        Command::Status(options) => commands::status(&options.backend, &options.stages).await,
         Command::Completion { shell } => {
             clap_complete::generate(
                 shell,
@@ -55,7 +55,7 @@ pub async fn main() -> ExitCode {
             Ok(ExitReason::Passed)
         }
         Command::Setup(options) => commands::setup(&options).await,
-        Command::Abort(options) => commands::abort(&options.place, &options.why).await,
+        Command::Abort(options) => commands::abort(&options.backend, &options.why).await,
     };
     let reason = match command_result {
         Ok(reason) => reason,

@@ -1,15 +1,15 @@
 //! Keeps the HTML report up to date while a test runs. The page reloads itself in the browser.
 
-use coordinator::Observer;
+use coordinator::ProgressHook;
 use kubernetes::observe::Observation;
-use model::{Outcome, ReportedFigures, Runner, Status};
-use protocol::{LiveFigures, RunnerResult};
+use model::{Outcome, ReportedMetrics, Runner, Status};
+use protocol::{LiveMetrics, RunnerResult};
 use report::PAGE_RENEWED_EVERY;
-use results::{OutputFolder, TargetActivity, summarize_so_far};
+use results::{OutputDirectory, TargetActivity, summarize_so_far};
 use tokio::time::Instant;
 
 struct LivePage {
-    directory: OutputFolder,
+    directory: OutputDirectory,
     /// What the system under test does during the test (`--observe`).
     target: Observation,
     /// `None` until the page is first written.
@@ -18,7 +18,7 @@ struct LivePage {
 
 /// Returns a function that writes the page to this directory. It is called each time the runners are polled, and
 /// does nothing without a directory.
-pub fn observer(directory: Option<OutputFolder>, target: Observation) -> Observer {
+pub fn progress_hook(directory: Option<OutputDirectory>, target: Observation) -> ProgressHook {
     let Some(directory) = directory else {
         return Box::new(|_outcome, _progress| {});
     };
@@ -54,21 +54,21 @@ impl LivePage {
 
 /// Each runner's metrics over time. They are cut off after the last second that all running runners have reported,
 /// because later seconds would show only part of the load.
-fn results_so_far(reported: &ReportedFigures, runners: &[Runner]) -> Vec<RunnerResult> {
+fn results_so_far(reported: &ReportedMetrics, runners: &[Runner]) -> Vec<RunnerResult> {
     let complete_seconds = seconds_reported_by_all(reported, runners);
     let mut results = Vec::new();
-    for (runner, figures) in reported.of_all() {
+    for (runner, metrics) in reported.of_all() {
         let mut timeline = match reported.results.get(runner) {
             // This runner has finished. Its final result includes the seconds after its last status report.
             Some(Ok(RunnerResult { live: Some(live), .. })) => live.timeline.clone(),
-            _ => figures.timeline.clone(),
+            _ => metrics.timeline.clone(),
         };
         let seconds_per_interval = timeline.step;
         let complete_intervals = complete_seconds as usize / seconds_per_interval;
         timeline.intervals.truncate(complete_intervals);
         results.push(RunnerResult {
             runner: runner.clone(),
-            live: Some(LiveFigures { timeline, ..LiveFigures::default() }),
+            live: Some(LiveMetrics { timeline, ..LiveMetrics::default() }),
             ..RunnerResult::default()
         });
     }
@@ -76,17 +76,17 @@ fn results_so_far(reported: &ReportedFigures, runners: &[Runner]) -> Vec<RunnerR
 }
 
 /// How many seconds of the test all running runners have reported. `u32::MAX` if there is no runner to wait for.
-fn seconds_reported_by_all(reported: &ReportedFigures, runners: &[Runner]) -> u32 {
+fn seconds_reported_by_all(reported: &ReportedMetrics, runners: &[Runner]) -> u32 {
     let mut fewest_seconds = u32::MAX;
     for runner in runners {
         if runner.status != Status::Running {
             continue;
         }
-        if let Some(figures) = reported.of_runner(&runner.name) {
+        if let Some(metrics) = reported.of_runner(&runner.name) {
             // Agents of version 0.2 never report metrics per second, so do not wait for them.
-            let reports_seconds = figures.seconds > 0;
+            let reports_seconds = metrics.seconds > 0;
             if reports_seconds {
-                fewest_seconds = fewest_seconds.min(figures.seconds);
+                fewest_seconds = fewest_seconds.min(metrics.seconds);
             }
         }
     }
@@ -115,11 +115,11 @@ mod tests {
 
     #[test]
     fn the_page_has_the_last_seconds_of_a_runner_that_has_ended() {
-        let mut reported = ReportedFigures::default();
+        let mut reported = ReportedMetrics::default();
         reported.collect(&[runner("a", Phase::Running, 0..5)]);
         let interval = Interval { requests: 1, ..Interval::default() };
         let timeline = Timeline { step: 1, intervals: vec![interval; 8] };
-        let live = Some(LiveFigures { timeline, ..LiveFigures::default() });
+        let live = Some(LiveMetrics { timeline, ..LiveMetrics::default() });
         let result = RunnerResult { live, ..RunnerResult::default() };
         let mut report = Report::new(&StageName::main(), &"a".into());
         report.phase = Phase::Finished;
@@ -133,7 +133,7 @@ mod tests {
 
     #[test]
     fn the_page_ends_with_the_last_second_that_all_running_runners_have_reported() {
-        let mut reported = ReportedFigures::default();
+        let mut reported = ReportedMetrics::default();
         reported.collect(&[runner("a", Phase::Running, 0..5)]);
         let runners = [
             // Its last report already contained two of these seconds.

@@ -1,7 +1,7 @@
 //! Runners on this machine. Each runner is an agent (a tminus-agent process) that starts and controls one k6.
 //!
-//! The agents communicate with `tminus` through a shared directory. It contains their status reports, and the notices:
-//! messages from `tminus`, such as the start time.
+//! The agents communicate with `tminus` through a shared directory. It contains their status reports, and the messages
+//! from `tminus`, such as the start time.
 
 mod job_control;
 mod local_agent;
@@ -21,7 +21,7 @@ use tempfile::TempDir;
 
 pub use local_agent::agent_program;
 
-use coordinator::{Notices, Place, Snapshot};
+use coordinator::{Backend, Messages, Snapshot};
 use model::{Error, Runner, RunnerEnd, Script, Status, Waiting, check};
 use program::{progress_line, terminal};
 
@@ -34,13 +34,13 @@ pub struct Machine {
     test_name: String,
     /// The directory shared with the runners.
     store: directory::Store,
-    /// Reads and publishes the notices in that directory.
-    notices: Notices,
+    /// Reads and publishes the messages in that directory.
+    messages: Messages,
     /// The agents that `tminus local` started, grouped by script. Empty for commands with `--store`, where the user
     /// starts the agents.
     agents: Vec<Agent>,
     /// The directory with the agents' logs, as the user named it.
-    log_folder: PathBuf,
+    log_directory: PathBuf,
     /// Whether the terminal shows all of k6's output. True if there is only one runner, and no `--find-limit`.
     shows_all_k6_output: bool,
     /// The format of the run's result on standard output.
@@ -53,13 +53,13 @@ impl Machine {
     /// Opens a run's shared directory, and creates it if it does not exist. This starts no agents.
     pub fn open(path: &Path, run: &str) -> Result<Self, Error> {
         let store = directory::Store::open(path, run)?;
-        let notices = Notices::new(Store::Directory(store.clone()));
+        let messages = Messages::new(Store::Directory(store.clone()));
         Ok(Self {
             test_name: format!("run {run}"),
             store,
-            notices,
+            messages,
             agents: Vec::new(),
-            log_folder: PathBuf::new(),
+            log_directory: PathBuf::new(),
             shows_all_k6_output: false,
             result_format: Output::Text,
             temporary_directory: None,
@@ -127,7 +127,7 @@ impl Machine {
     /// Copies the runners' new output to their logs, and shows some of it on the terminal: all of it if
     /// `shows_all_k6_output` is set, and otherwise only what k6 logs before the test starts.
     ///
-    /// `published`: the notices, which contain the start time once there is one.
+    /// `published`: the messages, which contain the start time once there is one.
     pub fn show_output(&mut self, published: &Published) {
         let has_test_started = match &published.plan {
             Some(plan) => plan.start_at <= Utc::now(),
@@ -160,7 +160,7 @@ fn show_k6_stdout(stdout: &[u8], result_format: Output) {
     }
 }
 
-impl Place for Machine {
+impl Backend for Machine {
     const IS_ONE_MACHINE: bool = true;
 
     fn test_name(&self) -> String {
@@ -215,7 +215,7 @@ impl Place for Machine {
         } else {
             unshown_logs.join(", ")
         };
-        Some(format!("{logs} in {}", self.log_folder.display()))
+        Some(format!("{logs} in {}", self.log_directory.display()))
     }
 
     fn has_stages(&self) -> bool {
@@ -225,14 +225,14 @@ impl Place for Machine {
     }
 
     /// Returns the current state of a stage. It also shows the runners' new output.
-    async fn look(&mut self, stage: &StageName) -> Result<Snapshot, Error> {
+    async fn poll(&mut self, stage: &StageName) -> Result<Snapshot, Error> {
         // Check the processes before reading the reports, because an agent writes its last report before it exits. This
         // way, the last report of each process that has exited is included.
         for agent in &mut self.agents {
             agent.check_for_exit();
         }
         let reports = self.store.reports(stage)?;
-        let published = self.notices.of_stage(stage);
+        let published = self.messages.of_stage(stage);
         self.show_output(&published);
 
         let mut runners = Vec::new();
@@ -266,7 +266,7 @@ impl Place for Machine {
         Ok(Snapshot { runners, published, is_current: true, is_queued: false })
     }
 
-    fn notices(&self) -> &Notices {
-        &self.notices
+    fn messages(&self) -> &Messages {
+        &self.messages
     }
 }

@@ -16,10 +16,10 @@ fn the_runs_of_released_versions_have_the_same_results() {
     let released = Path::new(env!("CARGO_MANIFEST_DIR")).join("../tests/released");
     let mut runs = 0;
     for version in fs::read_dir(released).expect("it is a folder") {
-        let folder = version.expect("it can be read").path();
+        let directory = version.expect("it can be read").path();
         // Version 0.1 had no such objects.
-        if folder.join("leases.json").exists() {
-            check_result_of_run(&folder);
+        if directory.join("leases.json").exists() {
+            check_result_of_run(&directory);
             runs += 1;
         }
     }
@@ -28,10 +28,10 @@ fn the_runs_of_released_versions_have_the_same_results() {
 
 /// Checks that this scheduler gets the same result as a released one from what its run left in a cluster.
 ///
-/// `folder`: contains the ConfigMap with the start time, the Leases with the runners' reports, and the result.
-fn check_result_of_run(folder: &Path) {
-    let read = |name: &str| fs::read_to_string(folder.join(name)).expect("each version has one");
-    let version = folder.display();
+/// `directory`: contains the ConfigMap with the start time, the Leases with the runners' reports, and the result.
+fn check_result_of_run(directory: &Path) {
+    let read = |name: &str| fs::read_to_string(directory.join(name)).expect("each version has one");
+    let version = directory.display();
     let map: ConfigMap = serde_json::from_str(&read("config-map.json")).expect("it is a ConfigMap");
     let data = map.data.expect("it has data");
     let published = Published::from_entries(&data, &StageName::main()).expect("they can be read");

@@ -9,7 +9,7 @@ const UNLIMITED_MEMORY: u64 = 1 << 50;
 
 /// A cgroup's directory. In cgroups v1, it contains a directory for each resource, such as `cpu/`; in v2, it does not.
 pub struct Cgroup {
-    pub folder: PathBuf,
+    pub directory: PathBuf,
 }
 
 /// How often a container has reached its limits since it was created.
@@ -23,7 +23,7 @@ pub struct LimitsReached {
 
 impl Cgroup {
     pub fn of_this_container() -> Self {
-        Self { folder: "/sys/fs/cgroup".into() }
+        Self { directory: "/sys/fs/cgroup".into() }
     }
 
     /// The CPU limit in thousandths of a CPU, which Kubernetes writes as `m`. None if there is no limit.
@@ -111,7 +111,7 @@ impl Cgroup {
 
     /// None if there is no such file, because the other cgroups version is in use.
     fn read(&self, file: &str) -> Option<String> {
-        fs::read_to_string(self.folder.join(file)).ok()
+        fs::read_to_string(self.directory.join(file)).ok()
     }
 }
 
@@ -125,12 +125,12 @@ mod tests {
     fn cgroup_with(file: &str, content: &str) -> Cgroup {
         // Tests run in parallel, each on its own thread.
         let name = format!("tminus-cgroup-{}-{:?}", process::id(), thread::current().id());
-        let folder = env::temp_dir().join(name);
-        for subfolder in ["cpu", "memory"] {
-            fs::create_dir_all(folder.join(subfolder)).expect("there is room");
+        let directory = env::temp_dir().join(name);
+        for subdirectory in ["cpu", "memory"] {
+            fs::create_dir_all(directory.join(subdirectory)).expect("there is room");
         }
-        fs::write(folder.join(file), content).expect("there is room");
-        Cgroup { folder }
+        fs::write(directory.join(file), content).expect("there is room");
+        Cgroup { directory }
     }
 
     #[test]
@@ -143,7 +143,7 @@ mod tests {
         ] {
             let cgroup = cgroup_with(file, content);
             let limit = cgroup.memory_limit();
-            fs::remove_dir_all(cgroup.folder).expect("it was created above");
+            fs::remove_dir_all(cgroup.directory).expect("it was created above");
             assert_eq!(limit, expected, "{file}: {content}");
         }
     }
@@ -159,7 +159,7 @@ mod tests {
         ] {
             let cgroup = cgroup_with(file, content);
             let reached = cgroup.limits_reached();
-            fs::remove_dir_all(cgroup.folder).expect("it was created above");
+            fs::remove_dir_all(cgroup.directory).expect("it was created above");
             assert_eq!(reached.memory, expected, "{file}: {content}");
         }
     }

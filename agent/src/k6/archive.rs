@@ -30,18 +30,18 @@ pub struct Archive {
     /// Where a module finds the script in this archive, such as `file:///home/nobody/load.js`.
     script_url: String,
     /// A directory for temporary files.
-    folder: PathBuf,
+    directory: PathBuf,
     /// See [`Archive::input_path`].
     link_to_input: TempPath,
 }
 
 impl Archive {
-    pub fn new(file: File, script_url: String, folder: &Path) -> io::Result<Self> {
+    pub fn new(file: File, script_url: String, directory: &Path) -> io::Result<Self> {
         let link = tempfile::Builder::new()
             .suffix(".tar")
-            .make_in(folder, |path| symlink("/proc/self/fd/0", path))?;
+            .make_in(directory, |path| symlink("/proc/self/fd/0", path))?;
         let link_to_input = link.into_temp_path();
-        Ok(Self { file, script_url, folder: folder.to_owned(), link_to_input })
+        Ok(Self { file, script_url, directory: directory.to_owned(), link_to_input })
     }
 
     /// The path that makes k6 read an archive from its standard input.
@@ -69,7 +69,7 @@ impl Archive {
         let mut original = &self.file;
         // An earlier call may have read the file to its end.
         original.rewind()?;
-        let empty_file = unnamed_file(&self.folder)?;
+        let empty_file = unnamed_file(&self.directory)?;
         // k6 opens the file again, and may run as another user. Nobody else can open it, because it has no name.
         empty_file.set_permissions(Permissions::from_mode(0o644))?;
         let copy = copy_with_module(BufReader::new(original), &module, BufWriter::new(empty_file))?;
@@ -148,8 +148,8 @@ fn copy_with_module<W: Write>(original: impl Read, module: &str, copy: W) -> io:
 /// directory stays the same, because the script opens files relative to it.
 fn point_to_agent_module(metadata: &mut Value) {
     let script_url = metadata["filename"].as_str().unwrap_or_default();
-    let (folder, _script_name) = script_url.rsplit_once('/').unwrap_or_default();
-    metadata["filename"] = format!("{folder}/{AGENT_MODULE}").into();
+    let (directory, _script_name) = script_url.rsplit_once('/').unwrap_or_default();
+    metadata["filename"] = format!("{directory}/{AGENT_MODULE}").into();
 }
 
 fn append(archive: &mut tar::Builder<impl Write>, name: &Path, content: &[u8]) -> io::Result<()> {

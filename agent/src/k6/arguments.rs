@@ -15,7 +15,7 @@ use serde_json::Value;
 use super::config::outputs_without_flag;
 use super::named_files::value_with_name;
 use super::script_facts::is_older_than;
-use crate::cli::{RunOptions, Setup, Variables};
+use crate::agent_options::{RunOptions, Setup, Variables};
 
 /// The part of the script's load that a runner generates, if not all of it.
 ///

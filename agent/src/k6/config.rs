@@ -10,7 +10,7 @@ use serde_json::Value;
 /// Reads the user's config file. Null if there is none, or if it is not valid JSON.
 fn read_config(k6: &K6Command) -> Value {
     // k6 v1 falls back to the path that k6 used before 2025.
-    let old_file = config_folder().join("loadimpact/k6/config.json");
+    let old_file = config_directory().join("loadimpact/k6/config.json");
     let content = fs::read(config_file(k6)).or_else(|_no_file| fs::read(old_file));
     let Ok(json) = content else {
         return Value::Null;
@@ -23,18 +23,18 @@ fn config_file(k6: &K6Command) -> PathBuf {
     // This reads the flag `--config`, or else the environment variable `K6_CONFIG`.
     match k6.setting("config") {
         Some(path) => path.into(),
-        None => config_folder().join("k6/config.json"),
+        None => config_directory().join("k6/config.json"),
     }
 }
 
 /// Where k6 looks for its config file: usually in `~/.config`.
-fn config_folder() -> PathBuf {
-    let folder = match env::var_os("XDG_CONFIG_HOME") {
-        Some(folder) if !folder.is_empty() => PathBuf::from(folder),
+fn config_directory() -> PathBuf {
+    let directory = match env::var_os("XDG_CONFIG_HOME") {
+        Some(directory) if !directory.is_empty() => PathBuf::from(directory),
         _ => PathBuf::from(env::var_os("HOME").unwrap_or_default()).join(".config"),
     };
     // If that path is relative, k6 uses `.config` in the working directory instead.
-    if folder.is_absolute() { folder } else { ".config".into() }
+    if directory.is_absolute() { directory } else { ".config".into() }
 }
 
 /// The outputs that the user set without an `--out` flag, such as `json=samples.json`. k6 takes them from the first of

@@ -6,7 +6,7 @@ use std::fs;
 
 use nix::unistd::{SysconfVar, sysconf};
 
-use crate::cli::Variables;
+use crate::agent_options::Variables;
 use crate::health::Cgroup;
 
 /// The value for `GOGC`: by how many percent the heap may grow between garbage collections. With Go's default of 100,

@@ -10,8 +10,8 @@ use tracing::warn;
 
 use super::arguments::chosen_trend_stats;
 use super::known_metrics::KnownMetrics;
-use super::thresholds::{Threshold, selections};
-use crate::figures::{Figures, MetricTotals, Selection};
+use super::script_thresholds::{Threshold, selections};
+use crate::metrics::{MetricTotals, Metrics, Selection};
 
 /// Each result contains these percentiles as k6 calculates them, and those that a threshold or the user names. It also
 /// contains about 250 others, which are rounded to keep it small.
@@ -21,12 +21,12 @@ const SHORTEST_TEST_SECONDS: f64 = 1e-3;
 
 /// Builds the runner's result after k6 exits.
 ///
-/// - `figures`: what the agent added up from k6's samples.
+/// - `metrics`: what the agent added up from k6's samples.
 /// - `known_metrics`: each metric's type and unit.
 /// - `options`: the test's options, as k6 combined them.
 /// - `load_took`: how long the test took.
 pub fn runner_result(
-    figures: &mut Figures,
+    metrics: &mut Metrics,
     known_metrics: &KnownMetrics,
     thresholds: &[Threshold],
     options: &Value,
@@ -37,9 +37,9 @@ pub fn runner_result(
     let exact_percentiles = percentiles_to_keep_exact(thresholds, chosen_stats.as_deref());
 
     let mut result = RunnerResult { load_seconds: Some(load_seconds), ..RunnerResult::default() };
-    let without_samples = metrics_without_samples(figures, options);
+    let without_samples = metrics_without_samples(metrics, options);
     let mut metrics_without_type = Vec::new();
-    for measured in figures.metrics().iter().chain(&without_samples) {
+    for measured in metrics.totals().iter().chain(&without_samples) {
         let name = measured.selection.name.clone();
         let Some(kind) = known_metrics.kind(&measured.selection.metric) else {
             // The same samples mean something else for each type.
@@ -69,20 +69,20 @@ pub fn runner_result(
         }
     }
     result.trend_stats = chosen_stats;
-    result.root_group = figures.groups.tree();
+    result.root_group = metrics.groups.tree();
     // The field is called `live` because runners also report most of its contents while the test runs.
-    result.live = Some(figures.take_requests_and_timeline());
+    result.live = Some(metrics.take_requests_and_timeline());
     result
 }
 
 /// Like k6's summary, the result lists every metric in the option `thresholds` even if it has no samples. For a
 /// submetric such as `orders{kind:a}`, it lists `orders` too.
-fn metrics_without_samples(figures: &Figures, options: &Value) -> Vec<MetricTotals> {
+fn metrics_without_samples(metrics: &Metrics, options: &Value) -> Vec<MetricTotals> {
     let mut without_samples: Vec<MetricTotals> = Vec::new();
     for selection in selections(options) {
         let whole_metric = Selection::parse(&selection.metric);
         for listed in [whole_metric, selection] {
-            let mut so_far = figures.metrics().iter().chain(&without_samples);
+            let mut so_far = metrics.totals().iter().chain(&without_samples);
             if !so_far.any(|metric| metric.selection.name == listed.name) {
                 without_samples.push(MetricTotals::new(listed));
             }
@@ -116,15 +116,15 @@ fn add_thresholds(result: &mut RunnerResult, thresholds: &[Threshold]) {
 /// there are samples.
 pub fn failed_thresholds<'a>(
     thresholds: impl Iterator<Item = &'a Threshold>,
-    figures: &Figures,
+    metrics: &Metrics,
     known_metrics: &KnownMetrics,
     load_took: Duration,
 ) -> Vec<String> {
     let load_seconds = load_took.as_secs_f64().max(SHORTEST_TEST_SECONDS);
     let mut failed = Vec::new();
     for Threshold { selection, expression, .. } in thresholds {
-        let mut metrics = figures.metrics().iter();
-        let Some(measured) = metrics.find(|measured| measured.selection == *selection) else {
+        let mut totals = metrics.totals().iter();
+        let Some(measured) = totals.find(|measured| measured.selection == *selection) else {
             continue;
         };
         let Some(kind) = known_metrics.kind(&selection.metric) else {

@@ -25,7 +25,7 @@ use tokio::time::Instant;
 use tracing::warn;
 
 use super::script_facts::is_older_than;
-use crate::figures::{Figures, SampleTime, Series, Tags};
+use crate::metrics::{Metrics, SampleTime, Series, Tags};
 
 /// Each row begins with the metric's name, the time and the value.
 const COLUMNS_BEFORE_TAGS: usize = 3;
@@ -46,7 +46,7 @@ const LOWEST_TIMESTAMP_IN_NANOSECONDS: i64 = 100_000_000_000;
 /// The samples of one k6 process.
 pub struct Samples {
     /// The totals of all samples so far. The reader thread adds to them.
-    figures: Arc<Mutex<Figures>>,
+    metrics: Arc<Mutex<Metrics>>,
     pipe: PathBuf,
     /// A write end that the agent holds until k6 has opened its own. A pipe without any writer reads as end of file.
     write_end: RefCell<Option<File>>,
@@ -55,8 +55,8 @@ pub struct Samples {
 }
 
 impl Samples {
-    /// Creates a named pipe for k6 at the path `pipe`, and starts a thread that adds its samples to `figures`.
-    pub fn receive(pipe: PathBuf, figures: Figures) -> io::Result<Self> {
+    /// Creates a named pipe for k6 at the path `pipe`, and starts a thread that adds its samples to `metrics`.
+    pub fn receive(pipe: PathBuf, metrics: Metrics) -> io::Result<Self> {
         // An earlier process of this runner may have left one behind.
         let _ = fs::remove_file(&pipe);
         mkfifo(&pipe, Mode::S_IRUSR | Mode::S_IWUSR)?;
@@ -70,18 +70,18 @@ impl Samples {
         let write_end = File::options().read(true).write(true).open(&pipe)?;
         // This does not block, because the pipe now has a writer.
         let read_end = File::open(&pipe)?;
-        let figures = Arc::new(Mutex::new(figures));
-        let figures_of_reader = figures.clone();
+        let metrics = Arc::new(Mutex::new(metrics));
+        let metrics_of_reader = metrics.clone();
         let reader = thread::spawn(move || {
-            if let Err(error) = read_all(read_end, &figures_of_reader) {
+            if let Err(error) = read_all(read_end, &metrics_of_reader) {
                 warn!("k6's metrics are incomplete: {error}");
             }
             // No more samples can arrive, so the last seconds of the timeline are now complete.
-            lock(&figures_of_reader).over_time.end();
+            lock(&metrics_of_reader).over_time.end();
             Instant::now()
         });
         Ok(Self {
-            figures,
+            metrics,
             pipe,
             write_end: RefCell::new(Some(write_end)),
             reader: RefCell::new(Some(reader)),
@@ -133,13 +133,13 @@ impl Samples {
         reader.join().expect("the reader does not panic")
     }
 
-    pub fn figures(&self) -> MutexGuard<'_, Figures> {
-        lock(&self.figures)
+    pub fn metrics(&self) -> MutexGuard<'_, Metrics> {
+        lock(&self.metrics)
     }
 }
 
-fn lock(figures: &Mutex<Figures>) -> MutexGuard<'_, Figures> {
-    figures.lock().unwrap_or_else(PoisonError::into_inner)
+fn lock(metrics: &Mutex<Metrics>) -> MutexGuard<'_, Metrics> {
+    metrics.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 impl Drop for Samples {
@@ -149,7 +149,7 @@ impl Drop for Samples {
 }
 
 /// Adds up the samples until k6 closes the pipe.
-fn read_all(pipe: impl Read, figures: &Mutex<Figures>) -> io::Result<()> {
+fn read_all(pipe: impl Read, metrics: &Mutex<Metrics>) -> io::Result<()> {
     let mut pipe = BufReader::with_capacity(BUFFER_SIZE, pipe);
     let mut line = Vec::new();
     // The first row is the header.
@@ -168,7 +168,7 @@ fn read_all(pipe: impl Read, figures: &Mutex<Figures>) -> io::Result<()> {
         metric_and_tags.push(b',');
         metric_and_tags.extend_from_slice(row.tags);
 
-        let mut totals = lock(figures);
+        let mut totals = lock(metrics);
         if let Some(series) = series_cache.get(&metric_and_tags) {
             totals.add(series, row.time, row.value);
             continue;
@@ -309,24 +309,24 @@ impl Tags for RowTags<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::figures::Selection;
+    use crate::metrics::Selection;
 
     /// The numbers after these rows.
-    fn figures_of(rows: &str, thresholds: &[&str]) -> Figures {
+    fn metrics_of(rows: &str, thresholds: &[&str]) -> Metrics {
         let selections = thresholds.iter().map(|name| Selection::parse(name));
-        let figures = Mutex::new(Figures::new(selections, false));
-        figures
+        let metrics = Mutex::new(Metrics::new(selections, false));
+        metrics
             .lock()
             .expect("it is new")
             .over_time
             .set_start(1_000_000_000_000);
-        read_all(rows.as_bytes(), &figures).expect("it is CSV");
-        figures.into_inner().expect("nobody has panicked")
+        read_all(rows.as_bytes(), &metrics).expect("it is CSV");
+        metrics.into_inner().expect("nobody has panicked")
     }
 
-    fn sum_of(figures: &Figures, name: &str) -> Option<f64> {
-        let mut metrics = figures.metrics().iter();
-        let metric = metrics.find(|metric| metric.selection.name == name)?;
+    fn sum_of(metrics: &Metrics, name: &str) -> Option<f64> {
+        let mut totals = metrics.totals().iter();
+        let metric = totals.find(|metric| metric.selection.name == name)?;
         Some(metric.sum)
     }
 
@@ -344,10 +344,10 @@ orders,10000000";
             "orders{group:::a \"b\"}",
             "orders{kind:}",
         ];
-        let figures = figures_of(rows, &names);
-        assert_eq!(sum_of(&figures, "orders"), Some(9.0));
+        let metrics = metrics_of(rows, &names);
+        assert_eq!(sum_of(&metrics, "orders"), Some(9.0));
         for (name, expected) in names.iter().zip([Some(2.0), Some(5.0), None, Some(4.0)]) {
-            assert_eq!(sum_of(&figures, name), expected, "{name}");
+            assert_eq!(sum_of(&metrics, name), expected, "{name}");
         }
     }
 
@@ -355,8 +355,8 @@ orders,10000000";
     fn any_row_is_read_or_left_out() {
         let header = b"metric_name,timestamp,metric_value,group,extra_tags,metadata\n";
         bolero::check!().for_each(|rows: &[u8]| {
-            let figures = Mutex::new(Figures::new([], false));
-            let _ = read_all([&header[..], rows].concat().as_slice(), &figures);
+            let metrics = Mutex::new(Metrics::new([], false));
+            let _ = read_all([&header[..], rows].concat().as_slice(), &metrics);
         });
     }
 
@@ -379,15 +379,15 @@ grpc_req_duration,1000000001400000000,3.000000,,,,,,/shop.Orders/Add,0,,
 grpc_req_duration,1000000001500000000,3.000000,,,,,,/shop.Orders/Add,14,,
 iterations,1000000003000000000,1.000000,,,,,,,,,
 ";
-        let mut figures = figures_of(rows, &[]);
-        figures.over_time.end();
-        assert_eq!(figures.request_counts(), (6, 3));
-        let tree = figures.groups.tree();
+        let mut metrics = metrics_of(rows, &[]);
+        metrics.over_time.end();
+        assert_eq!(metrics.request_counts(), (6, 3));
+        let tree = metrics.groups.tree();
         assert_eq!(tree["checks"]["is 200"]["fails"], 1);
         // The script does not know this group.
         assert!(tree["groups"]["setup"].is_null());
 
-        let live = figures.take_requests_and_timeline();
+        let live = metrics.take_requests_and_timeline();
         let seconds: Vec<_> = live
             .timeline
             .intervals

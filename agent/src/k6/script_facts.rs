@@ -22,7 +22,7 @@ use tracing::warn;
 use super::added_thresholds::add_thresholds;
 use super::archive::{Archive, MAIN_MODULE, METADATA};
 use super::log::logged_message;
-use crate::cli::Variables;
+use crate::agent_options::Variables;
 
 /// The variable that decides whether a script can read k6's environment variables. By default, it can in `k6 run`, and
 /// cannot in `k6 archive`.
@@ -69,15 +69,15 @@ impl Script {
 /// Makes k6 read the test. Errors in the script are only logged here, because `k6 run` shows them later.
 ///
 /// - `added`: the thresholds that the user adds to the script's.
-/// - `folder`: for temporary files.
+/// - `directory`: for temporary files.
 pub fn read(
     k6: &K6Command,
     variables: &Variables,
     standard_input: &StandardInput,
     added: &[AddedThreshold],
-    folder: &Path,
+    directory: &Path,
 ) -> Script {
-    match pack_and_read(k6, variables, standard_input, folder) {
+    match pack_and_read(k6, variables, standard_input, directory) {
         Ok(mut script) => {
             if k6.switch("no-thresholds") == Some(true) {
                 // The user wants k6 to ignore the script's thresholds.
@@ -103,7 +103,7 @@ fn pack_and_read(
     k6: &K6Command,
     variables: &Variables,
     standard_input: &StandardInput,
-    folder: &Path,
+    directory: &Path,
 ) -> Result<Script, String> {
     // The names of the flags that `k6 archive` does not get, separated by spaces.
     let mut left_out_flags = FLAGS_NOT_FOR_ARCHIVE.to_owned();
@@ -112,7 +112,7 @@ fn pack_and_read(
     loop {
         let keep_value = |_flag: &str, _value: &str| None;
         let words = k6.with_action("archive", &to_stdout, &left_out_flags, keep_value);
-        let reason = match run_archive_command(&words, variables, standard_input, folder) {
+        let reason = match run_archive_command(&words, variables, standard_input, directory) {
             Ok(script) => return Ok(script),
             Err(error) => error.to_string(),
         };
@@ -142,9 +142,9 @@ fn run_archive_command(
     words: &[OsString],
     variables: &Variables,
     standard_input: &StandardInput,
-    folder: &Path,
+    directory: &Path,
 ) -> anyhow::Result<Script> {
-    let mut log = unnamed_file(folder)?;
+    let mut log = unnamed_file(directory)?;
     let mut command = Command::new(&words[0]);
     command
         .args(&words[1..])
@@ -163,7 +163,7 @@ fn run_archive_command(
     let mut child = command.spawn()?;
     let pipe = child.stdout.as_mut().expect("stdout is a pipe");
     // Check this result only after k6 exits. If k6 failed, its log explains more than a read error does.
-    let script = read_archive(pipe, folder);
+    let script = read_archive(pipe, directory);
     // Close the pipe. Otherwise, k6 would wait forever if the archive was not read to its end.
     drop(child.stdout.take());
     if child.wait()?.success() {
@@ -178,10 +178,10 @@ fn run_archive_command(
 }
 
 /// Reads an archive while k6 writes it, and keeps a copy.
-fn read_archive(archive: &mut ChildStdout, folder: &Path) -> io::Result<Script> {
+fn read_archive(archive: &mut ChildStdout, directory: &Path) -> io::Result<Script> {
     let mut script = Script::default();
     let mut script_url = String::new();
-    let mut reader = CopyingReader { from: archive, copy: unnamed_file(folder).ok() };
+    let mut reader = CopyingReader { from: archive, copy: unnamed_file(directory).ok() };
     for entry in tar::Archive::new(&mut reader).entries()? {
         let entry = entry?;
         let name = entry.path()?.into_owned();
@@ -199,7 +199,7 @@ fn read_archive(archive: &mut ChildStdout, folder: &Path) -> io::Result<Script> 
     // Read to the very end, so that the copy also gets the empty blocks that end a tar file.
     io::copy(&mut reader, &mut io::sink())?;
     if let Some(copy) = reader.copy {
-        script.archive = Archive::new(copy, script_url, folder).ok();
+        script.archive = Archive::new(copy, script_url, directory).ok();
     }
     Ok(script)
 }

@@ -1,13 +1,13 @@
 // After a load test with several runners, k6 runs this module in one of them. It calls the script's handleSummary()
 // with the metrics of all runners. The agent first replaces the strings SCRIPT, SETUP_DATA, IS_ON_TERMINAL,
-// FIGURES_OF_ALL and PATHS_IN_ORDER with their values.
+// METRICS_OF_ALL and PATHS_IN_ORDER with their values.
 
 import crypto from 'k6/crypto';
 import encoding from 'k6/encoding';
 import * as script from 'SCRIPT';
 
 // `metrics`, `root_group` and `testRunDurationMs` of all runners together.
-const figuresOfAll = JSON.parse('FIGURES_OF_ALL');
+const metricsOfAll = JSON.parse('METRICS_OF_ALL');
 // The paths of groups and checks, in the order in which the script reached them in this runner.
 const pathsInOrder = 'PATHS_IN_ORDER';
 
@@ -31,7 +31,7 @@ export function handleSummary(data) {
 
 // `data`: what k6 passes to handleSummary() in this test without load.
 function dataOfAll(data) {
-  const { metrics, root_group, testRunDurationMs } = figuresOfAll;
+  const { metrics, root_group, testRunDurationMs } = metricsOfAll;
   if (data.results !== undefined) {
     // The user chose k6's new format with --new-machine-readable-summary.
     return Object.assign({}, data, {

@@ -15,7 +15,7 @@ use tokio::time::timeout;
 
 use super::archive::{Archive, command_for_module, literal};
 use super::log::logged_message;
-use crate::cli::Variables;
+use crate::agent_options::Variables;
 
 /// The JavaScript module that k6 runs in place of the script. It calls the script's handleSummary(), and prints the
 /// result to standard output as JSON.
@@ -58,7 +58,7 @@ const FIXED_VARIABLES: [(&str, &str); 6] = [
 /// What handleSummary() gets.
 pub struct WholeTest<'a> {
     /// The metrics of all runners, as a JSON object that `whole_test.js` describes.
-    pub figures_of_all: &'a str,
+    pub metrics_of_all: &'a str,
     /// The paths of groups and checks, in the order in which the script reached them.
     pub paths_in_order: Vec<String>,
     /// What setup() returned, as JSON. Empty if that is unknown.
@@ -70,14 +70,14 @@ pub struct WholeTest<'a> {
 /// Returns what the script's handleSummary() returns for the metrics of all runners.
 ///
 /// - `variables`: the agent's environment variables for the script.
-/// - `folder`: where to put temporary files.
+/// - `directory`: where to put temporary files.
 /// - `limit`: how long handleSummary() may take.
 pub async fn summarize(
     test: WholeTest<'_>,
     k6: &K6Command,
     archive: &Archive,
     variables: Variables,
-    folder: &Path,
+    directory: &Path,
     limit: Duration,
 ) -> Result<ScriptSummary> {
     let setup_data = if test.setup_data.is_empty() { "undefined" } else { test.setup_data };
@@ -86,13 +86,13 @@ pub async fn summarize(
     let placeholders = [
         ("'IS_ON_TERMINAL'", test.is_on_terminal.to_string()),
         ("'PATHS_IN_ORDER'", json!(test.paths_in_order).to_string()),
-        ("'FIGURES_OF_ALL'", literal(test.figures_of_all)),
+        ("'METRICS_OF_ALL'", literal(test.metrics_of_all)),
         // This becomes the body of an arrow function, where an object needs parentheses.
         ("'SETUP_DATA'", format!("({setup_data})")),
     ];
     let module = archive.with_module(SUMMARY_MODULE, &placeholders)?;
     // The user's config file may set outputs, so k6 gets an empty one.
-    let config_file = folder.join("empty-config.json");
+    let config_file = directory.join("empty-config.json");
     fs::write(&config_file, "{}")?;
     let config_flag = format!("--config={}", config_file.display());
     let mut added_flags = ADDED_FLAGS.to_vec();

@@ -7,7 +7,7 @@ use tokio::time::interval;
 
 use super::Runner;
 use crate::k6::results::failed_thresholds;
-use crate::k6::thresholds::Threshold;
+use crate::k6::script_thresholds::Threshold;
 
 /// The same interval at which k6 checks its own thresholds.
 const CHECK_EVERY: Duration = Duration::from_secs(2);
@@ -36,7 +36,7 @@ impl Runner<'_> {
         let elapsed = self.time_since_start()?;
         let thresholds = self.test.thresholds.iter();
         let aborting = thresholds.filter(|threshold| can_abort(threshold, elapsed));
-        let measured_so_far = self.samples.figures();
+        let measured_so_far = self.samples.metrics();
         let known_metrics = self.known_metrics.borrow();
         let failed = failed_thresholds(aborting, &measured_so_far, &known_metrics, elapsed);
         if failed.is_empty() { None } else { Some(failed.join(", ")) }

@@ -1,5 +1,5 @@
 //! Each k6 process calls the script's handleSummary() with its own metrics only. So when all runners have finished, one
-//! of them calls it again, with the metrics of all. The scheduler (the `tminus` command) chooses that runner.
+//! of them calls it again, with the metrics of all. The scheduler chooses that runner.
 
 use std::time::Duration;
 
@@ -29,8 +29,7 @@ impl Runner<'_> {
     /// Whether this runner should call handleSummary() for the whole test: the scheduler chose it, and the script has
     /// such a function. Call this after k6 exits.
     pub(super) fn is_chosen_for_summary(&self) -> bool {
-        // `notices` holds the scheduler's messages. The plan is the one with the start time and the runners' tasks.
-        let is_chosen = match &self.notices.borrow().plan {
+        let is_chosen = match &self.messages.borrow().plan {
             Some(plan) => {
                 let runner = &self.options.runner;
                 // With several scripts, the scheduler chooses one runner per script instead of one for all.
@@ -67,24 +66,24 @@ impl Runner<'_> {
     /// Waits for the scheduler to publish the merged metrics, which are compressed. None if they do not arrive in time.
     async fn wait_for_merged_metrics(&self) -> Option<String> {
         // First wait for the other runners to finish. The scheduler cannot merge their metrics before that.
-        let run_ended = self.wait_until(|notices| {
-            let has_metrics = self.merged_metrics(notices).is_some();
-            notices.is_over || notices.abort.is_some() || has_metrics
+        let run_ended = self.wait_until(|messages| {
+            let has_metrics = self.merged_metrics(messages).is_some();
+            messages.is_over || messages.abort.is_some() || has_metrics
         });
         let time_for_others = self.longest_time_left() + OTHERS_FINISH_TIMEOUT;
         timeout(time_for_others, run_ended).await.ok()?;
 
         // Then give the scheduler time to merge the metrics. This returns at once if they have already arrived.
-        let metrics = self.wait_for_notice(|notices| self.merged_metrics(notices));
+        let metrics = self.wait_for_message(|messages| self.merged_metrics(messages));
         timeout(METRICS_TIMEOUT, metrics).await.ok()
     }
 
     /// Finds the merged metrics in the scheduler's messages. With several scripts, they cover only the runners that
     /// have the same script as this one.
-    fn merged_metrics(&self, notices: &Published) -> Option<String> {
-        match notices.figures_by_runner.get(&self.options.runner) {
+    fn merged_metrics(&self, messages: &Published) -> Option<String> {
+        match messages.metrics_by_runner.get(&self.options.runner) {
             Some(of_this_script) => Some(of_this_script.clone()),
-            None => notices.figures_of_all.clone(),
+            None => messages.metrics_of_all.clone(),
         }
     }
 
@@ -95,9 +94,9 @@ impl Runner<'_> {
         // What setup() returned, as JSON.
         let setup_data = String::from_utf8(self.setup_data.borrow().clone())?;
         let input = WholeTest {
-            figures_of_all: &metrics_json,
+            metrics_of_all: &metrics_json,
             // The script's groups and checks, in the order in which it reached them.
-            paths_in_order: self.samples.figures().groups.paths_in_order(),
+            paths_in_order: self.samples.metrics().groups.paths_in_order(),
             setup_data: &setup_data,
             is_on_terminal: self.options.is_on_terminal(),
         };
@@ -111,9 +110,9 @@ impl Runner<'_> {
         let archive = self.test.script.require_archive()?;
         // This adds the variables as `--env` flags if the user has hidden the environment from the script.
         let k6 = with_variables(&self.test.command, &variables);
-        let scratch_folder = self.test.folder();
+        let scratch_directory = self.test.directory();
         let time_limit = self.longest_summary();
-        whole_test::summarize(input, &k6, archive, variables, scratch_folder, time_limit).await
+        whole_test::summarize(input, &k6, archive, variables, scratch_directory, time_limit).await
     }
 
     async fn publish_summary(&self, summary: &ScriptSummary) -> Result<()> {

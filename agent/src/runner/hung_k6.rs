@@ -8,7 +8,7 @@ use protocol::measurements;
 use tokio::time::sleep;
 
 use super::Runner;
-use crate::cli::Setup;
+use crate::agent_options::Setup;
 use crate::end::EndReason;
 
 /// How much longer than its own timeouts k6 may take, for example on a machine without a free CPU.

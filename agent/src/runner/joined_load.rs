@@ -39,7 +39,7 @@ impl Runner<'_> {
             return None;
         }
         // `tminus` publishes the start time and the policy for late runners, which this runner's options can override.
-        let published_plan = self.notices.borrow().plan.clone()?;
+        let published_plan = self.messages.borrow().plan.clone()?;
         let plan = self.options.own_plan(published_plan);
         if plan.late != LatePolicy::Join {
             return None;

@@ -1,5 +1,5 @@
-//! After k6 exits, the runner sends its last status report to the scheduler (the `tminus` command), with the test's
-//! result. This module creates that report, and determines the agent's exit code.
+//! After k6 exits, the runner sends its last status report to the scheduler, with the test's result. This module
+//! creates that report, and determines the agent's exit code.
 
 use std::time::Duration;
 
@@ -73,7 +73,7 @@ impl Runner<'_> {
             report.exit_code = Some(exit_code);
             report.reason = reason_in_report;
             report.ended_by_threshold = Some(matches!(end, EndReason::Threshold(_)));
-            report.awaits_figures = awaits_merged_metrics;
+            report.awaits_metrics = awaits_merged_metrics;
             report.result = packed_result;
         };
         // If nothing stopped the runner from outside, there is time to wait for the API server.
@@ -109,7 +109,7 @@ impl Runner<'_> {
         let load_took = time_since_start.saturating_sub(time_since_end);
         let script_options = &self.test.script.options;
         let mut result = runner_result(
-            &mut self.samples.figures(),
+            &mut self.samples.metrics(),
             &self.known_metrics.borrow(),
             &self.test.thresholds,
             script_options,
@@ -161,9 +161,9 @@ impl Runner<'_> {
             .filter(|threshold| result.missing_metrics.contains(&threshold.selection.name));
         let load_took = Duration::from_secs_f64(result.load_seconds.unwrap_or_default());
         // Unlike the result, the agent's own totals of the samples still contain these metrics.
-        let figures = self.samples.figures();
+        let metrics = self.samples.metrics();
         let known_metrics = self.known_metrics.borrow();
-        let failed = failed_thresholds(not_in_result, &figures, &known_metrics, load_took);
+        let failed = failed_thresholds(not_in_result, &metrics, &known_metrics, load_took);
         !failed.is_empty()
     }
 
@@ -183,7 +183,7 @@ impl Runner<'_> {
 
     /// Whether the scheduler evaluates the thresholds over all runners, according to its start plan.
     fn scheduler_judges_thresholds(&self) -> bool {
-        match &self.notices.borrow().plan {
+        match &self.messages.borrow().plan {
             Some(plan) => plan.scheduler_judges_thresholds,
             None => false,
         }

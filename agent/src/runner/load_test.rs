@@ -13,10 +13,9 @@ use protocol::measurements::{
 use serde_json::Value;
 use tracing::{info, warn};
 
-use crate::cli::{RunOptions, Setup, Variables};
+use crate::agent_options::{RunOptions, Setup, Variables};
 use crate::clock::ResumedAt;
 use crate::end::EndReason;
-use crate::figures::Figures;
 use crate::health::Cgroup;
 use crate::k6;
 use crate::k6::archive::{Archive, literal};
@@ -25,8 +24,9 @@ use crate::k6::known_metrics::{KnownMetrics, command_for_kinds, kinds_in_log};
 use crate::k6::named_files::{name_in_files, variables_with_name};
 use crate::k6::samples::Samples;
 use crate::k6::script_facts::Script;
-use crate::k6::thresholds::{Threshold, selections, thresholds};
+use crate::k6::script_thresholds::{Threshold, selections, thresholds};
 use crate::k6::{Api, Process, Start, flags, go_runtime, script_facts};
+use crate::metrics::Metrics;
 
 /// For a longer test, k6 is told not to keep its samples. It keeps about 180 bytes per request for its summary and its
 /// thresholds, which can add up to gigabytes in an hour.
@@ -78,18 +78,18 @@ impl LoadTest {
         // Find the script among the arguments. In `k6 run --new-flag a.js`, `a.js` could also be the flag's value.
         let command = flags::with_script_found(command);
         let variables = options.variables();
-        let folder = folder_of(&marker);
+        let directory = directory_of(&marker);
         let is_script_on_stdin = command.script().is_some_and(|script| script == "-");
         let mut standard_input = StandardInput::default();
         if is_script_on_stdin {
-            standard_input = StandardInput::read(folder).map_err(cannot_run)?;
+            standard_input = StandardInput::read(directory).map_err(cannot_run)?;
         }
         let script = script_facts::read(
             &with_variables(&command, &variables),
             &variables,
             &standard_input,
             &options.thresholds,
-            folder,
+            directory,
         );
         let mut test = Self {
             setup: when_setup_runs(options, &script),
@@ -232,8 +232,8 @@ impl LoadTest {
     }
 
     /// The directory for files that only k6 and the agent need. The marker is in it, too.
-    pub fn folder(&self) -> &Path {
-        folder_of(&self.marker)
+    pub fn directory(&self) -> &Path {
+        directory_of(&self.marker)
     }
 
     /// Whether teardown() should run, if the script has one.
@@ -299,11 +299,11 @@ impl LoadTest {
     /// Creates the pipe for k6's samples, and begins to read from it.
     pub fn receive_samples(&self) -> io::Result<Samples> {
         let pipe = self
-            .folder()
+            .directory()
             .join(format!("{}.samples", self.unique_name()));
         let metrics_with_thresholds = selections(&self.script.options);
-        let figures = Figures::new(metrics_with_thresholds, self.waits_after_load());
-        Samples::receive(pipe, figures)
+        let metrics = Metrics::new(metrics_with_thresholds, self.waits_after_load());
+        Samples::receive(pipe, metrics)
     }
 
     /// Starts k6 with `--paused`, and with what the agent adds to the user's command.
@@ -400,6 +400,6 @@ fn when_setup_runs(options: &RunOptions, script: &Script) -> Setup {
     options.setup
 }
 
-fn folder_of(file: &Path) -> &Path {
+fn directory_of(file: &Path) -> &Path {
     file.parent().unwrap_or(Path::new("/"))
 }

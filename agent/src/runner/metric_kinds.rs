@@ -11,7 +11,7 @@ use tracing::warn;
 
 use super::{POLL_INTERVAL_DURING_TEST, Runner};
 use crate::k6::known_metrics::{command_for_kinds, kinds_in_log};
-use crate::k6::thresholds::selections;
+use crate::k6::script_thresholds::selections;
 
 const POLL_INTERVAL_FOR_LAST_SAMPLES: Duration = Duration::from_millis(5);
 
@@ -69,7 +69,7 @@ impl Runner<'_> {
     /// The names of the metrics that belong into the result, but have no known type.
     fn unknown_metrics(&self) -> Vec<String> {
         let mut names = Vec::new();
-        for measured in self.samples.figures().metrics() {
+        for measured in self.samples.metrics().metrics() {
             names.push(measured.selection.metric.clone());
         }
         // The result lists these even if they have no samples.

@@ -1,8 +1,7 @@
 //! Makes k6 run the script's setup() before the start time.
 //!
-//! With `--setup once`, one runner runs setup() for all runners, and one runs teardown() for all. The scheduler (the
-//! `tminus` command) chooses them, and publishes their names in its messages to the runners, called *notices*. Without
-//! `--setup once`, each k6 process runs teardown() itself.
+//! With `--setup once`, one runner runs setup() for all runners, and one runs teardown() for all. The scheduler chooses
+//! them, and publishes their names in its messages. Without `--setup once`, each k6 process runs teardown() itself.
 
 use std::time::Duration;
 
@@ -12,7 +11,7 @@ use tokio::time::{Instant, timeout};
 use tracing::{info, warn};
 
 use super::Runner;
-use crate::cli::Setup;
+use crate::agent_options::Setup;
 use crate::end::EndReason;
 use crate::k6::api::SetupError;
 
@@ -34,15 +33,15 @@ enum SetupTask {
 }
 
 /// Whether a runner may run setup() now. It runs as late as possible, because its data, such as a token, may expire.
-fn may_set_up(notices: &Published) -> bool {
+fn may_set_up(messages: &Published) -> bool {
     // Every scheduler publishes `max_wait` when it begins to wait for runners.
-    let is_scheduler_waiting = notices.max_wait.is_some();
+    let is_scheduler_waiting = messages.max_wait.is_some();
     // Since version 0.6, it also publishes `setup_follows`, a promise to send `set_up_now` later. An older scheduler
     // expects runners to run setup() right away.
-    let is_older_scheduler = is_scheduler_waiting && !notices.setup_follows;
+    let is_older_scheduler = is_scheduler_waiting && !messages.setup_follows;
     // Once the start time is set, there is no point in waiting any longer.
-    let has_start_time = notices.plan.is_some();
-    notices.set_up_now || has_start_time || is_older_scheduler
+    let has_start_time = messages.plan.is_some();
+    messages.set_up_now || has_start_time || is_older_scheduler
 }
 
 impl Runner<'_> {
@@ -55,7 +54,7 @@ impl Runner<'_> {
                 // Each runner runs its own setup(). Tell the scheduler that this one is ready for it.
                 self.reporter.change(|report| report.awaits_setup = true);
                 // The wait ends as soon as the closure returns `Some`.
-                self.wait_for_scheduler(|notices| may_set_up(notices).then_some(()))
+                self.wait_for_scheduler(|messages| may_set_up(messages).then_some(()))
                     .await?;
                 self.reporter.set_reason("running setup()");
                 self.run_setup_in_k6().await?;
@@ -92,7 +91,7 @@ impl Runner<'_> {
         loop {
             self.reporter.set_reason("waiting for the setup() data");
             let task = self
-                .wait_for_notice(|notices| self.next_setup_task(notices))
+                .wait_for_message(|messages| self.next_setup_task(messages))
                 .await;
             match task {
                 // Keep looping afterwards, until the scheduler announces whose data the runners use.
@@ -104,16 +103,16 @@ impl Runner<'_> {
     }
 
     /// Finds out from the scheduler's messages what to do next. None if there is nothing to do yet.
-    fn next_setup_task(&self, notices: &Published) -> Option<SetupTask> {
+    fn next_setup_task(&self, messages: &Published) -> Option<SetupTask> {
         let this_runner = &self.options.runner;
-        if let Some(shared) = &notices.setup_data {
+        if let Some(shared) = &messages.setup_data {
             if shared.runner == *this_runner {
                 return Some(SetupTask::Done);
             }
             return Some(SetupTask::TakeData(shared.clone()));
         }
         // Only the last one counts, because the scheduler chooses another runner if the previous one is lost.
-        let is_chosen = notices.chosen_for_setup.last() == Some(this_runner);
+        let is_chosen = messages.chosen_for_setup.last() == Some(this_runner);
         if is_chosen && !self.has_run_setup.get() {
             return Some(SetupTask::Run);
         }
@@ -157,7 +156,7 @@ impl Runner<'_> {
     /// Whether this runner runs teardown() for all: the scheduler chose it, and it has started the test.
     pub(super) fn is_chosen_for_teardown(&self) -> bool {
         let is_teardown_shared = self.test.setup == Setup::Once;
-        let is_chosen = match &self.notices.borrow().plan {
+        let is_chosen = match &self.messages.borrow().plan {
             Some(plan) => plan.runner_for_teardown.as_ref() == Some(&self.options.runner),
             None => false,
         };
@@ -180,7 +179,7 @@ impl Runner<'_> {
         });
 
         // The scheduler sets `tear_down` when all other runners have finished the test.
-        let end_of_others = self.wait_until(|notices| notices.tear_down);
+        let end_of_others = self.wait_until(|messages| messages.tear_down);
         let limit = self.longest_time_left() + EXTRA_WAIT;
         if timeout(limit, end_of_others).await.is_err() {
             warn!("it is unknown whether the other runners have finished: running teardown() now");
@@ -203,7 +202,7 @@ impl Runner<'_> {
     /// test users' tokens.
     pub(super) async fn remove_setup_data(&self) {
         // Several runners may have stored data, because setup() runs again elsewhere if its runner is lost.
-        let runners = self.notices.borrow().chosen_for_setup.clone();
+        let runners = self.messages.borrow().chosen_for_setup.clone();
         let remove_all = async {
             for runner in &runners {
                 self.store.remove_data(&self.options.stage, runner).await?;

@@ -15,27 +15,25 @@ use crate::end::EndReason;
 use crate::reporter::Reporter;
 
 /// Waits for the start time, which is in the future only if the user set it (`--at`).
-///
-/// `notices`: the messages from `tminus`. They include the start plan, which contains the start time.
 pub async fn wait_for_start_time(
     reporter: &Reporter,
-    notices: &watch::Receiver<Published>,
+    messages: &watch::Receiver<Published>,
     signals: &mut Signals,
 ) -> Result<(), EndReason> {
     reporter.set_phase(Phase::Ready);
     tokio::select! {
-        slept = sleep_until_start_time(notices) => slept?,
+        slept = sleep_until_start_time(messages) => slept?,
         signal = signals.next() => return Err(EndReason::Signal(signal)),
         // This keeps reporting the runner's status to `tminus`, and returns only after an error.
-        error = reporter.keep_publishing(notices.clone()) => return Err(EndReason::Store(error)),
+        error = reporter.keep_publishing(messages.clone()) => return Err(EndReason::Store(error)),
     }
     // "Armed" means that the runner has its start time.
     reporter.set_phase(Phase::Armed);
     Ok(())
 }
 
-async fn sleep_until_start_time(notices: &watch::Receiver<Published>) -> Result<(), EndReason> {
-    let start_at = published_start_time(notices.clone()).await?;
+async fn sleep_until_start_time(messages: &watch::Receiver<Published>) -> Result<(), EndReason> {
+    let start_at = published_start_time(messages.clone()).await?;
     // `to_std` fails if the start time has already passed.
     let time_left = (start_at - Utc::now()).to_std().unwrap_or(Duration::ZERO);
     sleep(time_left).await;
@@ -44,10 +42,10 @@ async fn sleep_until_start_time(notices: &watch::Receiver<Published>) -> Result<
 
 /// Waits for the start plan, and returns its start time. Fails if the run is aborted.
 async fn published_start_time(
-    mut notices: watch::Receiver<Published>,
+    mut messages: watch::Receiver<Published>,
 ) -> Result<DateTime<Utc>, EndReason> {
-    let has_decision = |notices: &Published| notices.plan.is_some() || notices.abort.is_some();
-    let Ok(published) = notices.wait_for(has_decision).await else {
+    let has_decision = |messages: &Published| messages.plan.is_some() || messages.abort.is_some();
+    let Ok(published) = messages.wait_for(has_decision).await else {
         // The channel closes when reading the messages fails. They are files in a directory shared with `tminus`, so
         // the likely cause is that this directory was deleted.
         return Err(EndReason::Aborted("its directory is gone".to_owned()));
@@ -65,7 +63,7 @@ async fn published_start_time(
 impl Runner<'_> {
     /// The start plan that resumes k6 immediately.
     pub(super) fn plan_for_now(&self) -> Result<Plan, EndReason> {
-        let published_plan = self.notices.borrow().plan.clone();
+        let published_plan = self.messages.borrow().plan.clone();
         let Some(plan) = published_plan else {
             // `wait_for_start_time` already received the plan, so it is missing only if its file was deleted since.
             let time_waited = Duration::ZERO;

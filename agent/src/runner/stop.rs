@@ -1,8 +1,7 @@
 //! Stops k6 if it still runs when its runner must end, for example after a signal. k6 then has the time set by
 //! `--grace` to run teardown() and to write its summary.
 //!
-//! With `--setup once`, the scheduler (the `tminus` command) chooses one runner to run teardown() for all, after the
-//! others have finished.
+//! With `--setup once`, the scheduler chooses one runner to run teardown() for all, after the others have finished.
 
 use nix::sys::signal::Signal;
 use program::Signals;
@@ -26,7 +25,7 @@ impl Runner<'_> {
     ) -> K6Exit {
         tokio::select! {
             k6_exit = self.stop_gracefully(end, process, signals) => return k6_exit,
-            () = self.wait_until(|notices| notices.kill) => {}
+            () = self.wait_until(|messages| messages.kill) => {}
             () = sleep(self.options.grace) => {}
         }
         self.k6.group.signal(Signal::SIGKILL);
@@ -92,7 +91,7 @@ impl Runner<'_> {
             () = self.run_teardown_for_all_if_chosen() => {}
             () = sleep(time_for_teardown) => {}
             // Keep reporting to the scheduler that this runner waits for the others. This returns only after an error.
-            _ = self.reporter.keep_publishing(self.notices.clone()) => {}
+            _ = self.reporter.keep_publishing(self.messages.clone()) => {}
             // A user who sends a signal now does not want to wait for teardown().
             _ = signals.next() => {}
         }
@@ -109,7 +108,7 @@ impl Runner<'_> {
         }
         // If the other runners have setup()'s data, they can run the test without this one, and one of them then runs
         // teardown() for all. But they run no test if the run was aborted, or if no start time was published.
-        let others_have_data = self.notices.borrow().setup_data.is_some();
+        let others_have_data = self.messages.borrow().setup_data.is_some();
         let others_run_no_test = matches!(end, EndReason::Aborted(_) | EndReason::NoPlan(_));
         !others_have_data || others_run_no_test
     }

@@ -10,7 +10,7 @@ use flate2::{Compression, read::DeflateDecoder, read::DeflateEncoder};
 use super::trend_stats::{COARSE_PERCENTILES, percentiles, quantiles};
 use super::{Kind, Metric, RequestCounts, RunnerResult, keep_worst_checks};
 use crate::store::LEASE_CAPACITY;
-use crate::{Interval, LiveFigures, Timeline};
+use crate::{Interval, LiveMetrics, Timeline};
 
 /// The maximum size of a result in JSON, before it is compressed. Most are about 20 kB. Without a maximum, a small text
 /// in an annotation could fill the memory of `tminus` when it is unpacked.
@@ -98,7 +98,7 @@ impl RunnerResult {
         let requests = mem::take(&mut result.requests);
         if result.live.is_none() && !requests.counts.is_empty() {
             let timeline = Timeline::from(requests);
-            result.live = Some(LiveFigures { timeline, ..LiveFigures::default() });
+            result.live = Some(LiveMetrics { timeline, ..LiveMetrics::default() });
         }
         let are_metrics_sound = result.metrics.values().all(Metric::is_sound);
         let is_timeline_sound = match &result.live {
@@ -207,7 +207,7 @@ mod tests {
         }
         let interval = Interval { requests: 40_000, by_name, ..Interval::default() };
         let timeline = Timeline { step: 8, intervals: vec![interval; 240] };
-        let live = Some(LiveFigures { timeline, ..LiveFigures::default() });
+        let live = Some(LiveMetrics { timeline, ..LiveMetrics::default() });
         let result = RunnerResult { live, ..RunnerResult::default() };
 
         let packed = result.pack().expect("it can be packed");

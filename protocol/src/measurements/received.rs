@@ -15,7 +15,7 @@ use crate::clean::{
     clean_count, clean_map, clean_metric_name, clean_names, clean_number, clean_text, clean_texts,
     is_statistic_of_trend,
 };
-use crate::{Interval, LatencyHistogram, LiveFigures, Report};
+use crate::{Interval, LatencyHistogram, LiveMetrics, Report};
 
 /// How many of a runner's warnings, such as `was short of memory`, are kept. A real runner sends only a few.
 const MOST_REMARKS: usize = 10;
@@ -103,7 +103,7 @@ impl Metric {
     }
 }
 
-impl LiveFigures {
+impl LiveMetrics {
     fn clean(&mut self) {
         for interval in &mut self.timeline.intervals {
             interval.clean();
@@ -300,14 +300,14 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::{LiveFigures, Timeline};
+    use crate::{LiveMetrics, Timeline};
 
     #[test]
     fn a_large_result_loses_details_and_a_huge_one_is_refused() {
         let latency = LatencyHistogram((-40..0).map(|bucket| (bucket, 1000)).collect());
         let interval = Interval { requests: 40, latency, ..Interval::default() };
         let timeline = Timeline { step: 1, intervals: vec![interval; 240] };
-        let live = Some(LiveFigures { timeline, ..LiveFigures::default() });
+        let live = Some(LiveMetrics { timeline, ..LiveMetrics::default() });
         let mut checks = json!({});
         for number in 0..1000 {
             let path = format!("::order {number}");

@@ -1,5 +1,5 @@
 //! How `tminus` and the runners on one machine communicate: through files in a directory for each run. `tminus` writes
-//! *notices*, such as the start time, and each runner writes a status *report*.
+//! messages, such as the start time, and each runner writes a status report.
 
 use std::fs;
 use std::io::{self, ErrorKind, Write};
@@ -8,13 +8,13 @@ use std::time::Duration;
 
 use tempfile::{NamedTempFile, PersistError};
 
-use super::{DataOf, Entries, NoticeReader, StoreError};
+use super::{DataOf, Entries, MessageReader, StoreError};
 use crate::{Report, RunnerName, StageName};
 
-/// How often a runner reads the notices.
+/// How often a runner reads the messages.
 const READ_EVERY: Duration = Duration::from_millis(100);
-/// The directory with a file for each notice, named by its key.
-const NOTICES: &str = "published";
+/// The directory with a file for each message, named by its key.
+const MESSAGES: &str = "published";
 /// The directory with a file for each report.
 const REPORTS: &str = "reports";
 
@@ -28,9 +28,9 @@ impl Store {
     /// Opens a run's directory inside the directory `all_runs`. Creates it if it does not exist.
     pub fn open(all_runs: &Path, run: &str) -> Result<Self, StoreError> {
         let path = all_runs.join(run);
-        for name in [NOTICES, REPORTS] {
-            let folder = path.join(name);
-            fs::create_dir_all(&folder).map_err(|error| store_error(&folder, error))?;
+        for name in [MESSAGES, REPORTS] {
+            let directory = path.join(name);
+            fs::create_dir_all(&directory).map_err(|error| store_error(&directory, error))?;
         }
         Ok(Self { path })
     }
@@ -39,10 +39,10 @@ impl Store {
         &self.path
     }
 
-    /// Keeps passing the current notices to `reader`. Returns only if an error occurs.
-    pub(super) async fn follow(&self, reader: &NoticeReader<'_>) -> StoreError {
+    /// Keeps passing the current messages to `reader`. Returns only if an error occurs.
+    pub(super) async fn follow(&self, reader: &MessageReader<'_>) -> StoreError {
         loop {
-            let entries = match self.notices() {
+            let entries = match self.messages() {
                 Ok(entries) => entries,
                 Err(error) => return error,
             };
@@ -53,21 +53,21 @@ impl Store {
         }
     }
 
-    fn notices(&self) -> Result<Entries, StoreError> {
-        self.read_folder(NOTICES)
+    fn messages(&self) -> Result<Entries, StoreError> {
+        self.read_directory(MESSAGES)
     }
 
-    /// Writes a notice unless its key is there already, and returns all notices.
+    /// Writes a message unless its key is there already, and returns all messages.
     pub(super) fn set_once(&self, key: &str, value: &str) -> Result<Entries, StoreError> {
-        let path = self.path.join(NOTICES).join(key);
+        let path = self.path.join(MESSAGES).join(key);
         let draft = self.write_draft(value.as_bytes())?;
-        // This moves the file into place, but never replaces one, so the first notice with this key wins.
+        // This moves the file into place, but never replaces one, so the first message with this key wins.
         if let Err(PersistError { error, .. }) = draft.persist_noclobber(&path)
             && error.kind() != ErrorKind::AlreadyExists
         {
             return Err(store_error(&path, error));
         }
-        self.notices()
+        self.messages()
     }
 
     pub(super) fn publish_report(&self, report: &Report) -> Result<(), StoreError> {
@@ -137,7 +137,7 @@ impl Store {
     /// The reports of all runners for one test stage, such as a warm-up. Skips those with invalid names or times.
     pub fn reports(&self, stage: &StageName) -> Result<Vec<Report>, StoreError> {
         let mut reports = Vec::new();
-        for json in self.read_folder(REPORTS)?.into_values() {
+        for json in self.read_directory(REPORTS)?.into_values() {
             let Some(report) = Report::read(&json)? else {
                 continue;
             };
@@ -149,14 +149,14 @@ impl Store {
     }
 
     /// The names and contents of all files in a directory of this run.
-    fn read_folder(&self, name: &str) -> Result<Entries, StoreError> {
-        let folder = self.path.join(name);
-        read_files(&folder).map_err(|error| store_error(&folder, error))
+    fn read_directory(&self, name: &str) -> Result<Entries, StoreError> {
+        let directory = self.path.join(name);
+        read_files(&directory).map_err(|error| store_error(&directory, error))
     }
 
     /// Writes a temporary file, which the caller then moves to its place, so that no reader finds a half-written file.
     fn write_draft(&self, content: &[u8]) -> Result<NamedTempFile, StoreError> {
-        // Write it outside `NOTICES` and `REPORTS`, because readers assume that every file there is complete.
+        // Write it outside `MESSAGES` and `REPORTS`, because readers assume that every file there is complete.
         write_temporary_file(&self.path, content).map_err(|error| {
             // Keep only the error's kind. Its full text contains the file's random name, so the log could not recognize
             // a repeated error, and would show it every time.
@@ -165,9 +165,9 @@ impl Store {
     }
 }
 
-fn read_files(folder: &Path) -> io::Result<Entries> {
+fn read_files(directory: &Path) -> io::Result<Entries> {
     let mut contents = Entries::new();
-    for file in fs::read_dir(folder)? {
+    for file in fs::read_dir(directory)? {
         let file = file?;
         let name = file.file_name().to_string_lossy().into_owned();
         contents.insert(name, fs::read_to_string(file.path())?);
@@ -175,8 +175,8 @@ fn read_files(folder: &Path) -> io::Result<Entries> {
     Ok(contents)
 }
 
-fn write_temporary_file(folder: &Path, content: &[u8]) -> io::Result<NamedTempFile> {
-    let mut file = NamedTempFile::new_in(folder)?;
+fn write_temporary_file(directory: &Path, content: &[u8]) -> io::Result<NamedTempFile> {
+    let mut file = NamedTempFile::new_in(directory)?;
     file.write_all(content)?;
     Ok(file)
 }

@@ -1,7 +1,7 @@
-//! How the scheduler (the `tminus` command) and the runners communicate in a cluster. The scheduler writes *notices*,
-//! such as the start time, and each runner writes a status *report*.
+//! How the scheduler and the runners communicate in a cluster. The scheduler writes messages, such as the start time,
+//! and each runner writes a status report.
 //!
-//! All of a run's notices are in one ConfigMap, `tminus-RUN`. Each report is in its own Lease. All of these objects
+//! All of a run's messages are in one ConfigMap, `tminus-RUN`. Each report is in its own Lease. All of these objects
 //! belong to the runners' Job, and are deleted with it.
 
 mod client_key;
@@ -25,7 +25,7 @@ use serde_json::json;
 use tokio::time::{sleep, timeout};
 
 use super::retry::{Patience, RETRY_AFTER, retry_while_away, with_jitter};
-use super::{DataOf, Entries, NoticeReader, StoreError};
+use super::{DataOf, Entries, MessageReader, StoreError};
 use crate::{Report, RunnerName, StageName};
 use connection::SILENT_FOR;
 pub use connection::{client, in_short, pause_after_watch_error, watch_config};
@@ -37,15 +37,15 @@ const REPORT_ANNOTATION: &str = "tminus/report";
 /// The annotation that contains a part of what setup() returned or, despite its name, of what handleSummary() returned.
 const DATA_ANNOTATION: &str = "tminus/setup";
 
-/// How often a runner polls the notices in addition to watching them. Otherwise it could miss the start time if the
+/// How often a runner polls the messages in addition to watching them. Otherwise it could miss the start time if the
 /// watch's connection dies unnoticed.
 const POLL_EVERY: Duration = Duration::from_secs(3);
 /// The timeout for a poll starts at this value, and doubles whenever a poll times out.
 const FIRST_POLL_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// The result of [`Store::poll_notices`].
+/// The result of [`Store::poll_messages`].
 enum PollResult {
-    Notices(Box<ConfigMap>),
+    Messages(Box<ConfigMap>),
     NothingPublished,
     TooSlow,
     Failed(Error),
@@ -59,7 +59,7 @@ pub struct Store {
     run: String,
     /// The owner reference and the labels that tie new objects to the runners' Job. Empty until the Job is known.
     metadata_from_job: Arc<OnceLock<ObjectMeta>>,
-    /// Tracks how long the API server has been refusing to store notices. It is kept between calls of `set_once`, so
+    /// Tracks how long the API server has been refusing to store messages. It is kept between calls of `set_once`, so
     /// that this time keeps counting if a caller cancels a call and tries again.
     patience: Arc<Mutex<Patience>>,
 }
@@ -81,7 +81,7 @@ impl Store {
         }
     }
 
-    /// All of the run's notices.
+    /// All of the run's messages.
     pub async fn entries(&self) -> Result<Entries, Error> {
         let found = self.config_maps.get_opt(&self.config_map_name()).await?;
         Ok(found.and_then(|map| map.data).unwrap_or_default())
@@ -91,9 +91,9 @@ impl Store {
         format!("tminus-{}", self.run)
     }
 
-    /// Keeps passing the current notices to `reader`, by both watching and polling them. Returns only after an error
+    /// Keeps passing the current messages to `reader`, by both watching and polling them. Returns only after an error
     /// that is not worth another retry.
-    pub(super) async fn follow(&self, reader: &NoticeReader<'_>) -> StoreError {
+    pub(super) async fn follow(&self, reader: &MessageReader<'_>) -> StoreError {
         let name = self.config_map_name();
         let only_this_map = watch_config().fields(&format!("metadata.name={name}"));
         let mut watch = pin!(watcher(self.config_maps.clone(), only_this_map).applied_objects());
@@ -101,16 +101,16 @@ impl Store {
         let mut patience = Patience::default();
         let mut poll_timeout = FIRST_POLL_TIMEOUT;
         loop {
-            // Poll less often once the start time is known, because no later notice is as urgent. `SILENT_FOR` is the
+            // Poll less often once the start time is known, because no later message is as urgent. `SILENT_FOR` is the
             // time after which a silent watch counts as dead.
             let poll_after = if reader.has_plan() { SILENT_FOR } else { POLL_EVERY };
             let poll = async {
                 sleep(poll_after).await;
-                self.poll_notices(poll_timeout).await
+                self.poll_messages(poll_timeout).await
             };
             let result = tokio::select! {
                 Some(event) = watch.next() => match event {
-                    Ok(map) => self.read_notices(map, reader),
+                    Ok(map) => self.read_messages(map, reader),
                     Err(error) => match pause_after_watch_error(error).await {
                         Some(refusal) => Err(refusal),
                         // The watch was interrupted, and restarts.
@@ -118,7 +118,7 @@ impl Store {
                     },
                 },
                 poll_result = poll => match poll_result {
-                    PollResult::Notices(map) => self.read_notices(*map, reader),
+                    PollResult::Messages(map) => self.read_messages(*map, reader),
                     PollResult::NothingPublished => Ok(()),
                     PollResult::Failed(error) => Err(error.into()),
                     PollResult::TooSlow => {
@@ -142,19 +142,19 @@ impl Store {
         }
     }
 
-    /// Requests the notices once. This works even if the watch's connection is dead, because kube uses HTTP/1.1, where
+    /// Requests the messages once. This works even if the watch's connection is dead, because kube uses HTTP/1.1, where
     /// no other request can share a connection with a watch.
-    async fn poll_notices(&self, longest_wait: Duration) -> PollResult {
+    async fn poll_messages(&self, longest_wait: Duration) -> PollResult {
         let name = self.config_map_name();
         match timeout(longest_wait, self.config_maps.get_opt(&name)).await {
-            Ok(Ok(Some(map))) => PollResult::Notices(Box::new(map)),
+            Ok(Ok(Some(map))) => PollResult::Messages(Box::new(map)),
             Ok(Ok(None)) => PollResult::NothingPublished,
             Ok(Err(error)) => PollResult::Failed(error),
             Err(_too_slow) => PollResult::TooSlow,
         }
     }
 
-    fn read_notices(&self, map: ConfigMap, reader: &NoticeReader<'_>) -> Result<(), StoreError> {
+    fn read_messages(&self, map: ConfigMap, reader: &MessageReader<'_>) -> Result<(), StoreError> {
         // Remember the ConfigMap's owner, which is the Job, and its labels. This runner's Leases need the same ones.
         if !map.owner_references().is_empty() {
             let metadata_from_job = ObjectMeta {
@@ -168,7 +168,7 @@ impl Store {
         reader.read(&map.data.unwrap_or_default())
     }
 
-    /// Adds a notice to the ConfigMap, unless its key is there already. Returns all notices.
+    /// Adds a message to the ConfigMap, unless its key is there already. Returns all messages.
     ///
     /// Fails if the API server keeps rejecting the request for some seconds. If the API server is unreachable, this
     /// retries forever, so callers must set a timeout.
@@ -202,7 +202,7 @@ impl Store {
     async fn try_set_once(&self, key: &str, value: &str) -> Result<Entries, StoreError> {
         let name = self.config_map_name();
         let Some(mut map) = self.config_maps.get_opt(&name).await? else {
-            // This is the run's first notice, so create the ConfigMap.
+            // This is the run's first message, so create the ConfigMap.
             let entries = Entries::from([(key.to_owned(), value.to_owned())]);
             let map = ConfigMap {
                 metadata: self.metadata(&name),

@@ -13,7 +13,7 @@ use program::K6Command;
 
 use super::code_path::PathFinder;
 use super::module::{Module, is_proto};
-use super::paths_in_code::{CodePath, folder_of, matching_files};
+use super::paths_in_code::{CodePath, directory_of, matching_files};
 use super::project::Project;
 use super::value::Value;
 
@@ -96,15 +96,15 @@ impl<'a> ScriptCode<'a> {
 
     /// The files that these modules import and open.
     fn files_opened_by(&self, modules: &[Module], wanted: WantedPaths) -> BTreeSet<PathBuf> {
-        let mut finder = PathFinder::new(modules, &self.variables, folder_of(self.script));
-        let proto_folders = self.proto_folders(modules, &mut finder);
+        let mut finder = PathFinder::new(modules, &self.variables, directory_of(self.script));
+        let proto_directories = self.proto_directories(modules, &mut finder);
         let mut files = BTreeSet::new();
         for module in modules {
             for expression in &module.used_paths {
                 // An expression in the code, such as a variable, may evaluate to several paths.
-                for path in finder.paths(expression, &module.folder) {
+                for path in finder.paths(expression, &module.directory) {
                     if wanted == WantedPaths::All || path.has_unknown_part() {
-                        files.extend(self.existing_files_for(&path, &proto_folders));
+                        files.extend(self.existing_files_for(&path, &proto_directories));
                     }
                 }
             }
@@ -114,41 +114,41 @@ impl<'a> ScriptCode<'a> {
 
     /// The directories where the script's gRPC clients look for `.proto` files. In the code, their paths are relative
     /// to the script's directory.
-    fn proto_folders<'m>(
+    fn proto_directories<'m>(
         &self,
         modules: &'m [Module],
         finder: &mut PathFinder<'m>,
     ) -> BTreeSet<PathBuf> {
-        let mut folders = BTreeSet::new();
+        let mut directories = BTreeSet::new();
         for module in modules {
-            for expression in &module.proto_folders {
-                for path in finder.paths(expression, &module.folder) {
+            for expression in &module.proto_directories {
+                for path in finder.paths(expression, &module.directory) {
                     // Use only the known start of the path: `protos/` for `protos/${version}`.
-                    folders.insert(folder_of(self.script).join(path.known_start()));
+                    directories.insert(directory_of(self.script).join(path.known_start()));
                 }
             }
         }
-        folders
+        directories
     }
 
     /// The existing files that a path in the code may refer to.
     fn existing_files_for(
         &self,
         path: &CodePath,
-        proto_folders: &BTreeSet<PathBuf>,
+        proto_directories: &BTreeSet<PathBuf>,
     ) -> Vec<PathBuf> {
         // k6 resolves an `import` path from the module's directory, and an `open()` path from there or from the
         // script's directory.
-        let mut folders = vec![path.module_folder, folder_of(self.script)];
+        let mut directories = vec![path.module_directory, directory_of(self.script)];
         let is_proto_file = path.known_start().ends_with(".proto");
         if is_proto_file {
-            for folder in proto_folders {
-                folders.push(folder);
+            for directory in proto_directories {
+                directories.push(directory);
             }
         }
         let mut files = Vec::new();
-        for folder in folders {
-            files.extend(matching_files(folder, path));
+        for directory in directories {
+            files.extend(matching_files(directory, path));
         }
         if path.has_unknown_part() {
             // Outside the project, a path such as `../../${name}` could match private files on this machine.
@@ -197,7 +197,7 @@ mod tests {
 
     /// Creates the repository `shop`, whose scripts are in `shop/load`, and a file outside the repository.
     fn create_files() -> TempDir {
-        let folder = tempfile::tempdir().expect("there is room");
+        let directory = tempfile::tempdir().expect("there is room");
         for (name, content) in [
             ("shop/.git/config", ""),
             ("shop/load/users.csv", ""),
@@ -223,16 +223,16 @@ mod tests {
             ("shop/protos/types/money.proto", "import \"google/protobuf/empty.proto\";"),
             ("other/users.csv", ""),
         ] {
-            let path = folder.path().join(name);
-            fs::create_dir_all(folder_of(&path)).expect("there is room");
+            let path = directory.path().join(name);
+            fs::create_dir_all(directory_of(&path)).expect("there is room");
             fs::write(path, content).expect("there is room");
         }
-        folder
+        directory
     }
 
     /// The files that a script with this code opens, without the script itself.
-    fn opened_files(folder: &TempDir, code: &str) -> BTreeSet<PathBuf> {
-        let script = folder.path().join("shop/load/main.js");
+    fn opened_files(directory: &TempDir, code: &str) -> BTreeSet<PathBuf> {
+        let script = directory.path().join("shop/load/main.js");
         fs::write(&script, code).expect("there is room");
         let words = "k6 run -e COUNTRY=de -e USERS=../shared/users.csv main.js".split(' ');
         let k6 = read_command(words.map(OsString::from).collect());
@@ -245,8 +245,12 @@ mod tests {
 
     #[test]
     fn only_what_the_code_imports_and_opens_comes_along() {
-        let folder = create_files();
-        let absolute_path = folder.path().join("other/users.csv").display().to_string();
+        let directory = create_files();
+        let absolute_path = directory
+            .path()
+            .join("other/users.csv")
+            .display()
+            .to_string();
         for (code, expected) in [
             ("import '../shared/shop.js'", "shop/shared/shop.js"),
             ("open('../shared/users.csv')", "shop/shared/users.csv"),
@@ -289,8 +293,8 @@ mod tests {
         ] {
             let mut names = Vec::new();
             let code = code.replace("ABSOLUTE", &absolute_path);
-            for file in opened_files(&folder, &code) {
-                let name = file.strip_prefix(folder.path()).expect("it is there");
+            for file in opened_files(&directory, &code) {
+                let name = file.strip_prefix(directory.path()).expect("it is there");
                 names.push(name.display().to_string());
             }
             assert_eq!(names.join(" "), expected, "{code}");
@@ -299,8 +303,8 @@ mod tests {
 
     #[test]
     fn other_runners_may_open_other_files_than_the_first() {
-        let folder = create_files();
-        let load = folder.path().join("shop/load");
+        let directory = create_files();
+        let load = directory.path().join("shop/load");
         let script = load.join("main.js");
         let code = "open(`data/${country}.json`); open(`lib/${__ENV.NAME}.csv`); open('users.csv')";
         fs::write(&script, code).expect("there is room");

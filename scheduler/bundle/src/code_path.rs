@@ -20,7 +20,7 @@ pub struct PathFinder<'a> {
     modules: &'a [Module],
     /// The variables that the user passes to the script with `-e`.
     variables: &'a HashMap<String, String>,
-    script_folder: &'a Path,
+    script_directory: &'a Path,
     /// The names that have been looked up already, with their possible paths.
     paths_of_names: HashMap<&'a str, BTreeSet<CodePath<'a>>>,
 }
@@ -29,50 +29,54 @@ impl<'a> PathFinder<'a> {
     pub fn new(
         modules: &'a [Module],
         variables: &'a HashMap<String, String>,
-        script_folder: &'a Path,
+        script_directory: &'a Path,
     ) -> Self {
-        Self { modules, variables, script_folder, paths_of_names: HashMap::new() }
+        Self { modules, variables, script_directory, paths_of_names: HashMap::new() }
     }
 
     /// All possible paths of a value.
     ///
-    /// `module_folder`: the directory of the module whose code contains the value.
-    pub fn paths(&mut self, value: &'a Value, module_folder: &'a Path) -> BTreeSet<CodePath<'a>> {
+    /// `module_directory`: the directory of the module whose code contains the value.
+    pub fn paths(
+        &mut self,
+        value: &'a Value,
+        module_directory: &'a Path,
+    ) -> BTreeSet<CodePath<'a>> {
         match value {
-            Value::Text(text) => BTreeSet::from([CodePath::known(text, module_folder)]),
+            Value::Text(text) => BTreeSet::from([CodePath::known(text, module_directory)]),
             Value::Named(name) => {
                 let paths = self.paths_of_name(name);
                 if paths.is_empty() {
                     // The code does not show the value of this name, such as `__ENV.TMINUS_INDEX`.
-                    return BTreeSet::from([CodePath::unknown(module_folder)]);
+                    return BTreeSet::from([CodePath::unknown(module_directory)]);
                 }
                 paths
             }
             Value::OneOf(values) => {
                 let mut paths = BTreeSet::new();
                 for alternative in values {
-                    paths.extend(self.paths(alternative, module_folder));
+                    paths.extend(self.paths(alternative, module_directory));
                 }
                 paths
             }
-            Value::Joined(parts) => self.joined_paths(parts, module_folder),
+            Value::Joined(parts) => self.joined_paths(parts, module_directory),
         }
     }
 
-    /// All paths that `parts` can form when joined, as in `folder + '/' + file`.
+    /// All paths that `parts` can form when joined, as in `directory + '/' + file`.
     fn joined_paths(
         &mut self,
         parts: &'a [Value],
-        module_folder: &'a Path,
+        module_directory: &'a Path,
     ) -> BTreeSet<CodePath<'a>> {
         // Start with an empty path, and append one part at a time.
-        let mut joined_paths = BTreeSet::from([CodePath::known("", module_folder)]);
+        let mut joined_paths = BTreeSet::from([CodePath::known("", module_directory)]);
         for part in parts {
-            let mut paths_of_part = self.paths(part, module_folder);
+            let mut paths_of_part = self.paths(part, module_directory);
             let combinations = joined_paths.len() * paths_of_part.len();
             if paths_of_part.is_empty() || combinations > MOST_PATHS {
                 // Treat this part like `*` in a shell pattern. The other parts may still narrow down the files.
-                paths_of_part = BTreeSet::from([CodePath::unknown(module_folder)]);
+                paths_of_part = BTreeSet::from([CodePath::unknown(module_directory)]);
             }
             joined_paths = join_each(&joined_paths, &paths_of_part);
         }
@@ -95,7 +99,7 @@ impl<'a> PathFinder<'a> {
                 continue;
             };
             for value in values {
-                paths.extend(self.paths(value, &module.folder));
+                paths.extend(self.paths(value, &module.directory));
                 if paths.len() > MOST_PATHS {
                     // The name stays marked as unknown.
                     return BTreeSet::new();
@@ -104,7 +108,7 @@ impl<'a> PathFinder<'a> {
         }
         // The name may be a field of `__ENV` that the user sets, such as `USERS` with `-e USERS=users.csv`.
         if let Some(value) = self.variables.get(name) {
-            paths.insert(CodePath::known(value, self.script_folder));
+            paths.insert(CodePath::known(value, self.script_directory));
         }
         self.paths_of_names.insert(name, paths.clone());
         paths
@@ -190,7 +194,7 @@ mod tests {
             let mut finder = PathFinder::new(&modules, &variables, Path::new("/load"));
             let mut paths = BTreeSet::new();
             for value in &modules[0].used_paths {
-                for path in finder.paths(value, &modules[0].folder) {
+                for path in finder.paths(value, &modules[0].directory) {
                     paths.insert(path.texts.join("*"));
                 }
             }

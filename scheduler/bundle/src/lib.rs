@@ -13,4 +13,4 @@ mod value;
 
 pub use flag_files::rewrite_paths;
 pub use needed_files::{BundleOptions, find_files};
-pub use paths_in_code::{absolute_without_dots, folder_of};
+pub use paths_in_code::{absolute_without_dots, directory_of};

@@ -14,18 +14,18 @@ use oxc_parser::Parser;
 use oxc_semantic::SemanticBuilder;
 use oxc_span::SourceType;
 
-use super::paths_in_code::folder_of;
+use super::paths_in_code::directory_of;
 use super::value::{Names, Value};
 
 /// A file with code, and what the code shows about the files that it opens.
 #[derive(Default)]
 pub struct Module {
     /// The directory that contains the module's file.
-    pub folder: PathBuf,
+    pub directory: PathBuf,
     /// The paths of the files that the code imports or opens.
     pub used_paths: Vec<Value>,
     /// The directories where a gRPC client looks for `.proto` files.
-    pub proto_folders: Vec<Value>,
+    pub proto_directories: Vec<Value>,
     /// What each name in the code can stand for: the values that a variable or field gets, or what a function returns.
     ///
     /// The arguments of all calls of a function `read` are collected under the made-up name `read()`. Each parameter of
@@ -47,7 +47,7 @@ impl Module {
         // The semantic analysis finds out which declaration each use of a variable refers to.
         let semantic = SemanticBuilder::new().build(&program).semantic;
         let names = Names { scoping: semantic.scoping(), file: &file.to_string_lossy() };
-        let module = Self { folder: folder_of(file).to_owned(), ..Self::default() };
+        let module = Self { directory: directory_of(file).to_owned(), ..Self::default() };
         let mut reader = ModuleReader { names, module };
         reader.visit_program(&program);
         reader.module
@@ -55,7 +55,7 @@ impl Module {
 
     /// Reads a `.proto` file, which may import others.
     pub fn of_proto(file: &Path, code: &str) -> Self {
-        let mut module = Self { folder: folder_of(file).to_owned(), ..Self::default() };
+        let mut module = Self { directory: directory_of(file).to_owned(), ..Self::default() };
         for line in code.lines() {
             // `import "shop/types.proto";` or `import public "shop/types.proto";`
             if line.trim().starts_with("import")
@@ -172,7 +172,7 @@ impl ModuleReader<'_> {
             "open" | "require" | "loadProtoset" => self.module.used_paths.push(first.clone()),
             // `client.load(['protos'], 'shop.proto')` opens `protos/shop.proto`.
             "load" => {
-                self.module.proto_folders.push(first.clone());
+                self.module.proto_directories.push(first.clone());
                 self.module.used_paths.extend_from_slice(others);
             }
             _ => {}

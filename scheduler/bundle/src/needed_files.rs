@@ -105,7 +105,7 @@ pub async fn find_files(
     if !outside_project.is_empty() {
         warn_once(format!(
             "the script uses files from outside {}, and all runners can read them: {}",
-            project.folder.display(),
+            project.directory.display(),
             outside_project.join(", ")
         ));
     }
@@ -141,8 +141,8 @@ fn check_file(file: &Path, project: &Project) -> Result<(), Error> {
     };
     // Suggest the path without links, because `--allow-file` does not cover a link's target.
     let real_file = real_path(file);
-    let working_folder = env::current_dir().unwrap_or_default();
-    let short_path = real_file.strip_prefix(working_folder);
+    let working_directory = env::current_dir().unwrap_or_default();
+    let short_path = real_file.strip_prefix(working_directory);
     Err(Error::Usage(format!(
         "the script reads {}, {why}. It was not sent, because all runners could read it: copy test data next to the \
          script, and pass secrets as a Secret, with --pod. To send it anyway: --allow-file {}",

@@ -40,8 +40,8 @@ pub struct ReadFiles {
 ///
 /// `k6`: the command that runs the script. `runners`: the number of runners, which the script can read.
 pub async fn read_files(k6: &K6Command, script: &Path, runners: usize) -> io::Result<ReadFiles> {
-    let folder = tempfile::tempdir()?;
-    let archive = folder.path().join("archive.tar");
+    let directory = tempfile::tempdir()?;
+    let archive = directory.path().join("archive.tar");
     let mut command = archive_command(k6, script, runners, &archive);
     let Ok(exit_result) = timeout(ARCHIVE_TIMEOUT, command.status()).await else {
         return Err(io::ErrorKind::TimedOut.into());

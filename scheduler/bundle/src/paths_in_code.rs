@@ -13,18 +13,18 @@ pub struct CodePath<'a> {
     pub texts: Vec<String>,
     /// The directory of the module whose code contains the path. For a path that the user passes with `-e`, this is the
     /// script's directory.
-    pub module_folder: &'a Path,
+    pub module_directory: &'a Path,
 }
 
 impl<'a> CodePath<'a> {
     /// A path without unknown parts, such as a string literal.
-    pub fn known(path: &str, module_folder: &'a Path) -> Self {
-        Self { texts: vec![path.to_owned()], module_folder }
+    pub fn known(path: &str, module_directory: &'a Path) -> Self {
+        Self { texts: vec![path.to_owned()], module_directory }
     }
 
     /// A completely unknown path: one unknown part between two empty texts.
-    pub fn unknown(module_folder: &'a Path) -> Self {
-        Self { texts: vec![String::new(), String::new()], module_folder }
+    pub fn unknown(module_directory: &'a Path) -> Self {
+        Self { texts: vec![String::new(), String::new()], module_directory }
     }
 
     pub fn has_unknown_part(&self) -> bool {
@@ -36,7 +36,7 @@ impl<'a> CodePath<'a> {
         &self.texts[0]
     }
 
-    /// This path joined with `next`, as in `folder + '/users.csv'`.
+    /// This path joined with `next`, as in `directory + '/users.csv'`.
     pub fn followed_by(&self, next: &Self) -> Self {
         let mut joined = self.clone();
         // This path's last text and the first text of `next` become one, because no unknown part lies between them.
@@ -50,17 +50,17 @@ impl<'a> CodePath<'a> {
 /// Returns the files that a path in the code may refer to. For `./data/${country}.json`, these are all files that
 /// match. As in a shell, hidden files are skipped.
 ///
-/// `folder`: the directory from which k6 resolves the path.
-pub fn matching_files(folder: &Path, path: &CodePath) -> Vec<PathBuf> {
+/// `directory`: the directory from which k6 resolves the path.
+pub fn matching_files(directory: &Path, path: &CodePath) -> Vec<PathBuf> {
     let start = path.known_start();
     // In a pod, an absolute path refers to one of the pod's own files, not to one that is sent with the script.
     if start.starts_with('/') || start.starts_with("file://") {
         return Vec::new();
     }
     let candidates = if path.has_unknown_part() {
-        expand_unknown_parts(folder, path)
+        expand_unknown_parts(directory, path)
     } else {
-        vec![folder.join(start)]
+        vec![directory.join(start)]
     };
     let mut files = Vec::new();
     for candidate in candidates {
@@ -74,8 +74,8 @@ pub fn matching_files(folder: &Path, path: &CodePath) -> Vec<PathBuf> {
 }
 
 /// The existing paths that match a path with unknown parts.
-fn expand_unknown_parts(folder: &Path, path: &CodePath) -> Vec<PathBuf> {
-    let mut pattern = Pattern::escape(&folder.to_string_lossy()) + "/";
+fn expand_unknown_parts(directory: &Path, path: &CodePath) -> Vec<PathBuf> {
+    let mut pattern = Pattern::escape(&directory.to_string_lossy()) + "/";
     for (position, text) in path.texts.iter().enumerate() {
         // Put a `*` for the unknown part before each text except the first. Never put two in a row, because `**` would
         // match all subdirectories.
@@ -97,7 +97,7 @@ fn expand_unknown_parts(folder: &Path, path: &CodePath) -> Vec<PathBuf> {
 }
 
 /// The directory that contains a file.
-pub fn folder_of(file: &Path) -> &Path {
+pub fn directory_of(file: &Path) -> &Path {
     // The fallback is only for `/`, which has no parent.
     file.parent().unwrap_or(file)
 }

@@ -8,11 +8,11 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::{env, fs};
 
-use super::paths_in_code::folder_of;
+use super::paths_in_code::directory_of;
 use super::secret::secret_in_file;
 
 /// `/proc` contains the environment variables of processes. The others contain secrets, such as a pod's token.
-const SECRET_FOLDERS: [&str; 3] = ["/proc", "/run/secrets", "/var/run/secrets"];
+const SECRET_DIRECTORIES: [&str; 3] = ["/proc", "/run/secrets", "/var/run/secrets"];
 /// An environment variable with one of these words in its name probably names a secret file, such as
 /// `GOOGLE_APPLICATION_CREDENTIALS`.
 const WORDS_IN_SECRET_VARIABLES: [&str; 6] =
@@ -24,7 +24,7 @@ pub enum Refusal {
     #[error("which gives this machine access to a cluster")]
     Kubeconfig,
     #[error("and git keeps tokens there")]
-    GitFolder,
+    GitDirectory,
     #[error("which is a link to {}, outside of {}", target.display(), project.display())]
     LinkToOutside { target: PathBuf, project: PathBuf },
     #[error("which contains secrets of this machine")]
@@ -41,11 +41,11 @@ pub enum Refusal {
 
 /// A script's repository, or the script's directory if there is no repository.
 pub struct Project {
-    pub folder: PathBuf,
-    /// The path of `folder` without links.
-    real_folder: PathBuf,
+    pub directory: PathBuf,
+    /// The path of `directory` without links.
+    real_directory: PathBuf,
     /// The script's directory, without links in its path.
-    script_folder: PathBuf,
+    script_directory: PathBuf,
     /// The files that the user explicitly allowed in the cluster, for example with `--allow-file`.
     pub named_by_user: BTreeSet<PathBuf>,
     /// The kubeconfig in use, and the files that it names. Their paths have no links.
@@ -55,15 +55,15 @@ pub struct Project {
 impl Project {
     /// `script`: its absolute path.
     pub fn of_script(script: &Path, kubeconfig_files: &[PathBuf]) -> Self {
-        let script_folder = folder_of(script);
-        let repository = script_folder
+        let script_directory = directory_of(script);
+        let repository = script_directory
             .ancestors()
-            .find(|folder| is_repository(folder));
-        let folder = repository.unwrap_or(script_folder);
+            .find(|directory| is_repository(directory));
+        let directory = repository.unwrap_or(script_directory);
         Self {
-            folder: folder.to_owned(),
-            real_folder: real_path(folder),
-            script_folder: real_path(script_folder),
+            directory: directory.to_owned(),
+            real_directory: real_path(directory),
+            script_directory: real_path(script_directory),
             named_by_user: BTreeSet::new(),
             kubeconfig_files: kubeconfig_files
                 .iter()
@@ -74,7 +74,7 @@ impl Project {
 
     /// Whether a file is in the project. A link does not count if it leads to a file outside.
     pub fn contains(&self, file: &Path) -> bool {
-        real_path(file).starts_with(&self.real_folder)
+        real_path(file).starts_with(&self.real_directory)
     }
 
     /// Why a file must not be copied to the cluster. `None` if it is allowed.
@@ -88,8 +88,8 @@ impl Project {
         if self.kubeconfig_files.contains(&real_file) {
             return Some(Refusal::Kubeconfig);
         }
-        if is_in_git_folder(&real_file) {
-            return Some(Refusal::GitFolder);
+        if is_in_git_directory(&real_file) {
+            return Some(Refusal::GitDirectory);
         }
         if self.contains(file) {
             self.refusal_inside(&real_file)
@@ -123,14 +123,14 @@ impl Project {
         if let Some(variable) = variables_pointing_to(real_file).into_iter().next() {
             return Some(Refusal::NamedByVariable(variable));
         }
-        let project = self.folder.clone();
+        let project = self.directory.clone();
         if file.starts_with(&project) {
             // The path is inside the project, but the file is not, so this is a link. Anyone who can change the
             // repository could link to any local file.
             return Some(Refusal::LinkToOutside { target: real_file.to_owned(), project });
         }
-        for folder in SECRET_FOLDERS {
-            if real_file.starts_with(folder) {
+        for directory in SECRET_DIRECTORIES {
+            if real_file.starts_with(directory) {
                 return Some(Refusal::Secret);
             }
         }
@@ -146,7 +146,7 @@ impl Project {
     /// `/home/me/.work/users.csv` is not hidden.
     fn is_hidden(&self, real_file: &Path) -> bool {
         for path in real_file.ancestors() {
-            let contains_script = self.script_folder.starts_with(path);
+            let contains_script = self.script_directory.starts_with(path);
             if contains_script {
                 break;
             }
@@ -163,25 +163,25 @@ impl Project {
 fn is_in_mounted_secret(file: &Path) -> bool {
     // Each line starts with the device, the directory and the type, such as `tmpfs /etc/keys tmpfs`.
     let mounts = fs::read_to_string("/proc/self/mounts").unwrap_or_default();
-    for folder in file.ancestors() {
-        let is_in_memory = mounts.contains(&format!(" {} tmpfs ", folder.display()));
+    for directory in file.ancestors() {
+        let is_in_memory = mounts.contains(&format!(" {} tmpfs ", directory.display()));
         // The volumes of both ConfigMaps and Secrets contain the link `..data`, but only Secrets are kept in memory.
-        if is_in_memory && folder.join("..data").exists() {
+        if is_in_memory && directory.join("..data").exists() {
             return true;
         }
     }
     false
 }
 
-fn is_in_git_folder(file: &Path) -> bool {
+fn is_in_git_directory(file: &Path) -> bool {
     file.iter().any(|name| name.eq_ignore_ascii_case(".git"))
 }
 
-fn is_repository(folder: &Path) -> bool {
+fn is_repository(directory: &Path) -> bool {
     // Some people keep their settings in a repository in their home directory. If it counted, all their files would
     // belong to the project.
-    let is_home = env::home_dir().is_some_and(|home| home == folder);
-    folder.join(".git").exists() && !is_home
+    let is_home = env::home_dir().is_some_and(|home| home == directory);
+    directory.join(".git").exists() && !is_home
 }
 
 fn sounds_secret(variable: &str) -> bool {
@@ -202,8 +202,8 @@ pub fn real_path(path: &Path) -> PathBuf {
     // Drop the directory `..2026_…` from the path, to get back to the link in the ConfigMap.
     let mut path_of_link = PathBuf::new();
     for name in &real_path {
-        let is_timestamp_folder = name.as_encoded_bytes().starts_with(b"..");
-        if !is_timestamp_folder {
+        let is_timestamp_directory = name.as_encoded_bytes().starts_with(b"..");
+        if !is_timestamp_directory {
             path_of_link.push(name);
         }
     }
@@ -238,8 +238,8 @@ mod tests {
 
     #[test]
     fn secrets_and_links_to_outside_do_not_get_into_the_cluster() {
-        let folder = tempfile::tempdir().expect("there is room");
-        let path = |name: &str| folder.path().join(name);
+        let directory = tempfile::tempdir().expect("there is room");
+        let path = |name: &str| directory.path().join(name);
         for (name, content) in [
             ("shop/.git/config", ""),
             ("shop/load/client.key", "-----BEGIN PRIVATE KEY-----"),
@@ -256,7 +256,7 @@ mod tests {
             ("shared/token", "eyJhbGciOiJSUzI1NiJ9.e30.c2lnbmF0dXJl\n"),
             (".ssh/known_hosts", ""),
         ] {
-            fs::create_dir_all(folder_of(&path(name))).expect("there is room");
+            fs::create_dir_all(directory_of(&path(name))).expect("there is room");
             fs::write(path(name), content).expect("there is room");
         }
         for (target, link) in [
@@ -271,7 +271,7 @@ mod tests {
 
         let mut project =
             Project::of_script(&path("shop/load/main.js"), &[path("shop/kubeconfig")]);
-        assert_eq!(project.folder, path("shop"));
+        assert_eq!(project.directory, path("shop"));
         project.named_by_user = ["named.env", "named-link"]
             .map(|name| path("shop/load").join(name))
             .into();
@@ -292,7 +292,7 @@ mod tests {
             ("shop/kubeconfig", Some(Refusal::Kubeconfig)),
             ("shop/load/data.json", Some(Refusal::Kubeconfig)),
             ("shop/load/users.csv", Some(link_to_outside)),
-            ("shop/.git/config", Some(Refusal::GitFolder)),
+            ("shop/.git/config", Some(Refusal::GitDirectory)),
             ("shared/users.csv", None),
             ("shared/login.json", has_secret("password")),
             ("shared/client.key", has_secret("PRIVATE KEY-----")),
@@ -307,8 +307,8 @@ mod tests {
 
     #[test]
     fn files_of_a_mounted_config_map_count_as_plain_files() {
-        let folder = tempfile::tempdir().expect("there is room");
-        let volume = folder.path();
+        let directory = tempfile::tempdir().expect("there is room");
+        let volume = directory.path();
         let version = "..2026_01_31_12_00_00.123";
         fs::create_dir(volume.join(version)).expect("there is room");
         symlink(version, volume.join("..data")).expect("there is room");

@@ -1,4 +1,4 @@
-//! The possible values of an expression in a script's code, such as `folder + '/users.csv'`.
+//! The possible values of an expression in a script's code, such as `directory + '/users.csv'`.
 
 use oxc_ast::ast::*;
 use oxc_ast_visit::{Visit, walk};
@@ -10,7 +10,7 @@ pub enum Value {
     Text(String),
     /// The value of any variable, field or function with this name. The names come from [`Names`].
     Named(String),
-    /// Several values joined together, as in `folder + '/users.csv'`.
+    /// Several values joined together, as in `directory + '/users.csv'`.
     Joined(Vec<Value>),
     /// Any of several values, as in `isLarge ? 'large.csv' : 'small.csv'`.
     OneOf(Vec<Value>),
@@ -158,7 +158,7 @@ impl<'a> Visit<'a> for ValueCollector<'_> {
         if let Some(method) = call.callee.as_member_expression() {
             self.visit_expression(method.object());
         }
-        // `join(folder, file)` can be what the function `join` returns, or any of its arguments.
+        // `join(directory, file)` can be what the function `join` returns, or any of its arguments.
         walk::walk_call_expression(self, call);
     }
 

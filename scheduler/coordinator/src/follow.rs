@@ -1,7 +1,6 @@
 //! Follows the runners of a test *stage* (a warm-up or the main test) until they end.
 //!
-//! This program, the *scheduler*, talks to the runners by publishing *notices*, and they answer with status *reports*.
-//! It has just published the *plan*, the notice with the start time, unless the run was aborted before that.
+//! The plan has just been published, unless the run was aborted before that.
 
 use std::time::Duration;
 
@@ -9,10 +8,10 @@ use chrono::{DateTime, SecondsFormat, TimeDelta, Utc};
 use model::{Error, Runner, Status};
 use program::terminal;
 use program::units::duration_text;
-use protocol::{ExitMeaning, Notice, Phase, RunNotice, RunnerName};
+use protocol::{ExitMeaning, Message, Phase, RunMessage, RunnerName};
 
 use super::{ConditionTimer, Run, WaitFor, progress, setup_turns};
-use crate::{Others, Place, machine_now};
+use crate::{Backend, Others, machine_now};
 
 /// How often to print a new progress line if the output goes to a log instead of a terminal.
 const LOG_EVERY: Duration = Duration::from_secs(30);
@@ -24,7 +23,7 @@ const MAX_SILENCE: Duration = Duration::from_secs(15 * 60);
 /// A runner's last report may come this long after Kubernetes reports that its container has ended.
 pub(super) const LAST_REPORT_WITHIN: Duration = Duration::from_secs(2);
 
-impl<P: Place> Run<P> {
+impl<P: Backend> Run<P> {
     /// Shows the runners' progress until all have started or ended, as `wait_for` specifies. If there is no plan, the
     /// run was aborted before its start, and this waits for the runners to stop.
     pub(super) async fn follow(&mut self, wait_for: WaitFor) -> Result<(), Error> {
@@ -35,7 +34,7 @@ impl<P: Place> Run<P> {
         let mut silence_timer = ConditionTimer::default();
         let mut report_times_before = Vec::new();
         loop {
-            self.update_runners_and_notices().await?;
+            self.update_runners_and_messages().await?;
 
             // The stage is over when there is no runner left to wait for.
             let runners = &self.outcome.runners;
@@ -55,8 +54,8 @@ impl<P: Place> Run<P> {
                 }
                 if over_for > LAST_REPORT_WITHIN {
                     // A last report is overdue. Try once more over a new connection, in case the current one is dead.
-                    self.place.refresh().await;
-                    self.update_runners_and_notices().await?;
+                    self.backend.refresh().await;
+                    self.update_runners_and_messages().await?;
                     break;
                 }
             }
@@ -71,7 +70,7 @@ impl<P: Place> Run<P> {
                 return Err(Error::Silent(MAX_SILENCE));
             }
 
-            // With `--setup once`, one runner waits for a notice that all others have ended, then runs teardown().
+            // With `--setup once`, one runner waits for a message that all others have ended, then runs teardown().
             let only_teardown_is_left = setup_turns::only_teardown_is_left(&awaited);
 
             // Show 0 s until the time since the start is known.
@@ -80,19 +79,19 @@ impl<P: Place> Run<P> {
             self.show_progress(&line, LOG_EVERY);
             self.abort_if_search_has_seen_enough();
             if only_teardown_is_left {
-                let is_notice_published = self.published.tear_down;
-                if !is_notice_published {
-                    self.publish(Notice::TearDown).await?;
+                let is_message_published = self.published.tear_down;
+                if !is_message_published {
+                    self.publish(Message::TearDown).await?;
                 }
             } else {
                 self.abort_others_if_one_failed(&runners_at_start);
             }
             // This pauses briefly. It also handles Ctrl-C, and fails if the runners do not stop in time after that.
-            self.wait_for_next_look().await?;
+            self.wait_for_next_poll().await?;
         }
         if wait_for == WaitFor::AllEnded && self.outcome.plan.is_some() {
             // Tell runners that come later not to start. Ignore an error, because it does not affect the result.
-            let _ = self.publish(Notice::Over).await;
+            let _ = self.publish(Message::Over).await;
         }
         self.check_for_abort()
     }
@@ -102,7 +101,7 @@ impl<P: Place> Run<P> {
         if let Some(supervisor) = &self.supervisor
             && let Some(reason) = supervisor.reason_to_stop(&self.outcome.runners)
         {
-            self.notify_in_background(RunNotice::Abort(reason));
+            self.notify_in_background(RunMessage::Abort(reason));
         }
     }
 
@@ -194,7 +193,7 @@ impl<P: Place> Run<P> {
         }
         if let Some(reason) = reason {
             self.say(&format!("aborting the others: {reason}"));
-            self.notify_in_background(RunNotice::Abort(reason.clone()));
+            self.notify_in_background(RunMessage::Abort(reason.clone()));
             // This marks the abort as caused by a runner, so that `check_for_abort` does not treat it as an error.
             self.outcome.aborted_for = Some(reason);
         }
@@ -221,7 +220,7 @@ impl<P: Place> Run<P> {
     /// Fails if a person or a pipeline aborted the run. An abort because of one of the run's own runners is part of its
     /// result, and not an error.
     fn check_for_abort(&mut self) -> Result<(), Error> {
-        // This notice may come from this scheduler, from another one, or from `tminus abort`.
+        // This message may come from this scheduler, from another one, or from `tminus abort`.
         let Some(reason) = self.published.abort.clone() else {
             return Ok(());
         };

@@ -1,27 +1,27 @@
-//! Makes one runner call the script's handleSummary() with the metrics (*figures*) of all runners, once all have ended.
+//! Makes one runner call the script's handleSummary() with the metrics of all runners, once all have ended.
 //!
-//! The runner is chosen before the test, and named in the start plan. After the test, it waits for a message (`Notice`)
-//! with the figures, calls the function, and stores the return value for tminus to read.
+//! The runner is chosen before the test, and named in the start plan. After the test, it waits for a message with the
+//! metrics, calls the function, and stores the return value for tminus to read.
 
 use std::fmt::Display;
 use std::time::Duration;
 
 use model::{Error, Runner, Status};
 use protocol::measurements::deflate;
-use protocol::{Notice, RunnerName, ScriptSummary, StageName};
+use protocol::{Message, RunnerName, ScriptSummary, StageName};
 use serde_json::Value;
 use tokio::time::sleep;
 
 use super::follow::LAST_REPORT_WITHIN;
-use super::{ConditionTimer, LOOK_EVERY, Run};
-use crate::Place;
+use super::{ConditionTimer, POLL_EVERY, Run};
+use crate::Backend;
 
 /// How long to wait for the runner's answer. The runner gives handleSummary() 120 s, as k6 does, and the rest is for
 /// the messages.
 const SUMMARIZED_WITHIN: Duration = Duration::from_secs(135);
-/// The maximum size of the compressed figures. All notices share a ConfigMap of at most 1 MiB, which may have to hold
-/// the figures of both a warm-up and the main test.
-const MAX_FIGURES_BYTES: usize = 400_000;
+/// The maximum size of the compressed metrics. All messages share a ConfigMap of at most 1 MiB, which may have to hold
+/// the metrics of both a warm-up and the main test.
+const MAX_METRICS_BYTES: usize = 400_000;
 
 /// Chooses the runner that will call handleSummary() for the whole test, from those that are ready for the start.
 ///
@@ -35,35 +35,35 @@ pub fn choose_runner_for_summary(runners: &[Runner], script: Option<&str>) -> Op
     None
 }
 
-impl<P: Place> Run<P> {
+impl<P: Backend> Run<P> {
     /// Makes a runner call handleSummary(), and returns the result. `None` if no runner is waiting for that, for
     /// example if the script has no such function. A failure is returned as `ScriptSummary::Failed`, not as an error,
     /// because only the custom summary is lost.
     ///
     /// - `script`: the script's name. `None` if all runners have the same one.
-    /// - `merge_figures`: returns the metrics of all runners with this script. It is called only if they are needed.
+    /// - `merge_metrics`: returns the metrics of all runners with this script. It is called only if they are needed.
     pub async fn call_handle_summary(
         &mut self,
         script: Option<&str>,
-        merge_figures: impl FnOnce() -> Value,
+        merge_metrics: impl FnOnce() -> Value,
     ) -> Option<ScriptSummary> {
-        let runner = self.runner_that_awaits_figures(script)?;
-        let json = merge_figures().to_string();
-        let figures = match deflate(json.as_bytes()) {
+        let runner = self.runner_that_awaits_metrics(script)?;
+        let json = merge_metrics().to_string();
+        let metrics = match deflate(json.as_bytes()) {
             Ok(packed) => packed,
             Err(error) => return failed(error),
         };
-        if figures.len() > MAX_FIGURES_BYTES {
-            return failed(format!("the metrics are too large ({} bytes)", figures.len()));
+        if metrics.len() > MAX_METRICS_BYTES {
+            return failed(format!("the metrics are too large ({} bytes)", metrics.len()));
         }
-        // With several scripts, each has its own figures, so the notice must name the runner that they are for.
-        let notice = match script {
-            Some(_) => Notice::FiguresOfScript { runner: runner.clone(), figures },
-            None => Notice::FiguresOfAll(figures),
+        // With several scripts, each has its own metrics, so the message must name the runner that they are for.
+        let message = match script {
+            Some(_) => Message::MetricsOfScript { runner: runner.clone(), metrics },
+            None => Message::MetricsOfAll(metrics),
         };
         let stage = self.outcome.stage.clone();
         let answer = tokio::select! {
-            answer = ask_runner(&mut self.place, &stage, &runner, notice) => answer,
+            answer = ask_runner(&mut self.backend, &stage, &runner, message) => answer,
             // Without a timeout, this would wait for as long as the API server is unreachable.
             () = sleep(SUMMARIZED_WITHIN) => return failed(format!("{runner} did not respond")),
             _signal = self.signals.next() => return failed("tminus was stopped"),
@@ -76,7 +76,7 @@ impl<P: Place> Run<P> {
     }
 
     /// The runner of this script that has ended and is waiting for the metrics of all runners.
-    fn runner_that_awaits_figures(&self, script: Option<&str>) -> Option<RunnerName> {
+    fn runner_that_awaits_metrics(&self, script: Option<&str>) -> Option<RunnerName> {
         let plan = self.outcome.plan.as_ref()?;
         for runner in &self.outcome.runners {
             // The plan names either one runner for the whole test, or one for each script.
@@ -85,7 +85,7 @@ impl<P: Place> Run<P> {
             if is_chosen
                 && runner.script.as_deref() == script
                 && let Some(report) = &runner.report
-                && report.awaits_figures
+                && report.awaits_metrics
             {
                 return Some(runner.name.clone());
             }
@@ -95,34 +95,32 @@ impl<P: Place> Run<P> {
 }
 
 /// Makes a runner call handleSummary(), and returns the result. `None` if the runner is gone.
-///
-/// - `place`: where the runners are, in a cluster or on this machine.
-/// - `figures`: the notice with the metrics for the runner.
-async fn ask_runner<P: Place>(
-    place: &mut P,
+/// - `metrics`: the message with the metrics for the runner.
+async fn ask_runner<P: Backend>(
+    backend: &mut P,
     stage: &StageName,
     runner: &RunnerName,
-    figures: Notice,
+    metrics: Message,
 ) -> Result<Option<ScriptSummary>, Error> {
-    place.publish(stage, figures).await?;
-    let Some(number_of_parts) = wait_for_summary(place, stage, runner).await else {
+    backend.publish(stage, metrics).await?;
+    let Some(number_of_parts) = wait_for_summary(backend, stage, runner).await else {
         return Ok(None);
     };
-    let summary = place.read_summary(stage, runner, number_of_parts).await?;
+    let summary = backend.read_summary(stage, runner, number_of_parts).await?;
     Ok(Some(summary))
 }
 
 /// Waits until a runner has stored handleSummary()'s return value. A large value is split into parts, and this returns
 /// their number. `None` if the runner is gone.
-async fn wait_for_summary<P: Place>(
-    place: &mut P,
+async fn wait_for_summary<P: Backend>(
+    backend: &mut P,
     stage: &StageName,
     name: &RunnerName,
 ) -> Option<usize> {
     let mut ended_timer = ConditionTimer::default();
     loop {
         // Ignore errors, because the API server may be reachable again at the next attempt.
-        if let Ok(snapshot) = place.look(stage).await {
+        if let Ok(snapshot) = backend.poll(stage).await {
             let runner = snapshot
                 .runners
                 .iter()
@@ -139,7 +137,7 @@ async fn wait_for_summary<P: Place>(
                 return None;
             }
         }
-        sleep(LOOK_EVERY).await;
+        sleep(POLL_EVERY).await;
     }
 }
 

@@ -6,13 +6,13 @@
 //! 3. `publish` publishes it in the start plan, once.
 //! 4. `follow` follows the runners until they end.
 //!
-//! A [`Place`] hides where the runners are.
+//! A [`Backend`] hides where the runners are.
 
+mod backend;
 mod follow;
 mod handle_summary;
 mod interleave;
 mod machine_time;
-mod place;
 pub mod progress;
 mod publish;
 mod quorum;
@@ -28,31 +28,31 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use model::{
-    Error, LOST_AFTER, Outcome, RENEWALS_UNTIL_LOST, ReportedFigures, Runner, Status, Stuck,
+    Error, LOST_AFTER, Outcome, RENEWALS_UNTIL_LOST, ReportedMetrics, Runner, Status, Stuck,
     Waiting,
 };
 use program::progress_line::ProgressLine;
 use program::terminal_text::supports_escape_codes;
 use program::{Signals, terminal, warn_once};
-use protocol::{Notice, Published, RunNotice, StageName};
+use protocol::{Message, Published, RunMessage, StageName};
 use tokio::time::{Instant, sleep, timeout};
 use tracing::info;
 
 use runner_slots::RunnerSlots;
 use runners_time::{LONGEST_WRITE, RunnersTime};
 
+pub use backend::{Backend, Messages, Publishing, Snapshot};
 pub use machine_time::machine_now;
-pub use place::{Notices, Place, Publishing, Snapshot};
 pub use quorum::Quorum;
 pub use stage_options::{Others, StageOptions};
 
 /// The reason that the runners get when a signal stops this program.
 pub const STOPPED_BY_SIGNAL: &str = "tminus was stopped";
 
-const LOOK_EVERY: Duration = Duration::from_millis(200);
-/// How long to wait for the API server to accept a notice before checking the runners again.
+const POLL_EVERY: Duration = Duration::from_millis(200);
+/// How long to wait for the API server to accept a message before checking the runners again.
 const ANSWER_WITHIN: Duration = Duration::from_secs(3);
-/// If waiting for `LOOK_EVERY` takes longer than this, this process was suspended, for example on a sleeping laptop.
+/// If waiting for `POLL_EVERY` takes longer than this, this process was suspended, for example on a sleeping laptop.
 const SUSPENDED_AFTER: Duration = Duration::from_secs(3);
 /// How long to wait after a suspension for the reports that were written in the meantime. The connection that delivers
 /// them may be dead, and takes 2 s to be replaced.
@@ -60,16 +60,16 @@ const CAUGHT_UP_WITHIN: Duration = Duration::from_secs(3);
 /// How long runners may take to stop: 20 s for k6 (the agent's --grace), and 6 s to report it.
 pub const STOPPED_WITHIN: Duration = Duration::from_secs(26);
 
-/// Called after each look at the runners, with the progress line that the terminal shows. For instance, `live_page.rs`
+/// Called after each poll of the runners, with the progress line that the terminal shows. For instance, `live_page.rs`
 /// writes the page with the results so far.
-pub type Observer = Box<dyn FnMut(&Outcome, &str)>;
+pub type ProgressHook = Box<dyn FnMut(&Outcome, &str)>;
 
 /// The hooks with which `--find-limit` controls a *trial*: one of its runs, with part of the script's load.
 pub trait Supervisor {
     /// Called when the runners are ready. An error prevents the start.
     fn check_runners(&self, outcome: &Outcome) -> Result<(), Error>;
 
-    /// Why the runners should stop early. `None` if they should go on. Call this after each look at them.
+    /// Why the runners should stop early. `None` if they should go on. Call this after each poll of them.
     fn reason_to_stop(&self, runners: &[Runner]) -> Option<String>;
 }
 
@@ -85,7 +85,7 @@ pub enum WaitFor {
 /// A run whose stages are started one after another.
 pub struct Run<P> {
     /// Where the runners are: in Kubernetes Jobs, or on this machine.
-    pub place: P,
+    pub backend: P,
     pub options: StageOptions,
     /// `None` unless the run is a trial of `--find-limit`.
     pub supervisor: Option<Rc<dyn Supervisor>>,
@@ -96,8 +96,8 @@ pub struct Run<P> {
     progress: ProgressLine,
     /// How the current stage is going, or how the last one went.
     pub outcome: Outcome,
-    observer: Observer,
-    /// The notices for the current stage's runners. Some may come from `tminus abort`, or from an earlier scheduler of
+    progress_hook: ProgressHook,
+    /// The messages for the current stage's runners. Some may come from `tminus abort`, or from an earlier scheduler of
     /// the same run.
     published: Published,
     /// Whether a Job queue such as Kueue is holding the runners back, perhaps for hours.
@@ -110,12 +110,12 @@ pub struct Run<P> {
     slots: RunnerSlots,
 }
 
-impl<P: Place> Run<P> {
-    pub fn new(place: P, quorum: Quorum, options: StageOptions, signals: Signals) -> Self {
+impl<P: Backend> Run<P> {
+    pub fn new(backend: P, quorum: Quorum, options: StageOptions, signals: Signals) -> Self {
         // `start_and_follow` replaces this with a real stage's outcome.
-        let outcome = outcome_before_start(&place, StageName::main(), quorum.wanted);
+        let outcome = outcome_before_start(&backend, StageName::main(), quorum.wanted);
         Self {
-            place,
+            backend,
             options,
             supervisor: None,
             quorum,
@@ -123,7 +123,7 @@ impl<P: Place> Run<P> {
             stopped_at: None,
             progress: ProgressLine::default(),
             outcome,
-            observer: Box::new(|_outcome, _line| {}),
+            progress_hook: Box::new(|_outcome, _line| {}),
             published: Published::default(),
             is_queued: false,
             has_forwarded_abort: false,
@@ -143,11 +143,11 @@ impl<P: Place> Run<P> {
         stage: &StageName,
         is_warm_up: bool,
         wait_for: WaitFor,
-        observer: Observer,
+        progress_hook: ProgressHook,
     ) {
-        self.outcome = outcome_before_start(&self.place, stage.clone(), self.quorum.wanted);
+        self.outcome = outcome_before_start(&self.backend, stage.clone(), self.quorum.wanted);
         self.outcome.is_warm_up = is_warm_up;
-        self.observer = observer;
+        self.progress_hook = progress_hook;
         self.published = Published::default();
         self.time = RunnersTime::default();
         self.slots = RunnerSlots::default();
@@ -198,14 +198,14 @@ impl<P: Place> Run<P> {
         self.progress.clear();
     }
 
-    /// Shows the runners' progress on the terminal and to the observer. On a terminal, each line replaces the
+    /// Shows the runners' progress on the terminal and through the progress hook. On a terminal, each line replaces the
     /// previous one. In a log, the lines are at least `log_every` apart.
     fn show_progress(&mut self, line: &str, log_every: Duration) {
         let line_of_stage = self.outcome.with_stage(line);
         if !self.hides_progress() {
             self.progress.show(&line_of_stage, log_every);
         }
-        (self.observer)(&self.outcome, line);
+        (self.progress_hook)(&self.outcome, line);
     }
 
     fn hides_progress(&self) -> bool {
@@ -224,9 +224,9 @@ impl<P: Place> Run<P> {
         self.progress.say(&self.outcome.with_stage(line));
     }
 
-    /// Checks all runners and notices. Updates `outcome.runners`, `published` and `time`.
-    async fn update_runners_and_notices(&mut self) -> Result<(), Error> {
-        let snapshot = self.place.look(&self.outcome.stage).await?;
+    /// Checks all runners and messages. Updates `outcome.runners`, `published` and `time`.
+    async fn update_runners_and_messages(&mut self) -> Result<(), Error> {
+        let snapshot = self.backend.poll(&self.outcome.stage).await?;
         let mut runners = snapshot.runners;
         // Learn from the timestamps of new reports what time it is on the runners' clocks.
         self.time.observe(&runners, machine_now());
@@ -253,7 +253,7 @@ impl<P: Place> Run<P> {
         }
         if let [only_runner] = &runners[..]
             && let Some(plan) = &mut self.outcome.plan
-            && self.place.has_single_runner()
+            && self.backend.has_single_runner()
             && let Some(start) = only_runner.reported_start()
         {
             // A single local runner does not wait for the planned start time, so record when it really started.
@@ -269,12 +269,12 @@ impl<P: Place> Run<P> {
         {
             // Publish the abort everywhere, because it may have reached only one of several clusters.
             self.has_forwarded_abort = true;
-            self.notify_in_background(RunNotice::Abort(reason.clone()));
+            self.notify_in_background(RunMessage::Abort(reason.clone()));
         }
         Ok(())
     }
 
-    /// Corrects a runner's status by comparing it with the other runners' clocks, and with the previous look.
+    /// Corrects a runner's status by comparing it with the other runners' clocks, and with the previous poll.
     fn correct_status(&self, runner: &mut Runner) {
         // A runner must not start if its clock disagrees with the others.
         if runner.status == Status::Ready
@@ -283,7 +283,7 @@ impl<P: Place> Run<P> {
             runner.status = Status::Stuck(Stuck::MayRecover(contradiction));
         }
 
-        // `outcome` still contains the runners of the previous look.
+        // `outcome` still contains the runners of the previous poll.
         let mut runners_before = self.outcome.runners.iter();
         let same_runner = runners_before.find(|before| before.name == runner.name);
         let status_before = same_runner.map(|before| &before.status);
@@ -302,9 +302,9 @@ impl<P: Place> Run<P> {
         }
     }
 
-    /// Waits until the next look at the runners. After a signal such as Ctrl-C, tells the runners to stop, and fails if
+    /// Waits until the next poll of the runners. After a signal such as Ctrl-C, tells the runners to stop, and fails if
     /// they do not stop in time.
-    async fn wait_for_next_look(&mut self) -> Result<(), Error> {
+    async fn wait_for_next_poll(&mut self) -> Result<(), Error> {
         if let Some(stopped_at) = self.stopped_at
             && stopped_at.elapsed() > STOPPED_WITHIN
         {
@@ -312,7 +312,7 @@ impl<P: Place> Run<P> {
         }
         let began = Instant::now();
         tokio::select! {
-            () = sleep(LOOK_EVERY) => {
+            () = sleep(POLL_EVERY) => {
                 let was_suspended = began.elapsed() > SUSPENDED_AFTER;
                 if was_suspended {
                     // Wait for fresh reports. The current ones are old, so their runners would look lost.
@@ -347,28 +347,28 @@ impl<P: Place> Run<P> {
                 "stopping {runners}, up to 20 s for teardown(); press Ctrl-C again to stop immediately"
             ));
         }
-        self.notify_in_background(RunNotice::Abort(STOPPED_BY_SIGNAL.to_owned()));
+        self.notify_in_background(RunMessage::Abort(STOPPED_BY_SIGNAL.to_owned()));
     }
 
     /// Makes each runner kill k6, after another signal.
     fn kill_runners(&mut self) {
         self.progress.say("killing them now");
-        self.notify_in_background(RunNotice::Kill);
+        self.notify_in_background(RunMessage::Kill);
     }
 
-    /// Publishes a notice for this stage. A timeout is not an error: the caller sees at the next look that the notice
+    /// Publishes a message for this stage. A timeout is not an error: the caller sees at the next poll that the message
     /// is missing, and publishes it again.
-    async fn publish(&mut self, notice: Notice) -> Result<(), Error> {
-        let publishing = self.place.publish(&self.outcome.stage, notice);
+    async fn publish(&mut self, message: Message) -> Result<(), Error> {
+        let publishing = self.backend.publish(&self.outcome.stage, message);
         if let Ok(published) = timeout(ANSWER_WITHIN, publishing).await {
             self.published = published?;
         }
         Ok(())
     }
 
-    /// Publishes a notice for the runners of all stages, without waiting, because the API server may be unreachable.
-    fn notify_in_background(&self, notice: RunNotice) {
-        let publishing = self.place.publish_to_run(notice);
+    /// Publishes a message for the runners of all stages, without waiting, because the API server may be unreachable.
+    fn notify_in_background(&self, message: RunMessage) {
+        let publishing = self.backend.publish_to_run(message);
         tokio::spawn(async move {
             if let Err(error) = publishing.await {
                 warn_once(format!("the runners cannot be told to stop: {error}"));
@@ -378,21 +378,21 @@ impl<P: Place> Run<P> {
 }
 
 /// What is known about a stage before it begins.
-pub fn outcome_before_start<P: Place>(place: &P, stage: StageName, wanted: usize) -> Outcome {
+pub fn outcome_before_start<P: Backend>(backend: &P, stage: StageName, wanted: usize) -> Outcome {
     Outcome {
-        test_name: place.test_name(),
+        test_name: backend.test_name(),
         stage,
         is_warm_up: false,
-        shows_stage: place.has_stages(),
+        shows_stage: backend.has_stages(),
         wanted,
-        scripts: place.scripts(),
+        scripts: backend.scripts(),
         plan: None,
         error: None,
         aborted_for: None,
         runners: Vec::new(),
-        reported: ReportedFigures::default(),
+        reported: ReportedMetrics::default(),
         share_a_clock: P::IS_ONE_MACHINE,
-        shows_k6: place.has_single_runner(),
+        shows_k6: backend.has_single_runner(),
     }
 }
 

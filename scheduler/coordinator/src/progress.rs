@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use chrono::TimeDelta;
-use model::{GroupedRunners, ReportedFigures, Runner, Status, Waiting};
+use model::{GroupedRunners, ReportedMetrics, Runner, Status, Waiting};
 use program::terminal;
 use program::units::duration_text;
 use protocol::{LatencyHistogram, Phase, Report};
@@ -55,7 +55,7 @@ pub fn status_of_all(runners: &[Runner]) -> String {
 pub fn line_after_plan(
     runners: &[Runner],
     since_start: TimeDelta,
-    reported: &ReportedFigures,
+    reported: &ReportedMetrics,
 ) -> String {
     if since_start < TimeDelta::zero() {
         // `num_seconds` drops the fraction. Add 1, so that 2.5 s before the start this shows 3 s.
@@ -99,12 +99,12 @@ fn longest_duration<'a>(reports: &[&'a Report]) -> Option<&'a String> {
 }
 
 /// `, 2916 requests, 0.2% failed`
-fn requests_so_far(reported: &ReportedFigures) -> String {
+fn requests_so_far(reported: &ReportedMetrics) -> String {
     let mut all: u64 = 0;
     let mut failed: u64 = 0;
-    for (_runner, figures) in reported.of_all() {
-        all = all.saturating_add(figures.requests);
-        failed = failed.saturating_add(figures.failed_requests);
+    for (_runner, metrics) in reported.of_all() {
+        all = all.saturating_add(metrics.requests);
+        failed = failed.saturating_add(metrics.failed_requests);
     }
     if all == 0 {
         return String::new();
@@ -172,7 +172,7 @@ mod tests {
             report.max_duration = Some(duration.to_owned());
             runners.push(samples::from_report(report));
         }
-        let line = line_after_plan(&runners, TimeDelta::seconds(9), &ReportedFigures::default());
+        let line = line_after_plan(&runners, TimeDelta::seconds(9), &ReportedMetrics::default());
         assert!(line.starts_with("9 s of at most 10m30s"), "{line}");
     }
 
@@ -186,7 +186,7 @@ mod tests {
             .insert(0, Interval { requests: 40, latency, ..Interval::default() });
         let running = samples::from_report(report);
         let killed = Runner { status: Status::Ended(RunnerEnd::killed(None)), ..running.clone() };
-        let reported = ReportedFigures::default();
+        let reported = ReportedMetrics::default();
         let line = line_after_plan(&[running, killed], TimeDelta::seconds(60), &reported);
         assert!(line.contains("1 running, now 40/s"), "{line}");
     }

@@ -6,19 +6,19 @@ use std::time::Duration;
 use chrono::{DateTime, Utc};
 use model::Error;
 use program::warn_once;
-use protocol::{LatePolicy, Notice, Offsets, Plan, VERSION};
+use protocol::{LatePolicy, Message, Offsets, Plan, VERSION};
 use tokio::time::timeout;
 use tracing::info;
 
 use crate::handle_summary::choose_runner_for_summary;
 use crate::quorum::count_ready;
 use crate::start_time::LEAST_LEAD;
-use crate::{Place, Run, interleave, machine_now, setup_turns};
+use crate::{Backend, Run, interleave, machine_now, setup_turns};
 
 /// The maximum time for copying the plan from the first cluster to the others.
 const SHARE_PLAN_TIMEOUT: Duration = Duration::from_secs(30);
 
-impl<P: Place> Run<P> {
+impl<P: Backend> Run<P> {
     /// Publishes the plan. Returns the plan that applies, which may be another scheduler's. `None` if the caller must
     /// try again, because the runners' time is not known yet or the API server does not answer in time.
     pub(super) async fn publish_plan(
@@ -44,7 +44,7 @@ impl<P: Place> Run<P> {
         // If publishing takes longer than this, the plan might not reach all runners before the start time. The caller
         // then tries again with a later one.
         let longest_wait = lead / 2;
-        let publishing = self.place.publish(stage, Notice::Plan(plan));
+        let publishing = self.backend.publish(stage, Message::Plan(plan));
         match timeout(longest_wait, publishing).await {
             Ok(published) => Ok(published?.plan),
             Err(_too_late) => Ok(None),
@@ -89,7 +89,7 @@ impl<P: Place> Run<P> {
             runner_for_summary,
             runners_for_script_summaries,
             // Runners can compress the metrics in their reports. Schedulers before 0.5 could not read that.
-            reads_packed_figures: true,
+            reads_packed_metrics: true,
             offsets,
         }
     }
@@ -118,7 +118,7 @@ impl<P: Place> Run<P> {
             SHARE_PLAN_TIMEOUT.min(until_start / 2)
         };
         let shared = self
-            .place
+            .backend
             .share_plan(&self.outcome.stage, &plan, longest_wait)
             .await;
         match shared {

@@ -1,14 +1,14 @@
 //! Estimates the time on the runners' clocks. The start time must be in the future by these clocks, and this machine's
 //! own clock may differ from them, for example if it is a laptop.
 //!
-//! tminus polls the runners' status reports, and each poll is called a *look*. A report contains the time on the
-//! runner's clock when it was written. If a report is new, it was written between the last look and this one, which
-//! shows how far the runner's clock is ahead of this machine's:
+//! tminus polls the runners' status reports. A report contains the time on the runner's clock when it was written. If a
+//! report is new, it was written between the last poll and this one, which shows how far the runner's clock is ahead of
+//! this machine's:
 //!
 //! | | |
 //! |---|---|
-//! | last look, by this machine's clock | 12:00:00.0 |
-//! | this look, by this machine's clock | 12:00:00.2 |
+//! | last poll, by this machine's clock | 12:00:00.0 |
+//! | this poll, by this machine's clock | 12:00:00.2 |
 //! | time in the new report | 12:00:07.0 |
 //! | so the runner's clock is ahead by | 6.8 s to 7.0 s |
 
@@ -25,7 +25,7 @@ use protocol::RunnerName;
 const BASE_TOLERANCE: TimeDelta = TimeDelta::seconds(1);
 /// The longest time that the API server needs per report. Even a busy one stores a hundred per second.
 pub const LONGEST_WRITE: TimeDelta = TimeDelta::milliseconds(10);
-/// If two looks are further apart than this, this process was suspended. Normally they are a fifth of a second apart,
+/// If two polls are further apart than this, this process was suspended. Normally they are a fifth of a second apart,
 /// or a few seconds if the API server is slow.
 const SUSPENDED_AFTER: TimeDelta = TimeDelta::seconds(5);
 
@@ -33,9 +33,9 @@ const SUSPENDED_AFTER: TimeDelta = TimeDelta::seconds(5);
 #[derive(Debug, Default)]
 pub struct RunnersTime {
     /// When the reports were last polled, by this machine's clock.
-    last_look_at: Option<DateTime<Utc>>,
+    last_poll_at: Option<DateTime<Utc>>,
     last_reports: HashMap<RunnerName, LastReport>,
-    /// Contains only the runners that have written a new report between two looks.
+    /// Contains only the runners that have written a new report between two polls.
     clocks: HashMap<RunnerName, RunnerClock>,
     /// The offset of the median clock. `None` until a runner has written a new report.
     median: Option<ClockOffset>,
@@ -47,7 +47,7 @@ pub struct RunnersTime {
 struct LastReport {
     /// The time on the runner's clock.
     written_at: DateTime<Utc>,
-    /// When a look at the runners first found it, by this machine's clock.
+    /// When a poll of the runners first found it, by this machine's clock.
     found_at: DateTime<Utc>,
 }
 
@@ -79,10 +79,10 @@ impl RunnerClock {
 }
 
 impl RunnersTime {
-    /// Learns from reports that are new since the last look. `now`: the time of this look, by this machine's clock.
+    /// Learns from reports that are new since the last poll. `now`: the time of this poll, by this machine's clock.
     pub fn observe(&mut self, runners: &[Runner], now: DateTime<Utc>) {
-        let last_look_at = self.last_look_at;
-        self.last_look_at = Some(now);
+        let last_poll_at = self.last_poll_at;
+        self.last_poll_at = Some(now);
         for runner in runners {
             let Some(report) = &runner.report else {
                 continue;
@@ -98,13 +98,13 @@ impl RunnersTime {
             }
             let new_report = LastReport { written_at, found_at: now };
             self.last_reports.insert(runner.name.clone(), new_report);
-            // Skip the very first look, and the first one after a suspension, because the report may be of any age.
-            if let Some(last_look_at) = last_look_at
-                && now - last_look_at < SUSPENDED_AFTER
+            // Skip the very first poll, and the first one after a suspension, because the report may be of any age.
+            if let Some(last_poll_at) = last_poll_at
+                && now - last_poll_at < SUSPENDED_AFTER
             {
-                // The offset is smallest if the report was written just now, and largest if right after the last look.
+                // The offset is smallest if the report was written just now, and largest if right after the last poll.
                 let at_least = written_at - now;
-                let at_most = written_at - last_look_at;
+                let at_most = written_at - last_poll_at;
                 self.add_offset(&runner.name, ClockOffset { at_least, at_most });
             }
         }
@@ -167,7 +167,7 @@ impl RunnersTime {
         runner: &RunnerName,
         now: DateTime<Utc>,
     ) -> Option<DateTime<Utc>> {
-        // If the runner has not reported since the first look, assume that its clock agrees with the others.
+        // If the runner has not reported since the first poll, assume that its clock agrees with the others.
         let is_clock_known = self.clocks.contains_key(runner);
         if !is_clock_known && let Some(runners_now) = self.runners_now(now) {
             return Some(runners_now);

@@ -1,12 +1,12 @@
 //! `--setup once`: one runner runs setup() for all, and one runs teardown(). tminus chooses these runners, and
-//! announces its choice in messages to all runners, called *notices*. `Published` contains the notices sent so far.
+//! announces its choice in messages to all runners. `Published` contains the messages sent so far.
 
 use model::{GroupedRunners, Runner, Status};
-use protocol::{Notice, Published, RunnerName, SharedSetup};
+use protocol::{Message, Published, RunnerName, SharedSetup};
 
-/// Returns the next notice that the runners need to share one setup(): first which runner should run it, then where the
-/// others find its data. `None` if there is no new notice, or no runner has `--setup once`.
-pub fn next_notice_for_setup_once(runners: &[Runner], published: &Published) -> Option<Notice> {
+/// Returns the next message that the runners need to share one setup(): first which runner should run it, then where the
+/// others find its data. `None` if there is no new message, or no runner has `--setup once`.
+pub fn next_message_for_setup_once(runners: &[Runner], published: &Published) -> Option<Message> {
     let is_already_shared = published.setup_data.is_some();
     if is_already_shared {
         return None;
@@ -24,7 +24,7 @@ pub fn next_notice_for_setup_once(runners: &[Runner], published: &Published) -> 
             let has_run_setup = parts > 0;
             if has_run_setup {
                 let data = SharedSetup { runner: runner.name.clone(), parts };
-                return Some(Notice::SetupData(data));
+                return Some(Message::SetupData(data));
             }
             candidates.push(&runner.name);
         }
@@ -41,7 +41,7 @@ pub fn next_notice_for_setup_once(runners: &[Runner], published: &Published) -> 
     let runner = *candidates.first()?;
     // Attempts count from 0, and each earlier one chose one runner.
     let attempt = chosen_before.len();
-    Some(Notice::SetUp { attempt, runner: runner.clone() })
+    Some(Message::SetUp { attempt, runner: runner.clone() })
 }
 
 /// Returns lines for the user about the runners that run setup() themselves despite `--setup once`, because their agent
@@ -109,27 +109,28 @@ mod tests {
 
     #[test]
     fn another_runner_runs_setup_if_the_first_is_lost() {
-        let set_up = |attempt, runner: &str| Some(Notice::SetUp { attempt, runner: runner.into() });
+        let set_up =
+            |attempt, runner: &str| Some(Message::SetUp { attempt, runner: runner.into() });
         let mut runners = vec![runner("a", 0), runner("b", 0)];
         let mut published = Published::default();
-        assert_eq!(next_notice_for_setup_once(&runners, &published), set_up(0, "a"));
+        assert_eq!(next_message_for_setup_once(&runners, &published), set_up(0, "a"));
 
         published.chosen_for_setup.push("a".into());
-        assert_eq!(next_notice_for_setup_once(&runners, &published), None);
+        assert_eq!(next_message_for_setup_once(&runners, &published), None);
 
         runners[0].status = Status::Ended(RunnerEnd::killed(None));
-        assert_eq!(next_notice_for_setup_once(&runners, &published), set_up(1, "b"));
+        assert_eq!(next_message_for_setup_once(&runners, &published), set_up(1, "b"));
 
         published.chosen_for_setup.push("b".into());
         runners[1] = runner("b", 2);
         let data = SharedSetup { runner: "b".into(), parts: 2 };
         assert_eq!(
-            next_notice_for_setup_once(&runners, &published),
-            Some(Notice::SetupData(data.clone()))
+            next_message_for_setup_once(&runners, &published),
+            Some(Message::SetupData(data.clone()))
         );
 
         published.setup_data = Some(data);
-        assert_eq!(next_notice_for_setup_once(&runners, &published), None);
+        assert_eq!(next_message_for_setup_once(&runners, &published), None);
     }
 
     #[test]

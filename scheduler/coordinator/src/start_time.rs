@@ -5,17 +5,17 @@ use std::time::Duration;
 use chrono::{DateTime, SubsecRound, Utc};
 use model::Error;
 
-use crate::{Place, Run, machine_now};
+use crate::{Backend, Run, machine_now};
 
 /// The start time is at least this far ahead. Runners receive it within milliseconds, and then measure their clocks
 /// again.
 pub const LEAST_LEAD: Duration = Duration::from_secs(1);
 
-impl<P: Place> Run<P> {
+impl<P: Backend> Run<P> {
     /// The current time on the runners' clocks. `None` if it is not known yet.
     pub(super) fn now_for_runners(&self) -> Option<DateTime<Utc>> {
         let by_reports = self.time.runners_now(machine_now());
-        if by_reports.is_none() && self.place.has_single_runner() {
+        if by_reports.is_none() && self.backend.has_single_runner() {
             // The single runner of `tminus local` shares this program's clock.
             return Some(machine_now());
         }
@@ -34,7 +34,7 @@ impl<P: Place> Run<P> {
             }
             return Ok(at);
         }
-        if self.place.has_single_runner() {
+        if self.backend.has_single_runner() {
             // There are no other runners to start together with.
             return Ok(now);
         }

@@ -5,13 +5,13 @@ use std::time::Duration;
 
 use model::{Error, Runner, Status, Stuck};
 use program::warn_once;
-use protocol::{Notice, Plan, Published, RENEW_EVERY};
+use protocol::{Message, Plan, Published, RENEW_EVERY};
 use tokio::time::sleep;
 use tracing::info;
 
 use super::quorum::{Verdict, count_awaiting_setup, count_ready};
 use super::{ConditionTimer, Run, interleave, progress, setup_turns};
-use crate::{Place, Publishing, machine_now};
+use crate::{Backend, Publishing, machine_now};
 
 /// The progress line appears only after this time, because it is not needed if all runners are ready at once.
 const SHOW_PROGRESS_AFTER: Duration = Duration::from_secs(1);
@@ -33,7 +33,7 @@ const GIVE_UP_STUCK_AFTER: Duration = Duration::from_secs(45);
 /// A runner is stuck because something is missing, such as a ConfigMap that is created right after the Job.
 const GIVE_UP_MISSING_OBJECT_AFTER: Duration = Duration::from_secs(10);
 
-/// State that is kept between looks at the runners. Each timer measures how long a condition has been true without
+/// State that is kept between polls of the runners. Each timer measures how long a condition has been true without
 /// interruption.
 struct Gathering {
     /// How long the runners have had to become ready. Time in a Kueue queue does not count.
@@ -52,7 +52,7 @@ struct Gathering {
     shown_obstacles: HashSet<String>,
 }
 
-impl<P: Place> Run<P> {
+impl<P: Backend> Run<P> {
     /// Waits until enough runners are ready, and publishes the plan. Returns the plan that applies, which may be
     /// another scheduler's.
     ///
@@ -62,10 +62,10 @@ impl<P: Place> Run<P> {
         &mut self,
         scheduler_judges_thresholds: bool,
     ) -> Result<Plan, Error> {
-        // The start time depends on the runners' clocks, and only a fresh report shows what time it is there. Look once
-        // now, so that later looks can tell fresh reports from old ones.
-        self.update_runners_and_notices().await?;
-        // The notice `MaxWait` tells the runners how long this scheduler waits, and each answers with a fresh report.
+        // The start time depends on the runners' clocks, and only a fresh report shows what time it is there. Poll once
+        // now, so that later polls can tell fresh reports from old ones.
+        self.update_runners_and_messages().await?;
+        // The message `MaxWait` tells the runners how long this scheduler waits, and each answers with a fresh report.
         // The `select!` below sends it, and keeps resending it in case the ConfigMap that contains it is deleted.
         let mut sending_max_wait = self.send_max_wait_after(Duration::ZERO);
         let mut gathering = Gathering {
@@ -78,7 +78,7 @@ impl<P: Place> Run<P> {
             shown_obstacles: HashSet::new(),
         };
         loop {
-            self.update_runners_and_notices().await?;
+            self.update_runners_and_messages().await?;
             // Another scheduler, or an earlier attempt of this loop, may have published a plan.
             if let Some(plan) = self.published.plan.clone() {
                 return Ok(plan);
@@ -115,7 +115,7 @@ impl<P: Place> Run<P> {
                     sent?;
                     sending_max_wait = self.send_max_wait_after(RENEW_EVERY);
                 }
-                result = self.wait_for_next_look() => result?,
+                result = self.wait_for_next_poll() => result?,
             }
         }
     }
@@ -158,10 +158,10 @@ impl<P: Place> Run<P> {
     /// and that it will announce when to run setup().
     fn send_max_wait_after(&self, delay: Duration) -> Publishing<Published> {
         let stage = &self.outcome.stage;
-        let send_setup_follows = self.place.publish(stage, Notice::SetupFollows);
+        let send_setup_follows = self.backend.publish(stage, Message::SetupFollows);
         let send_max_wait = self
-            .place
-            .publish(stage, Notice::MaxWait(self.options.max_wait));
+            .backend
+            .publish(stage, Message::MaxWait(self.options.max_wait));
         Box::pin(async move {
             sleep(delay).await;
             // The order matters: a runner that sees only `MaxWait` assumes that setup() will not be announced.
@@ -183,18 +183,18 @@ impl<P: Place> Run<P> {
     async fn start_setup(&mut self) -> Result<(), Error> {
         let is_announced = self.published.set_up_now;
         if !is_announced {
-            self.publish(Notice::SetUpNow).await?;
+            self.publish(Message::SetUpNow).await?;
         }
         let runners = &self.outcome.runners;
         // With `--setup once`, announce which runner runs setup(), and later where the others find its data.
-        if let Some(notice) = setup_turns::next_notice_for_setup_once(runners, &self.published) {
-            info!(?notice);
-            self.publish(notice).await?;
+        if let Some(message) = setup_turns::next_message_for_setup_once(runners, &self.published) {
+            info!(?message);
+            self.publish(message).await?;
         }
         Ok(())
     }
 
-    /// Decides after each look whether the stage starts now. Fails if it clearly never can.
+    /// Decides after each poll whether the stage starts now. Fails if it clearly never can.
     fn decide_on_start(&self, gathering: &mut Gathering) -> Result<bool, Error> {
         let runners = &self.outcome.runners;
         let ready = count_ready(runners) + count_awaiting_setup(runners);
@@ -242,7 +242,7 @@ impl<P: Place> Run<P> {
             }
             // If the runner reported its own end, k6 failed, and would fail again in another pod.
             let has_reported_end = runner.report.is_some() && !runner.status.is_lost();
-            if !has_reported_end && self.place.may_replace(&runner.name) {
+            if !has_reported_end && self.backend.may_replace(&runner.name) {
                 return GIVE_UP_REPLACEABLE_AFTER;
             }
         }
@@ -297,7 +297,7 @@ mod tests {
 
     use super::*;
     use crate::quorum::Quorum;
-    use crate::{Notices, Snapshot};
+    use crate::{Messages, Snapshot};
 
     #[derive(Parser)]
     struct Options {
@@ -307,7 +307,7 @@ mod tests {
 
     /// A Job waiting in a queue, which has taken its only runner back.
     struct QueuedJob {
-        notices: Notices,
+        messages: Messages,
         queued_until: Instant,
     }
 
@@ -315,13 +315,13 @@ mod tests {
         fn new(directory: &Path, queued_for: Duration) -> Self {
             let store = store::directory::Store::open(directory, "a").expect("there is room");
             Self {
-                notices: Notices::new(Store::Directory(store)),
+                messages: Messages::new(Store::Directory(store)),
                 queued_until: Instant::now() + queued_for,
             }
         }
     }
 
-    impl Place for QueuedJob {
+    impl Backend for QueuedJob {
         const IS_ONE_MACHINE: bool = false;
 
         fn test_name(&self) -> String {
@@ -332,7 +332,7 @@ mod tests {
             true
         }
 
-        async fn look(&mut self, _stage: &StageName) -> Result<Snapshot, Error> {
+        async fn poll(&mut self, _stage: &StageName) -> Result<Snapshot, Error> {
             let removed = samples::not_started("a", exit::INTERRUPTED, "stopped by SIGTERM");
             Ok(Snapshot {
                 runners: vec![removed],
@@ -342,16 +342,16 @@ mod tests {
             })
         }
 
-        fn notices(&self) -> &Notices {
-            &self.notices
+        fn messages(&self) -> &Messages {
+            &self.messages
         }
     }
 
     #[tokio::test(start_paused = true)]
     async fn no_limit_counts_while_the_runners_are_in_a_queue() {
-        let folder = tempfile::tempdir().expect("there is room");
+        let directory = tempfile::tempdir().expect("there is room");
         let in_queue = Duration::from_secs(3600);
-        let job = QueuedJob::new(folder.path(), in_queue);
+        let job = QueuedJob::new(directory.path(), in_queue);
         let options = Options::parse_from(["tminus", "--max-wait", "5m"]);
         let quorum = Quorum::new(&options.stage, 1).expect("it is valid");
         let mut run = Run::new(job, quorum, options.stage, Signals::listen());

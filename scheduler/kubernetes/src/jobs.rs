@@ -1,7 +1,7 @@
 //! The Jobs of a load test. There is one for each script in each cluster, so usually just one.
 //!
-//! `tminus` sends the runners messages called notices, separately for each test stage (a warm-up, or the main test).
-//! The most important notice is the start plan, which contains the start time.
+//! `tminus` sends the runners messages separately for each test stage (a warm-up, or the main test). The most important
+//! message is the start plan, which contains the start time.
 //!
 //! `tminus` publishes the start plan for the first Job, then copies it to the others. If the first Job already has a
 //! plan, `tminus` copies that one. This way, all runners get the same start time, even if two `tminus` processes start
@@ -11,15 +11,15 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::slice;
 use std::time::Duration;
 
-use coordinator::{Notices, Place, Publishing, Snapshot};
+use coordinator::{Backend, Messages, Publishing, Snapshot};
 use futures_util::future::join_all;
 use kube::ResourceExt;
 use model::{Error, Script, check};
-use protocol::{Notice, Plan, Published, RunNotice, RunnerName, ScriptSummary, StageName};
+use protocol::{Message, Plan, Published, RunMessage, RunnerName, ScriptSummary, StageName};
 use tokio::time::timeout;
 
-use super::cluster::Cluster;
 use super::job_objects;
+use super::watched_job::WatchedJob;
 use crate::JobAddress;
 
 pub struct Jobs {
@@ -28,7 +28,7 @@ pub struct Jobs {
     members: Vec<Member>,
     /// Whether the Jobs have different scripts. Otherwise, they run the same one in several clusters.
     has_several_scripts: bool,
-    /// The position in `members` of each runner's Job. `look` adds each runner that it sees.
+    /// The position in `members` of each runner's Job. `poll` adds each runner that it sees.
     member_of_runner: HashMap<RunnerName, usize>,
 }
 
@@ -37,7 +37,7 @@ pub struct Member {
     /// How the user specified the Job.
     pub address: JobAddress,
     /// The Job itself, and the connection to its cluster.
-    pub cluster: Cluster,
+    pub watched: WatchedJob,
 }
 
 impl Jobs {
@@ -48,20 +48,20 @@ impl Jobs {
         let has_several_scripts = scripts.len() > 1;
         // Sort by UID, because all `tminus` processes of a run must choose the same first Job. Cluster names may differ
         // between their kubeconfigs, but the UIDs do not.
-        members.sort_by_key(|member| member.cluster.job.uid());
+        members.sort_by_key(|member| member.watched.job.uid());
         for member in &members {
             // A cluster has a name only if the user specified several. Counting the members would not work, because
             // with `--min-runners`, unreachable clusters can be missing from them.
             let are_several_clusters = member.cluster_name().is_some();
             if are_several_clusters || has_several_scripts {
                 // For instance, `--setup once` works only within one Job.
-                job_objects::check_for_several_jobs(&member.cluster.job, are_several_clusters)?;
+                job_objects::check_for_several_jobs(&member.watched.job, are_several_clusters)?;
             }
         }
         // Comparing neighbours is enough to find duplicates, because the members are sorted by UID.
         for neighbours in members.windows(2) {
-            let one = &neighbours[0].cluster.job;
-            let other = &neighbours[1].cluster.job;
+            let one = &neighbours[0].watched.job;
+            let other = &neighbours[1].watched.job;
             check(one.uid() != other.uid(), "--job and --context select the same Job twice")?;
             let have_same_stages = job_objects::stages(one)? == job_objects::stages(other)?;
             check(
@@ -82,8 +82,8 @@ impl Jobs {
         let mut namespaces = BTreeSet::new();
         let mut job_options = BTreeSet::new();
         let mut context_options = BTreeSet::new();
-        for Member { address, cluster } in &self.members {
-            if let Some(namespace) = cluster.job.namespace() {
+        for Member { address, watched } in &self.members {
+            if let Some(namespace) = watched.job.namespace() {
                 namespaces.insert(namespace);
             }
             job_options.insert(format!(" --job {}", address.name));
@@ -106,10 +106,10 @@ impl Jobs {
 
     /// The warm-ups and the main test, which are the same in all Jobs.
     pub fn stages(&self) -> Result<Vec<StageName>, Error> {
-        job_objects::stages(&self.members[0].cluster.job)
+        job_objects::stages(&self.members[0].watched.job)
     }
 
-    /// This runner's Job, and the name of its pod. Panics unless `look` has returned this runner.
+    /// This runner's Job, and the name of its pod. Panics unless `poll` has returned this runner.
     fn job_and_pod_of(&self, runner: &RunnerName) -> (&Member, RunnerName) {
         let known_position = self.member_of_runner.get(runner);
         let position = known_position.expect("`look` has found each runner in one of the clusters");
@@ -127,7 +127,7 @@ fn display_name(members: &[Member]) -> String {
     jobs.sort();
     jobs.dedup();
     let word = if jobs.len() > 1 { "Jobs" } else { "Job" };
-    let namespace = members[0].cluster.job.namespace().unwrap_or_default();
+    let namespace = members[0].watched.job.namespace().unwrap_or_default();
     let mut name = format!("{word} {} in {namespace}", jobs.join(", "));
     let mut clusters = Vec::from_iter(members.iter().filter_map(Member::cluster_name));
     clusters.sort();
@@ -147,27 +147,27 @@ impl Member {
     /// The name of the Job's script. A script goes by the name of its Job.
     fn script(&self) -> String {
         // With `generateName`, leave out the random suffix, so that the name is the same in each run.
-        match &self.cluster.job.metadata.generate_name {
+        match &self.watched.job.metadata.generate_name {
             Some(prefix) => prefix.trim_end_matches('-').to_owned(),
-            None => self.cluster.job.name_any(),
+            None => self.watched.job.name_any(),
         }
     }
 
-    /// Publishes a notice for this Job's runners. Returns all notices that are now in effect for them.
-    fn publish(&self, stage: &StageName, notice: Notice) -> Publishing<Published> {
+    /// Publishes a message for this Job's runners. Returns all messages that are now in effect for them.
+    fn publish(&self, stage: &StageName, message: Message) -> Publishing<Published> {
         let cluster_name = self.address.cluster.name.clone();
         let cluster = cluster_name.as_deref();
-        // Two kinds of notices name runners. Convert `eu/load-0-x7k2p` to `load-0-x7k2p` in them, because a runner
+        // Two kinds of messages name runners. Convert `eu/load-0-x7k2p` to `load-0-x7k2p` in them, because a runner
         // knows only its pod's name.
-        let notice = match notice {
-            Notice::Plan(plan) => Notice::Plan(with_pod_names(cluster, plan)),
-            Notice::FiguresOfScript { runner, figures } => {
+        let message = match message {
+            Message::Plan(plan) => Message::Plan(with_pod_names(cluster, plan)),
+            Message::MetricsOfScript { runner, metrics } => {
                 let runner = pod_name(cluster, &runner).unwrap_or(runner);
-                Notice::FiguresOfScript { runner, figures }
+                Message::MetricsOfScript { runner, metrics }
             }
             other => other,
         };
-        let publishing = self.cluster.publish(stage, notice);
+        let publishing = self.watched.publish(stage, message);
         Box::pin(async move {
             match publishing.await {
                 Ok(published) => Ok(with_full_names(cluster_name.as_deref(), published)),
@@ -183,7 +183,7 @@ impl Member {
         plan: &Plan,
         longest_wait: Duration,
     ) -> Result<(), Error> {
-        let publishing = self.publish(stage, Notice::Plan(plan.clone()));
+        let publishing = self.publish(stage, Message::Plan(plan.clone()));
         let published = match timeout(longest_wait, publishing).await {
             Ok(published) => published?,
             Err(_too_late) => {
@@ -227,7 +227,7 @@ fn pod_name(cluster: Option<&str>, full_name: &RunnerName) -> Option<RunnerName>
     Some(RunnerName::new(pod))
 }
 
-/// Replaces pod names with full names in the notices that were read from this cluster.
+/// Replaces pod names with full names in the messages that were read from this cluster.
 fn with_full_names(cluster: Option<&str>, mut published: Published) -> Published {
     if let Some(plan) = &mut published.plan {
         rename_runners(plan, |runner| full_name(cluster, runner));
@@ -259,7 +259,7 @@ fn rename_runners(plan: &mut Plan, new_name: impl Fn(&RunnerName) -> RunnerName)
     plan.offsets.rename_runners(new_name);
 }
 
-impl Place for Jobs {
+impl Backend for Jobs {
     const IS_ONE_MACHINE: bool = false;
 
     fn test_name(&self) -> String {
@@ -277,7 +277,7 @@ impl Place for Jobs {
         }
         let mut runners_by_script: BTreeMap<String, usize> = BTreeMap::new();
         for member in &self.members {
-            let runners = job_objects::pods_at_once(&member.cluster.job);
+            let runners = job_objects::pods_at_once(&member.watched.job);
             *runners_by_script.entry(member.script()).or_default() += runners;
         }
         let mut scripts = Vec::new();
@@ -288,17 +288,17 @@ impl Place for Jobs {
     }
 
     /// Combines the current state of a stage in all Jobs.
-    async fn look(&mut self, stage: &StageName) -> Result<Snapshot, Error> {
+    async fn poll(&mut self, stage: &StageName) -> Result<Snapshot, Error> {
         let mut runners = Vec::new();
-        // The first Job's notices apply to all Jobs. The exception is an abort, which counts if any Job has one.
-        let mut notices_of_first_job = None;
+        // The first Job's messages apply to all Jobs. The exception is an abort, which counts if any Job has one.
+        let mut messages_of_first_job = None;
         let mut abort = None;
         // Whether the reports from all clusters are up to date. They are not while an API server is unreachable.
         let mut is_current = true;
         // Whether any Job is waiting in a Kueue queue.
         let mut is_queued = false;
         for (position, member) in self.members.iter_mut().enumerate() {
-            let result = member.cluster.look(stage).await;
+            let result = member.watched.poll(stage).await;
             let snapshot = result.map_err(|error| error.in_cluster(member.cluster_name()))?;
             for mut runner in snapshot.runners {
                 runner.name = full_name(member.cluster_name(), &runner.name);
@@ -311,7 +311,7 @@ impl Place for Jobs {
                 abort = snapshot.published.abort.clone();
             }
             if position == 0 {
-                notices_of_first_job =
+                messages_of_first_job =
                     Some(with_full_names(member.cluster_name(), snapshot.published));
             }
             is_current &= snapshot.is_current;
@@ -322,35 +322,35 @@ impl Place for Jobs {
             (&one.cluster, &one.script).cmp(&(&other.cluster, &other.script))
         });
 
-        let published = Published { abort, ..notices_of_first_job.unwrap_or_default() };
+        let published = Published { abort, ..messages_of_first_job.unwrap_or_default() };
         Ok(Snapshot { runners, published, is_current, is_queued })
     }
 
     /// Reads the reports in all clusters again, in case a connection that delivers new ones is dead.
     async fn refresh(&self) {
         for member in &self.members {
-            member.cluster.refresh().await;
+            member.watched.refresh().await;
         }
     }
 
-    /// Required by [`Place`], but never called: only its default methods use this, and `Jobs` overrides those.
-    fn notices(&self) -> &Notices {
-        self.members[0].cluster.notices()
+    /// Required by [`Backend`], but never called: only its default methods use this, and `Jobs` overrides those.
+    fn messages(&self) -> &Messages {
+        self.members[0].watched.messages()
     }
 
     /// Whether Kubernetes may replace this runner's pod.
     fn may_replace(&self, runner: &RunnerName) -> bool {
         let (member, pod) = self.job_and_pod_of(runner);
-        member.cluster.may_replace(&pod)
+        member.watched.may_replace(&pod)
     }
 
-    fn publish(&self, stage: &StageName, notice: Notice) -> Publishing<Published> {
-        let recipients = match &notice {
+    fn publish(&self, stage: &StageName, message: Message) -> Publishing<Published> {
+        let recipients = match &message {
             // A plan goes only to the first Job, which may already have one from another `tminus` process. The caller
             // then uses `share_plan` to copy the plan that is in effect to the other Jobs.
-            Notice::Plan(_) => &self.members[..1],
+            Message::Plan(_) => &self.members[..1],
             // These metrics are only for the one runner that calls its script's handleSummary().
-            Notice::FiguresOfScript { runner, .. } => {
+            Message::MetricsOfScript { runner, .. } => {
                 let (member, _pod) = self.job_and_pod_of(runner);
                 slice::from_ref(member)
             }
@@ -358,15 +358,15 @@ impl Place for Jobs {
         };
         let mut publishing = Vec::new();
         for member in recipients {
-            publishing.push(member.publish(stage, notice.clone()));
+            publishing.push(member.publish(stage, message.clone()));
         }
         Box::pin(async move {
-            // `join_all` waits for all clusters, so if one fails, the others still get the notice.
+            // `join_all` waits for all clusters, so if one fails, the others still get the message.
             let mut published_in_each = Vec::new();
             for published in join_all(publishing).await {
                 published_in_each.push(published?);
             }
-            // Return the first Job's notices, which apply to all Jobs.
+            // Return the first Job's messages, which apply to all Jobs.
             Ok(published_in_each.swap_remove(0))
         })
     }
@@ -389,19 +389,19 @@ impl Place for Jobs {
         Ok(())
     }
 
-    /// Publishes a notice for the runners of all stages.
-    fn publish_to_run(&self, notice: RunNotice) -> Publishing<()> {
+    /// Publishes a message for the runners of all stages.
+    fn publish_to_run(&self, message: RunMessage) -> Publishing<()> {
         let mut publishing = Vec::new();
         for member in &self.members {
             let cluster = member.address.cluster.name.clone();
-            let publishing_here = member.cluster.publish_to_run(notice.clone());
+            let publishing_here = member.watched.publish_to_run(message.clone());
             publishing.push(async move {
                 let result = publishing_here.await;
                 result.map_err(|error| error.in_cluster(cluster.as_deref()))
             });
         }
         Box::pin(async move {
-            // `join_all` waits for all clusters, so if one fails, the others still get the notice.
+            // `join_all` waits for all clusters, so if one fails, the others still get the message.
             for result in join_all(publishing).await {
                 result?;
             }
@@ -419,6 +419,6 @@ impl Place for Jobs {
         parts: usize,
     ) -> Result<ScriptSummary, Error> {
         let (member, pod) = self.job_and_pod_of(runner);
-        member.cluster.read_summary(stage, &pod, parts).await
+        member.watched.read_summary(stage, &pod, parts).await
     }
 }

@@ -112,7 +112,7 @@ mod tests {
 
     #[test]
     fn missing_files_and_empty_names_are_skipped() {
-        let folder = tempfile::tempdir().expect("there is room");
+        let directory = tempfile::tempdir().expect("there is room");
         let context = "contexts: [{name: a, context: {cluster: a}}]";
         for (name, content) in [
             ("empty", ""),
@@ -120,7 +120,7 @@ mod tests {
             ("a", &format!("{context}\ncurrent-context: a")),
             ("b", "current-context: b"),
         ] {
-            fs::write(folder.path().join(name), content).expect("there is room");
+            fs::write(directory.path().join(name), content).expect("there is room");
         }
         for (files, expected) in [
             (vec!["a"], Some("a")),
@@ -132,12 +132,15 @@ mod tests {
             (vec!["unset"], None),
             (vec![], None),
         ] {
-            let paths: Vec<PathBuf> = files.iter().map(|file| folder.path().join(file)).collect();
+            let paths: Vec<PathBuf> = files
+                .iter()
+                .map(|file| directory.path().join(file))
+                .collect();
             let merged = merge(&paths).expect("each file is valid");
             assert_eq!(merged.current_context.as_deref(), expected, "{files:?}");
             assert_eq!(merged.contexts.len(), usize::from(files.contains(&"a")), "{files:?}");
         }
-        fs::write(folder.path().join("damaged"), "contexts: a").expect("there is room");
-        assert!(merge(&[folder.path().join("damaged")]).is_err());
+        fs::write(directory.path().join("damaged"), "contexts: a").expect("there is room");
+        assert!(merge(&[directory.path().join("damaged")]).is_err());
     }
 }

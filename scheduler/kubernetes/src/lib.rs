@@ -4,7 +4,6 @@
 //! - [`jobs`] watches them, and is the coordinator's backend.
 //! - [`observe`] records what the target's pods do.
 
-pub mod cluster;
 mod cluster_options;
 mod context_config;
 pub mod job_objects;
@@ -20,8 +19,10 @@ mod proxy;
 mod quantity;
 mod reports;
 mod runner_status;
+mod watched_job;
 
 pub use cluster_options::{ClusterOptions, ClustersOptions, JobAddress, RunnerCounts};
 pub use job_options::{JobOptions, Resource, parse_resource};
 pub use observe_options::{ObserveOptions, PodSelection, ServicePort, is_kubernetes_name};
 pub use quantity::{multiply, parse_quantity};
+pub use watched_job::{WatchedJob, abort, client, end_unstarted_job};

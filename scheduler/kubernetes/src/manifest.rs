@@ -5,6 +5,7 @@
 
 mod agent_in_pods;
 mod agents;
+mod apply_rbac;
 mod choice;
 mod cloud_output;
 mod create_objects;
@@ -12,7 +13,6 @@ mod duplicates;
 mod exported_job;
 mod field_owners;
 mod for_clusters;
-mod grant;
 mod lists;
 mod mistaken_file;
 mod objects;
@@ -24,9 +24,9 @@ mod pod_changes;
 mod prepare;
 mod printed;
 mod pull_secrets;
+mod rbac;
 mod read;
 mod resources;
-mod rights;
 pub mod script;
 mod stage_containers;
 mod test_run;
@@ -42,7 +42,7 @@ use serde_json::{Value, json};
 
 pub use package::Package;
 pub use pod_changes::PodChanges;
-pub use rights::{AGENT_ACCOUNT, gives_rights, is_role_of_older_version, namespace_with_rights};
+pub use rbac::{AGENT_ACCOUNT, is_rbac, is_role_of_older_version, namespace_with_rbac};
 
 use model::{Error, check};
 

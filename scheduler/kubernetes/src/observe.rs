@@ -35,7 +35,7 @@ const MEASUREMENT_ARRIVES_WITHIN: Duration = Duration::from_secs(20);
 /// For all queries together. The result must be ready within a minute, because a runner waits no longer than that to
 /// call handleSummary().
 const PROMETHEUS_ANSWERS_WITHIN: Duration = Duration::from_secs(20);
-const LOOK_EVERY: Duration = Duration::from_millis(200);
+const POLL_EVERY: Duration = Duration::from_millis(200);
 
 /// A cluster with runners of the test. The target is looked for in each of these.
 #[derive(Clone)]
@@ -120,7 +120,7 @@ impl Observation {
         while self.recording().awaits_metrics(wanted_until)
             && began.elapsed() < MEASUREMENT_ARRIVES_WITHIN
         {
-            sleep(LOOK_EVERY).await;
+            sleep(POLL_EVERY).await;
         }
     }
 

@@ -1,4 +1,4 @@
-//! The errors of this program. `result/reason.rs` maps each one to its exit code.
+//! The errors of this program. `results::ExitReason` maps each one to its exit code.
 
 use std::io;
 use std::path::PathBuf;
@@ -37,7 +37,7 @@ pub enum Error {
         "the runners need permissions that you cannot grant ({why}): ask an administrator to run\n  \
         tminus setup -n {namespace} --service-account {account} --rights-only | kubectl apply -f -"
     )]
-    NoRights { namespace: String, account: String, why: String },
+    MissingRbac { namespace: String, account: String, why: String },
 
     // The remaining errors say why a test stage (a warm-up or the main test) did not start, or why tminus stopped
     // waiting for its end.

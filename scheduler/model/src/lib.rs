@@ -4,15 +4,18 @@
 mod error;
 mod grouped_runners;
 mod outcome;
-mod reported_figures;
-mod runner;
+mod reported_metrics;
+mod runner_state;
 #[cfg(any(test, feature = "samples"))]
+#[path = "sample_runners.rs"]
 pub mod samples;
 mod script_names;
 
 pub use error::{Error, check, on_file};
 pub use grouped_runners::GroupedRunners;
 pub use outcome::{Outcome, Script};
-pub use reported_figures::{FiguresOfRunner, ReportedFigures, Results};
-pub use runner::{LOST_AFTER, RENEWALS_UNTIL_LOST, Runner, RunnerEnd, Status, Stuck, Waiting};
+pub use reported_metrics::{MetricsOfRunner, ReportedMetrics, Results};
+pub use runner_state::{
+    LOST_AFTER, RENEWALS_UNTIL_LOST, Runner, RunnerEnd, Status, Stuck, Waiting,
+};
 pub use script_names::script_names;

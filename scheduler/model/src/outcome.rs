@@ -1,8 +1,9 @@
-//! How a test stage (a warm-up or the main test) went, or is going. `stage/` collects this, and `result/` evaluates it.
+//! How a test stage (a warm-up or the main test) went, or is going. `coordinator` collects this, and `results`
+//! evaluates it.
 
 use protocol::{Plan, StageName};
 
-use crate::{Error, ReportedFigures, Runner};
+use crate::{Error, ReportedMetrics, Runner};
 
 pub struct Outcome {
     /// The display name of the load test: `Job checkout in load-test`, or a script's name.
@@ -25,7 +26,7 @@ pub struct Outcome {
     /// The runners, each with its latest known status.
     pub runners: Vec<Runner>,
     /// The metrics that the runners sent in their status reports during the test.
-    pub reported: ReportedFigures,
+    pub reported: ReportedMetrics,
     /// Whether all runners are on one machine. If so, clock errors do not affect the gap between their starts.
     pub share_a_clock: bool,
     /// Whether the terminal shows all of k6's output, as it does for `tminus local` with a single runner.

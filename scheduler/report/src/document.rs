@@ -4,7 +4,7 @@
 use maud::Markup;
 
 use super::facts::Fact;
-use super::key_figures::Figure;
+use super::key_metrics::KeyMetric;
 use super::marks::{FAILED, PASSED, UNDECIDED};
 
 pub struct Document {
@@ -12,7 +12,7 @@ pub struct Document {
     pub name: String,
     /// A sentence that says whether the run passed, or which maximum load the search found.
     pub verdict: String,
-    pub mood: Mood,
+    pub verdict_kind: VerdictKind,
     /// Remarks on the result. Problems come first, then notes, and then lines without a symbol such as ✗.
     pub lines: Vec<Line>,
     /// What `--observe` saw of the system under test: a line for each notable workload.
@@ -25,7 +25,7 @@ pub struct Document {
 
 /// The kind of verdict, which determines its colour and its symbol.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Mood {
+pub enum VerdictKind {
     Passed,
     /// The test passed, but its numbers may be unreliable.
     Doubtful,
@@ -44,7 +44,7 @@ pub struct Line {
 
 pub enum Part {
     /// Key numbers, such as the request rate.
-    Figures(Vec<Figure>),
+    Metrics(Vec<KeyMetric>),
     Table(Table),
     /// Charts as ready-made HTML, which only the HTML report shows.
     Charts(Markup),
@@ -68,7 +68,7 @@ pub struct Row {
     pub link: Option<String>,
 }
 
-impl Mood {
+impl VerdictKind {
     pub fn symbol(self) -> &'static str {
         match self {
             Self::Passed | Self::Doubtful => PASSED,

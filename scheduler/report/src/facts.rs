@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use program::units::{bytes_text, number_text};
-use results::Tested;
+use results::RunMetadata;
 
 /// Something that the user should know about a test, such as `k6` with the text `v2.2.0`.
 pub struct Fact {
@@ -15,19 +15,19 @@ pub struct Fact {
 }
 
 /// The facts that are short enough for a terminal.
-pub fn short_facts(tested: &Tested) -> Vec<Fact> {
+pub fn short_facts(run_metadata: &RunMetadata) -> Vec<Fact> {
     let mut facts = Vec::new();
-    add_if_known(&mut facts, "hosts", tested.hosts.join(", "));
-    add_if_known(&mut facts, "k6", joined(&tested.k6_versions));
+    add_if_known(&mut facts, "hosts", run_metadata.hosts.join(", "));
+    add_if_known(&mut facts, "k6", joined(&run_metadata.k6_versions));
     facts
 }
 
 /// All facts, for the result files.
-pub fn facts(tested: &Tested) -> Vec<Fact> {
-    let pipeline = &tested.pipeline;
-    let mut facts = short_facts(tested);
-    add_if_known(&mut facts, "limits of a runner", limits(tested));
-    add_if_known(&mut facts, "variables", joined(&tested.variables));
+pub fn facts(run_metadata: &RunMetadata) -> Vec<Fact> {
+    let pipeline = &run_metadata.pipeline;
+    let mut facts = short_facts(run_metadata);
+    add_if_known(&mut facts, "limits of a runner", limits(run_metadata));
+    add_if_known(&mut facts, "variables", joined(&run_metadata.variables));
     add_if_known(&mut facts, "commit", pipeline.commit.clone().unwrap_or_default());
     if let Some(address) = &pipeline.address {
         let is_link = address.starts_with("https://");
@@ -49,12 +49,12 @@ fn joined(texts: &BTreeSet<String>) -> String {
 }
 
 /// Each runner's CPU and memory limits, such as `0.5 CPUs, 512 MB`.
-fn limits(tested: &Tested) -> String {
+fn limits(run_metadata: &RunMetadata) -> String {
     let mut limits = Vec::new();
-    if let Some(millicores) = tested.cpu_limit {
+    if let Some(millicores) = run_metadata.cpu_limit {
         limits.push(format!("{} CPUs", number_text(millicores as f64 / 1e3)));
     }
-    if let Some(bytes) = tested.memory_limit {
+    if let Some(bytes) = run_metadata.memory_limit {
         limits.push(bytes_text(bytes as f64));
     }
     limits.join(", ")

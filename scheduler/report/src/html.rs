@@ -11,16 +11,16 @@ use maud::{Markup, html};
 
 pub use frame::{PAGE_RENEWED_EVERY, STYLES, STYLES_FILE, page};
 
-use super::document::{Document, Mood, Part, Row, Table};
+use super::document::{Document, Part, Row, Table, VerdictKind};
 use super::facts::Fact;
-use super::key_figures::Figure;
+use super::key_metrics::KeyMetric;
 use super::target_lines::TARGET_TITLE;
 
 pub fn render(document: &Document) -> String {
-    let Document { name, verdict, mood, lines, target, facts, parts } = document;
+    let Document { name, verdict, verdict_kind, lines, target, facts, parts } = document;
     let body = html! {
         header {
-            h1 { (name) " " b class=(verdict_class(*mood)) { (verdict) } }
+            h1 { (name) " " b class=(verdict_class(*verdict_kind)) { (verdict) } }
             // report.css chooses the colour by `data-mark`.
             @for line in lines { p data-mark=(line.mark) { (line.text) } }
             (draw_facts(facts))
@@ -34,24 +34,24 @@ pub fn render(document: &Document) -> String {
         }
         @for part in parts {
             @match part {
-                Part::Figures(figures) => (draw_figures(figures)),
+                Part::Metrics(key_metrics) => (draw_metrics(key_metrics)),
                 Part::Table(table) => (draw_table(table)),
                 // Charts are already markup.
                 Part::Charts(charts) => (charts),
             }
         }
     };
-    let reloads_itself = *mood == Mood::Unfinished;
+    let reloads_itself = *verdict_kind == VerdictKind::Unfinished;
     page(&format!("{name}: {verdict}"), reloads_itself, &body)
 }
 
 /// The class in report.css that sets the verdict's colour.
-fn verdict_class(mood: Mood) -> &'static str {
-    match mood {
-        Mood::Passed => "passed",
-        Mood::Doubtful => "doubtful",
-        Mood::Failed => "failed",
-        Mood::Unknown | Mood::Unfinished => "unfinished",
+fn verdict_class(verdict_kind: VerdictKind) -> &'static str {
+    match verdict_kind {
+        VerdictKind::Passed => "passed",
+        VerdictKind::Doubtful => "doubtful",
+        VerdictKind::Failed => "failed",
+        VerdictKind::Unknown | VerdictKind::Unfinished => "unfinished",
     }
 }
 
@@ -71,11 +71,11 @@ fn draw_facts(facts: &[Fact]) -> Markup {
 }
 
 /// Draws the key numbers in large type, red if their threshold failed.
-fn draw_figures(figures: &[Figure]) -> Markup {
+fn draw_metrics(key_metrics: &[KeyMetric]) -> Markup {
     html! {
-        @if !figures.is_empty() {
+        @if !key_metrics.is_empty() {
             section.tiles {
-                @for Figure { name, text, has_failed, .. } in figures {
+                @for KeyMetric { name, text, has_failed, .. } in key_metrics {
                     // `.failed[…]` adds the class `failed` only if the condition is true.
                     div { (name) strong.failed[*has_failed] { (text) } }
                 }

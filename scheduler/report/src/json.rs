@@ -6,7 +6,7 @@ use results::{Group, MergedResult, Summary, TREND_STATISTICS, Threshold};
 use serde_json::{Map, Value, json};
 
 use super::findings::{complete_problems, notes};
-use super::key_figures::{Figure, figures};
+use super::key_metrics::{KeyMetric, key_metrics};
 use super::target_json::target_fields;
 
 pub fn render(summary: &Summary) -> Value {
@@ -72,16 +72,16 @@ fn number(value: f64) -> Value {
 
 /// The fields under `tminus`.
 fn tminus_fields(summary: &Summary) -> Value {
-    let timeline = &summary.merged.live_figures.timeline;
+    let timeline = &summary.merged.live_metrics.timeline;
     let requests_per_interval: Vec<u64> = timeline
         .intervals
         .iter()
         .map(|interval| interval.requests)
         .collect();
     // The key metrics that the reports show, such as the request rate, as formatted text.
-    let mut key_figures = Map::new();
-    for Figure { name, text, .. } in figures(summary) {
-        key_figures.insert(name.to_owned(), text.into());
+    let mut key_metrics = Map::new();
+    for KeyMetric { name, text, .. } in key_metrics(summary) {
+        key_metrics.insert(name.to_owned(), text.into());
     }
     let mut fields = json!({
         "subject": summary.test_name,
@@ -101,16 +101,16 @@ fn tminus_fields(summary: &Summary) -> Value {
         "exitCode": summary.reason.exit_code(),
         "thresholds": summary.thresholds,
         "baseline": summary.differences,
-        "tested": summary.tested,
+        "tested": summary.run_metadata,
         // How many iterations the script planned, and how many completed.
-        "load": summary.made_load,
-        "figures": key_figures,
+        "load": summary.completed_iterations,
+        "figures": key_metrics,
         "iterationsThatThrew": summary.iterations_that_threw,
         // These numbers are also in `overTime`, but programs written for version 0.2 look for them here.
         "requests": {"step": timeline.step, "counts": requests_per_interval},
         "overTime": over_time(timeline),
         "byRequest": by_request(summary),
-        "failures": summary.merged.live_figures.failures,
+        "failures": summary.merged.live_metrics.failures,
     });
     // What `--observe` measured in the system under test.
     if let Some(target) = &summary.target {
@@ -129,7 +129,7 @@ fn tminus_fields(summary: &Summary) -> Value {
             let mut script_fields = group_fields("script", script);
             let thresholds = summary.thresholds_of(Some(&script.name));
             script_fields["metrics"] = metrics(&script.merged, &thresholds);
-            script_fields["overTime"] = over_time(&script.merged.live_figures.timeline);
+            script_fields["overTime"] = over_time(&script.merged.live_metrics.timeline);
             scripts.push(script_fields);
         }
         fields["scripts"] = scripts.into();
@@ -154,7 +154,7 @@ fn group_fields(name_key: &str, group: &Group) -> Value {
 /// The requests by method and name, such as `GET /orders`.
 fn by_request(summary: &Summary) -> Value {
     let mut requests = Map::new();
-    for (name, totals) in &summary.merged.live_figures.requests {
+    for (name, totals) in &summary.merged.live_metrics.requests {
         let fields = json!({
             "requests": totals.requests,
             "failed": totals.failed,
@@ -212,7 +212,7 @@ mod tests {
 
     /// GitLab shows them in merge requests, for `artifacts: reports: load_performance`.
     #[test]
-    fn the_figures_that_gitlab_reads_are_there() {
+    fn the_metrics_that_gitlab_reads_are_there() {
         let waiting = json!({
             "count": 2, "avg": 5, "min": 4, "max": 6, "med": 5, "distribution": [4, 4, 5, 6, 6],
         });

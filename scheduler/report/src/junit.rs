@@ -12,7 +12,7 @@ use results::{Summary, ThresholdVerdict};
 
 use super::facts::{Fact, facts};
 use super::findings::complete_problems;
-use super::key_figures::{Figure, figures};
+use super::key_metrics::{KeyMetric, key_metrics};
 use super::runners_line::runners_line_with_stage;
 use super::values::{comparison_text, measured_text, missing_runners_text};
 
@@ -26,10 +26,10 @@ struct Case {
 
 pub fn render(summary: &Summary) -> Result<String, SerializeError> {
     let mut report = Report::new(valid_text(&summary.test_name));
-    // The first suite also carries what applies to the whole load test: its duration and its key figures.
+    // The first suite also carries what applies to the whole load test: its duration and its key metrics.
     let mut runners_suite = build_suite(summary, "runners", runners_cases(summary));
     add_time(&mut runners_suite, summary);
-    for Figure { name, text, .. } in figures(summary) {
+    for KeyMetric { name, text, .. } in key_metrics(summary) {
         runners_suite.add_property((name, valid_text(&text).as_str()));
     }
     report.add_test_suite(runners_suite);
@@ -64,7 +64,7 @@ fn build_suite(summary: &Summary, name: &str, cases: Vec<Case>) -> TestSuite {
     let mut suite = TestSuite::new(&full_name);
     suite.set_time(Duration::ZERO);
     // Each suite lists what was tested and with what, such as the hosts and the versions of k6.
-    for Fact { name: fact_name, text, .. } in facts(&summary.tested) {
+    for Fact { name: fact_name, text, .. } in facts(&summary.run_metadata) {
         suite.add_property((fact_name, valid_text(&text).as_str()));
     }
     for case in cases {
@@ -104,8 +104,8 @@ pub fn valid_text(text: &str) -> String {
 
 fn runners_cases(summary: &Summary) -> Vec<Case> {
     let mut cases = vec![problems_case(summary)];
-    // `made_load` compares the completed iterations with the planned ones, if the script plans a fixed number.
-    if let Some(load) = summary.made_load {
+    // `completed_iterations` compares the completed iterations with the planned ones, if the script plans a fixed number.
+    if let Some(load) = summary.completed_iterations {
         let misses_min_load = load.is_too_small();
         let status = if misses_min_load {
             failed()

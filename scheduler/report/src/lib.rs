@@ -21,7 +21,7 @@ mod search_document;
 mod axes;
 mod facts;
 pub mod findings;
-mod key_figures;
+mod key_metrics;
 mod marks;
 mod runners_line;
 mod tables;
@@ -39,7 +39,7 @@ mod script_files;
 use program::Output;
 use program::terminal::{print_error_line, print_json, print_text};
 use results::history::History;
-use results::{OutputFolder, Summary};
+use results::{OutputDirectory, Summary};
 use serde_json::Value;
 use tracing::warn;
 
@@ -48,7 +48,7 @@ pub use result_files::{HTML_REPORT_FILE, remove_old, write_live, write_trial};
 pub use script_files::show_script_summary;
 
 /// Writes the files of a result. Does nothing without a `directory` (`--results`).
-pub fn write_result(summary: &Summary, directory: Option<&OutputFolder>) {
+pub fn write_result(summary: &Summary, directory: Option<&OutputDirectory>) {
     let Some(directory) = directory else {
         return;
     };
@@ -62,17 +62,17 @@ pub fn write_result(summary: &Summary, directory: Option<&OutputFolder>) {
 ///
 /// `summary`: builds the content of `summary.json`. It is called only if needed, because it is slow for many runners.
 pub fn keep_in_history(history: &mut History, summary: impl FnOnce() -> Value) {
-    let Some(folder) = history.folder.clone() else {
+    let Some(directory) = history.directory.clone() else {
         return;
     };
-    let written_page = match history.add(summary(), &folder) {
-        Ok(()) => result_files::write_history(&history.runs, &folder),
+    let written_page = match history.add(summary(), &directory) {
+        Ok(()) => result_files::write_history(&history.runs, &directory),
         Err(error) => Err(error),
     };
     match written_page {
         Ok(page) => print_error_line(format_args!("history: {}", page.display())),
         Err(error) => {
-            warn!("the result cannot be saved in {}: {error}", folder.path().display());
+            warn!("the result cannot be saved in {}: {error}", directory.path().display());
         }
     }
 }

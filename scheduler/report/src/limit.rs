@@ -12,7 +12,7 @@ pub use answer_text::answer_text;
 
 use anyhow::Result;
 use program::warn_once;
-use results::OutputFolder;
+use results::OutputDirectory;
 use results::search::Search;
 
 use super::result_files::{self, Contents};
@@ -21,14 +21,14 @@ use super::{html, markdown};
 
 /// Writes the result files, which have the same names as those of a normal test. During the search, they contain what
 /// is known so far.
-pub fn write_files(search: &Search, directory: &OutputFolder) {
+pub fn write_files(search: &Search, directory: &OutputDirectory) {
     if let Err(error) = try_to_write(search, directory) {
         // The files are written repeatedly during a search, so the same error may recur.
         warn_once(format!("the result cannot be written: {error:#}"));
     }
 }
 
-fn try_to_write(search: &Search, directory: &OutputFolder) -> Result<()> {
+fn try_to_write(search: &Search, directory: &OutputDirectory) -> Result<()> {
     // The HTML report and the Markdown show the same content, which is called a document.
     let document = document(search, &directory.path());
     let contents = Contents {

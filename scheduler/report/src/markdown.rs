@@ -2,7 +2,7 @@
 
 use super::document::{Document, Line, Part, Table};
 use super::facts::Fact;
-use super::key_figures::Figure;
+use super::key_metrics::KeyMetric;
 use super::target_lines::TARGET_TITLE;
 
 /// The maximum number of table rows.
@@ -11,11 +11,11 @@ const MOST_ROWS: usize = 12;
 const MOST_LINES: usize = 3;
 
 pub fn render(document: &Document) -> String {
-    let Document { name, verdict, mood, lines, target, facts, parts } = document;
-    let mut text = format!("### {} {}: {}\n", mood.symbol(), escape(name), escape(verdict));
+    let Document { name, verdict, verdict_kind, lines, target, facts, parts } = document;
+    let mut text = format!("### {} {}: {}\n", verdict_kind.symbol(), escape(name), escape(verdict));
     for part in parts {
         match part {
-            Part::Figures(figures) => text += &figures_table(figures),
+            Part::Metrics(key_metrics) => text += &metrics_table(key_metrics),
             Part::Table(table) => text += &short_table(table),
             Part::Charts(_) => {}
         }
@@ -27,14 +27,14 @@ pub fn render(document: &Document) -> String {
 }
 
 /// The key numbers, such as the request rate, as a table with one row.
-fn figures_table(figures: &[Figure]) -> String {
-    if figures.is_empty() {
+fn metrics_table(key_metrics: &[KeyMetric]) -> String {
+    if key_metrics.is_empty() {
         return String::new();
     }
     let mut names = String::from("|");
     let mut alignment = String::from("|");
     let mut values = String::from("|");
-    for Figure { name, text, .. } in figures {
+    for KeyMetric { name, text, .. } in key_metrics {
         names += &format!(" {name} |");
         alignment += "---:|";
         values += &format!(" {} |", escape(text));

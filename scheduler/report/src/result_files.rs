@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context, Result};
 use program::warn_once;
 use results::history::PastRun;
-use results::{OutputFolder, Summary};
+use results::{OutputDirectory, Summary};
 use serde_json::Value;
 
 use super::html::{self, STYLES, STYLES_FILE};
@@ -23,7 +23,7 @@ const MARKDOWN: &str = "summary.md";
 const HISTORY: &str = "history.html";
 
 /// Writes all files for a finished test. Returns the HTML report's path.
-pub fn write_result(summary: &Summary, directory: &OutputFolder) -> Result<PathBuf> {
+pub fn write_result(summary: &Summary, directory: &OutputDirectory) -> Result<PathBuf> {
     // The HTML report and the Markdown show the same content, which is called a document.
     let document = document(summary);
     let contents = Contents {
@@ -38,7 +38,7 @@ pub fn write_result(summary: &Summary, directory: &OutputFolder) -> Result<PathB
 
 /// Writes the HTML report and the JSON for one trial, which is one of the test runs of `--find-limit`. There is no
 /// JUnit, because some trials overload the target on purpose, and a build server would count them as failures.
-pub fn write_trial(summary: &Summary, directory: &OutputFolder) -> Result<()> {
+pub fn write_trial(summary: &Summary, directory: &OutputDirectory) -> Result<()> {
     let page = html::render(&document(summary));
     write_page(&page, directory)?;
     let json = serde_json::to_string_pretty(&json::render(summary))?;
@@ -55,7 +55,7 @@ pub struct Contents {
 }
 
 /// Writes all files. The disk may be nearly full, so the small files that programs need come before the HTML report.
-pub fn write_files(directory: &OutputFolder, contents: &Contents) -> Result<()> {
+pub fn write_files(directory: &OutputDirectory, contents: &Contents) -> Result<()> {
     let json = serde_json::to_string_pretty(&contents.json)?;
     let small_files = [(MARKDOWN, &contents.markdown), (JUNIT, &contents.junit), (JSON, &json)];
     let mut small_files_written = write_each(directory, &small_files);
@@ -74,7 +74,7 @@ pub fn write_files(directory: &OutputFolder, contents: &Contents) -> Result<()> 
 }
 
 /// Writes as many of these files as possible. Returns the last error.
-fn write_each(directory: &OutputFolder, files: &[(&str, &String)]) -> Result<()> {
+fn write_each(directory: &OutputDirectory, files: &[(&str, &String)]) -> Result<()> {
     let mut written = Ok(());
     for (name, content) in files {
         if let Err(error) = write(directory, name, content) {
@@ -84,7 +84,7 @@ fn write_each(directory: &OutputFolder, files: &[(&str, &String)]) -> Result<()>
     written
 }
 
-fn remove_page(directory: &OutputFolder) {
+fn remove_page(directory: &OutputDirectory) {
     for name in [HTML_REPORT_FILE, STYLES_FILE] {
         // Ignore a failure, because the caller is already handling a failed write.
         let _ = directory.remove(name);
@@ -92,7 +92,7 @@ fn remove_page(directory: &OutputFolder) {
 }
 
 /// Writes the HTML report during the test.
-pub fn write_live(summary: &Summary, directory: &OutputFolder) {
+pub fn write_live(summary: &Summary, directory: &OutputDirectory) {
     let page = html::render(&document(summary));
     if let Err(error) = write_page(&page, directory) {
         warn_once(format!("the report cannot be written: {error:#}"));
@@ -100,18 +100,18 @@ pub fn write_live(summary: &Summary, directory: &OutputFolder) {
 }
 
 /// Writes the page about earlier runs, and returns its path.
-pub fn write_history(runs: &[PastRun], folder: &OutputFolder) -> io::Result<PathBuf> {
-    folder.write(STYLES_FILE, STYLES.as_bytes())?;
-    folder.write(HISTORY, html::history_page::render(runs).as_bytes())?;
-    Ok(folder.path().join(HISTORY))
+pub fn write_history(runs: &[PastRun], directory: &OutputDirectory) -> io::Result<PathBuf> {
+    directory.write(STYLES_FILE, STYLES.as_bytes())?;
+    directory.write(HISTORY, html::history_page::render(runs).as_bytes())?;
+    Ok(directory.path().join(HISTORY))
 }
 
-fn write_page(page: &str, directory: &OutputFolder) -> Result<()> {
+fn write_page(page: &str, directory: &OutputDirectory) -> Result<()> {
     write(directory, STYLES_FILE, STYLES)?;
     write(directory, HTML_REPORT_FILE, page)
 }
 
-fn write(directory: &OutputFolder, name: &str, content: &str) -> Result<()> {
+fn write(directory: &OutputDirectory, name: &str, content: &str) -> Result<()> {
     let written = directory.write(name, content.as_bytes());
     // An I/O error does not name its file, so add the path.
     written.with_context(|| directory.path().join(name).display().to_string())
@@ -120,8 +120,8 @@ fn write(directory: &OutputFolder, name: &str, content: &str) -> Result<()> {
 /// Removes an earlier run's result. Otherwise, it would look like the new run's result if the new run failed early.
 /// Files of other programs stay, even if they have the same names.
 ///
-/// Fails if the directory is behind a symbolic link that [`OutputFolder`] refuses to follow.
-pub fn remove_old(directory: &OutputFolder) -> io::Result<()> {
+/// Fails if the directory is behind a symbolic link that [`OutputDirectory`] refuses to follow.
+pub fn remove_old(directory: &OutputDirectory) -> io::Result<()> {
     directory.check()?;
     let path = directory.path();
     // Every `summary.json` from tminus has this key.
@@ -129,8 +129,8 @@ pub fn remove_old(directory: &OutputFolder) -> io::Result<()> {
     // Every HTML report from tminus links to this style sheet.
     let is_page_of_tminus = file_contains(&path.join(HTML_REPORT_FILE), STYLES_FILE);
     let old_files = if is_result_of_tminus {
-        // `script_files::FOLDER` contains the files that the script's handleSummary() returned.
-        vec![HTML_REPORT_FILE, STYLES_FILE, JUNIT, JSON, MARKDOWN, script_files::FOLDER]
+        // `script_files::DIRECTORY` contains the files that the script's handleSummary() returned.
+        vec![HTML_REPORT_FILE, STYLES_FILE, JUNIT, JSON, MARKDOWN, script_files::DIRECTORY]
     } else if is_page_of_tminus {
         // The earlier run was killed before it could write the other files.
         vec![HTML_REPORT_FILE, STYLES_FILE]
@@ -160,7 +160,7 @@ mod tests {
         let outcome = samples::outcome(Vec::new());
         let directory = tempfile::tempdir().expect("there is room");
         let path = directory.path();
-        let results = OutputFolder::named_by_user(path.to_owned());
+        let results = OutputDirectory::named_by_user(path.to_owned());
         let unfinished = summarize_so_far(&outcome, "a line about the progress", &[]);
         write_live(&unfinished, &results);
         // The new page cannot be written, as on a full disk.
@@ -177,7 +177,7 @@ mod tests {
         let outcome = samples::outcome(Vec::new());
         let directory = tempfile::tempdir().expect("there is room");
         let path = directory.path();
-        let results = OutputFolder::named_by_user(path.to_owned());
+        let results = OutputDirectory::named_by_user(path.to_owned());
         let files = || {
             let mut names = Vec::new();
             for file in fs::read_dir(path).expect("it is there") {

@@ -2,12 +2,12 @@
 
 use results::{ExitReason, State, Summary};
 
-use super::document::{Document, Line, Mood, Part};
+use super::document::{Document, Line, Part, VerdictKind};
 use super::facts::{Fact, facts};
 use super::findings::{notes, problems};
 use super::html::PAGE_RENEWED_EVERY;
 use super::html::charts::all_charts;
-use super::key_figures::figures;
+use super::key_metrics::key_metrics;
 use super::marks::{FAILED, NOTE};
 use super::runners_line::{runners_line, runners_line_with_stage};
 use super::tables;
@@ -17,7 +17,7 @@ use super::verdict::{has_warnings, verdict};
 pub fn document(summary: &Summary) -> Document {
     let mut parts = vec![
         Part::Table(tables::thresholds(summary)),
-        Part::Figures(figures(summary)),
+        Part::Metrics(key_metrics(summary)),
         Part::Charts(all_charts(summary)),
     ];
     for table in tables::all_others(summary) {
@@ -26,7 +26,7 @@ pub fn document(summary: &Summary) -> Document {
     Document {
         name: summary.test_name.clone(),
         verdict: verdict(summary),
-        mood: mood(summary),
+        verdict_kind: verdict_kind(summary),
         lines: lines(summary),
         target: target_lines(summary),
         facts: facts_with_start(summary),
@@ -35,7 +35,7 @@ pub fn document(summary: &Summary) -> Document {
 }
 
 /// The kind of verdict, which determines its colour and its symbol.
-fn mood(summary: &Summary) -> Mood {
+fn verdict_kind(summary: &Summary) -> VerdictKind {
     // A runner that was short of CPU or memory may have measured latencies that are too high.
     let mut had_shortage = false;
     for runner in &summary.runners {
@@ -44,13 +44,13 @@ fn mood(summary: &Summary) -> Mood {
         }
     }
     if summary.state != State::Ended {
-        Mood::Unfinished
+        VerdictKind::Unfinished
     } else if summary.reason != ExitReason::Passed {
-        Mood::Failed
+        VerdictKind::Failed
     } else if had_shortage || has_warnings(summary) {
-        Mood::Doubtful
+        VerdictKind::Doubtful
     } else {
-        Mood::Passed
+        VerdictKind::Passed
     }
 }
 
@@ -93,6 +93,6 @@ fn facts_with_start(summary: &Summary) -> Vec<Fact> {
         let text = at.format("%A, %-d %B %Y, %H:%M:%S UTC").to_string();
         all.push(Fact { name: "started", text, is_link: false });
     }
-    all.extend(facts(&summary.tested));
+    all.extend(facts(&summary.run_metadata));
     all
 }

@@ -7,11 +7,11 @@ use program::terminal::{print, print_error_line, printable};
 use program::units::counted;
 use program::{Output, progress_line, without_commands};
 use protocol::{Content, ScriptSummary};
-use results::OutputFolder;
+use results::OutputDirectory;
 use tracing::warn;
 
 /// The subdirectory of `--results` for the script's files. It keeps them from overwriting tminus's own files.
-pub const FOLDER: &str = "handleSummary";
+pub const DIRECTORY: &str = "handleSummary";
 
 /// Prints the text that handleSummary() returned, and writes its files.
 ///
@@ -22,7 +22,7 @@ pub fn show_script_summary(
     summary: &ScriptSummary,
     script: Option<&str>,
     output: Output,
-    directory: Option<&OutputFolder>,
+    directory: Option<&OutputDirectory>,
 ) {
     let files = match summary {
         ScriptSummary::Files(files) => files,
@@ -41,11 +41,11 @@ pub fn show_script_summary(
         if path == "stdout" || path == "stderr" {
             print_to_stream(path, content, output);
         } else if let Some(directory) = directory {
-            let mut folder = directory.join(FOLDER);
+            let mut directory = directory.join(DIRECTORY);
             if let Some(script) = script {
-                folder = folder.join(script);
+                directory = directory.join(script);
             }
-            match write(&folder, path, content) {
+            match write(&directory, path, content) {
                 Ok(full_path) => written.push(full_path.display().to_string()),
                 Err(error) => warn!("{path} from handleSummary() cannot be written: {error:#}"),
             }
@@ -78,12 +78,12 @@ fn print_to_stream(stream: &str, content: &Content, output: Output) {
 }
 
 /// Writes a file into a directory. Returns its path.
-fn write(folder: &OutputFolder, path: &str, content: &Content) -> Result<PathBuf> {
+fn write(directory: &OutputDirectory, path: &str, content: &Content) -> Result<PathBuf> {
     let safe_path = path_inside(path).context("this is not a file path")?;
     let name = safe_path.file_name().context("this is not a file path")?;
-    let subfolder = folder.join(safe_path.parent().unwrap_or(Path::new("")));
-    subfolder.write(name, &content.bytes()?)?;
-    Ok(subfolder.path().join(name))
+    let subdirectory = directory.join(safe_path.parent().unwrap_or(Path::new("")));
+    subdirectory.write(name, &content.bytes()?)?;
+    Ok(subdirectory.path().join(name))
 }
 
 /// Removes `..` and a leading `/` from a path, so that a runner cannot make tminus write outside the directory.
@@ -133,7 +133,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_path_stays_in_the_folder() {
+    fn a_path_stays_in_the_directory() {
         for (path, expected) in [
             ("a.html", Some("a.html")),
             ("reports/a.html", Some("reports/a.html")),

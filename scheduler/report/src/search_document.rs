@@ -6,8 +6,8 @@ use std::path::Path;
 use program::units::{counted, duration_text, number_text};
 use results::search::{Search, Trial};
 
-use super::document::{Document, Line, Mood, Part, Row, Table};
-use super::key_figures::Figure;
+use super::document::{Document, Line, Part, Row, Table, VerdictKind};
+use super::key_metrics::KeyMetric;
 use super::limit::answer_text::{
     Mark, amount_text, answer_mark, answer_text, load_text, note, share_text, target_text,
     trial_mark, trial_text,
@@ -37,13 +37,13 @@ pub fn document(search: &Search, directory: &Path) -> Document {
     Document {
         name: search.test_name.clone(),
         verdict: answer_text(search),
-        mood: mood(search),
+        verdict_kind: verdict_kind(search),
         lines: lines(search),
         // There are no separate lines about the target, because each trial's row says what the target lacked.
         target: Vec::new(),
         facts: Vec::new(),
         parts: vec![
-            Part::Figures(figures(search)),
+            Part::Metrics(key_metrics(search)),
             Part::Charts(latency.draw()),
             Part::Charts(failures.draw()),
             Part::Table(table_of_trials(search, directory)),
@@ -64,14 +64,14 @@ fn percent_failed_or_dropped(trial: &Trial) -> Option<f64> {
 }
 
 /// The kind of answer, which determines its colour and its symbol.
-fn mood(search: &Search) -> Mood {
+fn verdict_kind(search: &Search) -> VerdictKind {
     if search.ending.is_none() {
-        return Mood::Unfinished;
+        return VerdictKind::Unfinished;
     }
     match answer_mark(search) {
-        Mark::Good => Mood::Passed,
-        Mark::Bad => Mood::Failed,
-        Mark::Unsure => Mood::Unknown,
+        Mark::Good => VerdictKind::Passed,
+        Mark::Bad => VerdictKind::Failed,
+        Mark::Unsure => VerdictKind::Unknown,
     }
 }
 
@@ -93,27 +93,28 @@ fn lines(search: &Search) -> Vec<Line> {
 }
 
 /// The key numbers of the search, as far as they are known.
-fn figures(search: &Search) -> Vec<Figure> {
+fn key_metrics(search: &Search) -> Vec<KeyMetric> {
     let answer = search.answer();
-    let mut figures = Vec::new();
+    let mut key_metrics = Vec::new();
     if let Some(bound) = answer.holds {
-        figures.push(figure("Holds", load_text(search.unit, bound.load)));
+        key_metrics.push(key_metric("Holds", load_text(search.unit, bound.load)));
     }
     if let Some(bound) = answer.fails {
-        figures.push(figure("Does not hold", load_text(search.unit, bound.load)));
+        key_metrics.push(key_metric("Does not hold", load_text(search.unit, bound.load)));
     }
     if let Some(load) = answer.whole_load {
-        figures.push(figure("The script's full load", load_text(search.unit, load)));
+        key_metrics.push(key_metric("The script's full load", load_text(search.unit, load)));
     }
     if let Some(runners) = answer.runners_needed {
-        figures.push(figure("Runners needed for the full load", format!("about {runners}")));
+        key_metrics
+            .push(key_metric("Runners needed for the full load", format!("about {runners}")));
     }
-    figures
+    key_metrics
 }
 
 /// A key number that has no threshold, and is not one of k6's own metrics.
-fn figure(name: &'static str, text: String) -> Figure {
-    Figure { name, text, has_failed: false, is_in_k6: false }
+fn key_metric(name: &'static str, text: String) -> KeyMetric {
+    KeyMetric { name, text, has_failed: false, is_in_k6: false }
 }
 
 fn table_of_trials(search: &Search, directory: &Path) -> Table {
@@ -176,6 +177,6 @@ fn chart(
 
 /// The path of a trial's page, relative to the search's page.
 fn page_of_trial(trial: &Trial, directory: &Path) -> Option<String> {
-    let folder = trial.directory.as_ref()?.strip_prefix(directory).ok()?;
-    Some(folder.join(HTML_REPORT_FILE).display().to_string())
+    let relative = trial.directory.as_ref()?.strip_prefix(directory).ok()?;
+    Some(relative.join(HTML_REPORT_FILE).display().to_string())
 }

@@ -67,11 +67,11 @@ fn groups(title: &str, groups: &[Group]) -> Table {
 /// The requests by name, such as `GET /orders`.
 fn requests(summary: &Summary) -> Table {
     let mut rows = Vec::new();
-    for (name, figures) in summary.merged.live_figures.slowest() {
+    for (name, key_metrics) in summary.merged.live_metrics.slowest() {
         let mut cells =
-            vec![name.clone(), figures.requests.to_string(), figures.failed.to_string()];
+            vec![name.clone(), key_metrics.requests.to_string(), key_metrics.failed.to_string()];
         for percent in [50.0, 95.0, 99.0] {
-            let latency = figures.latency.percentile(percent);
+            let latency = key_metrics.latency.percentile(percent);
             cells.push(text_or_empty(latency, duration_text));
         }
         rows.push(Row::new("", cells));
@@ -92,7 +92,7 @@ fn text_or_empty(value: Option<f64>, write: fn(f64) -> String) -> String {
 
 fn failures(summary: &Summary) -> Table {
     let mut rows = Vec::new();
-    for (reason, count) in summary.merged.live_figures.failures() {
+    for (reason, count) in summary.merged.live_metrics.failures() {
         rows.push(Row::new(FAILED, vec![reason.clone(), count.to_string()]));
     }
     Table::new("Why requests failed", &["times"], rows).with_rows_in_log(FAILURES_IN_LOG)
@@ -123,7 +123,7 @@ pub fn comparison(summary: &Summary) -> Table {
 pub fn thresholds(summary: &Summary) -> Table {
     let mut thresholds = Vec::new();
     for threshold in &summary.thresholds {
-        let timeline = &summary.merged_for(threshold).live_figures.timeline;
+        let timeline = &summary.merged_for(threshold).live_metrics.timeline;
         // When the threshold was missed for the longest time, in seconds after the start.
         let missed = match threshold_limits::limit(threshold) {
             Some(limit) => limit.longest_miss(timeline),
@@ -167,7 +167,7 @@ fn missed_text(summary: &Summary, threshold: &Threshold, missed: Option<Range<us
     let runners = merged.runners;
     if let Some(time) = missed {
         let text = |seconds| duration_text(1e3 * seconds as f64);
-        let timeline = &merged.live_figures.timeline;
+        let timeline = &merged.live_metrics.timeline;
         // The last interval may extend beyond the end of the test.
         let timeline_seconds = timeline.intervals.len() * timeline.step;
         let is_until_end = time.end >= timeline_seconds;

@@ -8,7 +8,7 @@ use results::{
     Event, EventKind, Query, Reading, SAME_MOMENT_SECONDS, Summary, TimeAtLimit, Workload,
 };
 
-use super::threshold_limits::{Figure, Limit, limit};
+use super::threshold_limits::{Limit, LimitedMetric, limit};
 
 /// Comes before the lines.
 pub const TARGET_TITLE: &str = "At the same time in the target";
@@ -125,7 +125,7 @@ fn times_text(times: &[TimeAtLimit]) -> String {
 fn first_threshold_missed_during(summary: &Summary, times: &[TimeAtLimit]) -> Option<String> {
     let mut misses = Vec::new();
     for limit in summary.thresholds.iter().filter_map(limit) {
-        let timeline = &summary.merged_for(limit.threshold).live_figures.timeline;
+        let timeline = &summary.merged_for(limit.threshold).live_metrics.timeline;
         let Some(missed) = limit.longest_miss(timeline) else {
             continue;
         };
@@ -143,12 +143,14 @@ fn first_threshold_missed_during(summary: &Summary, times: &[TimeAtLimit]) -> Op
 /// `p(95) passed 200ms`, `p(95) of /orders in checkout passed 1s`, or `failed requests passed 1%`
 fn passed_text(limit: &Limit) -> String {
     let statistic = &limit.threshold.statistic;
-    let (mut what, value) = match limit.figure {
-        Figure::Latency { request: None, .. } => (statistic.clone(), duration_text(limit.value())),
-        Figure::Latency { request: Some(name), .. } => {
+    let (mut what, value) = match limit.metric {
+        LimitedMetric::Latency { request: None, .. } => {
+            (statistic.clone(), duration_text(limit.value()))
+        }
+        LimitedMetric::Latency { request: Some(name), .. } => {
             (format!("{statistic} of {name}"), duration_text(limit.value()))
         }
-        Figure::FailedShare => {
+        LimitedMetric::FailedShare => {
             ("failed requests".to_owned(), format!("{}%", number_text(100.0 * limit.value())))
         }
     };

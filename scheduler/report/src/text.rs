@@ -10,7 +10,7 @@ use results::Summary;
 
 use super::document::{Document, Line, Part, Row, Table};
 use super::facts::{Fact, short_facts};
-use super::key_figures::Figure;
+use super::key_metrics::KeyMetric;
 use super::run_document::document;
 use super::tables;
 use super::target_lines::TARGET_TITLE;
@@ -42,7 +42,7 @@ fn write_all(text: &mut String, summary: &Summary) -> fmt::Result {
     } else if summary.has_results() {
         for part in &document.parts {
             match part {
-                Part::Figures(figures) => write_totals(text, summary, figures)?,
+                Part::Metrics(key_metrics) => write_totals(text, summary, key_metrics)?,
                 // In place of the charts, the log has a line of bars.
                 Part::Charts(_) => write_requests_over_time(text, summary)?,
                 Part::Table(table) => write_table(text, table)?,
@@ -88,13 +88,13 @@ fn write_end(text: &mut String, summary: &Summary, document: &Document) -> fmt::
             writeln!(text, "  {mark} and {more} more (--output json shows all)")?;
         }
     }
-    writeln!(text, "  {} {}", document.mood.symbol(), document.verdict)
+    writeln!(text, "  {} {}", document.verdict_kind.symbol(), document.verdict)
 }
 
 /// Writes a line such as `hosts: shop; k6: 2.2.0`. The other details are too long, and appear only in the files.
 fn write_hosts_and_versions(text: &mut String, summary: &Summary) -> fmt::Result {
     let mut facts = Vec::new();
-    for Fact { name, text, .. } in short_facts(&summary.tested) {
+    for Fact { name, text, .. } in short_facts(&summary.run_metadata) {
         facts.push(format!("{name}: {text}"));
     }
     if facts.is_empty() {
@@ -159,11 +159,11 @@ fn write_row(text: &mut String, row: &Row, widths: &[usize]) -> fmt::Result {
 }
 
 /// Writes what k6 shows in its summary, followed by the key numbers that k6 does not have.
-fn write_totals(text: &mut String, summary: &Summary, figures: &[Figure]) -> fmt::Result {
+fn write_totals(text: &mut String, summary: &Summary, key_metrics: &[KeyMetric]) -> fmt::Result {
     writeln!(text, "\n  █ TOTAL RESULTS\n")?;
     write_checks(text, summary)?;
     write_metrics(text, summary)?;
-    for Figure { name, text: value, is_in_k6, .. } in figures {
+    for KeyMetric { name, text: value, is_in_k6, .. } in key_metrics {
         // k6's own metrics already have a line.
         if !is_in_k6 {
             write_total(text, name, value, "")?;
@@ -222,7 +222,7 @@ fn write_total(text: &mut String, name: &str, value: &str, details: &str) -> fmt
 
 /// Writes a chart such as `requests/s ▃▆██▇ up to 615`.
 fn write_requests_over_time(text: &mut String, summary: &Summary) -> fmt::Result {
-    let timeline = &summary.merged.live_figures.timeline;
+    let timeline = &summary.merged.live_metrics.timeline;
     let mut counts = Vec::new();
     for interval in &timeline.intervals {
         counts.push(interval.requests);

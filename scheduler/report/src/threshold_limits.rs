@@ -10,12 +10,12 @@ pub struct Limit<'a> {
     pub threshold: &'a Threshold,
     /// The parsed expression, such as `p(95)<500`.
     condition: Condition<'a>,
-    pub figure: Figure<'a>,
+    pub metric: LimitedMetric<'a>,
 }
 
 /// What a threshold is about.
 #[derive(Clone, Copy, PartialEq)]
-pub enum Figure<'a> {
+pub enum LimitedMetric<'a> {
     /// A latency percentile. `request`: the value of the threshold's tag `name`, such as `/orders`. None if the
     /// threshold is about all requests.
     Latency { percent: f64, request: Option<&'a str> },
@@ -26,27 +26,27 @@ pub enum Figure<'a> {
 /// Interprets a threshold for the charts. None unless it is about the latency or the failures of requests.
 pub fn limit(threshold: &Threshold) -> Option<Limit<'_>> {
     let condition = Condition::parse(&threshold.expression)?;
-    let figure = if threshold.metric == "http_req_failed" {
-        Figure::FailedShare
+    let metric = if threshold.metric == "http_req_failed" {
+        LimitedMetric::FailedShare
     } else {
-        latency_figure(&threshold.metric, &condition)?
+        latency_metric(&threshold.metric, &condition)?
     };
-    Some(Limit { threshold, condition, figure })
+    Some(Limit { threshold, condition, metric })
 }
 
 /// Recognizes a percentile of `http_req_duration` or `http_req_duration{name:/orders}`. None for any other metric, and
 /// for a statistic that is not recorded per interval, such as `avg`.
-fn latency_figure<'a>(metric: &'a str, condition: &Condition) -> Option<Figure<'a>> {
+fn latency_metric<'a>(metric: &'a str, condition: &Condition) -> Option<LimitedMetric<'a>> {
     let percent = match condition.statistic {
         "med" => 50.0,
         _ => condition.percent()?,
     };
     let tags = metric.strip_prefix("http_req_duration")?;
     if tags.is_empty() {
-        return Some(Figure::Latency { percent, request: None });
+        return Some(LimitedMetric::Latency { percent, request: None });
     }
     let name = tags.strip_prefix("{name:")?.strip_suffix('}')?;
-    Some(Figure::Latency { percent, request: Some(name) })
+    Some(LimitedMetric::Latency { percent, request: Some(name) })
 }
 
 impl Limit<'_> {
@@ -59,7 +59,7 @@ impl Limit<'_> {
     pub fn missed(&self, timeline: &Timeline) -> Vec<bool> {
         let mut missed = Vec::new();
         for interval in &timeline.intervals {
-            let is_met = match self.figure.measured(interval) {
+            let is_met = match self.metric.measured(interval) {
                 Some(value) => self.condition.holds(value),
                 // There were no such requests in this interval.
                 None => true,
@@ -96,7 +96,7 @@ impl Limit<'_> {
     }
 }
 
-impl Figure<'_> {
+impl LimitedMetric<'_> {
     /// The value in one interval of the timeline. None if there was no such request.
     fn measured(&self, interval: &Interval) -> Option<f64> {
         match self {
@@ -128,7 +128,7 @@ pub fn is_named(full_name: &str, name: &str) -> bool {
 mod tests {
     use std::collections::BTreeMap;
 
-    use protocol::{LatencyHistogram, LiveFigures, Report, RunnerResult};
+    use protocol::{LatencyHistogram, LiveMetrics, Report, RunnerResult};
     use results::samples;
     use serde_json::json;
 
@@ -173,7 +173,7 @@ mod tests {
         let result = RunnerResult {
             metrics: serde_json::from_value(json!({"http_req_duration{name:/orders}": trend}))
                 .expect("they are metrics"),
-            live: Some(LiveFigures { timeline, requests, ..LiveFigures::default() }),
+            live: Some(LiveMetrics { timeline, requests, ..LiveMetrics::default() }),
             ..RunnerResult::default()
         };
         let mut runner = samples::finished("a", 99, json!({}));
@@ -182,7 +182,7 @@ mod tests {
         runner.report = Some(report.into());
         let summary = samples::summary(&samples::outcome(vec![runner]));
         let limit = limit(&summary.thresholds[0]).expect("it is about latency");
-        assert_eq!(limit.longest_miss(&summary.merged.live_figures.timeline), None);
+        assert_eq!(limit.longest_miss(&summary.merged.live_metrics.timeline), None);
     }
 
     #[test]

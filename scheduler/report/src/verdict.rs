@@ -3,7 +3,9 @@
 
 use program::units::{counted, number_text};
 use protocol::checks;
-use results::{Difference, ExitReason, MadeLoad, State, Summary, Threshold, ThresholdVerdict};
+use results::{
+    CompletedIterations, Difference, ExitReason, State, Summary, Threshold, ThresholdVerdict,
+};
 
 use super::values::{change_text, failed_share};
 
@@ -79,7 +81,7 @@ fn explanation(summary: &Summary) -> Option<String> {
         // `outcome_text` already says what went wrong, so add how the thresholds did for the remaining runners.
         ExitReason::Incomplete => passed_thresholds_text(summary),
         ExitReason::ThresholdFailed => {
-            failed_figure_text(summary).or_else(|| worst_problem_text(summary))
+            failed_metric_text(summary).or_else(|| worst_problem_text(summary))
         }
         // The run was aborted, or ended with an error.
         _ => worst_problem_text(summary),
@@ -99,7 +101,7 @@ fn passed_thresholds_text(summary: &Summary) -> Option<String> {
 
 /// Describes the measurement that failed the run. It looks at thresholds first, then at `--baseline-fail`, then at
 /// `--min-load`. None if they all passed, for instance if a threshold failed for one runner but not for all together.
-fn failed_figure_text(summary: &Summary) -> Option<String> {
+fn failed_metric_text(summary: &Summary) -> Option<String> {
     let failed = thresholds_with(summary, ThresholdVerdict::Failed);
     if let [only] = failed[..] {
         return Some(failed_threshold_text(summary, only));
@@ -115,7 +117,7 @@ fn failed_figure_text(summary: &Summary) -> Option<String> {
             return Some(format!("{statistic} of {metric} is worse than before: {change}"));
         }
     }
-    if let Some(load) = summary.made_load
+    if let Some(load) = summary.completed_iterations
         && load.is_too_small()
     {
         return Some(load_text(load));
@@ -173,7 +175,7 @@ fn warnings(summary: &Summary) -> Vec<String> {
     let mut warnings = Vec::new();
     // Warn if planned iterations are missing. If there are fewer than `--min-load` requires (`is_too_small`), the run
     // fails instead.
-    if let Some(load) = summary.made_load
+    if let Some(load) = summary.completed_iterations
         && !load.is_complete()
         && !load.is_too_small()
     {
@@ -203,7 +205,7 @@ fn warnings(summary: &Summary) -> Vec<String> {
 
 /// Returns a text such as `completed 29.7% of the planned iterations`. If `--min-load 95%` requires more,
 /// `, not 95%` follows.
-fn load_text(load: MadeLoad) -> String {
+fn load_text(load: CompletedIterations) -> String {
     // Round down to one decimal, because 94.99% must not look like 95%.
     let percent = (1000.0 * load.made_share()).floor() / 10.0;
     let text = format!("completed {}% of the planned iterations", number_text(percent));

@@ -8,9 +8,9 @@ use model::{Outcome, Results, Runner, RunnerEnd, Script, Status};
 use program::units::counted;
 use protocol::{ExitMeaning, Plan, RunnerName, RunnerResult};
 
+use super::completed_iterations::CompletedIterations;
 use super::finding::Finding;
 use super::group::results_of;
-use super::made_load::MadeLoad;
 use super::merge::load_seconds;
 use super::merged_result::MergedResult;
 use super::reason::ExitReason;
@@ -32,7 +32,7 @@ pub struct Assessment {
     /// The runners that started, but ended without reporting a result, for instance when killed.
     pub unfinished: Vec<UnfinishedRunner>,
     /// How many iterations the script plans, and how many completed. None if it does not plan a fixed number.
-    pub made_load: Option<MadeLoad>,
+    pub completed_iterations: Option<CompletedIterations>,
     /// What all runners measured together.
     pub merged: MergedResult,
     pub findings: Vec<Finding>,
@@ -92,7 +92,7 @@ pub fn assess_runners(
     assessment.add_unfinished(&runners_without_result, outcome);
     // The remaining steps must come after `add_unfinished`, because it adds partial results.
     assessment.add_lateness_to_durations(outcome);
-    assessment.add_made_load(outcome);
+    assessment.add_completed_iterations(outcome);
     let all_results: Vec<&RunnerResult> = assessment.results.iter().collect();
     assessment.merged = MergedResult::new(&all_results);
     assessment
@@ -133,9 +133,9 @@ impl Assessment {
     /// Adds a runner's result, and a finding for each remark in it.
     fn add_result(&mut self, runner: &Runner, result: RunnerResult, outcome: &Outcome) {
         let mut remarks = Vec::new();
-        if let Some(live_figures) = &result.live {
+        if let Some(live_metrics) = &result.live {
             // For instance, that the runner was short of memory.
-            remarks.extend(live_figures.remarks.clone());
+            remarks.extend(live_metrics.remarks.clone());
         }
         if let Some(remark_on_missing_parts) = &result.left_out {
             // The result was too large for a status report, so parts are missing.
@@ -199,21 +199,21 @@ impl Assessment {
     }
 
     /// Compares the completed iterations with those that the scripts plan.
-    fn add_made_load(&mut self, outcome: &Outcome) {
+    fn add_completed_iterations(&mut self, outcome: &Outcome) {
         let mut loads = Vec::new();
         // The list of scripts is empty if all runners have the same script.
         if outcome.scripts.is_empty() {
             let all_results: Vec<&RunnerResult> = self.results.iter().collect();
-            loads.push(MadeLoad::of_all(&all_results, outcome.wanted));
+            loads.push(CompletedIterations::of_all(&all_results, outcome.wanted));
         } else {
             for Script { name, wanted } in &outcome.scripts {
-                loads.push(MadeLoad::of_all(&self.results_of_script(name), *wanted));
+                loads.push(CompletedIterations::of_all(&self.results_of_script(name), *wanted));
             }
         }
         // A load is None if its script does not plan a fixed number of iterations.
         let known_loads = loads.into_iter().flatten();
-        self.made_load = known_loads.reduce(MadeLoad::plus);
-        if let Some(load) = self.made_load
+        self.completed_iterations = known_loads.reduce(CompletedIterations::plus);
+        if let Some(load) = self.completed_iterations
             && !load.is_complete()
         {
             let text = format!("completed {} of {} planned iterations", load.made, load.planned);

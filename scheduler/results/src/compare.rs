@@ -2,7 +2,7 @@
 //! fails the run.
 
 use program::units::counted;
-use protocol::{Kind, LiveFigures};
+use protocol::{Kind, LiveMetrics};
 use serde::Serialize;
 
 use super::baseline::{Baseline, ENOUGH_RUNS, can_be_judged_by};
@@ -65,7 +65,7 @@ impl From<EarlierValues> for [f64; 3] {
 }
 
 /// Names a number to compare, such as the p(95) of `http_req_duration`.
-pub(super) struct Figure {
+pub(super) struct ComparedMetric {
     pub metric: String,
     pub statistic: &'static str,
     /// Whether a higher or a lower value is worse.
@@ -141,13 +141,13 @@ pub(super) fn compare(
     let needs_more_runs_to_fail = allowed_change.is_some() && !can_fail;
     let enforced_change = if can_fail { allowed_change } else { None };
 
-    for figure in compared_figures(merged) {
-        let Some(now) = merged.value(&figure.metric, figure.statistic) else {
+    for compared in compared_metrics(merged) {
+        let Some(now) = merged.value(&compared.metric, compared.statistic) else {
             continue;
         };
         let mut before = Vec::new();
         for baseline in &baselines_of_stage {
-            if let Some(value) = baseline.value(&figure.metric, figure.statistic) {
+            if let Some(value) = baseline.value(&compared.metric, compared.statistic) {
                 before.push(value);
             }
         }
@@ -155,14 +155,14 @@ pub(super) fn compare(
             continue;
         }
         // A Rate, such as `http_req_failed`, is a share from 0 to 1.
-        let is_share = merged.kind(&figure.metric) == Some(Kind::Rate);
-        let mut difference = Difference::new(figure, now, before, enforced_change);
+        let is_share = merged.kind(&compared.metric) == Some(Kind::Rate);
+        let mut difference = Difference::new(compared, now, before, enforced_change);
         if is_share {
             difference.points = Some(100.0 * (now - difference.before.median));
         }
         comparison.differences.push(difference);
     }
-    let differences_by_request = compare_requests(&merged.live_figures, &baselines_of_stage);
+    let differences_by_request = compare_requests(&merged.live_metrics, &baselines_of_stage);
     comparison.differences.extend(differences_by_request);
 
     if needs_more_runs_to_fail && runs > 0 {
@@ -179,9 +179,9 @@ pub(super) fn compare(
 }
 
 /// Compares the 95th percentile of the slowest requests, by name. This never fails the run.
-fn compare_requests(live_figures: &LiveFigures, baselines: &[&Baseline]) -> Vec<Difference> {
+fn compare_requests(live_metrics: &LiveMetrics, baselines: &[&Baseline]) -> Vec<Difference> {
     const STATISTIC: &str = "p(95)";
-    let slowest_first = live_figures.slowest();
+    let slowest_first = live_metrics.slowest();
     if slowest_first.len() < 2 {
         // With a single request name, this would only repeat the comparison of all requests.
         return Vec::new();
@@ -201,8 +201,8 @@ fn compare_requests(live_figures: &LiveFigures, baselines: &[&Baseline]) -> Vec<
             let is_grpc = name.starts_with('/');
             let k6_metric = if is_grpc { "grpc_req_duration" } else { "http_req_duration" };
             let metric = format!("{k6_metric}{{name:{name}}}");
-            let figure = Figure { metric, statistic: STATISTIC, worse: Worse::Neither };
-            differences.push(Difference::new(figure, now, before, None));
+            let compared = ComparedMetric { metric, statistic: STATISTIC, worse: Worse::Neither };
+            differences.push(Difference::new(compared, now, before, None));
         }
     }
     differences
@@ -234,15 +234,15 @@ fn doubt(differences: &[Difference], runs: usize) -> Option<Finding> {
 }
 
 /// The numbers to compare: the rates of some k6 metrics, and the median, p(95) and p(99) of most Trends.
-fn compared_figures(merged: &MergedResult) -> Vec<Figure> {
-    let mut figures = Vec::new();
+fn compared_metrics(merged: &MergedResult) -> Vec<ComparedMetric> {
+    let mut metrics = Vec::new();
     for (metric, worse) in [
         ("http_reqs", Worse::Lower),
         ("http_req_failed", Worse::Higher),
         ("iterations", Worse::Lower),
         ("checks", Worse::Lower),
     ] {
-        figures.push(Figure { metric: metric.to_owned(), statistic: "rate", worse });
+        metrics.push(ComparedMetric { metric: metric.to_owned(), statistic: "rate", worse });
     }
     for (metric, kind) in merged.metrics() {
         // The phases of a request, such as `http_req_waiting`, are less informative than its whole duration.
@@ -253,17 +253,21 @@ fn compared_figures(merged: &MergedResult) -> Vec<Figure> {
         }
         // The median and p(99) are only shown. `Worse::Neither` keeps them from failing the run.
         for statistic in ["med", "p(99)"] {
-            figures.push(Figure { metric: metric.to_owned(), statistic, worse: Worse::Neither });
+            metrics.push(ComparedMetric {
+                metric: metric.to_owned(),
+                statistic,
+                worse: Worse::Neither,
+            });
         }
         // Only for times is higher known to be worse. In another Trend, such as items sold, higher may be better.
         let is_time = merged.unit(metric) == Unit::Time;
-        figures.push(Figure {
+        metrics.push(ComparedMetric {
             metric: metric.to_owned(),
             statistic: "p(95)",
             worse: if is_time { Worse::Higher } else { Worse::Neither },
         });
     }
-    figures
+    metrics
 }
 
 impl Difference {
@@ -274,7 +278,7 @@ impl Difference {
     /// - `before`: the values of the earlier runs, at least one.
     /// - `allowed_change`: how much worse the number may be, as a share of the earlier value. None if it cannot fail.
     pub(super) fn new(
-        figure: Figure,
+        compared: ComparedMetric,
         now: f64,
         mut before: Vec<f64>,
         allowed_change: Option<f64>,
@@ -285,7 +289,7 @@ impl Difference {
         let median = median(&before);
         let change = (now - median) / median.max(MIN_DIVISOR);
 
-        let is_worse_than_all = match figure.worse {
+        let is_worse_than_all = match compared.worse {
             Worse::Higher => now > highest,
             Worse::Lower => now < lowest,
             Worse::Neither => false,
@@ -300,13 +304,13 @@ impl Difference {
         let is_negligible = change.abs() < SMALLEST_CHANGE;
         let stands_out = is_outside && !is_negligible;
         let meaning = if stands_out {
-            figure.worse.meaning_of(now, median)
+            compared.worse.meaning_of(now, median)
         } else {
             Meaning::Usual
         };
         Self {
-            metric: figure.metric,
-            statistic: figure.statistic.to_owned(),
+            metric: compared.metric,
+            statistic: compared.statistic.to_owned(),
             now,
             before: EarlierValues { lowest, median, highest },
             change,
@@ -357,8 +361,8 @@ mod tests {
             ("http_req_failed", "rate", Higher, 0.0005, vec![0.0], false),
             ("http_req_failed", "rate", Higher, 0.005, vec![0.0], true),
         ] {
-            let figure = Figure { metric: metric.to_owned(), statistic, worse };
-            let difference = Difference::new(figure, now, before, allowed_change);
+            let compared = ComparedMetric { metric: metric.to_owned(), statistic, worse };
+            let difference = Difference::new(compared, now, before, allowed_change);
             assert_eq!(difference.fails, fails, "{difference:?}");
         }
     }
@@ -405,8 +409,9 @@ mod tests {
         }))
         .expect("it is a result");
         let mut directions = BTreeMap::new();
-        for figure in compared_figures(&MergedResult::new(&[&runner])) {
-            directions.insert(format!("{} {}", figure.metric, figure.statistic), figure.worse);
+        for compared in compared_metrics(&MergedResult::new(&[&runner])) {
+            directions
+                .insert(format!("{} {}", compared.metric, compared.statistic), compared.worse);
         }
         let expected = [
             ("checks rate", Worse::Lower),
@@ -423,7 +428,7 @@ mod tests {
             ("login_time p(95)", Worse::Higher),
             ("login_time p(99)", Worse::Neither),
         ];
-        let expected = expected.map(|(figure, worse)| (figure.to_owned(), worse));
+        let expected = expected.map(|(compared, worse)| (compared.to_owned(), worse));
         assert_eq!(directions, BTreeMap::from(expected));
     }
 
@@ -449,8 +454,8 @@ mod tests {
         ] {
             let runs = before.len();
             let metric = "http_req_duration".to_owned();
-            let figure = Figure { metric, statistic: "p(95)", worse: Worse::Higher };
-            let difference = Difference::new(figure, now, before, None);
+            let compared = ComparedMetric { metric, statistic: "p(95)", worse: Worse::Higher };
+            let difference = Difference::new(compared, now, before, None);
             assert_eq!(doubt(&[difference], runs), expected.map(Finding::note));
         }
     }

@@ -1,7 +1,7 @@
 //! Compares the highest load that the target sustains (`--find-limit`) with earlier searches.
 
 use super::baseline::{Baseline, can_be_judged_by};
-use super::compare::{Difference, Figure, Worse};
+use super::compare::{ComparedMetric, Difference, Worse};
 
 /// Compares this search's maximum load with the earlier ones. None if no earlier search found a load in the same unit.
 ///
@@ -31,8 +31,9 @@ pub fn compare_limit(
     let can_fail = can_be_judged_by(&baselines_with_limit);
     let enforced_change = if can_fail { allowed_change } else { None };
     // The maximum load is compared like a metric. It has no statistic such as `p(95)`, so that field holds its unit.
-    let figure = Figure { metric: "limit".to_owned(), statistic: unit, worse: Worse::Lower };
-    Some(Difference::new(figure, now, before, enforced_change))
+    let compared =
+        ComparedMetric { metric: "limit".to_owned(), statistic: unit, worse: Worse::Lower };
+    Some(Difference::new(compared, now, before, enforced_change))
 }
 
 #[cfg(test)]

@@ -1,4 +1,4 @@
-//! `--history`: a directory with earlier results. `output/html/history_page.rs` shows how they changed over time.
+//! `--history`: a directory with earlier results. `history_page.rs` shows how they changed over time.
 
 mod level;
 mod past_run;
@@ -10,10 +10,10 @@ use serde_json::Value;
 use tracing::warn;
 
 pub use level::{Level, levels};
-pub use past_run::{Fate, LoadToCompare, PastRun};
+pub use past_run::{LoadToCompare, PastRun, RunStatus};
 
 use crate::ResultOptions;
-use crate::{Baseline, OutputFolder};
+use crate::{Baseline, OutputDirectory};
 
 /// How many earlier runs a new run is compared with, unless the user chooses them with `--baseline`.
 const RUNS_IN_BASELINE: usize = 10;
@@ -22,7 +22,7 @@ const RUNS_IN_BASELINE: usize = 10;
 #[derive(Default)]
 pub struct History {
     /// `None` without `--history`.
-    pub folder: Option<OutputFolder>,
+    pub directory: Option<OutputDirectory>,
     /// The runs of all tests, oldest first.
     pub runs: Vec<PastRun>,
 }
@@ -33,9 +33,9 @@ impl History {
         let Some(path) = &options.history else {
             return Self::default();
         };
-        let folder = options.output_folder(path.clone());
-        match read_runs(&folder) {
-            Ok(runs) => Self { folder: Some(folder), runs },
+        let directory = options.output_directory(path.clone());
+        match read_runs(&directory) {
+            Ok(runs) => Self { directory: Some(directory), runs },
             Err(error) => {
                 warn!("--history {}: {error}", path.display());
                 Self::default()
@@ -61,7 +61,8 @@ impl History {
         let newest_first = self.runs.iter().rev();
         for run in newest_first {
             let is_same_test = run.is_of(test_name, stage);
-            let passed_with_similar_load = run.fate() == Fate::Passed && run.is_comparable(load);
+            let passed_with_similar_load =
+                run.run_status() == RunStatus::Passed && run.is_comparable(load);
             if is_same_test && passed_with_similar_load && baselines.len() < RUNS_IN_BASELINE {
                 baselines.push(Baseline::from_history(run.summary.clone()));
             }
@@ -70,7 +71,7 @@ impl History {
     }
 
     /// Saves a `summary.json`, unless the test never started and so measured nothing.
-    pub fn add(&mut self, summary: Value, folder: &OutputFolder) -> io::Result<()> {
+    pub fn add(&mut self, summary: Value, directory: &OutputDirectory) -> io::Result<()> {
         let json = serde_json::to_vec_pretty(&summary)?;
         let Some(run) = PastRun::read(summary) else {
             // The test never started.
@@ -81,7 +82,7 @@ impl History {
         let time = run.start_at.format("%Y-%m-%dT%H-%M-%S%.3fZ");
         let number = rand::random::<u16>();
         let name = format!("{time}-{number:04x}-{}.json", run.stage);
-        folder.write(name, &json)?;
+        directory.write(name, &json)?;
         self.runs.push(run);
         Ok(())
     }
@@ -89,10 +90,10 @@ impl History {
 
 /// Reads all results in a directory, whatever their names, and ignores other files. Creates the directory if it is
 /// missing, as it is before the first run.
-fn read_runs(folder: &OutputFolder) -> io::Result<Vec<PastRun>> {
-    folder.create()?;
+fn read_runs(directory: &OutputDirectory) -> io::Result<Vec<PastRun>> {
+    directory.create()?;
     let mut runs = Vec::new();
-    for file in fs::read_dir(folder.path())? {
+    for file in fs::read_dir(directory.path())? {
         let path = file?.path();
         if path.extension().unwrap_or_default() == "json"
             && let Ok(json) = fs::read(&path)

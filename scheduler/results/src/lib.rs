@@ -7,18 +7,19 @@ mod assess;
 mod baseline;
 mod compare;
 mod compare_limit;
+mod completed_iterations;
 mod finding;
 mod group;
 pub mod history;
-mod made_load;
 mod merge;
 mod merged_result;
-mod output_folder;
+mod output_directory;
 mod percentile;
 mod reason;
 mod recording;
 mod result_options;
 mod row;
+mod run_metadata;
 #[cfg(any(test, feature = "samples"))]
 #[path = "sample_results.rs"]
 pub mod samples;
@@ -29,7 +30,6 @@ mod start_spread;
 mod summary;
 mod target_activity;
 mod target_notes;
-mod tested;
 mod thresholds;
 mod time_at_limit;
 mod unfinished;
@@ -40,11 +40,11 @@ pub use assess::{Assessment, assess_runners};
 pub use baseline::Baseline;
 pub use compare::{Difference, Meaning, median};
 pub use compare_limit::compare_limit;
+pub use completed_iterations::{COMPLETE_SHARE, CompletedIterations};
 pub use finding::{Finding, lines_of};
 pub use group::Group;
-pub use made_load::{COMPLETE_SHARE, MadeLoad};
 pub use merged_result::{MergedResult, TREND_STATISTICS};
-pub use output_folder::OutputFolder;
+pub use output_directory::OutputDirectory;
 pub use reason::ExitReason;
 pub use recording::{
     ContainerRecord, EventKind, Life, ObservedPods, PodEvent, PodRecord, QueryResult, Reading,
@@ -52,10 +52,10 @@ pub use recording::{
 };
 pub use result_options::{ResultOptions, parse_percent};
 pub use row::{MeasuredByRunner, RunnerRow};
-pub use script_data::figures_for_script;
+pub use run_metadata::{Pipeline, RunMetadata};
+pub use script_data::metrics_for_script;
 pub use series::Series;
 pub use summary::{Context, StageProblem, State, Summary, judge, summarize_so_far};
 pub use target_activity::{Event, Query, SAME_MOMENT_SECONDS, TargetActivity, Workload};
-pub use tested::{Pipeline, Tested};
 pub use thresholds::{Threshold, ThresholdVerdict};
 pub use time_at_limit::TimeAtLimit;

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use protocol::measurements::{USUAL_STATS, in_one_group, is_in_one_group};
-use protocol::{Kind, LiveFigures, Metric, RunnerResult, checks, keep_worst_checks, percent_of};
+use protocol::{Kind, LiveMetrics, Metric, RunnerResult, checks, keep_worst_checks, percent_of};
 use serde_json::{Value, json};
 
 use super::percentile::{Estimate, max, min, percentile};
@@ -230,11 +230,11 @@ fn load_seconds_of(runner: &RunnerResult) -> f64 {
     longest
 }
 
-/// Adds up the live figures of all runners: the metrics over time and by request, which k6 streams during the test.
-pub fn merged_live_figures(runners: &[&RunnerResult]) -> LiveFigures {
+/// Adds up the live metrics of all runners: the metrics over time and by request, which k6 streams during the test.
+pub fn merged_live_metrics(runners: &[&RunnerResult]) -> LiveMetrics {
     // `live` is None if the runner's k6 could not stream its metrics.
-    let figures = runners.iter().filter_map(|runner| runner.live.as_ref());
-    LiveFigures::of_all(figures)
+    let metrics = runners.iter().filter_map(|runner| runner.live.as_ref());
+    LiveMetrics::of_all(metrics)
 }
 
 /// k6's tree of groups and checks, with the counts of all runners added up.

@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 
 use program::units::{bytes_text, duration_text, number_text};
-use protocol::{Kind, LiveFigures, RunnerResult};
+use protocol::{Kind, LiveMetrics, RunnerResult};
 use serde_json::Value;
 
 use super::merge::{
-    chosen_statistics, load_seconds, merged_live_figures, merged_value, metric_kinds, root_group,
+    chosen_statistics, load_seconds, merged_live_metrics, merged_value, metric_kinds, root_group,
     seconds_of_counters,
 };
 use super::unit::{Unit, metric_unit, without_tags};
@@ -32,7 +32,7 @@ pub struct MergedResult {
     /// How long the test took, including setup() and teardown().
     pub total_seconds: f64,
     /// The metrics over time and by request.
-    pub live_figures: LiveFigures,
+    pub live_metrics: LiveMetrics,
     /// k6's tree of groups and checks.
     pub root_group: Value,
 }
@@ -67,7 +67,7 @@ impl MergedResult {
             load_seconds: load_seconds(runners),
             // This is the time by which a Counter is divided to get its rate. It includes setup() and teardown().
             total_seconds: seconds_of_counters(runners),
-            live_figures: merged_live_figures(runners),
+            live_metrics: merged_live_metrics(runners),
             root_group: root_group(runners),
         }
     }

@@ -105,7 +105,7 @@ impl ExitReason {
             Error::Cluster(_)
             | Error::UnknownKind { .. }
             | Error::Refused(_)
-            | Error::NoRights { .. } => Self::NoAccess,
+            | Error::MissingRbac { .. } => Self::NoAccess,
             // Messages to or from the runners could not be written or read.
             Error::Store(_) => Self::NoAccess,
             // No status reports arrived for a long time.

@@ -8,7 +8,7 @@ use program::Output;
 use protocol::AddedThreshold;
 
 use crate::thresholds::parse_threshold;
-use crate::{Baseline, OutputFolder};
+use crate::{Baseline, OutputDirectory};
 
 /// The ID of the clap group with `--baseline` and `--history`. `--baseline-fail` requires one of them.
 const EARLIER_RUNS: &str = "earlier runs";
@@ -21,8 +21,8 @@ pub struct ResultOptions {
     #[arg(value_name = "FORMAT", long, default_value = "text")]
     pub output: Output,
     /// Write report.html, summary.md, junit.xml and summary.json to this directory, or to DIR/STAGE in a cluster
-    #[arg(long, value_name = "DIR", value_parser = PathBufValueParser::new().map(OutputFolder::named_by_user))]
-    pub results: Option<OutputFolder>,
+    #[arg(long, value_name = "DIR", value_parser = PathBufValueParser::new().map(OutputDirectory::named_by_user))]
+    pub results: Option<OutputDirectory>,
     /// Compare the result with earlier runs, using their summary.json files
     #[arg(long = "baseline", value_name = "FILE", num_args = 1.., value_parser = Baseline::read, group = EARLIER_RUNS)]
     pub baselines: Vec<Baseline>,
@@ -45,12 +45,12 @@ pub struct ResultOptions {
 }
 
 impl ResultOptions {
-    /// Creates the `OutputFolder` for another output directory, such as `--history`. Symbolic links inside `--results`
+    /// Creates the `OutputDirectory` for another output directory, such as `--history`. Symbolic links inside `--results`
     /// are refused, and that also applies to this directory if it is in there.
-    pub fn output_folder(&self, path: PathBuf) -> OutputFolder {
+    pub fn output_directory(&self, path: PathBuf) -> OutputDirectory {
         match &self.results {
-            Some(results) => results.other_folder(path),
-            None => OutputFolder::named_by_user(path),
+            Some(results) => results.other_directory(path),
+            None => OutputDirectory::named_by_user(path),
         }
     }
 }

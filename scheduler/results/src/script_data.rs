@@ -12,7 +12,7 @@ use super::unit::Unit;
 ///
 /// - `merged`: what the script's runners measured.
 /// - `thresholds`: the script's thresholds.
-pub fn figures_for_script(merged: &MergedResult, thresholds: &[&Threshold]) -> Value {
+pub fn metrics_for_script(merged: &MergedResult, thresholds: &[&Threshold]) -> Value {
     let mut metrics = Map::new();
     for (name, kind) in merged.metrics() {
         metrics.insert(name.to_owned(), metric_json(merged, thresholds, name, kind));

@@ -9,15 +9,15 @@ use protocol::{AddedThreshold, RunnerResult, StageName};
 use super::assess::Assessment;
 use super::baseline::Baseline;
 use super::compare::{Difference, compare};
+use super::completed_iterations::CompletedIterations;
 use super::finding::{Finding, lines_of};
 use super::group::{Group, groups_by_cluster, groups_by_script};
-use super::made_load::MadeLoad;
 use super::merged_result::MergedResult;
 use super::reason::ExitReason;
 use super::row::{MeasuredByRunner, RunnerRow};
+use super::run_metadata::{Pipeline, RunMetadata, unreachable_localhost};
 use super::start_spread::{Spread, spread};
 use super::target_activity::TargetActivity;
-use super::tested::{Pipeline, Tested, unreachable_localhost};
 use super::thresholds::{Threshold, judge_threshold, judge_thresholds};
 use super::unfinished::UnfinishedRunner;
 
@@ -62,13 +62,13 @@ pub struct Summary {
     pub unfinished: Vec<UnfinishedRunner>,
     pub thresholds: Vec<Threshold>,
     /// How many iterations the script plans, and how many completed. None if the script plans no fixed number.
-    pub made_load: Option<MadeLoad>,
+    pub completed_iterations: Option<CompletedIterations>,
     /// How many iterations ended with an exception. None if no runner counted them.
     pub iterations_that_threw: Option<u64>,
     /// The comparison with earlier runs.
     pub differences: Vec<Difference>,
     /// What was tested, and with what: the hosts, the versions of k6, and the pipeline.
-    pub tested: Tested,
+    pub run_metadata: RunMetadata,
     /// What the target did during the test. `None` without `--observe` and `--prometheus`.
     pub target: Option<TargetActivity>,
 }
@@ -105,7 +105,7 @@ impl Summary {
             return None;
         }
         let start = self.start_at?.round_subsecs(0).timestamp();
-        let timeline = &self.merged.live_figures.timeline;
+        let timeline = &self.merged.live_metrics.timeline;
         let seconds = match self.state {
             State::Ended => self.merged.load_seconds.ceil() as u32,
             // Runners report their test's duration only at its end. Until then, add up the timeline's intervals, each
@@ -210,7 +210,7 @@ pub fn judge(outcome: &Outcome, assessment: Assessment, context: &Context) -> Su
         judge_demands(outcome, &assessment, &thresholds, context)
     } else {
         Demands {
-            made_load: assessment.made_load,
+            completed_iterations: assessment.completed_iterations,
             findings: unjudged_demands(reason, context),
             ..Demands::default()
         }
@@ -226,7 +226,7 @@ pub fn judge(outcome: &Outcome, assessment: Assessment, context: &Context) -> Su
     // In a cluster, failed requests to localhost suggest a wrong address. With `tminus local`, it is a valid target.
     // Only that command hides the stage's name, so `shows_stage` identifies it.
     let is_local_run = !outcome.shows_stage;
-    if !is_local_run && let Some(address) = unreachable_localhost(&assessment.merged.live_figures) {
+    if !is_local_run && let Some(address) = unreachable_localhost(&assessment.merged.live_metrics) {
         findings.push(Finding::note(format!(
             "all requests to {address} failed: in a cluster, that is the runner's own pod. Set the target's address in the \
              script, or with -e if the script reads it from a variable"
@@ -234,7 +234,7 @@ pub fn judge(outcome: &Outcome, assessment: Assessment, context: &Context) -> Su
     }
 
     let Assessment { mut runners, results, unfinished, merged, .. } = assessment;
-    let seconds_per_interval = merged.live_figures.timeline.step;
+    let seconds_per_interval = merged.live_metrics.timeline.step;
     for runner in &mut runners {
         let result = results.iter().find(|result| result.runner == runner.runner);
         runner.measured = result.map(|result| MeasuredByRunner::new(result, seconds_per_interval));
@@ -245,12 +245,12 @@ pub fn judge(outcome: &Outcome, assessment: Assessment, context: &Context) -> Su
         scripts: groups_by_script(&runners, &results),
         findings,
         reason,
-        tested: Tested::new(&results, &merged.live_figures, context.pipeline.clone()),
+        run_metadata: RunMetadata::new(&results, &merged.live_metrics, context.pipeline.clone()),
         iterations_that_threw: add_up_exceptions(&results),
         merged,
         unfinished,
         thresholds,
-        made_load: demands.made_load,
+        completed_iterations: demands.completed_iterations,
         differences: demands.differences,
         // The names, the times and the runners are known without results.
         ..summary_without_results(outcome, State::Ended, runners)
@@ -291,7 +291,7 @@ struct Demands {
     /// The comparison with earlier runs. With `--baseline-fail`, a difference can fail the run.
     differences: Vec<Difference>,
     /// The completed iterations, and how many `--min-load` requires.
-    made_load: Option<MadeLoad>,
+    completed_iterations: Option<CompletedIterations>,
     /// From `--threshold`.
     thresholds: Vec<Threshold>,
     /// What was not judged, and why.
@@ -301,7 +301,9 @@ struct Demands {
 impl Demands {
     fn have_failed(&self) -> bool {
         self.differences.iter().any(|difference| difference.fails)
-            || self.made_load.is_some_and(MadeLoad::is_too_small)
+            || self
+                .completed_iterations
+                .is_some_and(CompletedIterations::is_too_small)
             || self.thresholds.iter().any(Threshold::has_failed)
             || self.findings.iter().any(Finding::is_problem)
     }
@@ -317,7 +319,10 @@ fn judge_demands(
     context: &Context,
 ) -> Demands {
     let Assessment { results, unfinished, merged, .. } = assessment;
-    let mut demands = Demands { made_load: assessment.made_load, ..Demands::default() };
+    let mut demands = Demands {
+        completed_iterations: assessment.completed_iterations,
+        ..Demands::default()
+    };
 
     if context.baselines.is_empty() && context.allowed_change.is_some() {
         demands.findings.push(Finding::note(NO_EARLIER_RUN));
@@ -329,7 +334,7 @@ fn judge_demands(
     demands.differences = compared.differences;
     demands.findings.extend(compared.findings);
 
-    if let Some(load) = &mut demands.made_load {
+    if let Some(load) = &mut demands.completed_iterations {
         load.required_share = context.min_load;
     } else if context.min_load.is_some() {
         demands.findings.push(Finding::note(
@@ -477,10 +482,10 @@ fn summary_without_results(outcome: &Outcome, state: State, runners: Vec<RunnerR
         merged: MergedResult::default(),
         unfinished: Vec::new(),
         thresholds: Vec::new(),
-        made_load: None,
+        completed_iterations: None,
         iterations_that_threw: None,
         differences: Vec::new(),
-        tested: Tested::default(),
+        run_metadata: RunMetadata::default(),
         target: None,
     }
 }

@@ -3,9 +3,9 @@
 
 use std::collections::BTreeMap;
 
-use model::{FiguresOfRunner, ReportedFigures};
+use model::{MetricsOfRunner, ReportedMetrics};
 use protocol::measurements::percentiles;
-use protocol::{LatencyHistogram, LiveFigures, Metric, RunnerName, RunnerResult};
+use protocol::{LatencyHistogram, LiveMetrics, Metric, RunnerName, RunnerResult};
 use serde::Serialize;
 
 /// A runner that started, but ended without reporting a result.
@@ -31,7 +31,7 @@ pub struct UnfinishedRunner {
 pub fn add_partial_results(
     results: &mut Vec<RunnerResult>,
     names: &[RunnerName],
-    reported: &ReportedFigures,
+    reported: &ReportedMetrics,
 ) -> Vec<UnfinishedRunner> {
     // Only complete results show whether the test uses gRPC, so judge by the other runners.
     let are_requests_http = !have_grpc_requests(results);
@@ -39,10 +39,10 @@ pub fn add_partial_results(
     for name in names {
         let mut runner =
             UnfinishedRunner { name: name.clone(), has_partial_result: false, metrics: Vec::new() };
-        if let Some(figures) = reported.of_runner(name)
-            && has_any_load(figures)
+        if let Some(so_far) = reported.of_runner(name)
+            && has_any_load(so_far)
         {
-            let result = partial_result(name, figures, are_requests_http);
+            let result = partial_result(name, so_far, are_requests_http);
             runner.has_partial_result = true;
             runner.metrics = result.metrics.keys().cloned().collect();
             results.push(result);
@@ -52,8 +52,8 @@ pub fn add_partial_results(
     unfinished
 }
 
-fn has_any_load(figures: &FiguresOfRunner) -> bool {
-    figures.requests > 0 || figures.iterations.unwrap_or(0) > 0
+fn has_any_load(so_far: &MetricsOfRunner) -> bool {
+    so_far.requests > 0 || so_far.iterations.unwrap_or(0) > 0
 }
 
 fn have_grpc_requests(results: &[RunnerResult]) -> bool {
@@ -68,29 +68,29 @@ fn have_grpc_requests(results: &[RunnerResult]) -> bool {
 /// because a running runner reports only one count for HTTP and gRPC together.
 fn partial_result(
     runner: &RunnerName,
-    figures: &FiguresOfRunner,
+    so_far: &MetricsOfRunner,
     are_requests_http: bool,
 ) -> RunnerResult {
     // Counts are divided by this time, so it must not be 0.
-    let seconds = figures.load_seconds.max(1.0);
+    let seconds = so_far.load_seconds.max(1.0);
     let mut metrics = BTreeMap::new();
-    if let Some(iterations) = figures.iterations {
+    if let Some(iterations) = so_far.iterations {
         metrics.insert("iterations".to_owned(), counter(iterations, seconds));
     }
-    if are_requests_http && figures.requests > 0 {
-        metrics.insert("http_reqs".to_owned(), counter(figures.requests, seconds));
-        let failed = rate(figures.failed_requests, figures.requests);
+    if are_requests_http && so_far.requests > 0 {
+        metrics.insert("http_reqs".to_owned(), counter(so_far.requests, seconds));
+        let failed = rate(so_far.failed_requests, so_far.requests);
         metrics.insert("http_req_failed".to_owned(), failed);
         // Merge the latencies of all intervals into one histogram for the whole test.
         let mut latency = LatencyHistogram::default();
-        for interval in &figures.timeline.intervals {
+        for interval in &so_far.timeline.intervals {
             latency.add(&interval.latency);
         }
         if let Some(duration) = trend(&latency) {
             metrics.insert("http_req_duration".to_owned(), duration);
         }
     }
-    let live = LiveFigures { timeline: figures.timeline.clone(), ..LiveFigures::default() };
+    let live = LiveMetrics { timeline: so_far.timeline.clone(), ..LiveMetrics::default() };
     RunnerResult {
         runner: runner.clone(),
         metrics,

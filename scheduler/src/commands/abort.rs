@@ -1,25 +1,25 @@
 //! `abort`: makes every runner in a run stop k6.
 
-use coordinator::Place;
+use coordinator::Backend;
 use futures_util::future::join_all;
-use kubernetes::{JobAddress, cluster};
+use kubernetes::JobAddress;
 use model::Error;
 use program::terminal::print_error_line;
-use protocol::{RunNotice, StageName};
+use protocol::{RunMessage, StageName};
 use results::ExitReason;
 
 use super::status::complete_snapshot;
-use crate::cli::PlaceOptions;
+use crate::cli::BackendOptions;
 use crate::machine::Machine;
 
-/// Aborts the run that the options in `place` identify. Each runner logs `reason`.
-pub async fn abort(place: &PlaceOptions, reason: &str) -> Result<ExitReason, Error> {
-    let was_running = if let Some((path, run_id)) = place.directory() {
+/// Aborts the run that the options in `backend` identify. Each runner logs `reason`.
+pub async fn abort(backend: &BackendOptions, reason: &str) -> Result<ExitReason, Error> {
+    let was_running = if let Some((path, run_id)) = backend.directory() {
         // The runners are on this machine, and get their messages through a directory (`--store`).
         let machine = Machine::open_existing(path, run_id)?;
         abort_on_machine(machine, reason).await?
     } else {
-        abort_jobs(&place.jobs()?, reason).await?
+        abort_jobs(&backend.jobs()?, reason).await?
     };
     print_error_line(if was_running {
         "the run is aborted: any runners that are still running stop now"
@@ -32,7 +32,7 @@ pub async fn abort(place: &PlaceOptions, reason: &str) -> Result<ExitReason, Err
 
 /// Returns false if the run was already over. If a cluster is unreachable, the others still get the message.
 async fn abort_jobs(jobs: &[JobAddress], reason: &str) -> Result<bool, Error> {
-    let requests = jobs.iter().map(|job| cluster::abort(job, reason));
+    let requests = jobs.iter().map(|job| kubernetes::abort(job, reason));
     let results = join_all(requests).await;
     let mut is_any_aborted = false;
     let mut errors = Vec::new();
@@ -64,7 +64,7 @@ async fn abort_on_machine(mut machine: Machine, reason: &str) -> Result<bool, Er
         return Ok(false);
     }
     machine
-        .publish_to_run(RunNotice::Abort(reason.to_owned()))
+        .publish_to_run(RunMessage::Abort(reason.to_owned()))
         .await?;
     Ok(true)
 }

@@ -21,10 +21,10 @@ use results::search::{
     Ending, LoadUnit, Measurements, RecoveryGoal, Search, Step, Trial, Verdict, judge_all,
     lightest_that_holds, next_step,
 };
-use results::{Baseline, Difference, ExitReason, OutputFolder, Summary, compare_limit};
+use results::{Baseline, Difference, ExitReason, OutputDirectory, Summary, compare_limit};
 use tokio::time::Instant;
 
-use super::stages::{RunEnd, folder_of_stage};
+use super::stages::{RunEnd, directory_of_stage};
 use crate::cli::{LimitOptions, TestOptions};
 use trial::{TrialRun, failure_of_run};
 
@@ -155,7 +155,7 @@ where
         self.longest_trial = self.longest_trial.max(began.elapsed());
 
         let measured = Measurements::of(summary, trial.planned_seconds.get());
-        let folder = self.folder_of_trial(&name, summary);
+        let directory = self.directory_of_trial(&name, summary);
         self.search.trials.push(Trial {
             number,
             part,
@@ -163,7 +163,7 @@ where
             // `judge_all` replaces this verdict below.
             verdict: Verdict::NoLoad,
             began_after: (began - self.began).as_secs_f64(),
-            directory: folder.map(|folder| folder.path()),
+            directory: directory.map(|directory| directory.path()),
             summary: report::json::render(summary),
         });
         // The unit of the load is a rate per second if the script sets an arrival rate, and otherwise VUs.
@@ -238,10 +238,10 @@ where
             // The search's report needs the name and the number of runners, even if this trial failed.
             self.search.test_name.clone_from(&summary.test_name);
             self.search.runners = summary.wanted;
-            let Some(folder) = self.folder_of_trial(name, summary) else {
+            let Some(directory) = self.directory_of_trial(name, summary) else {
                 continue;
             };
-            if let Err(error) = report::write_trial(summary, &folder) {
+            if let Err(error) = report::write_trial(summary, &directory) {
                 warn_once(format!("the result could not be written: {error:#}"));
             }
         }
@@ -249,9 +249,9 @@ where
     }
 
     /// The directory for the result of one stage in a trial. `None` without `--results`.
-    fn folder_of_trial(&self, name: &str, summary: &Summary) -> Option<OutputFolder> {
+    fn directory_of_trial(&self, name: &str, summary: &Summary) -> Option<OutputDirectory> {
         let results = self.options.test.result.results.as_ref()?;
-        Some(folder_of_stage(&results.join(name), &summary.stage, summary.shows_stage))
+        Some(directory_of_stage(&results.join(name), &summary.stage, summary.shows_stage))
     }
 
     /// Whether a signal such as Ctrl-C has arrived since the search began. The trial's run received the same signal,

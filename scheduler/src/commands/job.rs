@@ -7,10 +7,10 @@ use std::rc::Rc;
 use coordinator::{Quorum, Run, STOPPED_BY_SIGNAL, StageOptions, Supervisor};
 use futures_util::future::join_all;
 use kube::ResourceExt;
-use kubernetes::cluster::Cluster;
+use kubernetes::WatchedJob;
 use kubernetes::jobs::{Jobs, Member};
 use kubernetes::observe::{Observation, ObservedCluster};
-use kubernetes::{JobAddress, ObserveOptions, cluster, job_objects};
+use kubernetes::{JobAddress, ObserveOptions, job_objects};
 use model::{Error, Status, check};
 use program::Signals;
 use program::progress_line::with_signs_of_life;
@@ -54,7 +54,7 @@ pub async fn start_jobs(start: JobStart, mut signals: Signals) -> Result<RunEnd,
     check_stages(&stages, &stages_of_job)?;
     let mut pods_at_once = 0;
     for member in jobs.members() {
-        let job = &member.cluster.job;
+        let job = &member.watched.job;
         job_objects::warn_of_surprises(job);
         if job_objects::is_over(job) {
             warn!(
@@ -84,8 +84,8 @@ pub async fn start_jobs(start: JobStart, mut signals: Signals) -> Result<RunEnd,
     if let Some(Error::Silent(_) | Error::NotStopped) = &run.outcome.error {
         // The runners stopped reporting (`Silent`), or did not confirm an abort (`NotStopped`). They may still be
         // generating load, so leave the Job running.
-        // `run.place` contains the Jobs, and this returns the command-line options that select them.
-        let options = run.place.options_to_find();
+        // `run.backend` contains the Jobs, and this returns the command-line options that select them.
+        let options = run.backend.options_to_find();
         print_error_line(format_args!(
             "to follow the run: tminus start{options} --wait\n\
              to abort it: tminus abort{options}"
@@ -96,7 +96,7 @@ pub async fn start_jobs(start: JobStart, mut signals: Signals) -> Result<RunEnd,
     let includes_main_test = stages.last() == stages_of_job.last();
     let has_followed_main_test = start.wait && includes_main_test;
     let mut exit_reason = end.reason;
-    for member in run.place.members() {
+    for member in run.backend.members() {
         let reason_of_job = end_job_if_over(&run, member, has_followed_main_test).await;
         exit_reason = exit_reason.or_worse(reason_of_job);
     }
@@ -106,17 +106,17 @@ pub async fn start_jobs(start: JobStart, mut signals: Signals) -> Result<RunEnd,
 /// The clusters of these Jobs, each only once.
 async fn observed_clusters(jobs: &Jobs) -> Result<Vec<ObservedCluster>, Error> {
     let mut by_context = BTreeMap::new();
-    for Member { address, cluster } in jobs.members() {
+    for Member { address, watched } in jobs.members() {
         let options = &address.cluster;
         let observed = ObservedCluster {
-            client: cluster::client(options).await?,
+            client: kubernetes::client(options).await?,
             name: options.name.clone(),
             context: options.context.clone(),
             job_uids: Vec::new(),
         };
         // If an earlier Job is in the same cluster, add to its entry.
         let entry = by_context.entry(&options.context).or_insert(observed);
-        entry.job_uids.extend(cluster.job.uid());
+        entry.job_uids.extend(watched.job.uid());
     }
     Ok(by_context.into_values().collect())
 }
@@ -131,13 +131,13 @@ async fn end_job_if_over(
     member: &Member,
     has_followed_main_test: bool,
 ) -> ExitReason {
-    if was_ended_by_deadline(run, &member.cluster) {
+    if was_ended_by_deadline(run, &member.watched) {
         print_error_line("the Job's `activeDeadlineSeconds` ended the test: raise it");
     }
     let has_runner_caused_abort = run.outcome.aborted_for.is_some();
     let has_failed = run.outcome.error.is_some() || has_runner_caused_abort;
     let is_over = has_failed || has_followed_main_test;
-    if !is_over || ends_by_itself(run, &member.cluster) {
+    if !is_over || ends_by_itself(run, &member.watched) {
         return ExitReason::Passed;
     }
 
@@ -156,12 +156,12 @@ async fn end_job_if_over(
 }
 
 /// Whether the test took longer than the `activeDeadlineSeconds` of the Job or its pods allow.
-fn was_ended_by_deadline(run: &Run<Jobs>, cluster: &Cluster) -> bool {
-    if cluster.is_past_deadline() {
+fn was_ended_by_deadline(run: &Run<Jobs>, watched: &WatchedJob) -> bool {
+    if watched.is_past_deadline() {
         // Kubernetes ended the pods.
         return true;
     }
-    if !job_objects::has_deadline(&cluster.job) {
+    if !job_objects::has_deadline(&watched.job) {
         return false;
     }
     // `tminus run` passes the deadline on to the agents, which then stop k6 themselves.
@@ -176,8 +176,8 @@ fn was_ended_by_deadline(run: &Run<Jobs>, cluster: &Cluster) -> bool {
 }
 
 /// Whether all runners have finished the test, and neither their pods nor their Job have anything else to do.
-fn ends_by_itself(run: &Run<Jobs>, cluster: &Cluster) -> bool {
-    let Ok((job, pods)) = cluster.job_and_pods() else {
+fn ends_by_itself(run: &Run<Jobs>, watched: &WatchedJob) -> bool {
+    let Ok((job, pods)) = watched.job_and_pods() else {
         // The Job was deleted.
         return true;
     };
@@ -209,7 +209,7 @@ async fn connect(start: &JobStart) -> Result<Jobs, Error> {
     let line_while_waiting = || format!("still waiting for the Job {}", names.join(", "));
     let mut connections = Vec::new();
     for job in &start.jobs {
-        connections.push(Cluster::connect(job));
+        connections.push(WatchedJob::connect(job));
     }
     // A long wait prints this line every minute.
     let connecting = with_signs_of_life(join_all(connections), line_while_waiting);
@@ -223,9 +223,9 @@ async fn connect(start: &JobStart) -> Result<Jobs, Error> {
     // `results` has the same order as `start.jobs`.
     for (address, result) in start.jobs.iter().zip(results) {
         match result {
-            Ok(cluster) => {
-                runners_found += job_objects::pods_at_once(&cluster.job);
-                members.push(Member { address: address.clone(), cluster });
+            Ok(watched) => {
+                runners_found += job_objects::pods_at_once(&watched.job);
+                members.push(Member { address: address.clone(), watched });
             }
             Err(error) => errors.push(error.in_cluster(address.cluster.name.as_deref())),
         }
@@ -274,7 +274,7 @@ fn check_stages(stages: &[StageName], stages_of_job: &[StageName]) -> Result<(),
 pub async fn end_unstarted_jobs(jobs: &[JobAddress], error: &Error) {
     let reason = error.to_string();
     for job in jobs {
-        let ending = cluster::end_unstarted_job(job, &reason);
+        let ending = kubernetes::end_unstarted_job(job, &reason);
         // If this fails, the runners exit by themselves later, and `run --replace` replaces the Job.
         let _ = timeout(ENDED_WITHIN, ending).await;
     }

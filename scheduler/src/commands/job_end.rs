@@ -30,7 +30,7 @@ pub async fn end_job(member: &Member) -> ExitReason {
     let began = Instant::now();
     let mut has_announced_wait = false;
     loop {
-        let Ok((job, pods)) = member.cluster.job_and_pods() else {
+        let Ok((job, pods)) = member.watched.job_and_pods() else {
             // The Job was deleted.
             return ExitReason::Passed;
         };
@@ -69,12 +69,12 @@ pub async fn end_job(member: &Member) -> ExitReason {
 
 /// Ends a Job, which deletes all unfinished pods.
 pub async fn end_job_at_once(member: &Member) {
-    let why = match timeout(ENDED_WITHIN, member.cluster.end_job()).await {
+    let why = match timeout(ENDED_WITHIN, member.watched.end_job()).await {
         Ok(Ok(())) => return,
         Ok(Err(error)) => error.to_string(),
         Err(_too_late) => "the API server did not respond".to_owned(),
     };
-    let name = member.cluster.job.name_any();
+    let name = member.watched.job.name_any();
     print_error_line(format_args!(
         "the Job {name} may still have waiting pods, and could not be ended ({why}): {}",
         command_to_delete(member)
@@ -83,7 +83,7 @@ pub async fn end_job_at_once(member: &Member) {
 
 /// The command that the user can run to delete the Job, such as `kubectl delete job checkout -n load-test`.
 fn command_to_delete(member: &Member) -> String {
-    let job = &member.cluster.job;
+    let job = &member.watched.job;
     let name = job.name_any();
     // Such as ` -n load-test --context eu`, with a leading space.
     let namespace_and_context = options_to_find(job, &member.address.cluster);

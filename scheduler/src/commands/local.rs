@@ -12,7 +12,7 @@ use model::{Error, Status, on_file};
 use program::Signals;
 use program::terminal::{print_error_line, runners};
 use protocol::{Published, StageName};
-use results::{ExitReason, OutputFolder};
+use results::{ExitReason, OutputDirectory};
 use tokio::time::sleep;
 
 use super::find_limit::{SearchOptions, find_limit};
@@ -25,7 +25,7 @@ pub async fn local(mut options: LocalOptions) -> Result<ExitReason, Error> {
         Some(path) => path.clone(),
         None => new_directory(),
     };
-    let directory = options.test.result.output_folder(path);
+    let directory = options.test.result.output_directory(path);
     // Without `--results`, the result is written next to the logs.
     options.test.result.results.get_or_insert(directory.clone());
     let runner_count = options.scripts()?.iter().map(|script| script.runners).sum();
@@ -45,7 +45,7 @@ pub async fn local(mut options: LocalOptions) -> Result<ExitReason, Error> {
 async fn search(
     options: LocalOptions,
     precision: f64,
-    directory: &OutputFolder,
+    directory: &OutputDirectory,
 ) -> Result<ExitReason, Error> {
     let search_options =
         SearchOptions { precision, limit: options.limit.clone(), test: options.test.clone() };
@@ -79,13 +79,16 @@ fn new_directory() -> PathBuf {
     }
 }
 
-fn print_log_directory(runner_count: usize, directory: &OutputFolder) {
+fn print_log_directory(runner_count: usize, directory: &OutputDirectory) {
     let runners = runners(runner_count);
     print_error_line(format_args!("{runners}, with their logs in {}", directory.path().display()));
 }
 
 /// Starts the runners, which then wait for a start time. Their logs go to `directory`.
-fn start_runners(options: &LocalOptions, directory: &OutputFolder) -> Result<Run<Machine>, Error> {
+fn start_runners(
+    options: &LocalOptions,
+    directory: &OutputDirectory,
+) -> Result<Run<Machine>, Error> {
     let scripts = options.scripts()?;
     let runner_count = scripts.iter().map(|script| script.runners).sum();
     // The quorum is how many runners must be ready. Create it first, so that an invalid `--min-runners` is rejected
@@ -105,8 +108,8 @@ async fn follow_to_end(mut run: Run<Machine>, options: &LocalOptions) -> RunEnd 
     let wait_for_end = true;
     // `--observe` needs a cluster.
     let no_target = Observation::default();
-    // `run.place` is the `Machine` with the agents. This future passes Ctrl-Z on to them for as long as the test runs.
-    let forward_terminal_events = run.place.follow_terminal();
+    // `run.backend` is the `Machine` with the agents. This future passes Ctrl-Z on to them for as long as the test runs.
+    let forward_terminal_events = run.backend.follow_terminal();
     let test = async {
         let end = start_stages(
             &mut run,
@@ -126,10 +129,10 @@ async fn follow_to_end(mut run: Run<Machine>, options: &LocalOptions) -> RunEnd 
     };
     // Show what the agents logged last. `show_output` hides the log once the start time has passed, so pass none.
     let without_start_time = Published::default();
-    run.place.show_output(&without_start_time);
+    run.backend.show_output(&without_start_time);
     // A command such as `npm run load` can still fail after its k6 has passed.
     if end.reason == ExitReason::Passed
-        && let Some((runner, failure)) = run.place.failure_after_k6(&run.outcome.runners)
+        && let Some((runner, failure)) = run.backend.failure_after_k6(&run.outcome.runners)
     {
         print_error_line(format_args!("error: {runner}: {failure}"));
         end.reason = ExitReason::Runner(failure.code);
@@ -142,7 +145,7 @@ async fn end_agents(run: &mut Run<Machine>) {
     // Do not wait for lost runners, because their agents may hang or be suspended.
     for runner in &run.outcome.runners {
         if let Status::Lost(_) = runner.status {
-            run.place.kill_agent(&runner.name).await;
+            run.backend.kill_agent(&runner.name).await;
         }
     }
     // Waiting longer is pointless if the runners did not stop after an abort.
@@ -152,11 +155,11 @@ async fn end_agents(run: &mut Run<Machine>) {
         // After a complete test, wait without a timeout, because the user's command may have more to do after k6.
         let is_test_complete = run.outcome.error.is_none() && run.outcome.aborted_for.is_none();
         tokio::select! {
-            () = run.place.wait_for_agents() => {}
+            () = run.backend.wait_for_agents() => {}
             () = sleep(STOPPED_WITHIN), if !is_test_complete => {}
             // The user does not want to wait.
             _signal = signals.next() => {}
         }
     }
-    run.place.kill_agents().await;
+    run.backend.kill_agents().await;
 }

@@ -8,7 +8,7 @@ use chrono::Utc;
 use coordinator::{Quorum, StageOptions, Supervisor};
 use kube::Client;
 use kubernetes::manifest::{Manifest, Package, ScriptFile};
-use kubernetes::{ClusterOptions, JobAddress, cluster};
+use kubernetes::{ClusterOptions, JobAddress};
 use model::{Error, check};
 use program::terminal::print_error_line;
 use program::units::bytes_text;
@@ -169,7 +169,7 @@ impl LoadTest {
             for (cluster, cluster_manifest) in clusters.iter().zip(manifests_of_clusters) {
                 let cluster_options =
                     ClusterOptions { namespace: namespace.clone(), ..cluster.clone() };
-                let client = cluster::client(&cluster_options).await?;
+                let client = kubernetes::client(&cluster_options).await?;
                 if let Some(namespace_option) = &namespace_option {
                     // Fails if an object in the manifest names a different namespace than `-n`.
                     cluster_manifest
@@ -349,9 +349,9 @@ impl JobInCluster {
             "{cluster}created the Job {job} with {number_of_runners} in the namespace {namespace}{files_text}"
         ));
         if verbose {
-            let working_folder = env::current_dir().unwrap_or_default();
+            let working_directory = env::current_dir().unwrap_or_default();
             for file in files {
-                let relative_path = file.path.strip_prefix(&working_folder);
+                let relative_path = file.path.strip_prefix(&working_directory);
                 let path = relative_path.unwrap_or(&file.path);
                 print_error_line(format_args!("  {}", path.display()));
             }

@@ -9,11 +9,11 @@
 
 mod egress;
 mod existing;
-mod observer_rights;
+mod observe_rbac;
 
 use kube::Client;
-use kubernetes::manifest::{AGENT_ACCOUNT, gives_rights, namespace_with_rights};
-use kubernetes::{ClusterOptions, Resource, cluster, multiply};
+use kubernetes::manifest::{AGENT_ACCOUNT, is_rbac, namespace_with_rbac};
+use kubernetes::{ClusterOptions, Resource, multiply};
 use model::{Error, check};
 use program::terminal;
 use results::ExitReason;
@@ -23,7 +23,7 @@ use tracing::warn;
 use crate::cli::{Destination, SetupOptions};
 use egress::{egress_rules, find_api_server_rule};
 use existing::{Existing, find_existing};
-use observer_rights::observer_rights;
+use observe_rbac::observe_rbac;
 
 /// The namespace label that specifies which pods are allowed: with `restricted`, only those that cannot take over their
 /// node.
@@ -50,7 +50,7 @@ pub async fn setup(options: &SetupOptions) -> Result<ExitReason, Error> {
         context: options.context.clone(),
         name: None,
     };
-    let client_or_error = cluster::client(&cluster_options).await;
+    let client_or_error = kubernetes::client(&cluster_options).await;
     let existing = match &client_or_error {
         Ok(client) => find_existing(client, namespace).await?,
         // The user may want to apply the manifest from another machine.
@@ -76,7 +76,7 @@ pub async fn setup(options: &SetupOptions) -> Result<ExitReason, Error> {
     }
     let runners = options.runners.unwrap_or(DEFAULT_RUNNERS);
     // Begin with all objects in `setup.yaml`.
-    let mut objects = namespace_with_rights(namespace, &options.service_account);
+    let mut objects = namespace_with_rbac(namespace, &options.service_account);
     objects.retain(|object| is_wanted(object, options, &existing));
     if existing.old_role_creates_jobs {
         objects.push(run_binding_of_old_account(namespace));
@@ -97,7 +97,7 @@ pub async fn setup(options: &SetupOptions) -> Result<ExitReason, Error> {
         objects.push(quota_of_pods(namespace, runners, &options.runner_limits));
     }
     // `--observe` needs permissions in the namespaces of the system under test.
-    objects.extend(observer_rights(options));
+    objects.extend(observe_rbac(options));
     let list = json!({"apiVersion": "v1", "kind": "List", "items": objects});
     terminal::print(&format!("{list:#}\n"));
     Ok(ExitReason::Passed)
@@ -116,7 +116,7 @@ fn is_wanted(object: &Value, options: &SetupOptions, existing: &Existing) -> boo
         return !existing.keeps_agent_role;
     }
     // All other service accounts, Roles and RoleBindings are always included.
-    if gives_rights(object) {
+    if is_rbac(object) {
         return true;
     }
 
@@ -244,8 +244,8 @@ mod tests {
         let words = format!("setup -n a {options}");
         let options = Options::parse_from(words.split_whitespace()).setup;
         let mut wanted = Vec::new();
-        for object in namespace_with_rights("a", "tminus-agent") {
-            if !gives_rights(&object) && is_wanted(&object, &options, existing) {
+        for object in namespace_with_rbac("a", "tminus-agent") {
+            if !is_rbac(&object) && is_wanted(&object, &options, existing) {
                 let kind = object["kind"].as_str().expect("each object has a kind");
                 let owner = if is_of_namespace(&object, "a") { "" } else { " of the pipeline" };
                 wanted.push(format!("{kind}{owner}"));
@@ -285,7 +285,7 @@ mod tests {
         let existing =
             Existing { keeps_agent_role: true, lacks_run_binding: true, ..Existing::default() };
         let mut left_out = Vec::new();
-        for object in namespace_with_rights("a", "tminus-agent") {
+        for object in namespace_with_rbac("a", "tminus-agent") {
             if !is_wanted(&object, &options, &existing) {
                 left_out.push(format!("{} {}", object["kind"], object["metadata"]["name"]));
             }
@@ -296,7 +296,7 @@ mod tests {
 
     #[test]
     fn the_quota_in_setup_yaml_is_the_one_for_100_runners() {
-        let as_in_file = namespace_with_rights("a", "tminus-agent");
+        let as_in_file = namespace_with_rbac("a", "tminus-agent");
         let mut objects = as_in_file.clone();
         set_quota_of_leases(&mut objects, "a", DEFAULT_RUNNERS);
         assert_eq!(objects, as_in_file);

@@ -3,17 +3,17 @@
 use std::mem;
 use std::time::Duration;
 
-use coordinator::{Others, Place, Run, WaitFor, outcome_before_start};
+use coordinator::{Backend, Others, Run, WaitFor, outcome_before_start};
 use kubernetes::observe::Observation;
 use model::{Error, Results, on_file};
 use program::terminal::print_error_line;
 use program::warn_once;
-use protocol::{RunNotice, StageName};
+use protocol::{RunMessage, StageName};
 use results::ResultOptions;
 use results::history::{History, LoadToCompare};
 use results::{
-    Assessment, Context, ExitReason, Finding, OutputFolder, Pipeline, Summary, TargetActivity,
-    assess_runners, figures_for_script, judge,
+    Assessment, Context, ExitReason, Finding, OutputDirectory, Pipeline, Summary, TargetActivity,
+    assess_runners, judge, metrics_for_script,
 };
 use tokio::time::timeout;
 
@@ -64,7 +64,7 @@ impl RunEnd {
 ///
 /// `target`: records what the system under test does, for `--observe` and `--prometheus`.
 pub async fn start_stages(
-    run: &mut Run<impl Place>,
+    run: &mut Run<impl Backend>,
     options: &ResultOptions,
     stages: &[StageName],
     stages_of_runners: &[StageName],
@@ -136,7 +136,7 @@ pub async fn start_stages(
 
 /// Starts one stage, follows it, and shows its result.
 async fn start_stage(
-    run: &mut Run<impl Place>,
+    run: &mut Run<impl Backend>,
     options: &ResultOptions,
     stage: &StageName,
     is_warm_up: bool,
@@ -145,7 +145,7 @@ async fn start_stage(
 ) -> Summary {
     let directory = results_directory(run, options, stage);
     // This keeps the HTML report up to date while the stage runs.
-    let page_writer = live_page::observer(directory.clone(), target.clone());
+    let page_writer = live_page::progress_hook(directory.clone(), target.clone());
     run.start_and_follow(stage, is_warm_up, wait_for, page_writer)
         .await;
 
@@ -166,7 +166,7 @@ async fn start_stage(
     }
     call_handle_summaries(run, options, &summary, directory.as_ref()).await;
     // Runners on this machine have logs of what k6 and the script printed. The terminal may show only part of it.
-    if let Some(logs) = run.place.finish_output() {
+    if let Some(logs) = run.backend.finish_output() {
         print_error_line(format_args!("full output of k6 and the script: {logs}"));
     }
     report::print_result(&summary, options.output);
@@ -175,7 +175,7 @@ async fn start_stage(
 
 /// Adds what the target did during a finished stage to its result.
 async fn add_target_activity(
-    run: &mut Run<impl Place>,
+    run: &mut Run<impl Backend>,
     summary: &mut Summary,
     target: &Observation,
 ) {
@@ -210,10 +210,10 @@ async fn add_target_activity(
 /// Asks a runner to call the script's handleSummary() with the merged metrics, and shows what it returns. If there are
 /// several scripts, each one gets the metrics of its own runners.
 async fn call_handle_summaries(
-    run: &mut Run<impl Place>,
+    run: &mut Run<impl Backend>,
     options: &ResultOptions,
     summary: &Summary,
-    directory: Option<&OutputFolder>,
+    directory: Option<&OutputDirectory>,
 ) {
     let mut results = Vec::new();
     for script in &summary.scripts {
@@ -224,9 +224,9 @@ async fn call_handle_summaries(
         results.push((None, &summary.merged));
     }
     for (script, merged) in results {
-        let figures = || figures_for_script(merged, &summary.thresholds_of(script));
+        let metrics = || metrics_for_script(merged, &summary.thresholds_of(script));
         // This returns `None` if no runner is waiting to call handleSummary() for this script.
-        if let Some(returned) = run.call_handle_summary(script, figures).await {
+        if let Some(returned) = run.call_handle_summary(script, metrics).await {
             report::show_script_summary(&returned, script, options.output, directory);
         }
     }
@@ -234,7 +234,7 @@ async fn call_handle_summaries(
 
 /// Evaluates a finished stage, including against options such as `--baseline`.
 fn summarize(
-    run: &mut Run<impl Place>,
+    run: &mut Run<impl Backend>,
     options: &ResultOptions,
     history: &History,
     wait_for: WaitFor,
@@ -249,7 +249,7 @@ fn summarize(
     }
     let assessment = assess_runners(outcome, results, were_followed_to_end);
     let load = LoadToCompare {
-        planned_iterations: assessment.made_load.map(|load| load.planned),
+        planned_iterations: assessment.completed_iterations.map(|load| load.planned),
         vus: vus_to_compare(&assessment),
         failed_share: assessment.merged.value("http_req_failed", "rate"),
         is_interleaved: outcome.is_interleaved(),
@@ -288,7 +288,7 @@ fn vus_to_compare(assessment: &Assessment) -> Option<f64> {
 ///
 /// `reason`: why the whole run ended. The result gets the run's exit code.
 fn write_missing_result(
-    run: &Run<impl Place>,
+    run: &Run<impl Backend>,
     options: &ResultOptions,
     stage: &StageName,
     reason: ExitReason,
@@ -300,7 +300,7 @@ fn write_missing_result(
     let Some(directory) = results_directory(run, options, stage) else {
         return;
     };
-    let mut outcome = outcome_before_start(&run.place, stage.clone(), run.outcome.wanted);
+    let mut outcome = outcome_before_start(&run.backend, stage.clone(), run.outcome.wanted);
     let failed_stage = run.outcome.stage.clone();
     outcome.error = Some(Error::EarlierStage(failed_stage));
     let no_results = Results::default();
@@ -314,20 +314,20 @@ fn write_missing_result(
 
 /// The directory for a stage's result. `None` without `--results`.
 fn results_directory(
-    run: &Run<impl Place>,
+    run: &Run<impl Backend>,
     options: &ResultOptions,
     stage: &StageName,
-) -> Option<OutputFolder> {
+) -> Option<OutputDirectory> {
     let results = options.results.as_ref()?;
-    Some(folder_of_stage(results, stage, run.place.has_stages()))
+    Some(directory_of_stage(results, stage, run.backend.has_stages()))
 }
 
 /// The directory for one stage's result, given the `--results` directory.
-pub fn folder_of_stage(
-    results: &OutputFolder,
+pub fn directory_of_stage(
+    results: &OutputDirectory,
     stage: &StageName,
     has_stages: bool,
-) -> OutputFolder {
+) -> OutputDirectory {
     if has_stages {
         results.join(stage.to_string())
     } else {
@@ -337,7 +337,7 @@ pub fn folder_of_stage(
 }
 
 /// Tells runners that are waiting for a start time that they will not get one, because of this error.
-async fn abort_waiting_runners(run: &Run<impl Place>, error: &Error) {
+async fn abort_waiting_runners(run: &Run<impl Backend>, error: &Error) {
     match error {
         // The runners were already told to stop.
         Error::Aborted(_) | Error::NotStopped => return,
@@ -347,15 +347,15 @@ async fn abort_waiting_runners(run: &Run<impl Place>, error: &Error) {
         Error::Silent(_) => return,
         _ => {}
     }
-    let notice = RunNotice::Abort(error.to_string());
+    let message = RunMessage::Abort(error.to_string());
     // If this fails, the runners exit by themselves later.
-    let _ = timeout(ABORTED_WITHIN, run.place.publish_to_run(notice)).await;
+    let _ = timeout(ABORTED_WITHIN, run.backend.publish_to_run(message)).await;
 }
 
 /// Tells the runners not to start any further stage, because a threshold failed in a warm-up.
-async fn abort_after_warm_up(run: &Run<impl Place>, warm_up: &StageName) {
+async fn abort_after_warm_up(run: &Run<impl Backend>, warm_up: &StageName) {
     let why = format!("stage {warm_up} failed, so no other stage starts");
     print_error_line(format_args!("{why}. To continue anyway: --on-failure continue"));
     // If this fails, the runners exit by themselves later.
-    let _ = timeout(ABORTED_WITHIN, run.place.publish_to_run(RunNotice::Abort(why))).await;
+    let _ = timeout(ABORTED_WITHIN, run.backend.publish_to_run(RunMessage::Abort(why))).await;
 }

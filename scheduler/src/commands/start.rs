@@ -16,7 +16,6 @@ use crate::cli::StartOptions;
 use crate::machine::Machine;
 
 pub async fn start(options: StartOptions) -> Result<ExitReason, Error> {
-    // `options.test.stage` contains the options for every stage, and `options.stages` the names of the stages to start.
     prepare_results(&options.test.result, &options.stages)?;
     // Without `--wait`, tminus exits after the start, and would not see a runner fail.
     let aborts_others = options.test.stage.on_lost == Others::Abort
@@ -27,18 +26,18 @@ pub async fn start(options: StartOptions) -> Result<ExitReason, Error> {
     if !options.wait {
         warn_of_missing_result(&options);
     }
-    let is_in_cluster = options.place.directory().is_none();
+    let is_in_cluster = options.backend.directory().is_none();
     if options.target.is_wanted() {
         check(is_in_cluster, "--observe and --prometheus need --job")?;
     }
 
     let signals = Signals::listen();
     let runners = match &options.runners {
-        Some(counts) => Some(options.place.count_runners(counts)?),
+        Some(counts) => Some(options.backend.count_runners(counts)?),
         None => None,
     };
     // With `--store`, the runners are on this machine and communicate through a directory.
-    if let Some((path, run_id)) = options.place.directory() {
+    if let Some((path, run_id)) = options.backend.directory() {
         let machine = Machine::open(path, run_id)?;
         let runners = runners.expect("clap requires --runners where there is no --job");
         let quorum = Quorum::new(&options.test.stage, runners)?;
@@ -62,7 +61,7 @@ pub async fn start(options: StartOptions) -> Result<ExitReason, Error> {
         return Ok(end.reason);
     }
 
-    let jobs = options.place.jobs()?;
+    let jobs = options.backend.jobs()?;
     let start = JobStart {
         jobs: jobs.clone(),
         stages: options.stages,

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use coordinator::{Place, Snapshot, progress};
-use kubernetes::cluster::Cluster;
+use coordinator::{Backend, Snapshot, progress};
+use kubernetes::WatchedJob;
 use kubernetes::jobs::{Jobs, Member};
 use model::Error;
 use program::terminal;
@@ -11,22 +11,22 @@ use protocol::{Published, StageName};
 use results::ExitReason;
 use tokio::time::sleep;
 
-use crate::cli::PlaceOptions;
+use crate::cli::BackendOptions;
 use crate::machine::Machine;
 
 /// The time allowed for reading the messages that were published for the runners, such as the start time.
 const TIME_TO_READ_MESSAGES: Duration = Duration::from_secs(1);
 
 /// `stages`: the stages to show. If it is empty, all of them are shown.
-pub async fn status(place: &PlaceOptions, stages: &[StageName]) -> Result<ExitReason, Error> {
-    if let Some((path, run_id)) = place.directory() {
+pub async fn status(backend: &BackendOptions, stages: &[StageName]) -> Result<ExitReason, Error> {
+    if let Some((path, run_id)) = backend.directory() {
         // The runners are on this machine, and report through a directory (`--store`).
         let machine = Machine::open_existing(path, run_id)?;
         // Unlike a Job, a directory has no list of stages. Assume the usual case: a main test without warm-ups.
         let all_stages = [StageName::main()];
         show(machine, if stages.is_empty() { &all_stages } else { stages }).await?;
     } else {
-        let jobs = open_jobs(place).await?;
+        let jobs = open_jobs(backend).await?;
         let all_stages = jobs.stages()?;
         show(jobs, if stages.is_empty() { &all_stages } else { stages }).await?;
     }
@@ -34,22 +34,22 @@ pub async fn status(place: &PlaceOptions, stages: &[StageName]) -> Result<ExitRe
 }
 
 /// Connects to all Jobs of the run: one for each script in each cluster.
-async fn open_jobs(place: &PlaceOptions) -> Result<Jobs, Error> {
+async fn open_jobs(backend: &BackendOptions) -> Result<Jobs, Error> {
     let mut members = Vec::new();
-    for address in place.jobs()? {
+    for address in backend.jobs()? {
         let cluster_name = address.cluster.name.as_deref();
-        let cluster = Cluster::open(&address)
+        let watched = WatchedJob::open(&address)
             .await
             .map_err(|error| error.in_cluster(cluster_name))?;
-        members.push(Member { address, cluster });
+        members.push(Member { address, watched });
     }
     Jobs::new(members)
 }
 
-/// Prints one line for each stage. `place`: where the runners are, in Jobs or on this machine.
-async fn show(mut place: impl Place, stages: &[StageName]) -> Result<(), Error> {
+/// Prints one line for each stage.
+async fn show(mut backend: impl Backend, stages: &[StageName]) -> Result<(), Error> {
     for stage in stages {
-        let mut snapshot = complete_snapshot(&mut place, stage).await?;
+        let mut snapshot = complete_snapshot(&mut backend, stage).await?;
         for runner in &mut snapshot.runners {
             // So far, the status reflects only the pod or process. Add what the runner's report says, but show no
             // runner as lost because of an old report: the runner's clock may differ from this machine's.
@@ -65,13 +65,13 @@ async fn show(mut place: impl Place, stages: &[StageName]) -> Result<(), Error> 
 
 /// Returns the current state of a stage: its runners, and the messages that were published for them.
 pub async fn complete_snapshot(
-    place: &mut impl Place,
+    backend: &mut impl Backend,
     stage: &StageName,
 ) -> Result<Snapshot, Error> {
-    // The first snapshot of a stage contains no messages, because `look` only starts reading them in the background.
-    place.look(stage).await?;
+    // The first snapshot of a stage contains no messages, because `poll` only starts reading them in the background.
+    backend.poll(stage).await?;
     sleep(TIME_TO_READ_MESSAGES).await;
-    place.look(stage).await
+    backend.poll(stage).await
 }
 
 fn describe_start(published: &Published) -> String {

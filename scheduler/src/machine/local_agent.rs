@@ -172,10 +172,10 @@ pub fn agent_program(named_by_user: Option<&PathBuf>) -> PathBuf {
     if next_to_this_program.is_file() {
         return next_to_this_program;
     }
-    for folder in env::split_paths(&env::var_os("PATH").unwrap_or_default()) {
-        let program = folder.join(PROGRAM);
+    for directory in env::split_paths(&env::var_os("PATH").unwrap_or_default()) {
+        let program = directory.join(PROGRAM);
         // Skip relative directories: anyone may have put a program of this name into the working directory.
-        if folder.is_absolute() && program.is_file() {
+        if directory.is_absolute() && program.is_file() {
             return program;
         }
     }

@@ -48,11 +48,11 @@ impl RunnerOutput {
     /// Creates two unnamed temporary files. Returns their reader, and the files for the runner's agent to write to.
     ///
     /// - `log`: the runner's empty log.
-    /// - `folder`: the directory with the logs. The temporary files go there too, because they need as much room.
-    pub fn create(log: File, folder: &Path) -> io::Result<(Self, Streams)> {
+    /// - `directory`: the directory with the logs. The temporary files go there too, because they need as much room.
+    pub fn create(log: File, directory: &Path) -> io::Result<(Self, Streams)> {
         let streams = Streams {
-            stdout: tempfile::tempfile_in(folder)?,
-            stderr: tempfile::tempfile_in(folder)?,
+            stdout: tempfile::tempfile_in(directory)?,
+            stderr: tempfile::tempfile_in(directory)?,
         };
         let output = Self {
             log,

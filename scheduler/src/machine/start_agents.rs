@@ -12,7 +12,7 @@ use model::{Error, on_file};
 use nix::sys::signal::Signal;
 use program::{Output, StandardInput, signals};
 use protocol::{RunnerName, SCRIPT_VARIABLE};
-use results::OutputFolder;
+use results::OutputDirectory;
 use tempfile::TempDir;
 use tokio::process::Command;
 
@@ -33,7 +33,7 @@ impl Machine {
     pub fn start_agents(
         options: &LocalOptions,
         scripts: &[LocalScript],
-        log_directory: &OutputFolder,
+        log_directory: &OutputDirectory,
         displayed_log_path: PathBuf,
     ) -> Result<Self, Error> {
         let found_path = agent_program(options.agent.as_ref());
@@ -54,7 +54,7 @@ impl Machine {
             .map(|script| name_of_test(&script.command))
             .collect();
         machine.test_name = names.join(", ");
-        machine.log_folder = displayed_log_path;
+        machine.log_directory = displayed_log_path;
         let total_runners = scripts.iter().map(|script| script.runners).sum();
         let is_search = options.limit.find_limit.is_some();
         machine.shows_all_k6_output = total_runners == 1 && !is_search;
@@ -97,11 +97,11 @@ fn create_shared_directory(fallback: &Path) -> Result<TempDir, Error> {
     Ok(directory)
 }
 
-/// If k6 should read its script from standard input, as in `k6 run -`, copies that input to a file in `folder`, so that
+/// If k6 should read its script from standard input, as in `k6 run -`, copies that input to a file in `directory`, so that
 /// every runner can read it.
-fn read_standard_input(command: &[OsString], folder: &Path) -> Result<StandardInput, Error> {
+fn read_standard_input(command: &[OsString], directory: &Path) -> Result<StandardInput, Error> {
     if command.iter().any(|word| word == "-") {
-        StandardInput::read(folder).map_err(on_file("standard input"))
+        StandardInput::read(directory).map_err(on_file("standard input"))
     } else {
         Ok(StandardInput::default())
     }
@@ -110,10 +110,12 @@ fn read_standard_input(command: &[OsString], folder: &Path) -> Result<StandardIn
 /// Creates a directory if it does not exist, and fails if no file can be created in it.
 ///
 /// `option`: the command-line option that sets this directory, for the error message.
-fn check_writable(folder: &OutputFolder, option: &str) -> Result<(), Error> {
-    let path = folder.path();
+fn check_writable(directory: &OutputDirectory, option: &str) -> Result<(), Error> {
+    let path = directory.path();
     // The file has no name, and disappears at once.
-    let created = folder.create().and_then(|()| tempfile::tempfile_in(&path));
+    let created = directory
+        .create()
+        .and_then(|()| tempfile::tempfile_in(&path));
     if let Err(error) = created {
         let mistake =
             format!("{}: {error}: choose another directory with {option}", path.display());
@@ -141,7 +143,7 @@ struct Launcher<'a> {
     total_runners: usize,
     /// A copy of the script if k6 reads it from standard input, and otherwise empty.
     standard_input: StandardInput,
-    log_directory: &'a OutputFolder,
+    log_directory: &'a OutputDirectory,
     /// Contains the runners' status reports, and the messages from `tminus` to the runners.
     shared_directory: &'a Path,
 }

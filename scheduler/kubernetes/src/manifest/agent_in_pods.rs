@@ -16,11 +16,11 @@ use super::lists::{append, insert};
 use crate::job_objects::{AGENT_MOUNT, PodContainer, UNPACKING};
 
 /// The pod's directory for the unpacked agent and the script's files.
-const POD_FOLDER: &str = "/tminus";
+const POD_DIRECTORY: &str = "/tminus";
 /// The pod's directory for the script's files.
-pub const FILES_FOLDER: &str = "/tminus/files";
+pub const FILES_DIRECTORY: &str = "/tminus/files";
 /// The init container's directory for the parts of the packed archive.
-const PARTS_FOLDER: &str = "/tminus-parts";
+const PARTS_DIRECTORY: &str = "/tminus-parts";
 /// The init container's shell script:
 ///
 /// 1. It waits up to two minutes for all `$PARTS` parts, because a busy cluster may deliver them late. `set --` makes
@@ -63,7 +63,7 @@ pub fn replace_k6_by_agent(container: &PodContainer, json: &mut Value) -> Result
     // `add_unpacking` adds the volume `tminus`, in which its init container stores the agent as the file `k6`.
     let agent =
         json!({"name": "tminus", "mountPath": AGENT_MOUNT, "subPath": "k6", "readOnly": true});
-    let all_files = json!({"name": "tminus", "mountPath": POD_FOLDER, "readOnly": true});
+    let all_files = json!({"name": "tminus", "mountPath": POD_DIRECTORY, "readOnly": true});
     append(&mut json["volumeMounts"], agent);
     append(&mut json["volumeMounts"], all_files);
 
@@ -117,7 +117,7 @@ pub fn add_unpacking(pod: &mut Value, first_container: &PodContainer, package: &
         "env": [{"name": "PARTS", "value": parts.len().to_string()}, {"name": "SHA256", "value": package.sha256}],
         // If this container fails, the pod's status contains its last output.
         "terminationMessagePolicy": "FallbackToLogsOnError",
-        "volumeMounts": [{"name": "tminus-parts", "mountPath": PARTS_FOLDER}, {"name": "tminus", "mountPath": POD_FOLDER}],
+        "volumeMounts": [{"name": "tminus-parts", "mountPath": PARTS_DIRECTORY}, {"name": "tminus", "mountPath": POD_DIRECTORY}],
     });
     // Copy the k6 container's settings: the node pulls that image anyway, and if the cluster's policies accept these
     // settings in one container, they accept them in this one too.

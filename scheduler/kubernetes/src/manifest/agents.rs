@@ -117,7 +117,7 @@ impl Manifest {
         let mut clients = Vec::new();
         // Errors are ignored here, because `run` reports a wrong `--context` or kubeconfig before it creates the Job.
         for cluster in options.clusters.each().unwrap_or_default() {
-            match cluster::client(&cluster).await {
+            match kubernetes::client(&cluster).await {
                 Ok(client) => clients.push(client),
                 Err(_) => return Architecture::ALL.to_vec(),
             }

@@ -71,7 +71,7 @@ impl Manifest {
             }
         }
         // Create the permissions of the runners' service account, if they are missing.
-        self.grant_rights(client).await?;
+        self.apply_rbac(client).await?;
         let mut job = self.job.clone();
         // The runners use their own service account, so they would lack the pull secrets of the account `default`.
         add_pull_secrets(client, &mut job).await;

@@ -4,7 +4,7 @@
 use model::{Error, check};
 use serde_json::Value;
 
-use super::agent_in_pods::FILES_FOLDER;
+use super::agent_in_pods::FILES_DIRECTORY;
 use super::lists::{items, items_mut, remove_items};
 use super::token::TOKEN_VOLUME;
 use crate::job_objects::{AGENT_MOUNT, UNPACKING};
@@ -49,7 +49,7 @@ pub fn undo_changes_of_run(job: &mut Value) -> Result<(), Error> {
 /// Makes a container start k6 directly again, without the agent. Fails if it needs files that `run` had uploaded.
 fn remove_agent(container: &mut Value) -> Result<(), Error> {
     for word in items(&container["args"]) {
-        let names_shipped_file = word.as_str().unwrap_or_default().contains(FILES_FOLDER);
+        let names_shipped_file = word.as_str().unwrap_or_default().contains(FILES_DIRECTORY);
         check(
             !names_shipped_file,
             "this Job was created for a script whose files are not in the manifest: run the script again, or write a \

@@ -59,7 +59,7 @@ mod tests {
 
     #[test]
     fn a_manifest_and_a_script_are_told_apart() {
-        let folder = tempfile::tempdir().expect("there is room");
+        let directory = tempfile::tempdir().expect("there is room");
         let script = "export default function () {}";
         let job = "# A load test\napiVersion: batch/v1\nkind: Job\n";
         for (name, content, is_manifest, is_script) in [
@@ -72,12 +72,12 @@ mod tests {
             ("job.json", "{}", true, false),
             ("job.yaml.filled", job, true, false),
         ] {
-            let path = folder.path().join(name);
+            let path = directory.path().join(name);
             fs::write(&path, content).expect("there is room");
             assert_eq!(refuse_manifest(&path).is_err(), is_manifest, "{name}");
             assert_eq!(refuse_script(&path).is_err(), is_script, "{name}");
         }
-        let error = refuse_manifest(folder.path()).expect_err("it is a folder");
+        let error = refuse_manifest(directory.path()).expect_err("it is a folder");
         assert!(error.to_string().contains("run -f"), "{error}");
         // The code that reads the script reports that the file does not exist.
         assert!(refuse_manifest(Path::new("missing.js")).is_ok());

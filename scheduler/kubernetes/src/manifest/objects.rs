@@ -72,22 +72,25 @@ fn refuse_kustomization(path: &Path) -> Result<(), Error> {
     if !is_kustomization {
         return Ok(());
     }
-    let mut folder = if path.is_dir() { path } else { path.parent().unwrap_or(path) };
+    let mut directory = if path.is_dir() { path } else { path.parent().unwrap_or(path) };
     // The parent of a bare file name is the empty path.
-    if folder == Path::new("") {
-        folder = Path::new(".");
+    if directory == Path::new("") {
+        directory = Path::new(".");
     }
     Err(Error::Usage(format!(
         "{} is a kustomization: `kubectl kustomize {} | tminus run -f -`",
         path.display(),
-        folder.display()
+        directory.display()
     )))
 }
 
 /// The manifests in a directory, sorted by name. Subdirectories are skipped.
-fn find_manifests(folder: &Path) -> Result<Vec<PathBuf>, Error> {
+fn find_manifests(directory: &Path) -> Result<Vec<PathBuf>, Error> {
     let mut files = Vec::new();
-    for entry in fs::read_dir(folder).map_err(on_file(folder))?.flatten() {
+    for entry in fs::read_dir(directory)
+        .map_err(on_file(directory))?
+        .flatten()
+    {
         let path = entry.path();
         let extension = path.extension().unwrap_or_default();
         if extension == "yaml" || extension == "yml" || extension == "json" {
@@ -135,8 +138,8 @@ mod tests {
 
     /// Reads a file with this content.
     fn read(content: &str) -> Result<Vec<Value>, Error> {
-        let folder = tempfile::tempdir().expect("there is room");
-        let file = folder.path().join("job.yaml");
+        let directory = tempfile::tempdir().expect("there is room");
+        let file = directory.path().join("job.yaml");
         fs::write(&file, content).expect("there is room");
         read_objects(&file)
     }

@@ -11,7 +11,7 @@ use protocol::store::retry::retry_while_busy;
 use tokio::time::{Instant, sleep};
 
 use super::Manifest;
-use crate::cluster::notices_for_main_load;
+use crate::watched_job::messages_for_main_load;
 use crate::{ClusterOptions, job_objects};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
@@ -23,16 +23,16 @@ const GONE_WITHIN: Duration = Duration::from_secs(120);
 impl Manifest {
     /// Deletes the old Job, if there is one, and waits until it is gone. Fails if it is still running.
     ///
-    /// - `place`: the options that select the cluster, for the error message.
+    /// - `cluster`: the options that select the cluster, for the error message.
     /// - `replace`: delete the old Job even if it is still running.
     pub async fn delete_old_job(
         &self,
         client: &Client,
-        place: &ClusterOptions,
+        cluster: &ClusterOptions,
         replace: bool,
     ) -> Result<(), Error> {
         let name = self.name();
-        let deletion = self.delete_and_wait_until_gone(client, place, replace);
+        let deletion = self.delete_and_wait_until_gone(client, cluster, replace);
         // `with_signs_of_life` awaits the deletion, and prints this line now and then if that takes long.
         let progress_line =
             || format!("still waiting for the pods of the old Job {name} to finish");
@@ -42,7 +42,7 @@ impl Manifest {
     async fn delete_and_wait_until_gone(
         &self,
         client: &Client,
-        place: &ClusterOptions,
+        cluster: &ClusterOptions,
         replace: bool,
     ) -> Result<(), Error> {
         let name = self.name();
@@ -64,7 +64,7 @@ impl Manifest {
                     delete(&job, &jobs).await?;
                 } else if found_at.elapsed() > MARKED_COMPLETE_WITHIN {
                     // The Job really is running. Had it only just finished, it would be marked as complete by now.
-                    return Err(still_runs(&job, place));
+                    return Err(still_runs(&job, cluster));
                 }
             }
             sleep(POLL_INTERVAL).await;
@@ -74,11 +74,11 @@ impl Manifest {
     }
 }
 
-/// The error if a Job with the same name is still running. `place`: the options that select its cluster.
-pub fn still_runs(job: &Job, place: &ClusterOptions) -> Error {
+/// The error if a Job with the same name is still running. `cluster`: the options that select its cluster.
+pub fn still_runs(job: &Job, cluster: &ClusterOptions) -> Error {
     let name = job.name_any();
     // Such as ` -n load-test --context eu`, with a leading space.
-    let options = job_objects::options_to_find(job, place);
+    let options = job_objects::options_to_find(job, cluster);
     Error::Usage(format!(
         "the Job {name} is still running: follow it with `tminus start --job {name}{options} --wait`, stop it with \
          --replace, or give the new one another name with --name"
@@ -88,7 +88,7 @@ pub fn still_runs(job: &Job, place: &ClusterOptions) -> Error {
 /// Whether a Job's run finished or was aborted. Its pods may still exist, for example if a sidecar never exits.
 async fn is_run_over(job: &Job, client: &Client) -> kube::Result<bool> {
     // `tminus` announces the end of a run, or its abort, in messages to the runners, which stay in the cluster.
-    let messages = notices_for_main_load(client, job).await?;
+    let messages = messages_for_main_load(client, job).await?;
     Ok(messages.is_over || messages.abort.is_some())
 }
 

@@ -166,8 +166,8 @@ mod tests {
 
     #[test]
     fn fields_may_be_typed_or_in_a_file() {
-        let folder = tempfile::tempdir().expect("there is room");
-        let file = folder.path().join("pod.yaml");
+        let directory = tempfile::tempdir().expect("there is room");
+        let file = directory.path().join("pod.yaml");
         let text = "kind: Pod\nspec: {hostNetwork: true}\n";
         std::fs::write(&file, text).expect("there is room");
         let from_file = PodChanges::parse(&file.to_string_lossy()).expect("it is a Pod");

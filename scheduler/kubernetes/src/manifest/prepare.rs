@@ -14,7 +14,7 @@ use serde_json::{Value, json};
 use super::agent_in_pods::{add_unpacking, replace_k6_by_agent};
 use super::cloud_output::warn_of_separate_cloud_tests;
 use super::lists::{append, items_mut};
-use super::rights::AGENT_ACCOUNT;
+use super::rbac::AGENT_ACCOUNT;
 use super::stage_containers::{find_stages, warn_of_other_tests};
 use super::token::mount_token;
 use super::{Manifest, Package};

@@ -10,7 +10,7 @@ use super::Manifest;
 use super::lists::append;
 
 /// The pod's directory for the script's files, if they are in a ConfigMap of the manifest.
-pub const FOLDER_OF_CONFIG_MAP: &str = "/scripts";
+pub const DIRECTORY_OF_CONFIG_MAP: &str = "/scripts";
 /// The maximum size of a ConfigMap in bytes.
 const LARGEST_CONFIG_MAP: usize = 1 << 20;
 
@@ -66,7 +66,7 @@ impl Manifest {
         let pod = &mut job["spec"]["template"]["spec"];
         let volume = json!({"name": "scripts", "configMap": {"name": name, "items": volume_items}});
         append(&mut pod["volumes"], volume);
-        let mount = json!({"name": "scripts", "mountPath": FOLDER_OF_CONFIG_MAP});
+        let mount = json!({"name": "scripts", "mountPath": DIRECTORY_OF_CONFIG_MAP});
         // In a Job that was created for a script, the first container runs k6.
         append(&mut pod["containers"][0]["volumeMounts"], mount);
         Ok(config_map)

@@ -10,7 +10,7 @@ use protocol::store::retry::retry_while_busy;
 use serde_json::{Value, json};
 
 use super::lists::items;
-use super::rights::AGENT_ACCOUNT;
+use super::rbac::AGENT_ACCOUNT;
 
 /// Gives a Job's pods the secrets of the account `default`, unless the manifest names an account or secrets.
 pub async fn add_pull_secrets(client: &Client, job: &mut Value) {

@@ -4,15 +4,15 @@ use std::collections::BTreeSet;
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
-use bundle::{absolute_without_dots, find_files, folder_of, rewrite_paths};
+use bundle::{absolute_without_dots, directory_of, find_files, rewrite_paths};
 use model::{Error, script_names};
 use program::guessed_k6::read_command;
 use serde_json::{Value, json};
 
-use super::agent_in_pods::FILES_FOLDER;
+use super::agent_in_pods::FILES_DIRECTORY;
 use super::mistaken_file::refuse_manifest;
 use super::overrides::escape;
-use super::printed::FOLDER_OF_CONFIG_MAP;
+use super::printed::DIRECTORY_OF_CONFIG_MAP;
 use super::{Manifest, ScriptFile, resources};
 use crate::JobOptions;
 use crate::kubeconfig::files_with_access;
@@ -25,7 +25,7 @@ pub const K6_IMAGE: &str =
 /// Jobs would stay until the user deletes them.
 const DELETED_AFTER_SECONDS: u32 = 24 * 60 * 60;
 /// The only directory that the containers can write to, because many clusters forbid changes to the image's files.
-const WRITABLE_FOLDER: &str = "/tmp";
+const WRITABLE_DIRECTORY: &str = "/tmp";
 
 /// Creates a manifest for each of the user's scripts.
 pub async fn make_manifests(options: &JobOptions) -> Result<Vec<Manifest>, Error> {
@@ -65,10 +65,14 @@ async fn make_manifest(
     let k6 = read_command(words);
 
     let files = find_files(script, &k6, runners, &options.bundle, &files_with_access()).await?;
-    let script_files = place_in_one_folder(&absolute_without_dots(script)?, files);
+    let script_files = place_in_one_directory(&absolute_without_dots(script)?, files);
     // `--dry-run` prints a manifest with the files in a ConfigMap. A real run unpacks them together with the agent.
-    let folder_in_pod = if options.dry_run { FOLDER_OF_CONFIG_MAP } else { FILES_FOLDER };
-    let k6_in_pod = rewrite_paths(&k6, |path| path_in_pod(path, &script_files, folder_in_pod));
+    let directory_in_pod = if options.dry_run {
+        DIRECTORY_OF_CONFIG_MAP
+    } else {
+        FILES_DIRECTORY
+    };
+    let k6_in_pod = rewrite_paths(&k6, |path| path_in_pod(path, &script_files, directory_in_pod));
     let mut arguments = Vec::new();
     // Skip the first word, `k6`, because the image starts k6 by itself.
     for word in &k6_in_pod.words[1..] {
@@ -92,9 +96,9 @@ fn make_job(name: &str, arguments: &[String], options: &JobOptions) -> Value {
         "image": options.image.as_deref().unwrap_or(K6_IMAGE),
         "args": arguments,
         // Files with relative paths, such as from `--out json=samples.json`, are written to the working directory.
-        "workingDir": WRITABLE_FOLDER,
+        "workingDir": WRITABLE_DIRECTORY,
         // k6 keeps its extensions in the home directory, and a browser its settings.
-        "env": [{"name": "HOME", "value": WRITABLE_FOLDER}],
+        "env": [{"name": "HOME", "value": WRITABLE_DIRECTORY}],
         "resources": resources::for_script(options),
         // Namespaces with the PodSecurity level `restricted` require the first two.
         "securityContext": {
@@ -102,7 +106,7 @@ fn make_job(name: &str, arguments: &[String], options: &JobOptions) -> Value {
             "capabilities": {"drop": ["ALL"]},
             "readOnlyRootFilesystem": true,
         },
-        "volumeMounts": [{"name": "tmp", "mountPath": WRITABLE_FOLDER}],
+        "volumeMounts": [{"name": "tmp", "mountPath": WRITABLE_DIRECTORY}],
     });
     let pod = json!({
         // Otherwise, Kubernetes sets several environment variables for each port of each Service. With hundreds of
@@ -135,20 +139,20 @@ fn make_job(name: &str, arguments: &[String], options: &JobOptions) -> Value {
 ///
 /// The files keep their relative positions, so that the script finds them by relative paths. If it is
 /// `/home/me/load/main.js`, and reads `/home/me/users.csv`, they become `load/main.js` and `users.csv`.
-fn place_in_one_folder(script: &Path, mut files: BTreeSet<PathBuf>) -> Vec<ScriptFile> {
+fn place_in_one_directory(script: &Path, mut files: BTreeSet<PathBuf>) -> Vec<ScriptFile> {
     // Take the script out of the set, so that it can be put first below.
     files.remove(script);
     // Go up from the script's directory to the first one that contains all files. At the latest, `/` does.
-    let has_all_files = |folder: &&Path| files.iter().all(|file| file.starts_with(folder));
-    let common_folder = folder_of(script).ancestors().find(has_all_files);
-    let common_folder = common_folder.expect("all paths are absolute");
+    let has_all_files = |directory: &&Path| files.iter().all(|file| file.starts_with(directory));
+    let common_directory = directory_of(script).ancestors().find(has_all_files);
+    let common_directory = common_directory.expect("all paths are absolute");
 
     let mut script_then_others = vec![script.to_owned()];
     script_then_others.extend(files);
     let mut script_files = Vec::new();
     for path in script_then_others {
         let path_below = path
-            .strip_prefix(common_folder)
+            .strip_prefix(common_directory)
             .expect("this folder has all files");
         let relative_path = path_below.display().to_string();
         script_files.push(ScriptFile { path, relative_path });
@@ -158,11 +162,11 @@ fn place_in_one_folder(script: &Path, mut files: BTreeSet<PathBuf>) -> Vec<Scrip
 
 /// The path in a pod for a file on this machine. `None` if the pods do not get it.
 ///
-/// `folder`: the pod's directory for all these files.
-fn path_in_pod(path: &Path, script_files: &[ScriptFile], folder: &str) -> Option<String> {
+/// `directory`: the pod's directory for all these files.
+fn path_in_pod(path: &Path, script_files: &[ScriptFile], directory: &str) -> Option<String> {
     let path = absolute_without_dots(path).ok()?;
     let file = script_files.iter().find(|file| file.path == path)?;
-    Some(format!("{folder}/{}", file.relative_path))
+    Some(format!("{directory}/{}", file.relative_path))
 }
 
 #[cfg(test)]

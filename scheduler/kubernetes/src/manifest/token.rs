@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use super::lists::{append, items};
 
 /// Where Kubernetes itself puts the token, and where programs look for it.
-const TOKEN_FOLDER: &str = "/var/run/secrets/kubernetes.io/serviceaccount";
+const TOKEN_DIRECTORY: &str = "/var/run/secrets/kubernetes.io/serviceaccount";
 /// The name of the volume that `mount_token` adds to the pod.
 pub const TOKEN_VOLUME: &str = "tminus-token";
 
@@ -19,9 +19,10 @@ pub fn mount_token(pod: &mut Value, containers: &[String]) {
             .pointer_mut(pointer)
             .expect("the pointer leads to a container");
         let mut mounts = items(&container["volumeMounts"]).iter();
-        let has_token = mounts.any(|mount| mount["mountPath"] == TOKEN_FOLDER);
+        let has_token = mounts.any(|mount| mount["mountPath"] == TOKEN_DIRECTORY);
         if !has_token {
-            let mount = json!({"name": TOKEN_VOLUME, "mountPath": TOKEN_FOLDER, "readOnly": true});
+            let mount =
+                json!({"name": TOKEN_VOLUME, "mountPath": TOKEN_DIRECTORY, "readOnly": true});
             append(&mut container["volumeMounts"], mount);
         }
     }
@@ -69,7 +70,7 @@ mod tests {
             mount_token(&mut pod, &["/containers/1".to_owned()]);
             assert_eq!(pod["automountServiceAccountToken"], mounted_everywhere, "{fields}");
             assert_eq!(pod["containers"][0], json!({"name": "sidecar"}));
-            assert_eq!(pod["containers"][1]["volumeMounts"][0]["mountPath"], TOKEN_FOLDER);
+            assert_eq!(pod["containers"][1]["volumeMounts"][0]["mountPath"], TOKEN_DIRECTORY);
         }
     }
 }

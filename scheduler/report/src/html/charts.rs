@@ -10,7 +10,7 @@ use results::{MergedResult, State, Summary, TargetActivity};
 
 use super::line_chart::{BLUE, COLOURS, Chart, LimitLine, Line, Mark, RED, YELLOW};
 use super::target_charts::{marks, query_charts, usage_chart};
-use crate::threshold_limits::{Figure, is_named, limit};
+use crate::threshold_limits::{LimitedMetric, is_named, limit};
 
 /// The last interval still counts as complete if the test ended at most this share of an interval too early.
 const INTERVAL_TOLERANCE: f64 = 0.1;
@@ -65,7 +65,7 @@ fn charts_over_time(summary: &Summary, timeline: &Timeline) -> Markup {
 /// The timeline of `merged`, without its last interval if the test ended partway through it. That interval has fewer
 /// requests, which would look as if the target had broken down.
 fn complete_intervals(summary: &Summary, merged: &MergedResult) -> Timeline {
-    let mut timeline = merged.live_figures.timeline.clone();
+    let mut timeline = merged.live_metrics.timeline.clone();
     if summary.state == State::Ended && summary.has_results() {
         let seconds_per_interval = timeline.step as f64;
         let intervals = merged.load_seconds / seconds_per_interval;
@@ -99,9 +99,9 @@ fn latency_chart(summary: &Summary, timeline: &Timeline, marks: Vec<Mark>) -> Ma
     for (name, colour, percent) in percentiles {
         lines.push(line(name, colour, timeline, |interval| interval.latency.percentile(percent)));
     }
-    let limits = limit_lines(summary, None, timeline, |figure| {
+    let limits = limit_lines(summary, None, timeline, |metric| {
         // `request: None` means that the threshold covers all requests, not only those with a certain name.
-        let Figure::Latency { percent, request: None } = figure else {
+        let LimitedMetric::Latency { percent, request: None } = metric else {
             return Placement::Elsewhere;
         };
         for (_name, colour, percent_of_line) in percentiles {
@@ -137,9 +137,9 @@ fn charts_by_script(summary: &Summary, seconds_per_value: usize) -> Markup {
         request_lines.push(line(name, colour, timeline, |interval| {
             Some(interval.requests as f64 / seconds_per_value as f64)
         }));
-        let limits = limit_lines(summary, Some(name), timeline, |figure| match figure {
-            Figure::Latency { percent: 95.0, request: None } => Placement::WithLine(colour),
-            Figure::Latency { request: None, .. } => Placement::WithoutLine,
+        let limits = limit_lines(summary, Some(name), timeline, |metric| match metric {
+            LimitedMetric::Latency { percent: 95.0, request: None } => Placement::WithLine(colour),
+            LimitedMetric::Latency { request: None, .. } => Placement::WithoutLine,
             _ => Placement::Elsewhere,
         });
         limits_of_scripts.extend(limits);
@@ -157,20 +157,20 @@ fn charts_by_script(summary: &Summary, seconds_per_value: usize) -> Markup {
 fn latency_by_request(summary: &Summary, timeline: &Timeline) -> Markup {
     // If all requests have the same name, this chart would only repeat the first one. Above `FEW_NAMES` names, the
     // runners do not report the latency of each.
-    let name_count = summary.merged.live_figures.requests.len();
+    let name_count = summary.merged.live_metrics.requests.len();
     if !(2..=FEW_NAMES).contains(&name_count) {
         return Markup::default();
     }
     let mut lines = Vec::new();
-    let slowest_first = summary.merged.live_figures.slowest();
+    let slowest_first = summary.merged.live_metrics.slowest();
     for (colour, (name, _metrics)) in slowest_first.into_iter().take(COLOURS).enumerate() {
         lines.push(line(name, colour, timeline, |interval| {
             let latency = interval.by_name.get(name)?;
             latency.percentile(95.0)
         }));
     }
-    let limits = limit_lines(summary, None, timeline, |figure| {
-        let Figure::Latency { percent: 95.0, request: Some(name) } = figure else {
+    let limits = limit_lines(summary, None, timeline, |metric| {
+        let LimitedMetric::Latency { percent: 95.0, request: Some(name) } = metric else {
             return Placement::Elsewhere;
         };
         // A line's name includes the method, as in `GET /orders`, but the threshold only names `/orders`.
@@ -192,7 +192,7 @@ fn limit_lines(
     summary: &Summary,
     script: Option<&str>,
     timeline: &Timeline,
-    placement: impl Fn(Figure) -> Placement,
+    placement: impl Fn(LimitedMetric) -> Placement,
 ) -> Vec<LimitLine> {
     let mut lines = Vec::new();
     for threshold in summary.thresholds_of(script) {
@@ -200,7 +200,7 @@ fn limit_lines(
             // No chart shows this threshold's metric.
             continue;
         };
-        let colour = match placement(limit.figure) {
+        let colour = match placement(limit.metric) {
             Placement::Elsewhere => continue,
             Placement::WithLine(colour) => Some(colour),
             Placement::WithoutLine => None,
@@ -253,7 +253,7 @@ fn iterations(timeline: &Timeline) -> Markup {
 
 /// Shows runners that had to wait for a CPU, because their latencies may be too high.
 fn waits_for_cpu(summary: &Summary) -> Markup {
-    let seconds_per_value = summary.merged.live_figures.timeline.step;
+    let seconds_per_value = summary.merged.live_metrics.timeline.step;
     let mut lines = Vec::new();
     for runner in &summary.runners {
         if let Some(measured) = &runner.measured

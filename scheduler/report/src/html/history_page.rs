@@ -2,7 +2,7 @@
 
 use maud::{Markup, html};
 use program::units::{counted, duration_text, number_text};
-use results::history::{Fate, Level, PastRun, levels};
+use results::history::{Level, PastRun, RunStatus, levels};
 
 use super::page;
 use super::points::{self, Point};
@@ -13,7 +13,7 @@ const MIN_RUNS_TO_JUDGE: usize = 5;
 const MAX_RUNS_PER_TEST: usize = 60;
 
 /// A number that is compared from run to run.
-struct Figure {
+struct ChartedMetric {
     name: &'static str,
     /// Reads the number from a run's `summary.json`. The paths below are JSON pointers into that file.
     value: fn(&PastRun) -> Option<f64>,
@@ -21,40 +21,40 @@ struct Figure {
     label: fn(f64) -> String,
 }
 
-const FIGURES: [Figure; 7] = [
-    Figure {
+const CHARTED_METRICS: [ChartedMetric; 7] = [
+    ChartedMetric {
         name: "Highest sustained load",
         value: |run| run.number("/tminus/limit/holds"),
         label: number_text,
     },
     // The median varies less from run to run than higher percentiles, so it shows smaller changes.
-    Figure {
+    ChartedMetric {
         name: "Median request duration",
         value: |run| run.number("/metrics/http_req_duration/med"),
         label: duration_text,
     },
-    Figure {
+    ChartedMetric {
         name: "95th percentile of request duration",
         value: |run| run.number("/metrics/http_req_duration/p(95)"),
         label: duration_text,
     },
-    Figure {
+    ChartedMetric {
         name: "95th percentile of iteration duration",
         value: iteration_p95_if_no_requests,
         label: duration_text,
     },
-    Figure {
+    ChartedMetric {
         name: "Requests per second",
         value: |run| run.number("/metrics/http_reqs/rate"),
         label: number_text,
     },
-    Figure {
+    ChartedMetric {
         name: "Failed requests",
         // k6 exports a Rate metric's share under the name `value`.
         value: |run| run.number("/metrics/http_req_failed/value"),
         label: percent_text,
     },
-    Figure {
+    ChartedMetric {
         name: "Planned iterations completed",
         value: PastRun::made_share,
         label: percent_text,
@@ -111,15 +111,15 @@ fn runs_by_test(runs: &[PastRun]) -> Vec<Vec<&PastRun>> {
 /// Renders the part of the page about one test, which has at least one run.
 fn render_test(runs: &[&PastRun]) -> Markup {
     let last = runs[runs.len() - 1];
-    let (css_class, verdict) = match last.fate() {
-        Fate::Passed => ("passed", "passed"),
-        Fate::ThresholdFailed => ("failed", "failed"),
-        Fate::Incomplete => ("unfinished", "not complete"),
+    let (css_class, verdict) = match last.run_status() {
+        RunStatus::Passed => ("passed", "passed"),
+        RunStatus::ThresholdFailed => ("failed", "failed"),
+        RunStatus::Incomplete => ("unfinished", "not complete"),
     };
     let mut remarks = Vec::new();
     let mut charts = Vec::new();
-    for figure in FIGURES {
-        if let Some(chart) = Chart::new(&figure, runs) {
+    for metric in CHARTED_METRICS {
+        if let Some(chart) = Chart::new(&metric, runs) {
             remarks.extend(chart.remarks());
             charts.push(chart.draw());
         }
@@ -144,9 +144,9 @@ fn render_test(runs: &[&PastRun]) -> Markup {
     }
 }
 
-/// The chart of one figure, with a point for each run that measured it.
+/// The chart of one metric, with a point for each run that measured it.
 struct Chart<'a> {
-    figure: &'a Figure,
+    metric: &'a ChartedMetric,
     points: Vec<Point>,
     /// Each level is a range of consecutive points with about the same value. A new level means a lasting change.
     levels: Vec<Level>,
@@ -154,11 +154,11 @@ struct Chart<'a> {
 
 impl<'a> Chart<'a> {
     /// None if there is nothing to draw, because the number is 0 or missing in all runs.
-    fn new(figure: &'a Figure, runs: &[&PastRun]) -> Option<Self> {
+    fn new(metric: &'a ChartedMetric, runs: &[&PastRun]) -> Option<Self> {
         let mut points = Vec::new();
         for run in runs {
-            if let Some(value) = (figure.value)(run) {
-                points.push(Point { date: date(run), value, fate: run.fate() });
+            if let Some(value) = (metric.value)(run) {
+                points.push(Point { date: date(run), value, run_status: run.run_status() });
             }
         }
         let is_always_zero = points.iter().all(|point| point.value <= f64::MIN_POSITIVE);
@@ -166,21 +166,21 @@ impl<'a> Chart<'a> {
             return None;
         }
         let levels = levels_of_complete_runs(&points);
-        Some(Self { figure, points, levels })
+        Some(Self { metric, points, levels })
     }
 
     fn draw(&self) -> Markup {
         html! {
             section {
-                h2 { (self.figure.name) }
-                (points::draw(&self.points, &self.levels, self.figure.label))
+                h2 { (self.metric.name) }
+                (points::draw(&self.points, &self.levels, self.metric.label))
             }
         }
     }
 
     /// A sentence for each lasting change, and for each unusual run.
     fn remarks(&self) -> Vec<String> {
-        let Figure { name, label, .. } = self.figure;
+        let ChartedMetric { name, label, .. } = self.metric;
         let mut remarks = Vec::new();
         for pair in self.levels.windows(2) {
             let old_level = &pair[0];
@@ -198,8 +198,8 @@ impl<'a> Chart<'a> {
         }
         for level in &self.levels {
             for index in level.runs.clone() {
-                let Point { date, value, fate } = &self.points[index];
-                if *fate != Fate::Incomplete && level.is_unusual(*value) {
+                let Point { date, value, run_status } = &self.points[index];
+                if *run_status != RunStatus::Incomplete && level.is_unusual(*value) {
                     remarks.push(format!(
                         "Only on {date}: {name} {} (usually {})",
                         label(*value),
@@ -217,7 +217,7 @@ fn levels_of_complete_runs(points: &[Point]) -> Vec<Level> {
     let mut values = Vec::new();
     let mut point_index_of_value = Vec::new();
     for (index, point) in points.iter().enumerate() {
-        if point.fate != Fate::Incomplete {
+        if point.run_status != RunStatus::Incomplete {
             values.push(point.value);
             point_index_of_value.push(index);
         }

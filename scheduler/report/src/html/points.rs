@@ -1,7 +1,7 @@
 //! Draws the history of a metric: a point for each run, in front of a band that shows the usual range.
 
 use maud::{Markup, html};
-use results::history::{Fate, Level};
+use results::history::{Level, RunStatus};
 
 use crate::axes::{Axes, ticks};
 
@@ -21,7 +21,7 @@ pub struct Point {
     pub date: String,
     pub value: f64,
     /// Whether the run passed, failed or was incomplete.
-    pub fate: Fate,
+    pub run_status: RunStatus,
 }
 
 /// Draws the chart.
@@ -42,8 +42,8 @@ pub fn draw(points: &[Point], levels: &[Level], label: impl Fn(f64) -> String) -
             @for (index, point) in points.iter().enumerate() {
                 @let x = scale.middle_of_column(index);
                 @let y = scale.y(point.value.min(cutoff));
-                circle.(css_class(point.fate)) cx=(x) cy=(y) r="4" {
-                    title { (point.date) ": " (label(point.value)) (tooltip_suffix(point.fate)) }
+                circle.(css_class(point.run_status)) cx=(x) cy=(y) r="4" {
+                    title { (point.date) ": " (label(point.value)) (tooltip_suffix(point.run_status)) }
                 }
                 // An outlier is drawn at the cutoff, with its real value to the right of it.
                 @if point.value > cutoff {
@@ -89,19 +89,19 @@ fn draw_level(level: &Level, scale: &Scale) -> Markup {
     }
 }
 
-fn css_class(fate: Fate) -> &'static str {
-    match fate {
-        Fate::Passed => "passed",
-        Fate::ThresholdFailed => "failed",
-        Fate::Incomplete => "incomplete",
+fn css_class(run_status: RunStatus) -> &'static str {
+    match run_status {
+        RunStatus::Passed => "passed",
+        RunStatus::ThresholdFailed => "failed",
+        RunStatus::Incomplete => "incomplete",
     }
 }
 
-fn tooltip_suffix(fate: Fate) -> &'static str {
-    match fate {
-        Fate::Passed => "",
-        Fate::ThresholdFailed => ", failed",
-        Fate::Incomplete => ", not complete",
+fn tooltip_suffix(run_status: RunStatus) -> &'static str {
+    match run_status {
+        RunStatus::Passed => "",
+        RunStatus::ThresholdFailed => ", failed",
+        RunStatus::Incomplete => ", not complete",
     }
 }
 

@@ -60,7 +60,7 @@ fn summary(recording: &Recording) -> Summary {
         let interval = Interval { requests: 1, latency, ..Interval::default() };
         summary
             .merged
-            .live_figures
+            .live_metrics
             .timeline
             .intervals
             .push(interval);

@@ -40,7 +40,7 @@ pub struct PastRun {
 
 /// How a run went, for comparisons.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Fate {
+pub enum RunStatus {
     Passed,
     /// A threshold failed, or the run missed `--min-load` or `--baseline-fail`.
     ThresholdFailed,
@@ -110,17 +110,17 @@ impl PastRun {
         is_similar_or_unknown(vus_before, load.vus)
     }
 
-    pub fn fate(&self) -> Fate {
+    pub fn run_status(&self) -> RunStatus {
         // Check the load first, because a run can exit with 0 even if it completed too few iterations.
         if let Some(share) = self.made_share()
             && share < COMPLETE_SHARE
         {
-            return Fate::Incomplete;
+            return RunStatus::Incomplete;
         }
         match u8::try_from(self.exit_code) {
-            Ok(0) => Fate::Passed,
-            Ok(protocol::exit::THRESHOLDS) => Fate::ThresholdFailed,
-            _ => Fate::Incomplete,
+            Ok(0) => RunStatus::Passed,
+            Ok(protocol::exit::THRESHOLDS) => RunStatus::ThresholdFailed,
+            _ => RunStatus::Incomplete,
         }
     }
 }

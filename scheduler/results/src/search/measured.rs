@@ -170,7 +170,7 @@ fn shortages(summary: &Summary) -> (Vec<Shortage>, Vec<Shortage>) {
 /// How many requests ended during the test, and how many of them failed. Unlike k6's metrics for HTTP requests, this
 /// includes gRPC requests, and excludes those of a setup() before the start time.
 fn requests_during_load(summary: &Summary) -> (f64, f64) {
-    let intervals = &summary.merged.live_figures.timeline.intervals;
+    let intervals = &summary.merged.live_metrics.timeline.intervals;
     if intervals.is_empty() {
         // Agents of version 0.4 may send no timeline, so fall back on k6's HTTP metrics.
         let all = summary.merged.value("http_reqs", "count");
@@ -284,7 +284,7 @@ mod tests {
         let mut summary =
             samples::summary(&samples::outcome(vec![samples::finished("a", 0, metrics)]));
         let load = Interval { requests: 400, ..Interval::default() };
-        summary.merged.live_figures.timeline.intervals.push(load);
+        summary.merged.live_metrics.timeline.intervals.push(load);
         for (planned_seconds, expected) in [(Some(10.0), 40.0), (Some(60.0), 10.0), (None, 10.0)] {
             let measured = Measurements::of(&summary, planned_seconds);
             assert_eq!(measured.rate, expected, "{planned_seconds:?}");

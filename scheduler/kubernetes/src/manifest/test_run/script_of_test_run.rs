@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use super::fields::{Script, Spec};
 
 /// Where k6-operator mounts the script's directory, unless the TestRun specifies another one.
-const DEFAULT_FOLDER: &str = "/test";
+const DEFAULT_DIRECTORY: &str = "/test";
 const DEFAULT_FILE: &str = "test.js";
 /// k6-operator's name for the volume with the script. The mounts of a TestRun may refer to it.
 const VOLUME: &str = "k6-test-volume";
@@ -28,18 +28,18 @@ impl TestRunScript {
         if !claim.name.is_empty() {
             let path = non_empty(&claim.file).unwrap_or(DEFAULT_FILE);
             // As in k6-operator, `/data/load.js` mounts the volume at `/data`. A relative path uses the default.
-            let (folder, file) = match path.rsplit_once('/') {
-                Some((folder, name)) if folder.starts_with('/') => (folder, name),
-                _ => (DEFAULT_FOLDER, path),
+            let (directory, file) = match path.rsplit_once('/') {
+                Some((directory, name)) if directory.starts_with('/') => (directory, name),
+                _ => (DEFAULT_DIRECTORY, path),
             };
             let source = json!({"persistentVolumeClaim": {"claimName": claim.name}});
-            return Ok(Self::in_volume(&source, folder, file, claim.read_only));
+            return Ok(Self::in_volume(&source, directory, file, claim.read_only));
         }
         if !config_map.name.is_empty() {
             let file = non_empty(&config_map.file).unwrap_or(DEFAULT_FILE);
             let source = json!({"configMap": {"name": config_map.name}});
             let is_read_only = true;
-            return Ok(Self::in_volume(&source, DEFAULT_FOLDER, file, is_read_only));
+            return Ok(Self::in_volume(&source, DEFAULT_DIRECTORY, file, is_read_only));
         }
         let mistake = "the TestRun lacks its script: set `spec.script.configMap.name`, `spec.script.volumeClaim.name` or \
                        `spec.script.localFile`";
@@ -47,13 +47,13 @@ impl TestRunScript {
         Ok(Self { path: local_file.clone(), volume_and_mount: None })
     }
 
-    /// `source`: the volume without its name, such as `{"configMap": …}`. `folder`: where containers mount it.
-    fn in_volume(source: &Value, folder: &str, file: &str, is_read_only: bool) -> Self {
+    /// `source`: the volume without its name, such as `{"configMap": …}`. `directory`: where containers mount it.
+    fn in_volume(source: &Value, directory: &str, file: &str, is_read_only: bool) -> Self {
         let mut volume = source.clone();
         volume["name"] = json!(VOLUME);
-        let mount = json!({"name": VOLUME, "mountPath": folder, "readOnly": is_read_only});
+        let mount = json!({"name": VOLUME, "mountPath": directory, "readOnly": is_read_only});
         Self {
-            path: format!("{folder}/{file}"),
+            path: format!("{directory}/{file}"),
             volume_and_mount: Some((volume, mount)),
         }
     }
@@ -99,7 +99,7 @@ mod tests {
 
     #[test]
     fn a_script_is_found_where_the_operator_finds_it() {
-        for (script, path, folder) in [
+        for (script, path, directory) in [
             (json!({"configMap": {"name": "a"}}), "/test/test.js", Some("/test")),
             (json!({"configMap": {"name": "a", "file": "b.js"}}), "/test/b.js", Some("/test")),
             (
@@ -124,7 +124,7 @@ mod tests {
             let mount = found
                 .volume_and_mount
                 .map(|(_volume, mount)| mount["mountPath"].clone());
-            assert_eq!(mount, folder.map(Value::from), "{script}");
+            assert_eq!(mount, directory.map(Value::from), "{script}");
         }
     }
 

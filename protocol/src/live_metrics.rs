@@ -17,7 +17,7 @@ pub const OTHERS: &str = "others";
 /// The metrics that k6 sent to the agent while it ran, added up.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(default)]
-pub struct LiveFigures {
+pub struct LiveMetrics {
     pub timeline: Timeline,
     /// The totals for each request name, such as `GET /orders`. Each `Interval` here covers the whole test.
     pub requests: BTreeMap<String, Interval>,
@@ -29,7 +29,7 @@ pub struct LiveFigures {
     pub remarks: Vec<String>,
 }
 
-impl LiveFigures {
+impl LiveMetrics {
     /// Adds up the metrics of several runners.
     pub fn of_all<'a>(runners: impl Iterator<Item = &'a Self>) -> Self {
         // `remarks` stays empty, because each remark is about a single runner.
@@ -132,17 +132,17 @@ mod tests {
     fn a_thousand_runners_with_names_of_their_own_have_few_names_together() {
         let mut runners = Vec::new();
         for runner in 0..1000 {
-            let mut figures = LiveFigures::default();
+            let mut metrics = LiveMetrics::default();
             for number in 0..100 {
                 let requests = if runner == 7 { 9 } else { 1 };
                 let interval = Interval { requests, ..Interval::default() };
                 let name = format!("GET /orders/{runner}-{number}");
-                figures.failures.insert(name.clone(), requests);
-                figures.requests.insert(name, interval);
+                metrics.failures.insert(name.clone(), requests);
+                metrics.requests.insert(name, interval);
             }
-            runners.push(figures);
+            runners.push(metrics);
         }
-        let all = LiveFigures::of_all(runners.iter());
+        let all = LiveMetrics::of_all(runners.iter());
         assert_eq!(all.requests.len(), MOST_NAMES + 1);
         assert_eq!(all.failures.len(), MOST_NAMES + 1);
         let mut requests = 0;

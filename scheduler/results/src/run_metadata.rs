@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::env;
 
 use protocol::measurements::MadeWith;
-use protocol::{LiveFigures, RunnerResult};
+use protocol::{LiveMetrics, RunnerResult};
 use serde::Serialize;
 
 /// How many hosts are named at most.
@@ -73,7 +73,7 @@ impl BuildServer {
 
 #[derive(Debug, Clone, Default, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub struct Tested {
+pub struct RunMetadata {
     /// The hosts that got requests. A host is missing if the script gave all requests to it a name other than the URL.
     pub hosts: Vec<String>,
     /// The versions of k6. Runners may have different ones.
@@ -98,16 +98,16 @@ pub struct Pipeline {
     pub address: Option<String>,
 }
 
-impl Tested {
-    /// `live_figures`: the merged metrics of all runners, which list the requests by name.
-    pub fn new(runners: &[RunnerResult], live_figures: &LiveFigures, pipeline: Pipeline) -> Self {
+impl RunMetadata {
+    /// `live_metrics`: the merged metrics of all runners, which list the requests by name.
+    pub fn new(runners: &[RunnerResult], live_metrics: &LiveMetrics, pipeline: Pipeline) -> Self {
         // A runner's `made_with` describes its environment: its k6 version, its variables, and its resource limits.
         let environments: Vec<&MadeWith> = runners
             .iter()
             .filter_map(|runner| runner.made_with.as_ref())
             .collect();
-        let mut tested = Self {
-            hosts: hosts(live_figures),
+        let mut run_metadata = Self {
+            hosts: hosts(live_metrics),
             cpu_limit: common_limit(&environments, |environment| environment.cpu_limit),
             memory_limit: common_limit(&environments, |environment| environment.memory_limit),
             pipeline,
@@ -115,19 +115,21 @@ impl Tested {
         };
         for environment in environments {
             if !environment.k6_version.is_empty() {
-                tested.k6_versions.insert(environment.k6_version.clone());
+                run_metadata
+                    .k6_versions
+                    .insert(environment.k6_version.clone());
             }
-            tested.variables.extend(environment.variables.clone());
+            run_metadata.variables.extend(environment.variables.clone());
         }
-        tested
+        run_metadata
     }
 }
 
 /// The hosts in the names of the requests. If the script does not name a request, its name is its URL, as in `GET
 /// http://shop/orders`.
-fn hosts(live_figures: &LiveFigures) -> Vec<String> {
+fn hosts(live_metrics: &LiveMetrics) -> Vec<String> {
     let mut hosts = Vec::new();
-    for name in live_figures.requests.keys() {
+    for name in live_metrics.requests.keys() {
         if let Some(host) = host_of_request(name)
             && !hosts.contains(&host)
             && hosts.len() < MAX_HOSTS
@@ -148,8 +150,8 @@ fn host_of_request(name: &str) -> Option<String> {
 }
 
 /// Finds a URL on the runner's own machine for which every request failed. Returns its host, such as `localhost:3000`.
-pub fn unreachable_localhost(live_figures: &LiveFigures) -> Option<String> {
-    for (name, counts) in &live_figures.requests {
+pub fn unreachable_localhost(live_metrics: &LiveMetrics) -> Option<String> {
+    for (name, counts) in &live_metrics.requests {
         let Some(host) = host_of_request(name) else {
             continue;
         };
@@ -239,17 +241,17 @@ mod tests {
 
     #[test]
     fn hosts_come_from_urls_and_without_passwords() {
-        let mut figures = LiveFigures::default();
+        let mut metrics = LiveMetrics::default();
         for name in [
             "GET http://shop/a?next=http://other/",
             "POST http://shop/b",
             "GET https://a:secret@api.example:8443/",
             "GET /orders",
         ] {
-            figures
+            metrics
                 .requests
                 .insert(name.to_owned(), protocol::Interval::default());
         }
-        assert_eq!(hosts(&figures), ["shop", "api.example:8443"]);
+        assert_eq!(hosts(&metrics), ["shop", "api.example:8443"]);
     }
 }

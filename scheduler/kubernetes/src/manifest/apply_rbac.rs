@@ -11,18 +11,18 @@ use serde_json::{Value, json};
 use super::Manifest;
 use super::create_objects::apply;
 use super::pull_secrets::pull_secrets_of;
-use super::rights::{AGENT_ACCOUNT, binding_name, is_role_of_older_version, rights};
+use super::rbac::{AGENT_ACCOUNT, binding_name, is_role_of_older_version, rbac};
 
 impl Manifest {
     /// Creates the runners' permissions if they are missing. If the user is not allowed to do that, the error says what
     /// an administrator can do.
-    pub(super) async fn grant_rights(&self, client: &Client) -> Result<(), Error> {
+    pub(super) async fn apply_rbac(&self, client: &Client) -> Result<(), Error> {
         let account_in_job = self.job.pointer("/spec/template/spec/serviceAccountName");
         let account = account_in_job
             .and_then(Value::as_str)
             .unwrap_or(AGENT_ACCOUNT);
         let namespace = client.default_namespace();
-        let no_rights_error = |why| Error::NoRights {
+        let missing_rbac_error = |why| Error::MissingRbac {
             namespace: namespace.to_owned(),
             account: account.to_owned(),
             why,
@@ -39,7 +39,7 @@ impl Manifest {
                 let existing_account = retry_while_busy(|| accounts.get_opt(account)).await;
                 let is_account_missing = matches!(existing_account, Ok(None));
                 return if is_account_missing {
-                    Err(no_rights_error(status.message))
+                    Err(missing_rbac_error(status.message))
                 } else {
                     Ok(())
                 };
@@ -50,7 +50,7 @@ impl Manifest {
         let has_role = has_current_role(client).await;
         let mut applied = Vec::new();
         // These are the ServiceAccounts, Roles and RoleBindings that `tminus setup` prints.
-        for mut object in rights(namespace, account) {
+        for mut object in rbac(namespace, account) {
             let name = object["metadata"]["name"].as_str().unwrap_or_default();
             let kind_and_name = format!("{} {name}", object["kind"].as_str().unwrap_or_default());
             // The runners' objects are all named `tminus-agent…`. The others are for pipelines, and an administrator
@@ -78,7 +78,7 @@ impl Manifest {
                 // The binding exists, so this object is the Role. The user is not allowed to change it, so assume that
                 // the administrator who created the binding keeps the Role up to date.
                 Err(Error::Refused(_)) if has_binding => {}
-                Err(Error::Refused(why)) => return Err(no_rights_error(why)),
+                Err(Error::Refused(why)) => return Err(missing_rbac_error(why)),
                 Err(error) => return Err(error),
             }
         }

@@ -1,5 +1,5 @@
-//! Runners on Kubernetes. They are a Job's pods. Each one writes its status reports to a Lease, and reads notices from
-//! a ConfigMap: messages from `tminus`, such as the start time or an abort.
+//! Runners on Kubernetes. They are a Job's pods. Each one writes its status reports to a Lease, and reads messages from
+//! a ConfigMap.
 //!
 //! `tminus` keeps copies of the Job, its pods and their reports. Watches keep these up to date, so checking the runners
 //! needs no request.
@@ -9,7 +9,7 @@ use std::hash::Hash;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use coordinator::{Notices, Place, Snapshot, machine_now};
+use coordinator::{Backend, Messages, Snapshot, machine_now};
 use futures_util::StreamExt;
 use k8s_openapi::api::batch::v1::Job;
 use k8s_openapi::api::core::v1::{Event, Pod};
@@ -21,7 +21,7 @@ use program::warn_if_it_lasts;
 use protocol::store::kubernetes;
 use protocol::store::kubernetes::{pause_after_watch_error, watch_config};
 use protocol::store::retry::{retry_unless_refused, retry_while_busy};
-use protocol::{Published, RunNotice, RunnerName, StageName, Store, StoreError};
+use protocol::{Published, RunMessage, RunnerName, StageName, Store, StoreError};
 use serde::de::DeserializeOwned;
 use serde_json::json;
 use tokio::time::{Instant, sleep};
@@ -37,11 +37,11 @@ const JOB_CREATION_TIMEOUT: Duration = Duration::from_secs(30);
 const JOB_POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// One Job and its runners, with the connection to their cluster.
-pub struct Cluster {
+pub struct WatchedJob {
     /// The Job as it was when `tminus` connected.
     pub job: Job,
     client: Client,
-    notices: Notices,
+    messages: Messages,
     /// The watched copy of the Job with `job`'s name. It is empty if that Job was deleted, and contains a different Job
     /// if the user created it again.
     jobs: reflector::Store<Job>,
@@ -82,7 +82,7 @@ impl LastOutage {
     }
 }
 
-impl Cluster {
+impl WatchedJob {
     /// Waits until a Job of this name exists, then watches its pods and reports.
     pub async fn connect(address: &JobAddress) -> Result<Self, Error> {
         let client = client(&address.cluster).await?;
@@ -118,7 +118,7 @@ impl Cluster {
         let pods_of_job =
             watch_config().labels(&format!("batch.kubernetes.io/controller-uid={uid}"));
         let mut cluster = Self {
-            notices: Notices::new(store(&client, &job)),
+            messages: Messages::new(store(&client, &job)),
             jobs: keep_copy(jobs, jobs_of_name, &last_outage),
             pods: keep_copy(pods, pods_of_job, &last_outage),
             events: keep_copy(events, watch_config(), &last_outage),
@@ -166,7 +166,7 @@ impl Cluster {
     }
 }
 
-impl Place for Cluster {
+impl Backend for WatchedJob {
     const IS_ONE_MACHINE: bool = false;
 
     fn test_name(&self) -> String {
@@ -177,7 +177,7 @@ impl Place for Cluster {
         true
     }
 
-    async fn look(&mut self, stage: &StageName) -> Result<Snapshot, Error> {
+    async fn poll(&mut self, stage: &StageName) -> Result<Snapshot, Error> {
         let (job, pods) = self.job_and_pods()?;
         self.known_pods.update(&job, &pods);
         // Kueue keeps a Job suspended while it waits in its queue.
@@ -195,7 +195,7 @@ impl Place for Cluster {
         runners.extend(unknown_senders);
         Ok(Snapshot {
             runners,
-            published: self.notices.of_stage(stage),
+            published: self.messages.of_stage(stage),
             is_current: !self.last_outage.is_recent(),
             is_queued,
         })
@@ -207,8 +207,8 @@ impl Place for Cluster {
         }
     }
 
-    fn notices(&self) -> &Notices {
-        &self.notices
+    fn messages(&self) -> &Messages {
+        &self.messages
     }
 
     fn may_replace(&self, runner: &RunnerName) -> bool {
@@ -230,12 +230,12 @@ impl Place for Cluster {
 pub async fn abort(address: &JobAddress, why: &str) -> Result<bool, Error> {
     let client = client(&address.cluster).await?;
     let job = existing_job(&client, &address.name).await?;
-    // Check the notices too, because a sidecar keeps the Job running after the main test is over.
-    if job_objects::is_over(&job) || notices_for_main_load(&client, &job).await?.is_over {
+    // Check the messages too, because a sidecar keeps the Job running after the main test is over.
+    if job_objects::is_over(&job) || messages_for_main_load(&client, &job).await?.is_over {
         return Ok(false);
     }
-    let notice = RunNotice::Abort(why.to_owned());
-    store(&client, &job).publish_to_run(&notice).await?;
+    let message = RunMessage::Abort(why.to_owned());
+    store(&client, &job).publish_to_run(&message).await?;
     Ok(true)
 }
 
@@ -246,10 +246,10 @@ pub async fn abort(address: &JobAddress, why: &str) -> Result<bool, Error> {
 pub async fn end_unstarted_job(address: &JobAddress, why: &str) -> Result<(), Error> {
     let client = client(&address.cluster).await?;
     let job = existing_job(&client, &address.name).await?;
-    let notice = RunNotice::Abort(why.to_owned());
+    let message = RunMessage::Abort(why.to_owned());
     // Abort the run, and also end the Job. Either stops the runners, and a pipeline may have permission for only one,
     // so continue even if the abort fails.
-    let _ = store(&client, &job).publish_to_run(&notice).await;
+    let _ = store(&client, &job).publish_to_run(&message).await;
     Ok(end_job(&client, &job).await?)
 }
 
@@ -264,9 +264,9 @@ async fn end_job(client: &Client, job: &Job) -> kube::Result<()> {
     Ok(())
 }
 
-/// The notices for a Job's main test. Empty if they cannot be parsed, which can happen if another version of `tminus`
+/// The messages for a Job's main test. Empty if they cannot be parsed, which can happen if another version of `tminus`
 /// wrote them.
-pub async fn notices_for_main_load(client: &Client, job: &Job) -> kube::Result<Published> {
+pub async fn messages_for_main_load(client: &Client, job: &Job) -> kube::Result<Published> {
     let stages = job_objects::stages(job).unwrap_or_default();
     // The main test is the last stage. Any others are warm-ups.
     let main_stage = stages.last().cloned().unwrap_or(StageName::main());
@@ -275,7 +275,7 @@ pub async fn notices_for_main_load(client: &Client, job: &Job) -> kube::Result<P
     Ok(Published::from_entries(&entries, &main_stage).unwrap_or_default())
 }
 
-/// Where the notices for a Job's runners are published. They belong to the Job, and are deleted with it.
+/// Where the messages for a Job's runners are published. They belong to the Job, and are deleted with it.
 fn store(client: &Client, job: &Job) -> Store {
     let kubernetes_store = kubernetes::Store::new(client.clone(), &uid_of(job), Some(job));
     Store::Kubernetes(Box::new(kubernetes_store))
@@ -286,8 +286,8 @@ fn uid_of(job: &Job) -> String {
 }
 
 /// Finds the cluster and the namespace as kubectl does.
-pub async fn client(place: &ClusterOptions) -> Result<Client, Error> {
-    login::client(place.context.as_deref(), place.namespace.as_deref()).await
+pub async fn client(cluster: &ClusterOptions) -> Result<Client, Error> {
+    login::client(cluster.context.as_deref(), cluster.namespace.as_deref()).await
 }
 
 /// Finds a Job that may be about to be created.

@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use crate::cli::SetupOptions;
 
 /// A Role and a RoleBinding for each namespace that the options name.
-pub fn observer_rights(options: &SetupOptions) -> Vec<Value> {
+pub fn observe_rbac(options: &SetupOptions) -> Vec<Value> {
     let mut objects = Vec::new();
     for selection in &options.observe {
         // RBAC cannot restrict a list by labels, so the permissions apply to all pods in the namespace.
@@ -14,7 +14,7 @@ pub fn observer_rights(options: &SetupOptions) -> Vec<Value> {
             {"apiGroups": [""], "resources": ["pods"], "verbs": ["list", "watch"]},
             {"apiGroups": ["metrics.k8s.io"], "resources": ["pods"], "verbs": ["list"]},
         ]);
-        objects.extend(grant(options, "observe", &selection.namespace, rules));
+        objects.extend(role_and_binding(options, "observe", &selection.namespace, rules));
     }
     if let Some(prometheus) = &options.prometheus {
         let rules = json!([{
@@ -23,13 +23,18 @@ pub fn observer_rights(options: &SetupOptions) -> Vec<Value> {
             "resourceNames": [prometheus.service_and_port],
             "verbs": ["get"],
         }]);
-        objects.extend(grant(options, "prometheus", &prometheus.namespace, rules));
+        objects.extend(role_and_binding(options, "prometheus", &prometheus.namespace, rules));
     }
     objects
 }
 
 /// A Role with these rules in `namespace`, and the RoleBinding that gives it to the pipeline's account.
-fn grant(options: &SetupOptions, purpose: &str, namespace: &str, rules: Value) -> [Value; 2] {
+fn role_and_binding(
+    options: &SetupOptions,
+    purpose: &str,
+    namespace: &str,
+    rules: Value,
+) -> [Value; 2] {
     // The name includes the load tests' namespace, because several teams may observe the same target.
     let name = format!("tminus-{purpose}-{}", options.namespace);
     let pipeline_namespace = format!("{}-pipeline", options.namespace);

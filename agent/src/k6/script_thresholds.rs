@@ -5,7 +5,7 @@ use std::time::Duration;
 use protocol::measurements::seconds;
 use serde_json::Value;
 
-use crate::figures::Selection;
+use crate::metrics::Selection;
 
 /// A threshold from the script, or one that the user added with `--threshold`.
 #[derive(Debug)]

@@ -19,12 +19,12 @@ use nix::sys::stat::{Mode, mkdirat};
 use nix::unistd::{UnlinkatFlags, unlinkat};
 
 /// Flags that make `openat` open a directory, but fail on a link to one.
-const FOLDER_BUT_NO_LINK: OFlag = OFlag::O_DIRECTORY
+const DIRECTORY_BUT_NO_LINK: OFlag = OFlag::O_DIRECTORY
     .union(OFlag::O_NOFOLLOW)
     .union(OFlag::O_CLOEXEC);
 
 #[derive(Debug, Clone)]
-pub struct OutputFolder {
+pub struct OutputDirectory {
     /// The directory that the user named.
     root: PathBuf,
     /// The path from there to this directory. It contains only names, never `..`.
@@ -38,7 +38,7 @@ enum IfMissing {
     Fail,
 }
 
-impl OutputFolder {
+impl OutputDirectory {
     /// A directory from the command line. It becomes the root, so its own path may contain links.
     pub fn named_by_user(path: PathBuf) -> Self {
         Self { root: path, below_root: PathBuf::new() }
@@ -56,10 +56,10 @@ impl OutputFolder {
         Self { root: self.root.clone(), below_root: self.below_root.join(path) }
     }
 
-    /// The `OutputFolder` for a second path that the user named, such as `--history` in addition to `--results`.
+    /// The `OutputDirectory` for a second path that the user named, such as `--history` in addition to `--results`.
     ///
     /// If that path is inside this directory, it keeps this directory's root, so that links inside are still refused.
-    pub fn other_folder(&self, path: PathBuf) -> Self {
+    pub fn other_directory(&self, path: PathBuf) -> Self {
         if let Ok(this_path) = absolute(self.path())
             && let Ok(other_path) = absolute(&path)
             && let Ok(path_below_this) = other_path.strip_prefix(this_path)
@@ -95,36 +95,36 @@ impl OutputFolder {
 
     /// Creates an empty file in this directory, and replaces an existing file or link of that name.
     pub fn create_file(&self, name: &str) -> io::Result<File> {
-        let folder = self.open(IfMissing::Create)?;
-        create_file(&folder, OsStr::new(name))
+        let directory = self.open(IfMissing::Create)?;
+        create_file(&directory, OsStr::new(name))
     }
 
     /// Writes a file in this directory atomically: readers get either the old content or the new one.
     pub fn write(&self, name: impl AsRef<OsStr>, content: &[u8]) -> io::Result<()> {
-        let folder = self.open(IfMissing::Create)?;
+        let directory = self.open(IfMissing::Create)?;
         let name = name.as_ref();
         let mut temporary_name = name.to_owned();
         temporary_name.push(".new");
         // Write under a temporary name first, because renaming is atomic and writing is not.
-        let written = create_file(&folder, &temporary_name)?.write_all(content);
+        let written = create_file(&directory, &temporary_name)?.write_all(content);
         if let Err(error) = written {
             // The disk may be full, and half a file would only waste space.
-            let _ = unlinkat(&folder, temporary_name.as_os_str(), UnlinkatFlags::NoRemoveDir);
+            let _ = unlinkat(&directory, temporary_name.as_os_str(), UnlinkatFlags::NoRemoveDir);
             return Err(error);
         }
         // If `name` is a link, this replaces the link itself, not its target.
-        renameat(&folder, temporary_name.as_os_str(), &folder, name)?;
+        renameat(&directory, temporary_name.as_os_str(), &directory, name)?;
         Ok(())
     }
 
     /// Removes a file in this directory, or a subdirectory with its contents. Does nothing if neither exists.
     pub fn remove(&self, name: &str) -> io::Result<()> {
-        let folder = match self.open(IfMissing::Fail) {
-            Ok(folder) => folder,
+        let directory = match self.open(IfMissing::Fail) {
+            Ok(directory) => directory,
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
             Err(error) => return Err(error),
         };
-        remove_from(&folder, &CString::new(name)?)?;
+        remove_from(&directory, &CString::new(name)?)?;
         Ok(())
     }
 
@@ -133,20 +133,20 @@ impl OutputFolder {
         if if_missing == IfMissing::Create {
             fs::create_dir_all(&self.root)?;
         }
-        let mut folder = OwnedFd::from(File::open(&self.root)?);
+        let mut directory = OwnedFd::from(File::open(&self.root)?);
         let mut path_for_message = self.root.clone();
         // Go down one directory at a time, opening each one relative to its parent.
         for name in &self.below_root {
             path_for_message.push(name);
             if if_missing == IfMissing::Create {
                 // The umask reduces these permissions, as with `mkdir`.
-                match mkdirat(&folder, name, Mode::from_bits_truncate(0o777)) {
+                match mkdirat(&directory, name, Mode::from_bits_truncate(0o777)) {
                     Ok(()) | Err(Errno::EEXIST) => {}
                     Err(error) => return Err(error.into()),
                 }
             }
-            folder = match openat(&folder, name, FOLDER_BUT_NO_LINK, Mode::empty()) {
-                Ok(subfolder) => subfolder,
+            directory = match openat(&directory, name, DIRECTORY_BUT_NO_LINK, Mode::empty()) {
+                Ok(subdirectory) => subdirectory,
                 // `name` is a file or a link.
                 Err(Errno::ENOTDIR | Errno::ELOOP) => {
                     let path = path_for_message.display();
@@ -158,20 +158,20 @@ impl OutputFolder {
                 Err(error) => return Err(error.into()),
             };
         }
-        Ok(folder)
+        Ok(directory)
     }
 }
 
 /// Creates an empty file, replacing an existing file or link.
-fn create_file(folder: &OwnedFd, name: &OsStr) -> io::Result<File> {
-    match unlinkat(folder, name, UnlinkatFlags::NoRemoveDir) {
+fn create_file(directory: &OwnedFd, name: &OsStr) -> io::Result<File> {
+    match unlinkat(directory, name, UnlinkatFlags::NoRemoveDir) {
         Ok(()) | Err(Errno::ENOENT) => {}
         Err(error) => return Err(error.into()),
     }
     // If a new link has appeared by now, O_EXCL makes `openat` fail instead of following it.
     let flags = OFlag::O_WRONLY | OFlag::O_CREAT | OFlag::O_EXCL | OFlag::O_CLOEXEC;
     // The umask reduces these permissions, as with `File::create`.
-    let file = openat(folder, name, flags, Mode::from_bits_truncate(0o666))?;
+    let file = openat(directory, name, flags, Mode::from_bits_truncate(0o666))?;
     Ok(file.into())
 }
 
@@ -183,16 +183,16 @@ fn remove_from(parent: impl AsFd, name: &CStr) -> nix::Result<()> {
         // in which one they return for a directory.
         Err(_) => {}
     }
-    let mut folder = Dir::openat(&parent, name, FOLDER_BUT_NO_LINK, Mode::empty())?;
+    let mut directory = Dir::openat(&parent, name, DIRECTORY_BUT_NO_LINK, Mode::empty())?;
     // Collect all names first, because removing entries while reading a directory can make the reading skip some.
     let mut children = Vec::new();
-    for entry in folder.iter() {
+    for entry in directory.iter() {
         children.push(entry?.file_name().to_owned());
     }
     for child in children {
         let is_self_or_parent = child.as_c_str() == c"." || child.as_c_str() == c"..";
         if !is_self_or_parent {
-            remove_from(&folder, &child)?;
+            remove_from(&directory, &child)?;
         }
     }
     unlinkat(parent, name, UnlinkatFlags::RemoveDir)
@@ -205,11 +205,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn no_link_below_the_folder_is_followed() {
-        let directory = tempfile::tempdir().expect("there is room");
-        let path = |name: &str| directory.path().join(name);
-        for folder in ["outside", "real"] {
-            fs::create_dir(path(folder)).expect("there is room");
+    fn no_link_below_the_directory_is_followed() {
+        let temporary = tempfile::tempdir().expect("there is room");
+        let path = |name: &str| temporary.path().join(name);
+        for directory in ["outside", "real"] {
+            fs::create_dir(path(directory)).expect("there is room");
         }
         fs::write(path("outside/keep.txt"), "mine").expect("there is room");
         // The directory itself may be a link.
@@ -219,7 +219,7 @@ mod tests {
         }
         symlink(path("outside"), path("real/main")).expect("there is room");
 
-        let results = OutputFolder::named_by_user(path("results"));
+        let results = OutputDirectory::named_by_user(path("results"));
         results
             .write("report.txt", b"a report")
             .expect("the link is replaced");
@@ -234,7 +234,7 @@ mod tests {
             below_link.join("more").write("keep.txt", b""),
             below_link.remove("keep.txt"),
             results
-                .other_folder(path("results/main"))
+                .other_directory(path("results/main"))
                 .write("keep.txt", b""),
         ] {
             let error = failed.expect_err("it is below a link").to_string();
@@ -246,8 +246,8 @@ mod tests {
         assert_eq!(content("real/runner-1.log"), "a log");
 
         // Links are removed, but not their targets.
-        let folder = results.join("handleSummary").join("a");
-        folder.write("b.txt", b"").expect("there is room");
+        let directory = results.join("handleSummary").join("a");
+        directory.write("b.txt", b"").expect("there is room");
         symlink(path("outside"), path("real/handleSummary/a/c")).expect("there is room");
         for name in ["handleSummary", "main", "missing"] {
             results.remove(name).expect("it is removed");

@@ -1,5 +1,5 @@
-//! Notices, which are messages from the scheduler (the `tminus` command) to the runners, and the map in which they are
-//! stored. A notice is either for the whole run, or for one test stage, such as a warm-up or the main test.
+//! The scheduler's messages to the runners, and the map in which they are stored. A message is either for the whole
+//! run, or for one test stage, such as a warm-up or the main test.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -7,23 +7,23 @@ use std::time::Duration;
 use super::{StoreError, decode};
 use crate::{Plan, RunnerName, SharedSetup, StageName, is_plausible};
 
-/// The keys of the notices for the whole run. All other keys begin with a stage's name.
+/// The keys of the messages for the whole run. All other keys begin with a stage's name.
 const ABORT: &str = "abort";
 const KILL: &str = "kill";
-/// What comes before the runner's name in the key of a [`Notice::FiguresOfScript`].
-const FIGURES_FOR: &str = "figures-for-";
+/// What comes before the runner's name in the key of a [`Message::MetricsOfScript`].
+const METRICS_FOR: &str = "figures-for-";
 
-/// All of a run's notices as they are stored: a ConfigMap's data, or the names and contents of files.
+/// All of a run's messages as they are stored: a ConfigMap's data, or the names and contents of files.
 pub type Entries = BTreeMap<String, String>;
 
-/// A notice for one stage's runners. Each is published once, and never changes.
+/// A message for one stage's runners. Each is published once, and never changes.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Notice {
+pub enum Message {
     /// How long the scheduler waits for enough runners before it publishes the start time. No runner gives up earlier.
     MaxWait(Duration),
     /// The start time.
     Plan(Plan),
-    /// Runners must wait for `SetUpNow` before they run setup(). Schedulers before 0.6 send neither notice, and runners
+    /// Runners must wait for `SetUpNow` before they run setup(). Schedulers before 0.6 send neither message, and runners
     /// then run setup() as soon as they can.
     SetupFollows,
     /// Runners must run setup() now, right before the start time, because enough of them are otherwise ready.
@@ -38,23 +38,23 @@ pub enum Notice {
     /// All of the stage's runners have finished. A runner that becomes ready only now has no test to join.
     Over,
     /// The metrics of all runners together, for the script's handleSummary(): JSON, packed into a text.
-    FiguresOfAll(String),
-    /// Replaces `FiguresOfAll` if the runners have different scripts: the metrics of all runners of one script, and the
+    MetricsOfAll(String),
+    /// Replaces `MetricsOfAll` if the runners have different scripts: the metrics of all runners of one script, and the
     /// runner that passes them to that script's handleSummary().
-    FiguresOfScript { runner: RunnerName, figures: String },
+    MetricsOfScript { runner: RunnerName, metrics: String },
 }
 
-/// A notice for the runners of all stages.
+/// A message for the runners of all stages.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum RunNotice {
+pub enum RunMessage {
     /// Every runner stops k6 gracefully, for this reason.
     Abort(String),
     /// Every runner that is still stopping k6 kills it.
     Kill,
 }
 
-impl Notice {
-    /// The key and the value of the entry in which this notice is stored.
+impl Message {
+    /// The key and the value of the entry in which this message is stored.
     pub(super) fn entry(&self, stage: &StageName) -> Result<(String, String), StoreError> {
         let key = |name: &str| format!("{stage}.{name}");
         Ok(match self {
@@ -69,16 +69,16 @@ impl Notice {
             Self::SetupData(data) => (key("setup-data"), serde_json::to_string(data)?),
             Self::TearDown => (key("teardown"), String::new()),
             Self::Over => (key("over"), String::new()),
-            Self::FiguresOfAll(packed) => (key("figures"), packed.clone()),
-            Self::FiguresOfScript { runner, figures } => {
-                (key(&format!("{FIGURES_FOR}{runner}")), figures.clone())
+            Self::MetricsOfAll(packed) => (key("figures"), packed.clone()),
+            Self::MetricsOfScript { runner, metrics } => {
+                (key(&format!("{METRICS_FOR}{runner}")), metrics.clone())
             }
         })
     }
 }
 
-impl RunNotice {
-    /// The key and the value of the entry in which this notice is stored.
+impl RunMessage {
+    /// The key and the value of the entry in which this message is stored.
     pub(super) fn entry(&self) -> (&str, &str) {
         match self {
             Self::Abort(reason) => (ABORT, reason),
@@ -87,7 +87,7 @@ impl RunNotice {
     }
 }
 
-/// All notices that one stage's runners can read. [`Notice`] and [`RunNotice`] explain what each of them means.
+/// All messages that one stage's runners can read. [`Message`] and [`RunMessage`] explain what each of them means.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Published {
     pub plan: Option<Plan>,
@@ -99,16 +99,16 @@ pub struct Published {
     pub setup_data: Option<SharedSetup>,
     pub tear_down: bool,
     pub is_over: bool,
-    pub figures_of_all: Option<String>,
+    pub metrics_of_all: Option<String>,
     /// If runners have different scripts: the metrics for each runner that calls a handleSummary().
-    pub figures_by_runner: BTreeMap<RunnerName, String>,
+    pub metrics_by_runner: BTreeMap<RunnerName, String>,
     /// Why the whole run was aborted.
     pub abort: Option<String>,
     pub kill: bool,
 }
 
 impl Published {
-    /// Reads the notices for this stage and those for the whole run. Ignores the entries of other stages.
+    /// Reads the messages for this stage and those for the whole run. Ignores the entries of other stages.
     pub fn from_entries(entries: &Entries, stage: &StageName) -> Result<Self, StoreError> {
         let stage_entry = |name: &str| entries.get(&format!("{stage}.{name}"));
         let mut published = Self {
@@ -116,7 +116,7 @@ impl Published {
             set_up_now: stage_entry("setup-now").is_some(),
             tear_down: stage_entry("teardown").is_some(),
             is_over: stage_entry("over").is_some(),
-            figures_of_all: stage_entry("figures").cloned(),
+            metrics_of_all: stage_entry("figures").cloned(),
             abort: entries.get(ABORT).cloned(),
             kill: entries.contains_key(KILL),
             ..Self::default()
@@ -137,11 +137,11 @@ impl Published {
         if let Some(json) = stage_entry("setup-data") {
             published.setup_data = Some(decode(json)?);
         }
-        let figures_key_prefix = format!("{stage}.{FIGURES_FOR}");
-        for (key, figures) in entries {
-            if let Some(runner_name) = key.strip_prefix(&figures_key_prefix) {
+        let metrics_key_prefix = format!("{stage}.{METRICS_FOR}");
+        for (key, metrics) in entries {
+            if let Some(runner_name) = key.strip_prefix(&metrics_key_prefix) {
                 let runner = RunnerName::new(runner_name);
-                published.figures_by_runner.insert(runner, figures.clone());
+                published.metrics_by_runner.insert(runner, metrics.clone());
             }
         }
         // The attempts to run setup() are numbered without gaps, so the first missing number ends the list.

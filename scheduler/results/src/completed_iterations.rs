@@ -14,7 +14,7 @@ pub const COMPLETE_SHARE: f64 = 0.99;
 
 /// The iterations of all runners together.
 #[derive(Debug, Clone, Copy, PartialEq, Serialize)]
-pub struct MadeLoad {
+pub struct CompletedIterations {
     /// How many iterations the script plans.
     pub planned: f64,
     /// How many planned iterations completed.
@@ -24,7 +24,7 @@ pub struct MadeLoad {
     pub required_share: Option<f64>,
 }
 
-impl MadeLoad {
+impl CompletedIterations {
     /// Adds up the iterations of all runners. None if the script has no planned iterations.
     ///
     /// `wanted`: how many runners there should be. Some of them may have no result.
@@ -143,7 +143,7 @@ mod tests {
             // Three runners share 90 iterations, and their parts are not exact.
             (vec![runner(29.999, false, 0); 3], 3, Some((90.0, 90.0))),
         ] {
-            let load = MadeLoad::of_all(&Vec::from_iter(&runners), wanted);
+            let load = CompletedIterations::of_all(&Vec::from_iter(&runners), wanted);
             assert_eq!(load.map(|load| (load.planned, load.made)), expected);
         }
     }

@@ -9,7 +9,7 @@ mod groups;
 mod over_time;
 mod selection;
 
-use protocol::{FEW_NAMES, Interval, LatencyHistogram, LiveFigures, OTHERS, Shortage};
+use protocol::{FEW_NAMES, Interval, LatencyHistogram, LiveMetrics, OTHERS, Shortage};
 
 use distribution::Distribution;
 pub use first_load::FirstLoad;
@@ -28,7 +28,7 @@ const MAX_NAMES: usize = 100;
 const MAX_NAME_LENGTH: usize = 200;
 
 /// What k6 has measured so far.
-pub struct Figures {
+pub struct Metrics {
     /// All metrics, and the submetrics that thresholds use, such as `http_reqs{status:200}`.
     metrics: Vec<MetricTotals>,
     /// The submetrics to measure. Each is added to `metrics` when its first sample arrives.
@@ -70,7 +70,7 @@ pub struct MetricTotals {
 /// The totals that a sample counts towards, for one combination of metric and tags.
 #[derive(Debug, Clone)]
 pub struct Series {
-    /// Positions in [`Figures::metrics`]: first the metric itself, then its submetrics that match the tags.
+    /// Positions in [`Metrics::metrics`]: first the metric itself, then its submetrics that match the tags.
     metric_positions: Vec<usize>,
     counted_as: CountedAs,
     /// What these samples measure, if they can show when the load began: a request, for example. Otherwise None.
@@ -90,7 +90,7 @@ pub struct SampleTime {
 enum CountedAs {
     /// A result of the check at this position in [`Groups`].
     Check(usize),
-    /// A request whose name is at this position in [`Figures::requests`].
+    /// A request whose name is at this position in [`Metrics::requests`].
     Request(usize),
     /// Both a request and a failure, because gRPC has only one sample for the two.
     FailedGrpcRequest(Failure),
@@ -105,7 +105,7 @@ enum CountedAs {
 
 #[derive(Debug, Clone)]
 struct Failure {
-    /// The position of the request in [`Figures::requests`].
+    /// The position of the request in [`Metrics::requests`].
     request_position: usize,
     /// Such as `GET /orders: status 503`.
     reason: String,
@@ -113,7 +113,7 @@ struct Failure {
     shortage: Option<Shortage>,
 }
 
-impl Figures {
+impl Metrics {
     /// - `metrics_with_thresholds`: what the thresholds use, such as `http_req_duration{name:login}`.
     /// - `waits_after_load`: whether k6 keeps running after the test, until the agent stops it.
     pub fn new(
@@ -315,7 +315,7 @@ impl Figures {
     }
 
     /// All metrics that have samples, and their submetrics that thresholds use.
-    pub fn metrics(&self) -> &[MetricTotals] {
+    pub fn totals(&self) -> &[MetricTotals] {
         &self.metrics
     }
 
@@ -331,7 +331,7 @@ impl Figures {
     }
 
     /// Returns the numbers by request and over time, and forgets them. Call this after k6 exits.
-    pub fn take_requests_and_timeline(&mut self) -> LiveFigures {
+    pub fn take_requests_and_timeline(&mut self) -> LiveMetrics {
         let timeline = self.over_time.take();
         // Sentences for the user about what the runner ran short of: CPU, memory or connections.
         let mut remarks = Vec::new();
@@ -342,7 +342,7 @@ impl Figures {
         if let Some(remark) = self.missing_connections.shortage(failed_requests) {
             remarks.push(remark);
         }
-        LiveFigures {
+        LiveMetrics {
             timeline,
             requests: std::mem::take(&mut self.requests).into_iter().collect(),
             failures: std::mem::take(&mut self.failures).into_iter().collect(),

@@ -13,7 +13,7 @@ const NAMESPACE: &str = "load-test";
 ///
 /// `account`: the runners' service account. The objects include it only if it is [`AGENT_ACCOUNT`]. Any other account
 /// must already exist.
-pub fn namespace_with_rights(namespace: &str, account: &str) -> Vec<Value> {
+pub fn namespace_with_rbac(namespace: &str, account: &str) -> Vec<Value> {
     let setup: Vec<Value> = serde_saphyr::from_multiple(SETUP).expect("it is valid YAML");
     let mut objects = Vec::new();
     for mut object in setup {
@@ -59,14 +59,14 @@ fn set_namespace(value: &mut Value, namespace: &str) {
 }
 
 /// The objects in `setup.yaml` that grant permissions.
-pub fn rights(namespace: &str, account: &str) -> Vec<Value> {
-    let mut objects = namespace_with_rights(namespace, account);
-    objects.retain(gives_rights);
+pub fn rbac(namespace: &str, account: &str) -> Vec<Value> {
+    let mut objects = namespace_with_rbac(namespace, account);
+    objects.retain(is_rbac);
     objects
 }
 
 /// Whether an object grants permissions. The others create the namespaces, and restrict what their pods can do.
-pub fn gives_rights(object: &Value) -> bool {
+pub fn is_rbac(object: &Value) -> bool {
     ["ServiceAccount", "Role", "RoleBinding"]
         .iter()
         .any(|kind| object["kind"] == *kind)
@@ -109,7 +109,7 @@ mod tests {
 
     /// The rules of a Role in `setup.yaml`.
     fn rules(role: &str) -> Value {
-        for object in rights("test", AGENT_ACCOUNT) {
+        for object in rbac("test", AGENT_ACCOUNT) {
             if object["kind"] == "Role" && object["metadata"]["name"] == role {
                 return object["rules"].clone();
             }

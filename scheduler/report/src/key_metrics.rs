@@ -6,16 +6,16 @@ use results::{State, Summary};
 use super::values::GOOD_REQUESTS;
 use super::verdict::has_many_failed_requests;
 
-pub struct Figure {
+pub struct KeyMetric {
     pub name: &'static str,
     pub text: String,
     /// Whether a threshold on it failed.
     pub has_failed: bool,
-    /// Whether it is one of k6's own metrics. The log lists those anyway, so it does not repeat them as key figures.
+    /// Whether it is one of k6's own metrics. The log lists those anyway, so it does not repeat them as key metrics.
     pub is_in_k6: bool,
 }
 
-/// The key figures that come from k6's metrics, each as (name to show, metric, statistic).
+/// The key metrics that come from k6's metrics, each as (name to show, metric, statistic).
 const METRICS: [(&str, &str, &str); 7] = [
     ("Requests", "http_reqs", "count"),
     ("Request rate", "http_reqs", "rate"),
@@ -27,11 +27,11 @@ const METRICS: [(&str, &str, &str); 7] = [
     ("Checks", "checks", "rate"),
 ];
 
-/// The key figures of a test. Empty until it ends, because the runners report their results only then.
-pub fn figures(summary: &Summary) -> Vec<Figure> {
-    let mut figures = Vec::new();
+/// The key metrics of a test. Empty until it ends, because the runners report their results only then.
+pub fn key_metrics(summary: &Summary) -> Vec<KeyMetric> {
+    let mut key_metrics = Vec::new();
     if summary.state != State::Ended {
-        return figures;
+        return key_metrics;
     }
     for (name, metric, statistic) in METRICS {
         let text = summary.merged.text(metric, statistic);
@@ -41,21 +41,21 @@ pub fn figures(summary: &Summary) -> Vec<Figure> {
             continue;
         }
         let has_failed = has_failed_threshold(summary, metric, statistic);
-        figures.push(Figure { name, text, has_failed, is_in_k6: true });
+        key_metrics.push(KeyMetric { name, text, has_failed, is_in_k6: true });
     }
     // If the script plans a fixed number of iterations, show how many of them completed.
-    if let Some(load) = summary.made_load {
+    if let Some(load) = summary.completed_iterations {
         // Round down, because 99.6% must not look like 100%.
         let percent = (100.0 * load.made_share()).floor();
         let misses_min_load = load.is_too_small();
-        figures.push(Figure {
+        key_metrics.push(KeyMetric {
             name: "Iterations completed",
             text: format!("{percent}% of {}", number_text(load.planned)),
             has_failed: misses_min_load,
             is_in_k6: false,
         });
     }
-    figures
+    key_metrics
 }
 
 /// Whether a threshold on this statistic failed for all runners together.

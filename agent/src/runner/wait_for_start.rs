@@ -1,5 +1,4 @@
-//! Waits for the start plan, and resumes k6 at the start time. The scheduler (the `tminus` command) publishes that plan
-//! as one of its messages to the runners, called *notices*. It contains the start time, and what late runners do.
+//! Waits for the start plan, and resumes k6 at the start time.
 
 use std::time::Duration;
 
@@ -11,7 +10,7 @@ use tokio::time::{sleep, timeout};
 use super::Runner;
 use crate::clock::ClockError;
 use crate::end::EndReason;
-use crate::figures::FirstLoad;
+use crate::metrics::FirstLoad;
 use crate::trigger::Trigger;
 
 /// How long before the start time to measure the clock once more. The clock error grows from then on.
@@ -39,14 +38,14 @@ impl Runner<'_> {
         }
         // With `--late join`, a runner can start during the others' test, but not after it. The other policies are
         // applied right before k6 is resumed, when the exact delay is known.
-        if plan.late == LatePolicy::Join && self.notices.borrow().is_over {
+        if plan.late == LatePolicy::Join && self.messages.borrow().is_over {
             return Err(EndReason::Over);
         }
         Ok(plan)
     }
 
     async fn wait_for_published_plan(&self) -> Result<Plan, EndReason> {
-        self.wait_for_scheduler(|notices| notices.plan.clone())
+        self.wait_for_scheduler(|messages| messages.plan.clone())
             .await
     }
 
@@ -57,14 +56,14 @@ impl Runner<'_> {
         find: impl Fn(&Published) -> Option<T>,
     ) -> Result<T, EndReason> {
         let deadline = self.options.deadline;
-        if let Ok(found) = timeout(deadline, self.wait_for_notice(&find)).await {
+        if let Ok(found) = timeout(deadline, self.wait_for_message(&find)).await {
             return Ok(found);
         }
         // The scheduler may still be waiting for other runners, for up to `max_wait`. Do not give up before it does.
-        let Some(max_wait) = self.notices.borrow().max_wait else {
+        let Some(max_wait) = self.messages.borrow().max_wait else {
             return Err(EndReason::NoPlan(deadline));
         };
-        match timeout(max_wait, self.wait_for_notice(&find)).await {
+        match timeout(max_wait, self.wait_for_message(&find)).await {
             Ok(found) => Ok(found),
             Err(_too_late) => Err(EndReason::NoPlan(deadline.saturating_add(max_wait))),
         }
@@ -115,10 +114,10 @@ impl Runner<'_> {
 
     /// Makes `start` the beginning of the time series. It must be a time on this machine's clock.
     fn count_metrics_from(&self, start: DateTime<Utc>) {
-        let mut figures = self.samples.figures();
-        figures.over_time.set_start(start.timestamp_millis());
+        let mut metrics = self.samples.metrics();
+        metrics.over_time.set_start(start.timestamp_millis());
         // k6 is still paused, so any requests so far came from setup(), and none of them is the test's first.
-        figures.first_load = FirstLoad::new(self.test.first_iteration_due(self.options));
+        metrics.first_load = FirstLoad::new(self.test.first_iteration_due(self.options));
     }
 
     /// Sleeps until the clock shows `time`, or up to 250 ms longer.

@@ -1,14 +1,11 @@
 //! Where a run's runners are: in the pods of a Job, or on this machine.
-//!
-//! In both places, the runners write status reports, and read notices: messages that `tminus` publishes for them, such
-//! as the start time or an abort. Both belong to a stage, which is a warm-up or the main test.
 
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use model::{Error, Runner, Script};
 use protocol::store::DataOf;
-use protocol::{Notice, Plan, Published, RunNotice, RunnerName, ScriptSummary, StageName, Store};
+use protocol::{Message, Plan, Published, RunMessage, RunnerName, ScriptSummary, StageName, Store};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
@@ -16,7 +13,7 @@ use tokio::task::JoinSet;
 pub struct Snapshot {
     /// Sorted by name.
     pub runners: Vec<Runner>,
-    /// The notices for the stage's runners.
+    /// The messages for the stage's runners.
     pub published: Published,
     /// Whether the status reports are up to date. False while the API server is unreachable: an old report then does
     /// not mean that its runner is lost.
@@ -30,7 +27,7 @@ pub struct Snapshot {
     async_fn_in_trait,
     reason = "the scheduler has one thread, so no future has to be `Send`"
 )]
-pub trait Place {
+pub trait Backend {
     /// Whether all runners are on one machine. They then share its clock, and lost ones are not replaced.
     const IS_ONE_MACHINE: bool;
 
@@ -58,26 +55,26 @@ pub trait Place {
     fn has_stages(&self) -> bool;
 
     /// Returns the current state of a stage.
-    async fn look(&mut self, stage: &StageName) -> Result<Snapshot, Error>;
+    async fn poll(&mut self, stage: &StageName) -> Result<Snapshot, Error>;
 
     /// Reads all status reports again, in case the watch that delivers new ones is dead. Not needed on one machine,
-    /// where `look` reads them from files each time.
+    /// where `poll` reads them from files each time.
     async fn refresh(&self) {}
 
-    /// The run's notices. The default methods below use its store to publish and read.
-    fn notices(&self) -> &Notices;
+    /// The run's messages. The default methods below use its store to publish and read.
+    fn messages(&self) -> &Messages;
 
     /// Whether a new runner may still replace this one. Call this for a runner that ended before it started k6.
     fn may_replace(&self, _runner: &RunnerName) -> bool {
         false
     }
 
-    /// Publishes a notice for a stage's runners. Notices never change: if the stage already has a start time, for
-    /// example, a second one is ignored. Returns all notices that are now in effect.
-    fn publish(&self, stage: &StageName, notice: Notice) -> Publishing<Published> {
-        let store = self.notices().store.clone();
+    /// Publishes a message for a stage's runners. Messages never change: if the stage already has a start time, for
+    /// example, a second one is ignored. Returns all messages that are now in effect.
+    fn publish(&self, stage: &StageName, message: Message) -> Publishing<Published> {
+        let store = self.messages().store.clone();
         let stage = stage.clone();
-        Box::pin(async move { Ok(store.publish(&stage, &notice).await?) })
+        Box::pin(async move { Ok(store.publish(&stage, &message).await?) })
     }
 
     /// Copies the start plan, which contains the start time, from the first Job to the load test's other Jobs. Fails if
@@ -91,10 +88,10 @@ pub trait Place {
         Ok(())
     }
 
-    /// Publishes a notice for the runners of all stages.
-    fn publish_to_run(&self, notice: RunNotice) -> Publishing<()> {
-        let store = self.notices().store.clone();
-        Box::pin(async move { Ok(store.publish_to_run(&notice).await?) })
+    /// Publishes a message for the runners of all stages.
+    fn publish_to_run(&self, message: RunMessage) -> Publishing<()> {
+        let store = self.messages().store.clone();
+        Box::pin(async move { Ok(store.publish_to_run(&message).await?) })
     }
 
     /// Reads the return value of the script's handleSummary(). It can be large, so `runner` stored it in pieces.
@@ -106,7 +103,7 @@ pub trait Place {
         runner: &RunnerName,
         parts: usize,
     ) -> Result<ScriptSummary, Error> {
-        let store = &self.notices().store;
+        let store = &self.messages().store;
         let json = store
             .read_data(DataOf::Summary, stage, runner, parts)
             .await?;
@@ -114,32 +111,32 @@ pub trait Place {
     }
 }
 
-/// A request to publish a notice. It does not borrow the [`Place`], so the caller can keep checking the runners while
+/// A request to publish a message. It does not borrow the [`Backend`], so the caller can keep checking the runners while
 /// it waits for the request.
 pub type Publishing<T> = BoxFuture<'static, Result<T, Error>>;
 
-/// Reads a run's notices, one stage at a time.
-pub struct Notices {
-    /// Where the notices are stored: in the cluster, or in a directory.
+/// Reads a run's messages, one stage at a time.
+pub struct Messages {
+    /// Where the messages are stored: in the cluster, or in a directory.
     store: Store,
     /// The stage of the last call to `of_stage`. None before the first call.
     followed: Option<FollowedStage>,
 }
 
-/// The stage whose notices are read in the background.
+/// The stage whose messages are read in the background.
 struct FollowedStage {
     stage: StageName,
     published: watch::Receiver<Published>,
-    /// The task that reads the notices. It is in a `JoinSet`, because that stops it when this is dropped.
+    /// The task that reads the messages. It is in a `JoinSet`, because that stops it when this is dropped.
     _task: JoinSet<()>,
 }
 
-impl Notices {
+impl Messages {
     pub fn new(store: Store) -> Self {
         Self { store, followed: None }
     }
 
-    /// Returns a stage's notices. The first call for a stage returns none, because it only starts reading them in the
+    /// Returns a stage's messages. The first call for a stage returns none, because it only starts reading them in the
     /// background.
     pub fn of_stage(&mut self, stage: &StageName) -> Published {
         if let Some(followed) = &self.followed
@@ -152,7 +149,7 @@ impl Notices {
         let followed_stage = stage.clone();
         let mut task = JoinSet::new();
         task.spawn(async move {
-            // `follow` returns only on an error. It is safe to ignore here, because publishing a notice then fails in
+            // `follow` returns only on an error. It is safe to ignore here, because publishing a message then fails in
             // the same way, and that error reaches the user.
             let _error = store.follow(&followed_stage, &sender).await;
         });

@@ -7,7 +7,7 @@ use chrono::{DateTime, TimeDelta, Utc};
 use protocol::{LatePolicy, Offsets, Phase, Plan, Report, RunnerResult, StageName, Start, VERSION};
 use serde_json::Value;
 
-use crate::{Outcome, ReportedFigures, Runner, Status, Waiting};
+use crate::{Outcome, ReportedMetrics, Runner, Status, Waiting};
 
 pub fn start_at() -> DateTime<Utc> {
     DateTime::from_timestamp_secs(1_800_000_000).expect("it is a time")
@@ -26,14 +26,14 @@ pub fn plan() -> Plan {
         runner_for_teardown: None,
         runner_for_summary: None,
         runners_for_script_summaries: Vec::new(),
-        reads_packed_figures: true,
+        reads_packed_metrics: true,
         offsets: Offsets::default(),
     }
 }
 
 /// A stage that started with all of these runners, and was followed to its end.
 pub fn outcome(runners: Vec<Runner>) -> Outcome {
-    let mut reported = ReportedFigures::default();
+    let mut reported = ReportedMetrics::default();
     reported.collect(&runners);
     Outcome {
         test_name: "a test".to_owned(),

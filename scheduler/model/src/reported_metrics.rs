@@ -1,4 +1,4 @@
-//! Collects the metrics (*figures*) that runners report.
+//! Collects the metrics that runners report.
 //!
 //! Each runner sends a status report every few seconds, with a few key metrics. Its last report contains its complete
 //! *result*. A runner that is killed sends no result, so only the metrics of its earlier reports are known.
@@ -17,9 +17,9 @@ const MOST_NAMES: usize = 2000;
 
 /// What the runners of a warm-up or of the main test have reported so far.
 #[derive(Debug, Default)]
-pub struct ReportedFigures {
+pub struct ReportedMetrics {
     /// The key metrics from each runner's status reports.
-    by_runner: BTreeMap<RunnerName, FiguresOfRunner>,
+    by_runner: BTreeMap<RunnerName, MetricsOfRunner>,
     pub results: Results,
     names: Names,
 }
@@ -36,7 +36,7 @@ struct Names {
 pub type Results = BTreeMap<RunnerName, Result<RunnerResult, String>>;
 
 #[derive(Debug, Default)]
-pub struct FiguresOfRunner {
+pub struct MetricsOfRunner {
     /// What the runner measured in each second since the start time, pieced together from its reports. The seconds just
     /// before its end are missing, because only its result contains them.
     pub timeline: Timeline,
@@ -51,15 +51,15 @@ pub struct FiguresOfRunner {
     pub load_seconds: f64,
 }
 
-impl ReportedFigures {
+impl ReportedMetrics {
     /// Adds whatever is new in the runners' reports.
     pub fn collect(&mut self, runners: &[Runner]) {
         for runner in runners {
             let Some(report) = &runner.report else {
                 continue;
             };
-            let figures = self.by_runner.entry(runner.name.clone()).or_default();
-            figures.add_report(report);
+            let metrics = self.by_runner.entry(runner.name.clone()).or_default();
+            metrics.add_report(report);
 
             let Some(packed_result) = &report.result else {
                 continue;
@@ -72,24 +72,24 @@ impl ReportedFigures {
             let result =
                 read_result(&runner.name, packed_result, memory_per_runner, &mut self.names);
             if let Ok(usable_result) = &result {
-                figures.add_result(usable_result);
+                metrics.add_result(usable_result);
             }
             self.results.insert(runner.name.clone(), result);
         }
     }
 
     /// `None` if the runner never reported anything.
-    pub fn of_runner(&self, runner: &RunnerName) -> Option<&FiguresOfRunner> {
+    pub fn of_runner(&self, runner: &RunnerName) -> Option<&MetricsOfRunner> {
         self.by_runner.get(runner)
     }
 
     /// The metrics of each runner that has reported anything.
-    pub fn of_all(&self) -> impl Iterator<Item = (&RunnerName, &FiguresOfRunner)> {
+    pub fn of_all(&self) -> impl Iterator<Item = (&RunnerName, &MetricsOfRunner)> {
         self.by_runner.iter()
     }
 }
 
-impl FiguresOfRunner {
+impl MetricsOfRunner {
     fn add_report(&mut self, report: &Report) {
         // `recent` maps each of the last few seconds to its metrics. Skip the seconds that earlier reports covered.
         let new_seconds = report.recent.range(self.seconds..);
@@ -201,7 +201,7 @@ mod tests {
         for (invented_metrics, invented_thresholds, counts) in
             [(0, 0, true), (1000, 900, true), (5000, 0, false), (0, 5000, false)]
         {
-            let mut reported = ReportedFigures::default();
+            let mut reported = ReportedMetrics::default();
             reported.collect(&[
                 samples::finished("a", 0, result(0, 0)),
                 samples::finished("b", 0, result(invented_metrics, invented_thresholds)),
@@ -224,7 +224,7 @@ mod tests {
             (Phase::Finished, 0, Some(&result), 12),
             (Phase::Finished, 0, None, 9),
         ] {
-            let mut reported = ReportedFigures::default();
+            let mut reported = ReportedMetrics::default();
             let mut report = Report::new(&StageName::main(), &"a".into());
             report.phase = Phase::Running;
             report.requests = 9;
@@ -233,8 +233,8 @@ mod tests {
             report.requests = reported_now;
             report.result = result.map(|result| result.clone().pack().expect("it is small"));
             reported.collect(&[samples::from_report(report)]);
-            let figures = reported.of_runner(&"a".into()).expect("it has reported");
-            assert_eq!(figures.requests, expected);
+            let metrics = reported.of_runner(&"a".into()).expect("it has reported");
+            assert_eq!(metrics.requests, expected);
         }
     }
 }

@@ -170,7 +170,7 @@ impl RunOptions {
 
     /// The directory for a link named `k6` that points to the agent. With this directory on the `PATH`, a command such
     /// as `npm run load` starts the agent instead of k6.
-    pub fn folder_for_links(&self) -> PathBuf {
+    pub fn directory_for_links(&self) -> PathBuf {
         let parent = match self.directory() {
             Some(path) => path.join(&self.run),
             // Every container has this directory, and any user can write there.
