@@ -34,7 +34,7 @@ pub fn write_error_text(text: &[u8]) {
 }
 
 /// Removes the progress line if standard error is a terminal, where it is the last line.
-pub fn remove_line() {
+pub(crate) fn remove_line() {
     if supports_escape_codes(&stderr()) {
         let _ = write!(stderr(), "{REMOVE_LINE}");
     }

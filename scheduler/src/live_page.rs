@@ -127,7 +127,7 @@ mod tests {
         let runners = [samples::from_report(report)];
         reported.collect(&runners);
         let results = results_so_far(&reported, &runners);
-        let live = results[0].live.as_ref().expect("it has figures");
+        let live = results[0].live.as_ref().expect("it has metrics");
         assert_eq!(live.timeline.intervals.len(), 8);
     }
 
@@ -146,7 +146,7 @@ mod tests {
 
         let mut requests = Vec::new();
         for result in results_so_far(&reported, &runners) {
-            let timeline = result.live.expect("it has figures").timeline;
+            let timeline = result.live.expect("it has metrics").timeline;
             let mut counts = Vec::new();
             for interval in &timeline.intervals {
                 counts.push(interval.requests);

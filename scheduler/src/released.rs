@@ -15,7 +15,7 @@ use serde_json::Value;
 fn the_runs_of_released_versions_have_the_same_results() {
     let released = Path::new(env!("CARGO_MANIFEST_DIR")).join("../tests/released");
     let mut runs = 0;
-    for version in fs::read_dir(released).expect("it is a folder") {
+    for version in fs::read_dir(released).expect("it is a directory") {
         let directory = version.expect("it can be read").path();
         // Version 0.1 had no such objects.
         if directory.join("leases.json").exists() {

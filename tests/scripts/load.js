@@ -1,17 +1,20 @@
-// Two users who ask for a path that names their runner, for as long as DURATION says.
+// Two users who ask for a path that names their runner, for as long as DURATION says. With `until-enough`, they go on
+// until the target answers `enough`.
 import http from 'k6/http';
 import { sleep } from 'k6';
 
 const url = (what) => `${__ENV.TARGET}/${what}/${__ENV.TMINUS_RUNNER}`;
 
-// SLOW names a runner that takes a while to read its script.
-if (__ENV.SLOW === __ENV.TMINUS_RUNNER) {
-  for (const end = Date.now() + 2000; Date.now() < end; );
+// SLOW names a runner that does not become ready within the test.
+if (__ENV.SLOW === __ENV.TMINUS_RUNNER && __VU > 0) {
+  sleep(100);
 }
+
+const isUntilEnough = __ENV.DURATION === 'until-enough';
 
 export const options = {
   vus: 2,
-  duration: __ENV.DURATION || '1s',
+  ...(isUntilEnough ? { iterations: 2 } : { duration: __ENV.DURATION || '1s' }),
   thresholds: { http_reqs: [`count>=${__ENV.ENOUGH || 0}`] },
 };
 
@@ -21,8 +24,11 @@ export function setup() {
 }
 
 export default function (data) {
-  http.get(url(data.path));
-  sleep(0.05);
+  let answer;
+  do {
+    answer = http.get(url(data.path)).body;
+    sleep(0.05);
+  } while (isUntilEnough && answer === 'ok');
 }
 
 export function teardown() {

@@ -213,7 +213,7 @@ mod tests {
         let packed = result.pack().expect("it can be packed");
         let result = RunnerResult::unpack(&packed).expect("it was packed");
 
-        let timeline = result.live.expect("it has live figures").timeline;
+        let timeline = result.live.expect("it has live metrics").timeline;
         assert!(result.left_out.is_none() && timeline.step > 8, "{}", timeline.step);
         let requests = timeline.intervals.iter().map(|interval| interval.requests);
         assert_eq!(requests.sum::<u64>(), 240 * 40_000);

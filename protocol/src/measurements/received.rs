@@ -323,7 +323,7 @@ mod tests {
         {
             let result = RunnerResult::unpack_within(&packed, most_memory).expect("it fits");
             assert!(result.memory() <= most_memory);
-            let live = result.live.expect("it has live figures");
+            let live = result.live.expect("it has live metrics");
             assert_eq!(live.timeline.intervals.len(), intervals, "{most_memory}");
             assert_eq!(crate::checks(&result.root_group).len(), checks, "{most_memory}");
         }

@@ -24,7 +24,7 @@ pub use remainder::{
 
 /// The environment variable with the index of a Job's first runner. Runners are numbered across all clusters: if the
 /// first cluster has four, the second one's begin at 4.
-pub const FIRST_INDEX: &str = "TMINUS_FIRST_INDEX";
+pub(crate) const FIRST_INDEX: &str = "TMINUS_FIRST_INDEX";
 
 /// How many pods the Job runs at the same time.
 pub fn pods_at_once(job: &Job) -> usize {
@@ -61,12 +61,12 @@ pub fn replaces_failed_pods(job: &Job) -> bool {
 }
 
 /// Whether the pod is being evicted or deleted. The Job replaces such a pod even if it does not replace failed ones.
-pub fn is_evicted_or_deleted(pod: &Pod) -> bool {
+pub(crate) fn is_evicted_or_deleted(pod: &Pod) -> bool {
     disruption(pod).is_some() || pod.metadata.deletion_timestamp.is_some()
 }
 
 /// Why Kubernetes is removing the pod from its node: for instance, it is evicted or must make room for another pod.
-pub fn disruption(pod: &Pod) -> Option<&PodCondition> {
+pub(crate) fn disruption(pod: &Pod) -> Option<&PodCondition> {
     let mut conditions = pod.status.as_ref()?.conditions.iter().flatten();
     conditions.find(|condition| condition.type_ == "DisruptionTarget" && condition.status == "True")
 }
@@ -78,7 +78,7 @@ pub fn queue(job: &Job) -> Option<&str> {
 }
 
 /// Whether the Job is suspended, and creates its pods only after it is resumed, for instance by Kueue.
-pub fn is_suspended(job: &Job) -> bool {
+pub(crate) fn is_suspended(job: &Job) -> bool {
     match &job.spec {
         Some(spec) => spec.suspend == Some(true),
         None => false,
@@ -98,7 +98,7 @@ fn true_condition<'a>(job: &'a Job, types: [&str; 2]) -> Option<&'a JobCondition
 }
 
 /// `tminus` ends a Job by setting its `activeDeadlineSeconds` to this value.
-pub const DEADLINE_TO_END_JOB: i64 = 1;
+pub(crate) const DEADLINE_TO_END_JOB: i64 = 1;
 
 /// Whether the user limited how long the Job or its pods may run.
 pub fn has_deadline(job: &Job) -> bool {
@@ -190,7 +190,7 @@ pub fn stages(job: &Job) -> Result<Vec<StageName>, Error> {
 /// Fails if this Job's runners cannot run one test together with those of other Jobs.
 ///
 /// `are_several_clusters`: whether the load test runs in several clusters.
-pub fn check_for_several_jobs(job: &Job, are_several_clusters: bool) -> Result<(), Error> {
+pub(crate) fn check_for_several_jobs(job: &Job, are_several_clusters: bool) -> Result<(), Error> {
     for container in containers_of_job(job) {
         check(
             container.variable("TMINUS_SETUP") != Some("once"),
@@ -226,7 +226,7 @@ pub fn options_to_find(job: &Job, cluster: &ClusterOptions) -> String {
 
 /// Whether a stage cannot have this name. The run's ConfigMap stores each stage's start time under the stage's name,
 /// and already uses the keys `abort` and `kill` to tell all runners to stop.
-pub fn is_reserved(stage: &str) -> bool {
+pub(crate) fn is_reserved(stage: &str) -> bool {
     stage == "abort" || stage == "kill"
 }
 

@@ -25,7 +25,7 @@ pub fn problems(summary: &Summary) -> Vec<String> {
 
 /// The problems, for JSON and JUnit. Unlike [`problems`], this always includes an error of the whole stage, with the
 /// stage's name, because programs may search for that line.
-pub fn complete_problems(summary: &Summary) -> Vec<String> {
+pub(crate) fn complete_problems(summary: &Summary) -> Vec<String> {
     let mut lines = lines_of(&summary.findings, Finding::is_problem);
     if let Some(problem) = &summary.stage_problem {
         lines.push(line_with_stage(summary, problem));

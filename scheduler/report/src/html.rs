@@ -1,8 +1,8 @@
 //! The HTML report. It uses no JavaScript and loads only its stylesheet, so that build servers can display it.
 
-pub mod charts;
+pub(crate) mod charts;
 mod frame;
-pub mod history_page;
+pub(crate) mod history_page;
 mod line_chart;
 mod points;
 mod target_charts;
@@ -129,20 +129,26 @@ mod tests {
     use super::*;
     use crate::run_document::document;
 
+    /// The top of a page, with a line for each element.
+    fn header(page: &str) -> String {
+        let (_, from_header) = page.split_once("<header>").expect("it has a header");
+        let (header, _) = from_header.split_once("</header>").expect("it ends");
+        header.replace("><", ">\n<")
+    }
+
     #[test]
     fn the_page_of_a_stage_that_is_not_over_tells_how_old_it_is() {
         let started = samples::finished("a", 0, json!({}));
         let waiting = samples::with_status("a", Status::Armed);
-        for (runner, plan, verdict) in [
-            (started, Some(samples::plan()), "is running"),
-            (waiting.clone(), Some(samples::plan()), "is about to start"),
-            (waiting, None, "is waiting for its runners"),
+        for (runner, plan, name) in [
+            (started, Some(samples::plan()), "running"),
+            (waiting.clone(), Some(samples::plan()), "about_to_start"),
+            (waiting, None, "waiting"),
         ] {
             let outcome = Outcome { plan, ..samples::outcome(vec![runner]) };
-            let page = render(&document(&summarize_so_far(&outcome, "9 s, 1 running", &[])));
-            let headline = format!(r#"<b class="unfinished">{verdict}</b>"#);
-            assert!(page.contains(&headline) && page.contains("9 s, 1 running"), "{page}");
-            assert!(page.contains("This page was written at "), "{page}");
+            let mut summary = summarize_so_far(&outcome, "9 s, 1 running", &[]);
+            summary.made_at = samples::start_at();
+            insta::assert_snapshot!(name, header(&render(&document(&summary))));
         }
         let page = render(&document(&samples::summary(&samples::outcome(Vec::new()))));
         assert!(!page.contains("This page was written at "), "{page}");

@@ -79,9 +79,9 @@ fn tminus_fields(summary: &Summary) -> Value {
         .map(|interval| interval.requests)
         .collect();
     // The key metrics that the reports show, such as the request rate, as formatted text.
-    let mut key_metrics = Map::new();
+    let mut metric_texts = Map::new();
     for KeyMetric { name, text, .. } in key_metrics(summary) {
-        key_metrics.insert(name.to_owned(), text.into());
+        metric_texts.insert(name.to_owned(), text.into());
     }
     let mut fields = json!({
         "subject": summary.test_name,
@@ -104,7 +104,7 @@ fn tminus_fields(summary: &Summary) -> Value {
         "tested": summary.run_metadata,
         // How many iterations the script planned, and how many completed.
         "load": summary.completed_iterations,
-        "figures": key_metrics,
+        "figures": metric_texts,
         "iterationsThatThrew": summary.iterations_that_threw,
         // These numbers are also in `overTime`, but programs written for version 0.2 look for them here.
         "requests": {"step": timeline.step, "counts": requests_per_interval},

@@ -96,7 +96,7 @@ fn warning() -> TestCaseStatus {
 }
 
 /// Removes the characters that XML forbids.
-pub fn valid_text(text: &str) -> String {
+pub(crate) fn valid_text(text: &str) -> String {
     let without_control_characters = printable(text);
     let noncharacters = ['\u{fffe}', '\u{ffff}'];
     without_control_characters.replace(noncharacters, "")
@@ -219,33 +219,6 @@ mod tests {
 
     use super::*;
 
-    const EXPECTED: &str = r#"<?xml version="1.0" encoding="UTF-8"?>
-<testsuites name="a test" tests="4" skipped="2" failures="1" errors="0">
-    <testsuite name="main.runners" tests="1" skipped="0" errors="0" failures="0" time="3.000">
-        <testcase name="all runners ran" classname="main.runners" time="3.000">
-            <system-out>main: 1 of 1 runner for 3s</system-out>
-        </testcase>
-    </testsuite>
-    <testsuite name="main.thresholds" tests="2" skipped="1" errors="0" failures="1" time="0.000">
-        <testcase name="checks{page:typo} rate&gt;0.9" classname="main.thresholds" time="0.000">
-            <skipped message="no samples"/>
-            <system-out>no samples</system-out>
-        </testcase>
-        <testcase name="orders{page:[1m} count&gt;10" classname="main.thresholds" time="0.000">
-            <failure message="9"/>
-            <system-out>9</system-out>
-        </testcase>
-    </testsuite>
-    <testsuite name="main.checks" tests="1" skipped="1" errors="0" failures="0" time="0.000">
-        <testcase name="pay › is &lt; 1 s" classname="main.checks" time="0.000">
-            <skipped message="2 of 3 failed"/>
-            <system-out>2 of 3 failed</system-out>
-        </testcase>
-    </testsuite>
-    <testsuite name="main.compared with earlier runs" tests="0" skipped="0" errors="0" failures="0" time="0.000"/>
-</testsuites>
-"#;
-
     #[test]
     fn tests_keep_their_names_and_the_file_stays_valid() {
         // XML forbids the characters \u{1b}, \u{ffff} and \u{7}.
@@ -257,6 +230,6 @@ mod tests {
         let mut summary = samples::summary(&outcome);
         let check = json!({"path": "::pay::is < \u{7}1 s", "passes": 1, "fails": 2});
         summary.merged.root_group = json!({"checks": {"it": check}});
-        assert_eq!(render(&summary).expect("it can be written"), EXPECTED);
+        insta::assert_snapshot!(render(&summary).expect("it can be written"));
     }
 }

@@ -3,7 +3,7 @@
 //! Each output format has its own module.
 
 pub mod answer_text;
-pub mod chart;
+pub(crate) mod chart;
 pub mod search_json;
 mod search_junit;
 pub mod search_table;

@@ -12,7 +12,7 @@ use model::Error;
 use tokio::time::timeout;
 
 use super::Manifest;
-use crate::{JobOptions, cluster};
+use crate::{JobOptions, client};
 
 /// How long to wait for the API server to list the nodes.
 const LIST_NODES_TIMEOUT: Duration = Duration::from_secs(5);
@@ -117,7 +117,7 @@ impl Manifest {
         let mut clients = Vec::new();
         // Errors are ignored here, because `run` reports a wrong `--context` or kubeconfig before it creates the Job.
         for cluster in options.clusters.each().unwrap_or_default() {
-            match kubernetes::client(&cluster).await {
+            match client(&cluster).await {
                 Ok(client) => clients.push(client),
                 Err(_) => return Architecture::ALL.to_vec(),
             }

@@ -77,7 +77,7 @@ mod tests {
             assert_eq!(refuse_manifest(&path).is_err(), is_manifest, "{name}");
             assert_eq!(refuse_script(&path).is_err(), is_script, "{name}");
         }
-        let error = refuse_manifest(directory.path()).expect_err("it is a folder");
+        let error = refuse_manifest(directory.path()).expect_err("it is a directory");
         assert!(error.to_string().contains("run -f"), "{error}");
         // The code that reads the script reports that the file does not exist.
         assert!(refuse_manifest(Path::new("missing.js")).is_ok());

@@ -18,7 +18,7 @@ use crate::JobOptions;
 use crate::kubeconfig::files_with_access;
 
 /// The default image for a script or a TestRun. Keep it the same as in `docker/agent.Dockerfile`.
-pub const K6_IMAGE: &str =
+pub(crate) const K6_IMAGE: &str =
     "grafana/k6:2.2.0@sha256:9bd01d6941fca969cb61bb57d2da5ee9b385fe2aa8881df3798c196564d6ace6";
 
 /// How long after its end Kubernetes deletes the Job, with its logs and its runners' results. Without this, finished
@@ -28,7 +28,7 @@ const DELETED_AFTER_SECONDS: u32 = 24 * 60 * 60;
 const WRITABLE_DIRECTORY: &str = "/tmp";
 
 /// Creates a manifest for each of the user's scripts.
-pub async fn make_manifests(options: &JobOptions) -> Result<Vec<Manifest>, Error> {
+pub(crate) async fn make_manifests(options: &JobOptions) -> Result<Vec<Manifest>, Error> {
     let paths = Vec::from_iter(options.scripts.iter().map(PathBuf::as_path));
     let names = script_names(&paths)?;
     // Without `--runners`, each script has one runner in each cluster.
@@ -153,7 +153,7 @@ fn place_in_one_directory(script: &Path, mut files: BTreeSet<PathBuf>) -> Vec<Sc
     for path in script_then_others {
         let path_below = path
             .strip_prefix(common_directory)
-            .expect("this folder has all files");
+            .expect("this directory has all files");
         let relative_path = path_below.display().to_string();
         script_files.push(ScriptFile { path, relative_path });
     }

@@ -108,7 +108,7 @@ fn target_at_failing_load(search: &Search) -> String {
 }
 
 /// What the target lacked during a trial, such as `, when cart had no CPU left`. Empty if nothing is known.
-pub fn target_text(search: &Search, trial: &Trial) -> String {
+pub(crate) fn target_text(search: &Search, trial: &Trial) -> String {
     // Leave out what the target lacks even under the lightest load, such as CPU for a worker that is always busy.
     let lightest = lightest_that_holds(&search.trials);
     let always_lacking = lightest.map_or(&[][..], |lightest| &lightest.measured.target_shortages);
@@ -158,7 +158,7 @@ pub fn note(search: &Search) -> Option<&'static str> {
     }
 }
 
-pub fn answer_mark(search: &Search) -> Mark {
+pub(crate) fn answer_mark(search: &Search) -> Mark {
     let answer = search.answer();
     let is_worse_than_baseline = search
         .difference
@@ -181,7 +181,7 @@ pub fn answer_mark(search: &Search) -> Mark {
 }
 
 /// A trial's result, such as `holds` or `fails: http_req_duration p(95)<500`.
-pub fn trial_text(trial: &Trial) -> String {
+pub(crate) fn trial_text(trial: &Trial) -> String {
     match &trial.verdict {
         Verdict::Holds => "holds".to_owned(),
         Verdict::Fails(failure) => format!("fails: {}", failure_text(failure)),
@@ -192,7 +192,7 @@ pub fn trial_text(trial: &Trial) -> String {
     }
 }
 
-pub fn trial_mark(trial: &Trial) -> Mark {
+pub(crate) fn trial_mark(trial: &Trial) -> Mark {
     match trial.verdict {
         Verdict::Holds => Mark::Good,
         Verdict::Fails(_) => Mark::Bad,
@@ -220,7 +220,7 @@ fn reason_text(verdict: &Verdict) -> String {
 }
 
 /// `http_req_duration p(95)<500`, or `31.2% of the requests failed, compared with 4.0% under a light load`
-pub fn failure_text(failure: &Failure) -> String {
+pub(crate) fn failure_text(failure: &Failure) -> String {
     match failure {
         Failure::Thresholds(thresholds) => thresholds.join(", "),
         // A runner failed on its own, for example because of abortOnFail. The line names the runner and the reason.
@@ -245,12 +245,12 @@ pub fn failure_text(failure: &Failure) -> String {
 }
 
 /// `2,390 requests/s`, `40 users`
-pub fn load_text(unit: LoadUnit, load: f64) -> String {
+pub(crate) fn load_text(unit: LoadUnit, load: f64) -> String {
     format!("{} {}", amount_text(load), unit.name())
 }
 
 /// Rounds to one decimal below 100, and otherwise to a whole number with commas: `23.7`, `191`, `72,000`.
-pub fn amount_text(amount: f64) -> String {
+pub(crate) fn amount_text(amount: f64) -> String {
     if amount < 100.0 {
         let with_one_decimal = (10.0 * amount).round() / 10.0;
         return number_text(with_one_decimal);
@@ -268,7 +268,7 @@ pub fn amount_text(amount: f64) -> String {
 }
 
 /// `47%`, `6.3%`, `0.39%`
-pub fn share_text(share: f64) -> String {
+pub(crate) fn share_text(share: f64) -> String {
     let percent = 100.0 * share;
     let decimals = if percent < 1.0 {
         2
@@ -436,14 +436,6 @@ mod tests {
 
         search.ending = Some(Ending::Complete);
         let junit = search_junit::render(&search).expect("it can be written");
-        for expected in [
-            r#"tests="2" skipped="0" failures="0""#,
-            r#"name="a load holds""#,
-            "<system-out>4,500 requests/s</system-out>",
-            r#"name="the limit is known""#,
-            "fails at 4,680",
-        ] {
-            assert!(junit.contains(expected), "{expected}: {junit}");
-        }
+        insta::assert_snapshot!(junit);
     }
 }
