@@ -3,14 +3,12 @@
 //!
 //! In a container, `tminus run` puts the agent on the `PATH`. Elsewhere, [`start_with_agent_as_k6`] does so.
 
-use std::env;
 use std::ffi::{OsStr, OsString};
-use std::fs;
-use std::io;
 use std::os::unix::fs::{MetadataExt, symlink};
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::{self, Command};
+use std::{env, fs, io};
 
 use nix::sys::prctl;
 use nix::sys::signal::Signal;

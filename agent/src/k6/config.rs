@@ -1,8 +1,7 @@
 //! The k6 outputs that the user set in an environment variable or in k6's config file.
 
-use std::env;
-use std::fs;
 use std::path::PathBuf;
+use std::{env, fs};
 
 use program::K6Command;
 use serde_json::Value;

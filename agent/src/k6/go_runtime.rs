@@ -1,8 +1,7 @@
 //! Settings for the Go runtime that runs k6: when it collects garbage, and how many CPUs it uses. Go's defaults suit a
 //! service with little to do.
 
-use std::env;
-use std::fs;
+use std::{env, fs};
 
 use nix::unistd::{SysconfVar, sysconf};
 

@@ -69,7 +69,7 @@ impl Runner<'_> {
     /// The names of the metrics that belong into the result, but have no known type.
     fn unknown_metrics(&self) -> Vec<String> {
         let mut names = Vec::new();
-        for measured in self.samples.metrics().metrics() {
+        for measured in self.samples.metrics().totals() {
             names.push(measured.selection.metric.clone());
         }
         // The result lists these even if they have no samples.

@@ -4,8 +4,10 @@ use std::io::Read;
 use std::mem;
 
 use anyhow::ensure;
-use base64::{Engine, prelude::BASE64_STANDARD};
-use flate2::{Compression, read::DeflateDecoder, read::DeflateEncoder};
+use base64::Engine;
+use base64::prelude::BASE64_STANDARD;
+use flate2::Compression;
+use flate2::read::{DeflateDecoder, DeflateEncoder};
 
 use super::trend_stats::{COARSE_PERCENTILES, percentiles, quantiles};
 use super::{Kind, Metric, RequestCounts, RunnerResult, keep_worst_checks};

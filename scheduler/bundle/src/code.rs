@@ -11,11 +11,12 @@ use model::{Error, on_file};
 use oxc_span::SourceType;
 use program::K6Command;
 
-use super::code_path::PathFinder;
-use super::module::{Module, is_proto};
-use super::paths_in_code::{CodePath, directory_of, matching_files};
-use super::project::Project;
-use super::value::Value;
+use crate::code_path::PathFinder;
+use crate::directory_of;
+use crate::module::{Module, is_proto};
+use crate::paths_in_code::{CodePath, matching_files};
+use crate::project::Project;
+use crate::value::Value;
 
 /// A script whose code is searched for files.
 pub struct ScriptCode<'a> {

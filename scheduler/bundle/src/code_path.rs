@@ -7,9 +7,9 @@
 use std::collections::{BTreeSet, HashMap};
 use std::path::Path;
 
-use super::module::Module;
-use super::paths_in_code::CodePath;
-use super::value::Value;
+use crate::module::Module;
+use crate::paths_in_code::CodePath;
+use crate::value::Value;
 
 /// A variable or field with more possible values than this counts as unknown. In minified code, a name such as `e` can
 /// have thousands of values, which reveal nothing about the files that the script opens.

@@ -14,8 +14,8 @@ use oxc_parser::Parser;
 use oxc_semantic::SemanticBuilder;
 use oxc_span::SourceType;
 
-use super::paths_in_code::directory_of;
-use super::value::{Names, Value};
+use crate::directory_of;
+use crate::value::{Names, Value};
 
 /// A file with code, and what the code shows about the files that it opens.
 #[derive(Default)]

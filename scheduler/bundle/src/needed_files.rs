@@ -9,11 +9,10 @@ use model::{Error, check};
 use program::{K6Command, warn_once};
 use tracing::info;
 
-use super::code::ScriptCode;
-use super::flag_files::paths_of_flags;
-use super::packed_by_k6;
-use super::paths_in_code::absolute_without_dots;
-use super::project::{Project, real_path};
+use crate::code::ScriptCode;
+use crate::flag_files::paths_of_flags;
+use crate::project::{Project, real_path};
+use crate::{absolute_without_dots, packed_by_k6};
 
 /// The stack size of the thread that searches the script's code. Only the part that is used takes up memory.
 const STACK_SIZE: usize = 512 * 1024 * 1024;

@@ -8,8 +8,8 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::{env, fs};
 
-use super::paths_in_code::directory_of;
-use super::secret::secret_in_file;
+use crate::directory_of;
+use crate::secret::secret_in_file;
 
 /// `/proc` contains the environment variables of processes. The others contain secrets, such as a pod's token.
 const SECRET_DIRECTORIES: [&str; 3] = ["/proc", "/run/secrets", "/var/run/secrets"];
@@ -53,8 +53,8 @@ pub struct Project {
 }
 
 impl Project {
-    /// `script`: its absolute path.
-    pub fn of_script(script: &Path, kubeconfig_files: &[PathBuf]) -> Self {
+    /// `script`: its absolute path. `kubeconfig`: the files that give this machine access to a cluster.
+    pub fn of_script(script: &Path, kubeconfig: &[PathBuf]) -> Self {
         let script_directory = directory_of(script);
         let repository = script_directory
             .ancestors()
@@ -65,10 +65,7 @@ impl Project {
             real_directory: real_path(directory),
             script_directory: real_path(script_directory),
             named_by_user: BTreeSet::new(),
-            kubeconfig_files: kubeconfig_files
-                .iter()
-                .map(|file| real_path(file))
-                .collect(),
+            kubeconfig_files: kubeconfig.iter().map(|file| real_path(file)).collect(),
         }
     }
 

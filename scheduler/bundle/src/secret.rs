@@ -6,7 +6,7 @@ use std::path::Path;
 
 use serde_json::Value;
 
-use super::module::has_code;
+use crate::module::has_code;
 
 /// A file that contains one of these texts holds credentials.
 const SIGNS_OF_CREDENTIALS: [&str; 5] = [

@@ -23,10 +23,8 @@ pub struct Snapshot {
 }
 
 /// Access to a run's runners, wherever they are.
-#[expect(
-    async_fn_in_trait,
-    reason = "the scheduler has one thread, so no future has to be `Send`"
-)]
+// The scheduler has one thread, so no future has to be `Send`.
+#[expect(async_fn_in_trait)]
 pub trait Backend {
     /// Whether all runners are on one machine. They then share its clock, and lost ones are not replaced.
     const IS_ONE_MACHINE: bool;

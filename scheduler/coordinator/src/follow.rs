@@ -10,8 +10,7 @@ use program::terminal;
 use program::units::duration_text;
 use protocol::{ExitMeaning, Message, Phase, RunMessage, RunnerName};
 
-use super::{ConditionTimer, Run, WaitFor, progress, setup_turns};
-use crate::{Backend, Others, machine_now};
+use crate::{Backend, ConditionTimer, Others, Run, WaitFor, machine_now, progress, setup_turns};
 
 /// How often to print a new progress line if the output goes to a log instead of a terminal.
 const LOG_EVERY: Duration = Duration::from_secs(30);

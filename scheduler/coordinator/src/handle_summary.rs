@@ -12,9 +12,8 @@ use protocol::{Message, RunnerName, ScriptSummary, StageName};
 use serde_json::Value;
 use tokio::time::sleep;
 
-use super::follow::LAST_REPORT_WITHIN;
-use super::{ConditionTimer, POLL_EVERY, Run};
-use crate::Backend;
+use crate::follow::LAST_REPORT_WITHIN;
+use crate::{Backend, ConditionTimer, POLL_EVERY, Run};
 
 /// How long to wait for the runner's answer. The runner gives handleSummary() 120 s, as k6 does, and the rest is for
 /// the messages.

@@ -9,9 +9,10 @@ use protocol::{Message, Plan, Published, RENEW_EVERY};
 use tokio::time::sleep;
 use tracing::info;
 
-use super::quorum::{Verdict, count_awaiting_setup, count_ready};
-use super::{ConditionTimer, Run, interleave, progress, setup_turns};
-use crate::{Backend, Publishing, machine_now};
+use crate::quorum::{Verdict, count_awaiting_setup, count_ready};
+use crate::{
+    Backend, ConditionTimer, Publishing, Run, interleave, machine_now, progress, setup_turns,
+};
 
 /// The progress line appears only after this time, because it is not needed if all runners are ready at once.
 const SHOW_PROGRESS_AFTER: Duration = Duration::from_secs(1);
@@ -58,7 +59,7 @@ impl<P: Backend> Run<P> {
     ///
     /// `scheduler_judges_thresholds`: whether this scheduler will wait for the results and evaluate the thresholds over
     /// all runners.
-    pub(super) async fn wait_for_quorum_and_publish(
+    pub(super) async fn wait_for_plan(
         &mut self,
         scheduler_judges_thresholds: bool,
     ) -> Result<Plan, Error> {
@@ -356,10 +357,7 @@ mod tests {
         let quorum = Quorum::new(&options.stage, 1).expect("it is valid");
         let mut run = Run::new(job, quorum, options.stage, Signals::listen());
         let began = Instant::now();
-        let error = run
-            .wait_for_quorum_and_publish(true)
-            .await
-            .expect_err("no runner comes");
+        let error = run.wait_for_plan(true).await.expect_err("no runner comes");
         assert!(matches!(error, Error::Impossible), "{error}");
         assert!(began.elapsed() > in_queue);
     }

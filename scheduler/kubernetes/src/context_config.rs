@@ -13,8 +13,8 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
-use super::kubeconfig::no_cluster;
-use super::proxy::proxy_for;
+use crate::kubeconfig::no_cluster;
+use crate::proxy::proxy_for;
 
 pub fn config_of_context(kubeconfig: &Kubeconfig, name: &str) -> Result<Config, Error> {
     let Some(context) = find_context(kubeconfig, name) else {

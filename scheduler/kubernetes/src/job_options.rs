@@ -7,9 +7,8 @@ use clap::Args;
 use model::Error;
 use protocol::StageName;
 
-use super::{ClustersOptions, RunnerCounts};
 use crate::manifest::PodChanges;
-use crate::parse_quantity;
+use crate::{ClustersOptions, RunnerCounts, parse_quantity};
 
 /// The heading in `--help` of the options for the Job and its pods.
 const PODS: &str = "Job and pods";

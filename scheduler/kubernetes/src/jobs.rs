@@ -18,9 +18,7 @@ use model::{Error, Script, check};
 use protocol::{Message, Plan, Published, RunMessage, RunnerName, ScriptSummary, StageName};
 use tokio::time::timeout;
 
-use super::job_objects;
-use super::watched_job::WatchedJob;
-use crate::JobAddress;
+use crate::{JobAddress, WatchedJob, job_objects};
 
 pub struct Jobs {
     test_name: String,

@@ -14,7 +14,7 @@ use kube::ResourceExt;
 use model::{Runner, Status};
 use protocol::{Report, RunnerName, StageName};
 
-use super::runner_status::removal_reason;
+use crate::runner_status::removal_reason;
 
 /// A pod annotation from Kubernetes: how many earlier pods with the same completion index failed without being counted
 /// by the Job, for example because they were evicted.

@@ -9,7 +9,7 @@ use kube::Config;
 use kube::config::{Kubeconfig, KubeconfigError};
 use model::Error;
 
-use super::context_config::config_of_context;
+use crate::context_config::config_of_context;
 
 /// The address of an API server, and the user's credentials for it.
 pub struct Access {

@@ -23,7 +23,7 @@ use protocol::store::kubernetes;
 use tokio::time::{Instant, timeout};
 use tower::service_fn;
 
-use super::kubeconfig::{Access, find_access};
+use crate::kubeconfig::{Access, find_access};
 
 /// Do not log in more often than this, because the user may have to confirm each login.
 const MIN_TIME_BETWEEN_LOGINS: Duration = Duration::from_secs(5);

@@ -19,7 +19,7 @@ use kube::{Resource, ResourceExt};
 use model::{Runner, RunnerEnd, Status, Stuck, Waiting};
 use protocol::{Phase, Report, RunnerName, StageName};
 
-use super::job_objects::{failure_reason, is_suspended, pods_at_once, queue};
+use crate::job_objects::{failure_reason, is_suspended, pods_at_once, queue};
 use container::container_status;
 use refused_pod::refused_pod_status;
 pub use removal::removal_reason;

@@ -26,11 +26,10 @@ use serde::de::DeserializeOwned;
 use serde_json::json;
 use tokio::time::{Instant, sleep};
 
-use super::known_pods::KnownPods;
-use super::reports::Reports;
 use super::runner_status::{self, ClusterState};
-use super::{job_objects, login};
-use crate::{ClusterOptions, JobAddress};
+use crate::known_pods::KnownPods;
+use crate::reports::Reports;
+use crate::{ClusterOptions, JobAddress, job_objects, login};
 
 /// How long to wait for a missing Job. A pipeline may create the Job and start `tminus` at the same time.
 const JOB_CREATION_TIMEOUT: Duration = Duration::from_secs(30);

@@ -3,9 +3,9 @@
 
 use maud::Markup;
 
-use super::facts::Fact;
-use super::key_metrics::KeyMetric;
-use super::marks::{FAILED, PASSED, UNDECIDED};
+use crate::facts::Fact;
+use crate::key_metrics::KeyMetric;
+use crate::marks::{FAILED, PASSED, UNDECIDED};
 
 pub struct Document {
     /// The name of the test.

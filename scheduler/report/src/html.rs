@@ -11,10 +11,10 @@ use maud::{Markup, html};
 
 pub use frame::{PAGE_RENEWED_EVERY, STYLES, STYLES_FILE, page};
 
-use super::document::{Document, Part, Row, Table, VerdictKind};
-use super::facts::Fact;
-use super::key_metrics::KeyMetric;
-use super::target_lines::TARGET_TITLE;
+use crate::document::{Document, Part, Row, Table, VerdictKind};
+use crate::facts::Fact;
+use crate::key_metrics::KeyMetric;
+use crate::target_lines::TARGET_TITLE;
 
 pub fn render(document: &Document) -> String {
     let Document { name, verdict, verdict_kind, lines, target, facts, parts } = document;

@@ -5,9 +5,9 @@ use protocol::{Interval, Kind, Timeline};
 use results::{Group, MergedResult, Summary, TREND_STATISTICS, Threshold};
 use serde_json::{Map, Value, json};
 
-use super::findings::{complete_problems, notes};
-use super::key_metrics::{KeyMetric, key_metrics};
-use super::target_json::target_fields;
+use crate::findings::{complete_problems, notes};
+use crate::key_metrics::{KeyMetric, key_metrics};
+use crate::target_json::target_fields;
 
 pub fn render(summary: &Summary) -> Value {
     // If there are several scripts, their own thresholds are listed under `tminus.scripts` instead.

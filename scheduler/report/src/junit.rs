@@ -10,11 +10,11 @@ use protocol::checks;
 use quick_junit::{NonSuccessKind, Report, SerializeError, TestCase, TestCaseStatus, TestSuite};
 use results::{Summary, ThresholdVerdict};
 
-use super::facts::{Fact, facts};
-use super::findings::complete_problems;
-use super::key_metrics::{KeyMetric, key_metrics};
-use super::runners_line::runners_line_with_stage;
-use super::values::{comparison_text, measured_text, missing_runners_text};
+use crate::facts::{Fact, facts};
+use crate::findings::complete_problems;
+use crate::key_metrics::{KeyMetric, key_metrics};
+use crate::runners_line::runners_line_with_stage;
+use crate::values::{comparison_text, measured_text, missing_runners_text};
 
 /// One test in the file.
 struct Case {

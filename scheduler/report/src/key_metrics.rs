@@ -3,8 +3,8 @@
 use program::units::number_text;
 use results::{State, Summary};
 
-use super::values::GOOD_REQUESTS;
-use super::verdict::has_many_failed_requests;
+use crate::values::GOOD_REQUESTS;
+use crate::verdict::has_many_failed_requests;
 
 pub struct KeyMetric {
     pub name: &'static str,

@@ -16,8 +16,8 @@ use results::OutputDirectory;
 use results::search::Search;
 
 use super::result_files::{self, Contents};
-use super::search_document::document;
-use super::{html, markdown};
+use crate::search_document::document;
+use crate::{html, markdown};
 
 /// Writes the result files, which have the same names as those of a normal test. During the search, they contain what
 /// is known so far.

@@ -1,9 +1,9 @@
 //! A result as Markdown, for a job summary, a merge request comment or a chat. It is at most one screen long.
 
-use super::document::{Document, Line, Part, Table};
-use super::facts::Fact;
-use super::key_metrics::KeyMetric;
-use super::target_lines::TARGET_TITLE;
+use crate::document::{Document, Line, Part, Table};
+use crate::facts::Fact;
+use crate::key_metrics::KeyMetric;
+use crate::target_lines::TARGET_TITLE;
 
 /// The maximum number of table rows.
 const MOST_ROWS: usize = 12;

@@ -1,9 +1,8 @@
 //! The files of a result: HTML and Markdown for people, JUnit for build servers, and JSON for other programs.
 //! `--results` sets their directory.
 
-use std::fs;
-use std::io;
 use std::path::{Path, PathBuf};
+use std::{fs, io};
 
 use anyhow::{Context, Result};
 use program::warn_once;
@@ -12,8 +11,8 @@ use results::{OutputDirectory, Summary};
 use serde_json::Value;
 
 use super::html::{self, STYLES, STYLES_FILE};
-use super::run_document::document;
-use super::{json, junit, markdown, script_files};
+use crate::run_document::document;
+use crate::{json, junit, markdown, script_files};
 
 pub const HTML_REPORT_FILE: &str = "report.html";
 const JUNIT: &str = "junit.xml";

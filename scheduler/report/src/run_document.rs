@@ -2,17 +2,16 @@
 
 use results::{ExitReason, State, Summary};
 
-use super::document::{Document, Line, Part, VerdictKind};
-use super::facts::{Fact, facts};
-use super::findings::{notes, problems};
-use super::html::PAGE_RENEWED_EVERY;
-use super::html::charts::all_charts;
-use super::key_metrics::key_metrics;
-use super::marks::{FAILED, NOTE};
-use super::runners_line::{runners_line, runners_line_with_stage};
-use super::tables;
-use super::target_lines::target_lines;
-use super::verdict::{has_warnings, verdict};
+use crate::document::{Document, Line, Part, VerdictKind};
+use crate::facts::{Fact, facts};
+use crate::findings::{notes, problems};
+use crate::html::charts::all_charts;
+use crate::key_metrics::key_metrics;
+use crate::marks::{FAILED, NOTE};
+use crate::runners_line::{runners_line, runners_line_with_stage};
+use crate::target_lines::target_lines;
+use crate::verdict::{has_warnings, verdict};
+use crate::{PAGE_RENEWED_EVERY, tables};
 
 pub fn document(summary: &Summary) -> Document {
     let mut parts = vec![

@@ -6,15 +6,15 @@ use std::path::Path;
 use program::units::{counted, duration_text, number_text};
 use results::search::{Search, Trial};
 
-use super::document::{Document, Line, Part, Row, Table, VerdictKind};
-use super::key_metrics::KeyMetric;
-use super::limit::answer_text::{
+use crate::HTML_REPORT_FILE;
+use crate::document::{Document, Line, Part, Row, Table, VerdictKind};
+use crate::key_metrics::KeyMetric;
+use crate::limit::answer_text::{
     Mark, amount_text, answer_mark, answer_text, load_text, note, share_text, target_text,
     trial_mark, trial_text,
 };
-use super::limit::chart::{Chart, Point, Scale};
-use super::marks::NOTE;
-use super::result_files::HTML_REPORT_FILE;
+use crate::limit::chart::{Chart, Point, Scale};
+use crate::marks::NOTE;
 
 /// `directory`: where the HTML report will be written. The trials' own reports are in its subdirectories.
 pub fn document(search: &Search, directory: &Path) -> Document {

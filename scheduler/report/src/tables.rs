@@ -11,10 +11,10 @@ use program::units::{duration_text, number_text};
 use protocol::{Kind, checks};
 use results::{Group, RunnerRow, Summary, Threshold};
 
-use super::document::{Row, Table};
-use super::marks::{FAILED, PASSED, difference_mark, threshold_mark};
-use super::threshold_limits;
-use super::values::{comparison_text, measured_text, missing_runners_text};
+use crate::document::{Row, Table};
+use crate::marks::{FAILED, PASSED, difference_mark, threshold_mark};
+use crate::threshold_limits;
+use crate::values::{comparison_text, measured_text, missing_runners_text};
 
 /// How many runners are shown. Those with a problem are always shown, even if there are more.
 const SHOWN_RUNNERS: usize = 20;

@@ -3,7 +3,7 @@
 use results::{Event, EventKind, Series, Summary, TargetActivity, Workload};
 use serde_json::{Value, json};
 
-use super::target_lines::target_lines;
+use crate::target_lines::target_lines;
 
 pub fn target_fields(summary: &Summary, target: &TargetActivity) -> Value {
     let mut queries = Vec::new();

@@ -8,7 +8,7 @@ use results::{
     Event, EventKind, Query, Reading, SAME_MOMENT_SECONDS, Summary, TimeAtLimit, Workload,
 };
 
-use super::threshold_limits::{Limit, LimitedMetric, limit};
+use crate::threshold_limits::{Limit, LimitedMetric, limit};
 
 /// Comes before the lines.
 pub const TARGET_TITLE: &str = "At the same time in the target";

@@ -8,12 +8,12 @@ use program::units::number_text;
 use protocol::{Kind, checks};
 use results::Summary;
 
-use super::document::{Document, Line, Part, Row, Table};
-use super::facts::{Fact, short_facts};
-use super::key_metrics::KeyMetric;
-use super::run_document::document;
-use super::tables;
-use super::target_lines::TARGET_TITLE;
+use crate::document::{Document, Line, Part, Row, Table};
+use crate::facts::{Fact, short_facts};
+use crate::key_metrics::KeyMetric;
+use crate::run_document::document;
+use crate::tables;
+use crate::target_lines::TARGET_TITLE;
 
 /// The width of the column with the metric names, in characters.
 const NAME_WIDTH: usize = 23;

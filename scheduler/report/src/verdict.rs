@@ -7,7 +7,7 @@ use results::{
     CompletedIterations, Difference, ExitReason, State, Summary, Threshold, ThresholdVerdict,
 };
 
-use super::values::{change_text, failed_share};
+use crate::values::{change_text, failed_share};
 
 /// The verdict cuts off a problem's text after this many characters. The list of problems shows the full text.
 const MAX_PROBLEM_LENGTH: usize = 100;

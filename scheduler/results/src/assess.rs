@@ -8,16 +8,13 @@ use model::{Outcome, Results, Runner, RunnerEnd, Script, Status};
 use program::units::counted;
 use protocol::{ExitMeaning, Plan, RunnerName, RunnerResult};
 
-use super::completed_iterations::CompletedIterations;
-use super::finding::Finding;
-use super::group::results_of;
-use super::merge::load_seconds;
-use super::merged_result::MergedResult;
-use super::reason::ExitReason;
-use super::row::{RunnerRow, lateness, was_aborted_because_of_another};
-use super::thresholds::{Threshold, confirms_failed_threshold, failed_aborting_thresholds};
-use super::unfinished::{UnfinishedRunner, add_partial_results};
-use super::unknown_types::findings_about_types;
+use crate::group::results_of;
+use crate::merge::load_seconds;
+use crate::row::{lateness, was_aborted_because_of_another};
+use crate::thresholds::{confirms_failed_threshold, failed_aborting_thresholds};
+use crate::unfinished::{UnfinishedRunner, add_partial_results};
+use crate::unknown_types::findings_about_types;
+use crate::{CompletedIterations, ExitReason, Finding, MergedResult, RunnerRow, Threshold};
 
 /// If a threshold with abortOnFail stopped at most this many runners, each one's message shows when it stopped, and at
 /// which value. With more runners, the messages omit that, so that they are identical and can be shown as one line.

@@ -5,10 +5,9 @@ use program::units::counted;
 use protocol::{Kind, LiveMetrics};
 use serde::Serialize;
 
-use super::baseline::{Baseline, ENOUGH_RUNS, can_be_judged_by};
-use super::finding::Finding;
-use super::merged_result::MergedResult;
-use super::unit::Unit;
+use crate::baseline::{ENOUGH_RUNS, can_be_judged_by};
+use crate::unit::Unit;
+use crate::{Baseline, Finding, MergedResult};
 
 /// To get a relative change, the difference is divided by the earlier value, but by no less than this. For example, if
 /// 0% of the requests failed before and 0.2% fail now, the change is 0.002 / 0.01 = 20%, and not infinite.

@@ -6,7 +6,7 @@
 use protocol::{Kind, RunnerResult};
 use serde::Serialize;
 
-use super::merge::{merged_value, metric_kind};
+use crate::merge::{merged_value, metric_kind};
 
 /// The load counts as complete if at least this share of the planned iterations completed. It is not 100%, because the
 /// last iterations may not end in time.

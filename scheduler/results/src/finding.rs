@@ -3,7 +3,7 @@
 use model::GroupedRunners;
 use protocol::RunnerName;
 
-use super::reason::ExitReason;
+use crate::ExitReason;
 
 #[derive(Debug, Clone, PartialEq)]
 pub struct Finding {

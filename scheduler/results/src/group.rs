@@ -5,8 +5,7 @@ use std::collections::{BTreeMap, HashSet};
 
 use protocol::RunnerResult;
 
-use super::merged_result::MergedResult;
-use super::row::RunnerRow;
+use crate::{MergedResult, RunnerRow};
 
 /// The runners of one script, or of one cluster.
 #[derive(Debug, Clone)]

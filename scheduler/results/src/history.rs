@@ -3,8 +3,7 @@
 mod level;
 mod past_run;
 
-use std::fs;
-use std::io;
+use std::{fs, io};
 
 use serde_json::Value;
 use tracing::warn;
@@ -12,8 +11,7 @@ use tracing::warn;
 pub use level::{Level, levels};
 pub use past_run::{LoadToCompare, PastRun, RunStatus};
 
-use crate::ResultOptions;
-use crate::{Baseline, OutputDirectory};
+use crate::{Baseline, OutputDirectory, ResultOptions};
 
 /// How many earlier runs a new run is compared with, unless the user chooses them with `--baseline`.
 const RUNS_IN_BASELINE: usize = 10;
@@ -62,7 +60,7 @@ impl History {
         for run in newest_first {
             let is_same_test = run.is_of(test_name, stage);
             let passed_with_similar_load =
-                run.run_status() == RunStatus::Passed && run.is_comparable(load);
+                run.status() == RunStatus::Passed && run.is_comparable(load);
             if is_same_test && passed_with_similar_load && baselines.len() < RUNS_IN_BASELINE {
                 baselines.push(Baseline::from_history(run.summary.clone()));
             }

@@ -40,7 +40,7 @@ pub use assess::{Assessment, assess_runners};
 pub use baseline::Baseline;
 pub use compare::{Difference, Meaning, median};
 pub use compare_limit::compare_limit;
-pub use completed_iterations::{COMPLETE_SHARE, CompletedIterations};
+pub use completed_iterations::CompletedIterations;
 pub use finding::{Finding, lines_of};
 pub use group::Group;
 pub use merged_result::{MergedResult, TREND_STATISTICS};

@@ -7,7 +7,7 @@ use protocol::measurements::{USUAL_STATS, in_one_group, is_in_one_group};
 use protocol::{Kind, LiveMetrics, Metric, RunnerResult, checks, keep_worst_checks, percent_of};
 use serde_json::{Value, json};
 
-use super::percentile::{Estimate, max, min, percentile};
+use crate::percentile::{Estimate, max, min, percentile};
 
 /// How many checks are listed by name at most. The rest are added up into one. A test can have thousands of checks, for
 /// instance if their names contain an order number.

@@ -6,11 +6,11 @@ use program::units::{bytes_text, duration_text, number_text};
 use protocol::{Kind, LiveMetrics, RunnerResult};
 use serde_json::Value;
 
-use super::merge::{
+use crate::merge::{
     chosen_statistics, load_seconds, merged_live_metrics, merged_value, metric_kinds, root_group,
     seconds_of_counters,
 };
-use super::unit::{Unit, metric_unit, without_tags};
+use crate::unit::{Unit, metric_unit, without_tags};
 
 /// The statistics of a Trend that each result contains, in addition to those that the user chose.
 pub const TREND_STATISTICS: [&str; 9] =

@@ -5,7 +5,7 @@ use model::{Outcome, Runner, Status};
 use protocol::{ExitMeaning, Plan, RunnerName, RunnerResult, Shortage};
 use serde::Serialize;
 
-use super::merge::merged_value;
+use crate::merge::merged_value;
 
 /// What is shown about one runner. Times are in milliseconds.
 #[derive(Debug, Clone, Default, Serialize)]

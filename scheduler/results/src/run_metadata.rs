@@ -106,7 +106,7 @@ impl RunMetadata {
             .iter()
             .filter_map(|runner| runner.made_with.as_ref())
             .collect();
-        let mut run_metadata = Self {
+        let mut metadata = Self {
             hosts: hosts(live_metrics),
             cpu_limit: common_limit(&environments, |environment| environment.cpu_limit),
             memory_limit: common_limit(&environments, |environment| environment.memory_limit),
@@ -115,13 +115,11 @@ impl RunMetadata {
         };
         for environment in environments {
             if !environment.k6_version.is_empty() {
-                run_metadata
-                    .k6_versions
-                    .insert(environment.k6_version.clone());
+                metadata.k6_versions.insert(environment.k6_version.clone());
             }
-            run_metadata.variables.extend(environment.variables.clone());
+            metadata.variables.extend(environment.variables.clone());
         }
-        run_metadata
+        metadata
     }
 }
 

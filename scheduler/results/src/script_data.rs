@@ -3,9 +3,8 @@
 use protocol::Kind;
 use serde_json::{Map, Value, json};
 
-use super::merged_result::MergedResult;
-use super::thresholds::Threshold;
-use super::unit::Unit;
+use crate::unit::Unit;
+use crate::{MergedResult, Threshold};
 
 /// Returns the measured part of handleSummary()'s argument. The runner that calls handleSummary() adds the rest, such
 /// as what setup() returned.

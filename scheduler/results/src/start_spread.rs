@@ -2,7 +2,7 @@
 
 use serde::Serialize;
 
-use super::row::RunnerRow;
+use crate::RunnerRow;
 
 /// How far from their plans the runners started, in milliseconds.
 #[derive(Debug, Clone, Copy, PartialEq, Serialize)]

@@ -6,20 +6,17 @@ use chrono::{DateTime, SubsecRound, Utc};
 use model::{Error, Outcome, Script, Status};
 use protocol::{AddedThreshold, RunnerResult, StageName};
 
-use super::assess::Assessment;
-use super::baseline::Baseline;
-use super::compare::{Difference, compare};
-use super::completed_iterations::CompletedIterations;
-use super::finding::{Finding, lines_of};
-use super::group::{Group, groups_by_cluster, groups_by_script};
-use super::merged_result::MergedResult;
-use super::reason::ExitReason;
-use super::row::{MeasuredByRunner, RunnerRow};
-use super::run_metadata::{Pipeline, RunMetadata, unreachable_localhost};
-use super::start_spread::{Spread, spread};
-use super::target_activity::TargetActivity;
-use super::thresholds::{Threshold, judge_threshold, judge_thresholds};
-use super::unfinished::UnfinishedRunner;
+use crate::compare::compare;
+use crate::group::{groups_by_cluster, groups_by_script};
+use crate::run_metadata::unreachable_localhost;
+use crate::start_spread::{Spread, spread};
+use crate::thresholds::{judge_threshold, judge_thresholds};
+use crate::unfinished::UnfinishedRunner;
+use crate::{
+    Assessment, Baseline, CompletedIterations, Difference, ExitReason, Finding, Group,
+    MeasuredByRunner, MergedResult, Pipeline, RunMetadata, RunnerRow, TargetActivity, Threshold,
+    lines_of,
+};
 
 const NO_EARLIER_RUN: &str = "no earlier run of this test passed with the same load, so --baseline-fail has nothing to \
     compare with";

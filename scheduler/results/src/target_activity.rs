@@ -6,10 +6,11 @@ use std::ops::Range;
 
 use protocol::clean::clean_text;
 
-use super::series::Series;
-use super::target_notes::target_notes;
-use super::time_at_limit::{TimeAtLimit, joined, times_at_limit};
-use crate::{EventKind, ObservedPods, PodEvent, PodRecord, QueryResult, Recording};
+use crate::target_notes::target_notes;
+use crate::time_at_limit::{joined, times_at_limit};
+use crate::{
+    EventKind, ObservedPods, PodEvent, PodRecord, QueryResult, Recording, Series, TimeAtLimit,
+};
 
 /// Kubernetes cuts its times to whole seconds, so two things that happen together can seem this far apart.
 pub const SAME_MOMENT_SECONDS: i64 = 2;

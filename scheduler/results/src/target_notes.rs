@@ -4,8 +4,7 @@ use std::ops::Range;
 
 use program::units::clock_text;
 
-use super::series::Series;
-use crate::{ObservedPods, Recording};
+use crate::{ObservedPods, Recording, Series};
 
 /// How far this machine's clock may be ahead of the runners' clocks without causing a note.
 const CLOCK_TOLERANCE_SECONDS: i64 = 10;

@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use protocol::{AddedThreshold, Condition, Kind, RunnerResult};
 use serde::Serialize;
 
-use super::merge::{has_no_samples, merged_value, metric_kind};
-use super::percentile::Estimate;
+use crate::merge::{has_no_samples, merged_value, metric_kind};
+use crate::percentile::Estimate;
 
 /// The statistics for thresholds in k6, except percentiles.
 const STATISTICS: [&str; 7] = ["count", "rate", "value", "avg", "min", "med", "max"];

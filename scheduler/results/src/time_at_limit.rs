@@ -6,8 +6,7 @@
 
 use std::ops::Range;
 
-use super::series::Series;
-use crate::Reading;
+use crate::{Reading, Series};
 
 /// The estimates are too rough to show a break of this many seconds.
 const LONGEST_IGNORED_BREAK: i64 = 5;

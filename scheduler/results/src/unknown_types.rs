@@ -2,8 +2,7 @@
 
 use protocol::{Condition, Kind, Metric, RunnerName, RunnerResult};
 
-use super::ExitReason;
-use super::finding::Finding;
+use crate::{ExitReason, Finding};
 
 /// A threshold on a metric of an unknown type fails the run. Without thresholds, such a metric only gets a note.
 pub fn findings_about_types(runner: &RunnerName, result: &RunnerResult) -> Vec<Finding> {

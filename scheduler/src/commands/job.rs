@@ -7,10 +7,9 @@ use std::rc::Rc;
 use coordinator::{Quorum, Run, STOPPED_BY_SIGNAL, StageOptions, Supervisor};
 use futures_util::future::join_all;
 use kube::ResourceExt;
-use kubernetes::WatchedJob;
 use kubernetes::jobs::{Jobs, Member};
 use kubernetes::observe::{Observation, ObservedCluster};
-use kubernetes::{JobAddress, ObserveOptions, job_objects};
+use kubernetes::{JobAddress, ObserveOptions, WatchedJob, job_objects};
 use model::{Error, Status, check};
 use program::Signals;
 use program::progress_line::with_signs_of_life;
@@ -68,18 +67,11 @@ pub async fn start_jobs(start: JobStart, mut signals: Signals) -> Result<RunEnd,
     // The quorum decides when enough runners are ready to start.
     let quorum = Quorum::new(&start.options.stage, wanted_runners)?;
     let clusters = observed_clusters(&jobs).await?;
-    let observation = Observation::start(&start.target, &clusters);
+    let target = Observation::start(&start.target, &clusters);
     let mut run = Run::new(jobs, quorum, start.options.stage, signals);
     run.supervisor = start.supervisor;
-    let end = start_stages(
-        &mut run,
-        &start.options.result,
-        &stages,
-        &stages_of_job,
-        start.wait,
-        &observation,
-    )
-    .await;
+    let options = &start.options.result;
+    let end = start_stages(&mut run, options, &stages, &stages_of_job, start.wait, &target).await;
 
     if let Some(Error::Silent(_) | Error::NotStopped) = &run.outcome.error {
         // The runners stopped reporting (`Silent`), or did not confirm an abort (`NotStopped`). They may still be

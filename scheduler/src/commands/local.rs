@@ -1,9 +1,8 @@
 //! `local`: starts several runners on this machine.
 
-use std::env;
-use std::fs;
 use std::io::ErrorKind;
 use std::path::PathBuf;
+use std::{env, fs};
 
 use chrono::Local;
 use coordinator::{Quorum, Run, STOPPED_WITHIN};
@@ -12,7 +11,7 @@ use model::{Error, Status, on_file};
 use program::Signals;
 use program::terminal::{print_error_line, runners};
 use protocol::{Published, StageName};
-use results::{ExitReason, OutputDirectory};
+use results::{ExitReason, OutputDirectory, ResultOptions};
 use tokio::time::sleep;
 
 use super::find_limit::{SearchOptions, find_limit};
@@ -38,7 +37,7 @@ pub async fn local(mut options: LocalOptions) -> Result<ExitReason, Error> {
     if runner_count > 1 {
         print_log_directory(runner_count, &directory);
     }
-    Ok(follow_to_end(run, &options).await.reason)
+    Ok(follow_to_end(run, &options.test.result).await.reason)
 }
 
 /// `--find-limit`: runs the test repeatedly. `directory` gets a subdirectory for each run's logs.
@@ -55,7 +54,7 @@ async fn search(
         let mut run = start_runners(&options_of_run, &directory.join(name_of_run))?;
         // The supervisor lets the search check the runners, and stop them early.
         run.supervisor = Some(supervisor);
-        Ok(follow_to_end(run, &options_of_run).await)
+        Ok(follow_to_end(run, &options_of_run.test.result).await)
     })
     .await
 }
@@ -102,7 +101,7 @@ fn start_runners(
 }
 
 /// Gives the runners their start time, and waits until they finish.
-async fn follow_to_end(mut run: Run<Machine>, options: &LocalOptions) -> RunEnd {
+async fn follow_to_end(mut run: Run<Machine>, options: &ResultOptions) -> RunEnd {
     // A local run has no warm-ups, so the main test is both the only stage to start and the only one there is.
     let only_stage = [StageName::main()];
     let wait_for_end = true;
@@ -111,15 +110,9 @@ async fn follow_to_end(mut run: Run<Machine>, options: &LocalOptions) -> RunEnd 
     // `run.backend` is the `Machine` with the agents. This future passes Ctrl-Z on to them for as long as the test runs.
     let forward_terminal_events = run.backend.follow_terminal();
     let test = async {
-        let end = start_stages(
-            &mut run,
-            &options.test.result,
-            &only_stage,
-            &only_stage,
-            wait_for_end,
-            &no_target,
-        )
-        .await;
+        let end =
+            start_stages(&mut run, options, &only_stage, &only_stage, wait_for_end, &no_target)
+                .await;
         end_agents(&mut run).await;
         end
     };

@@ -37,9 +37,8 @@ pub async fn run(options: RunOptions) -> Result<ExitReason, Error> {
         let mut package = None;
         if !has_agent_in_images(&options, &manifest)? {
             // There is one agent per CPU architecture that the nodes may have.
-            let agents = manifest
-                .read_agents(&options.job, agent_program(options.job.agent.as_ref()))
-                .await?;
+            let program = agent_program(options.job.agent.as_ref());
+            let agents = manifest.read_agents(&options.job, program).await?;
             package = Some(Package::new(&agents, &manifest)?);
         }
         scripts.push(Script { manifest, package });

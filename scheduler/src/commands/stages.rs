@@ -9,11 +9,10 @@ use model::{Error, Results, on_file};
 use program::terminal::print_error_line;
 use program::warn_once;
 use protocol::{RunMessage, StageName};
-use results::ResultOptions;
 use results::history::{History, LoadToCompare};
 use results::{
-    Assessment, Context, ExitReason, Finding, OutputDirectory, Pipeline, Summary, TargetActivity,
-    assess_runners, judge, metrics_for_script,
+    Assessment, Context, ExitReason, Finding, OutputDirectory, Pipeline, ResultOptions, Summary,
+    TargetActivity, assess_runners, judge, metrics_for_script,
 };
 use tokio::time::timeout;
 

@@ -49,15 +49,10 @@ pub async fn start(options: StartOptions) -> Result<ExitReason, Error> {
         let no_target = Observation::default();
         // There is no Job that lists the runners' stages, so assume that they have none besides `stages`.
         let stages_of_runners = &stages;
-        let end = start_stages(
-            &mut run,
-            &options.test.result,
-            &stages,
-            stages_of_runners,
-            options.wait,
-            &no_target,
-        )
-        .await;
+        let result = &options.test.result;
+        let end =
+            start_stages(&mut run, result, &stages, stages_of_runners, options.wait, &no_target)
+                .await;
         return Ok(end.reason);
     }
 

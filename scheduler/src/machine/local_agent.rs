@@ -3,9 +3,8 @@
 //! Each runner has one agent, which runs the user's command: `k6 run`, or one that starts k6, such as `npm run load`.
 //! For the latter, the agent puts itself on the PATH under the name `k6`, so that it can control the real k6.
 
-use std::env;
-use std::fs;
 use std::path::PathBuf;
+use std::{env, fs};
 
 use chrono::Utc;
 use model::{RunnerEnd, Status, Waiting};

@@ -6,12 +6,11 @@
 //! - standard error contains k6's log, and the agent's own log as JSON lines.
 
 use std::collections::BTreeMap;
-use std::env;
 use std::fs::File;
 use std::io::{self, Write};
-use std::mem;
 use std::os::unix::fs::FileExt;
 use std::path::Path;
+use std::{env, mem};
 
 use program::terminal_text::{is_progress, plain_text};
 use serde::Deserialize;

@@ -1,9 +1,8 @@
 //! The tminus-agent binaries that are shipped with a Job, one per node architecture.
 
-use std::env;
-use std::fs;
 use std::path::PathBuf;
 use std::time::Duration;
+use std::{env, fs};
 
 use k8s_openapi::api::core::v1::Node;
 use kube::api::ListParams;

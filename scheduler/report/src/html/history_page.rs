@@ -111,7 +111,7 @@ fn runs_by_test(runs: &[PastRun]) -> Vec<Vec<&PastRun>> {
 /// Renders the part of the page about one test, which has at least one run.
 fn render_test(runs: &[&PastRun]) -> Markup {
     let last = runs[runs.len() - 1];
-    let (css_class, verdict) = match last.run_status() {
+    let (css_class, verdict) = match last.status() {
         RunStatus::Passed => ("passed", "passed"),
         RunStatus::ThresholdFailed => ("failed", "failed"),
         RunStatus::Incomplete => ("unfinished", "not complete"),
@@ -158,7 +158,7 @@ impl<'a> Chart<'a> {
         let mut points = Vec::new();
         for run in runs {
             if let Some(value) = (metric.value)(run) {
-                points.push(Point { date: date(run), value, run_status: run.run_status() });
+                points.push(Point { date: date(run), value, run_status: run.status() });
             }
         }
         let is_always_zero = points.iter().all(|point| point.value <= f64::MIN_POSITIVE);

@@ -3,7 +3,7 @@
 use chrono::{DateTime, Utc};
 use serde_json::Value;
 
-use crate::COMPLETE_SHARE;
+use crate::completed_iterations::COMPLETE_SHARE;
 
 /// The largest fields in the object `tminus` of a `summary.json`. No comparison needs them.
 const LARGE_FIELDS: [&str; 3] = ["overTime", "requests", "runners"];
@@ -110,7 +110,7 @@ impl PastRun {
         is_similar_or_unknown(vus_before, load.vus)
     }
 
-    pub fn run_status(&self) -> RunStatus {
+    pub fn status(&self) -> RunStatus {
         // Check the load first, because a run can exit with 0 even if it completed too few iterations.
         if let Some(share) = self.made_share()
             && share < COMPLETE_SHARE

@@ -9,7 +9,7 @@ use super::{Ending, Failure, LoadUnit, Measurements, Search, Trial, Verdict};
 
 pub const PRECISION: f64 = 0.05;
 /// The script's full load, in requests per second.
-pub(crate) const WHOLE_LOAD: f64 = 800.0;
+pub const WHOLE_LOAD: f64 = 800.0;
 /// How long a trial takes, in seconds.
 const TRIAL: f64 = 12.0;
 /// A search that needs more trials than this would never finish.
@@ -20,7 +20,7 @@ const MOST_TRIALS: usize = 40;
 pub type Target = fn(load: f64, second: f64) -> Measurements;
 
 /// Searches until there is nothing left to try.
-pub(crate) fn search_on(target: Target) -> Search {
+pub fn search_on(target: Target) -> Search {
     let mut search = Search {
         test_name: "a test".to_owned(),
         runners: 2,

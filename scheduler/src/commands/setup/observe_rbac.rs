@@ -14,7 +14,7 @@ pub fn observe_rbac(options: &SetupOptions) -> Vec<Value> {
             {"apiGroups": [""], "resources": ["pods"], "verbs": ["list", "watch"]},
             {"apiGroups": ["metrics.k8s.io"], "resources": ["pods"], "verbs": ["list"]},
         ]);
-        objects.extend(role_and_binding(options, "observe", &selection.namespace, rules));
+        objects.extend(bound_role(options, "observe", &selection.namespace, rules));
     }
     if let Some(prometheus) = &options.prometheus {
         let rules = json!([{
@@ -23,18 +23,13 @@ pub fn observe_rbac(options: &SetupOptions) -> Vec<Value> {
             "resourceNames": [prometheus.service_and_port],
             "verbs": ["get"],
         }]);
-        objects.extend(role_and_binding(options, "prometheus", &prometheus.namespace, rules));
+        objects.extend(bound_role(options, "prometheus", &prometheus.namespace, rules));
     }
     objects
 }
 
 /// A Role with these rules in `namespace`, and the RoleBinding that gives it to the pipeline's account.
-fn role_and_binding(
-    options: &SetupOptions,
-    purpose: &str,
-    namespace: &str,
-    rules: Value,
-) -> [Value; 2] {
+fn bound_role(options: &SetupOptions, purpose: &str, namespace: &str, rules: Value) -> [Value; 2] {
     // The name includes the load tests' namespace, because several teams may observe the same target.
     let name = format!("tminus-{purpose}-{}", options.namespace);
     let pipeline_namespace = format!("{}-pipeline", options.namespace);
