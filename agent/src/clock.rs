@@ -16,10 +16,10 @@ use std::convert::Infallible;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
 
-use protocol::warn_once;
+use program::warn_once;
 use tracing::debug;
 
-use crate::cli::{ClockSource, TimeSource};
+use crate::agent_options::{ClockSource, TimeSource};
 pub use measurement::{Bounds, ClockError, Measurement, largest_drift};
 
 /// What the clock showed when this runner resumed its paused k6. Empty before that.

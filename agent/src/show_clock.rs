@@ -1,9 +1,10 @@
 //! `tminus-agent clock`: shows whether this machine's clock is accurate enough for a runner.
 
-use protocol::{Output, exit};
+use program::Output;
+use protocol::exit;
 use serde_json::json;
 
-use crate::cli::ClockOptions;
+use crate::agent_options::ClockOptions;
 use crate::clock::{Bounds, Clock, ClockError};
 
 /// Measures the clock, prints the time, and returns the exit code.

@@ -3,10 +3,10 @@
 //!
 //! - A *run* has one or more *stages*, such as a warm-up and the main test. Each has its own start time.
 //! - A *runner* is a k6 process with the agent that started it.
-//! - A [`Notice`] is a message from the scheduler to a stage's runners. The most important one is the [`Plan`], which
-//!   contains the start time.
+//! - A [`Message`] goes from the scheduler to a stage's runners. The most important one is the [`Plan`], which contains
+//!   the start time.
 //! - A [`Report`] is a runner's status report to the scheduler.
-//! - The [`Store`] carries notices and reports.
+//! - The [`Store`] carries messages and reports.
 //!
 //! Users' images may contain older agents, which also read and write these documents. So each new field must be
 //! optional, with a default that is correct for documents from those agents.
@@ -15,40 +15,31 @@ mod added_threshold;
 pub mod clean;
 mod condition;
 pub mod exit;
-pub mod k6_command;
 mod latency_histogram;
-mod live_figures;
+mod live_metrics;
 mod load_part;
 pub mod measurements;
 mod names;
 mod plan;
-pub mod program;
 mod report;
 mod script_summary;
 mod shortage;
-pub mod signals;
-mod standard_input;
 pub mod store;
-pub mod terminal_text;
 mod timeline;
 
 pub use added_threshold::AddedThreshold;
 pub use condition::{Condition, has_failed};
 pub use exit::ExitMeaning;
-pub use k6_command::{Action, K6Command};
 pub use latency_histogram::LatencyHistogram;
-pub use live_figures::{LiveFigures, OTHERS};
+pub use live_metrics::{LiveMetrics, OTHERS};
 pub use load_part::LoadPart;
 pub use measurements::{Check, Kind, Metric, RunnerResult, checks, keep_worst_checks, percent_of};
 pub use names::{RunnerName, StageName};
 pub use plan::{LatePolicy, MAX_OFFSET, Offsets, Plan, SharedSetup};
-pub use program::{Output, warn_if_it_lasts, warn_of_runner, warn_once};
 pub use report::{Phase, RENEW_EVERY, Report, ScaledLoad, Start, report_interval_during_load};
 pub use script_summary::{Content, ScriptSummary};
 pub use shortage::Shortage;
-pub use signals::Signals;
-pub use standard_input::{StandardInput, unnamed_file};
-pub use store::{Notice, Published, RunNotice, Store, StoreError};
+pub use store::{Message, Published, RunMessage, Store, StoreError};
 pub use timeline::{FEW_NAMES, Interval, Timeline};
 
 use chrono::{DateTime, Datelike, Utc};
@@ -58,6 +49,12 @@ pub const VERSION: &str = env!("CARGO_PKG_VERSION");
 
 /// The name of the stage that a runner belongs to by default.
 pub const MAIN: &str = "main";
+
+/// The environment variable that passes the user's extra thresholds to an agent.
+pub const THRESHOLD_VARIABLE: &str = "TMINUS_THRESHOLD";
+
+/// The environment variable with the name of the runner's script, if a load test has several.
+pub const SCRIPT_VARIABLE: &str = "TMINUS_SCRIPT";
 
 /// Whether it is safe to calculate with a time that another program wrote. chrono panics if a result is later than the
 /// last time that it can represent, and a damaged document may contain a time close to that.

@@ -5,7 +5,8 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use anyhow::Result;
-use base64::{Engine, prelude::BASE64_STANDARD};
+use base64::Engine;
+use base64::prelude::BASE64_STANDARD;
 use serde::de::{Error, MapAccess, Visitor};
 use serde::{Deserialize, Deserializer, Serialize};
 
@@ -110,7 +111,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_script_cannot_flood_the_folder_or_the_log() {
+    fn a_script_cannot_flood_the_directory_or_the_log() {
         let files = |count: usize| {
             let files = (0..count).map(|number| (number.to_string(), Content::Text(String::new())));
             serde_json::to_vec(&ScriptSummary::Files(files.collect())).expect("it can be written")

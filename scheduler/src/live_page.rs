@@ -1,19 +1,15 @@
 //! Keeps the HTML report up to date while a test runs. The page reloads itself in the browser.
 
-use protocol::{LiveFigures, RunnerResult};
+use coordinator::ProgressHook;
+use kubernetes::observe::Observation;
+use model::{Outcome, ReportedMetrics, Runner, Status};
+use protocol::{LiveMetrics, RunnerResult};
+use report::PAGE_RENEWED_EVERY;
+use results::{OutputDirectory, TargetActivity, summarize_so_far};
 use tokio::time::Instant;
 
-use crate::observe::Observation;
-use crate::outcome::Outcome;
-use crate::output::{self, PAGE_RENEWED_EVERY};
-use crate::output_folder::OutputFolder;
-use crate::reported_figures::ReportedFigures;
-use crate::result::{TargetActivity, summarize_so_far};
-use crate::runner::{Runner, Status};
-use crate::stage::Observer;
-
 struct LivePage {
-    directory: OutputFolder,
+    directory: OutputDirectory,
     /// What the system under test does during the test (`--observe`).
     target: Observation,
     /// `None` until the page is first written.
@@ -22,7 +18,7 @@ struct LivePage {
 
 /// Returns a function that writes the page to this directory. It is called each time the runners are polled, and
 /// does nothing without a directory.
-pub fn observer(directory: Option<OutputFolder>, target: Observation) -> Observer {
+pub fn progress_hook(directory: Option<OutputDirectory>, target: Observation) -> ProgressHook {
     let Some(directory) = directory else {
         return Box::new(|_outcome, _progress| {});
     };
@@ -51,28 +47,28 @@ impl LivePage {
         {
             summary.target = Some(TargetActivity::new(&self.target.recording(), &test_period));
         }
-        output::write_live(&summary, &self.directory);
+        report::write_live(&summary, &self.directory);
         self.written_at = Some(Instant::now());
     }
 }
 
 /// Each runner's metrics over time. They are cut off after the last second that all running runners have reported,
 /// because later seconds would show only part of the load.
-fn results_so_far(reported: &ReportedFigures, runners: &[Runner]) -> Vec<RunnerResult> {
+fn results_so_far(reported: &ReportedMetrics, runners: &[Runner]) -> Vec<RunnerResult> {
     let complete_seconds = seconds_reported_by_all(reported, runners);
     let mut results = Vec::new();
-    for (runner, figures) in reported.of_all() {
+    for (runner, metrics) in reported.of_all() {
         let mut timeline = match reported.results.get(runner) {
             // This runner has finished. Its final result includes the seconds after its last status report.
             Some(Ok(RunnerResult { live: Some(live), .. })) => live.timeline.clone(),
-            _ => figures.timeline.clone(),
+            _ => metrics.timeline.clone(),
         };
         let seconds_per_interval = timeline.step;
         let complete_intervals = complete_seconds as usize / seconds_per_interval;
         timeline.intervals.truncate(complete_intervals);
         results.push(RunnerResult {
             runner: runner.clone(),
-            live: Some(LiveFigures { timeline, ..LiveFigures::default() }),
+            live: Some(LiveMetrics { timeline, ..LiveMetrics::default() }),
             ..RunnerResult::default()
         });
     }
@@ -80,17 +76,17 @@ fn results_so_far(reported: &ReportedFigures, runners: &[Runner]) -> Vec<RunnerR
 }
 
 /// How many seconds of the test all running runners have reported. `u32::MAX` if there is no runner to wait for.
-fn seconds_reported_by_all(reported: &ReportedFigures, runners: &[Runner]) -> u32 {
+fn seconds_reported_by_all(reported: &ReportedMetrics, runners: &[Runner]) -> u32 {
     let mut fewest_seconds = u32::MAX;
     for runner in runners {
         if runner.status != Status::Running {
             continue;
         }
-        if let Some(figures) = reported.of_runner(&runner.name) {
+        if let Some(metrics) = reported.of_runner(&runner.name) {
             // Agents of version 0.2 never report metrics per second, so do not wait for them.
-            let reports_seconds = figures.seconds > 0;
+            let reports_seconds = metrics.seconds > 0;
             if reports_seconds {
-                fewest_seconds = fewest_seconds.min(figures.seconds);
+                fewest_seconds = fewest_seconds.min(metrics.seconds);
             }
         }
     }
@@ -102,9 +98,9 @@ mod tests {
     use std::ops::Range;
 
     use protocol::{Interval, Phase, Report, StageName, Timeline};
+    use results::samples;
 
     use super::*;
-    use crate::result::samples;
 
     /// A runner whose last report covers these seconds, with one request in each.
     fn runner(name: &str, phase: Phase, seconds: Range<u32>) -> Runner {
@@ -119,11 +115,11 @@ mod tests {
 
     #[test]
     fn the_page_has_the_last_seconds_of_a_runner_that_has_ended() {
-        let mut reported = ReportedFigures::default();
+        let mut reported = ReportedMetrics::default();
         reported.collect(&[runner("a", Phase::Running, 0..5)]);
         let interval = Interval { requests: 1, ..Interval::default() };
         let timeline = Timeline { step: 1, intervals: vec![interval; 8] };
-        let live = Some(LiveFigures { timeline, ..LiveFigures::default() });
+        let live = Some(LiveMetrics { timeline, ..LiveMetrics::default() });
         let result = RunnerResult { live, ..RunnerResult::default() };
         let mut report = Report::new(&StageName::main(), &"a".into());
         report.phase = Phase::Finished;
@@ -131,13 +127,13 @@ mod tests {
         let runners = [samples::from_report(report)];
         reported.collect(&runners);
         let results = results_so_far(&reported, &runners);
-        let live = results[0].live.as_ref().expect("it has figures");
+        let live = results[0].live.as_ref().expect("it has metrics");
         assert_eq!(live.timeline.intervals.len(), 8);
     }
 
     #[test]
     fn the_page_ends_with_the_last_second_that_all_running_runners_have_reported() {
-        let mut reported = ReportedFigures::default();
+        let mut reported = ReportedMetrics::default();
         reported.collect(&[runner("a", Phase::Running, 0..5)]);
         let runners = [
             // Its last report already contained two of these seconds.
@@ -150,7 +146,7 @@ mod tests {
 
         let mut requests = Vec::new();
         for result in results_so_far(&reported, &runners) {
-            let timeline = result.live.expect("it has figures").timeline;
+            let timeline = result.live.expect("it has metrics").timeline;
             let mut counts = Vec::new();
             for interval in &timeline.intervals {
                 counts.push(interval.requests);

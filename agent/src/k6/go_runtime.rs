@@ -1,12 +1,11 @@
 //! Settings for the Go runtime that runs k6: when it collects garbage, and how many CPUs it uses. Go's defaults suit a
 //! service with little to do.
 
-use std::env;
-use std::fs;
+use std::{env, fs};
 
 use nix::unistd::{SysconfVar, sysconf};
 
-use crate::cli::Variables;
+use crate::agent_options::Variables;
 use crate::health::Cgroup;
 
 /// The value for `GOGC`: by how many percent the heap may grow between garbage collections. With Go's default of 100,

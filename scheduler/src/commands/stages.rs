@@ -3,23 +3,20 @@
 use std::mem;
 use std::time::Duration;
 
-use protocol::{RunNotice, StageName, warn_once};
+use coordinator::{Backend, Others, Run, WaitFor, outcome_before_start};
+use kubernetes::observe::Observation;
+use model::{Error, Results, on_file};
+use program::terminal::print_error_line;
+use program::warn_once;
+use protocol::{RunMessage, StageName};
+use results::history::{History, LoadToCompare};
+use results::{
+    Assessment, Context, ExitReason, Finding, OutputDirectory, Pipeline, ResultOptions, Summary,
+    TargetActivity, assess_runners, judge, metrics_for_script,
+};
 use tokio::time::timeout;
 
-use crate::cli::{Others, StageOptions};
-use crate::error::{Error, on_file};
-use crate::history::{History, LoadToCompare};
-use crate::observe::Observation;
-use crate::output_folder::OutputFolder;
-use crate::place::Place;
-use crate::reported_figures::Results;
-use crate::result::{
-    Assessment, Context, ExitReason, Finding, Pipeline, Summary, TargetActivity, assess_runners,
-    figures_for_script, judge,
-};
-use crate::stage::{Run, WaitFor, outcome_before_start};
-use crate::terminal::print_error_line;
-use crate::{live_page, output};
+use crate::live_page;
 
 /// How long to try to tell waiting runners that they will not start. The API server may be unreachable.
 pub const ABORTED_WITHIN: Duration = Duration::from_secs(10);
@@ -28,7 +25,7 @@ pub const ABORTED_WITHIN: Duration = Duration::from_secs(10);
 /// earlier run's results, which would look like this run's results if it fails early.
 ///
 /// `stages`: this run's stages. If they are not known yet, this is empty, and the stage `main` is assumed.
-pub fn prepare_results(options: &StageOptions, stages: &[StageName]) -> Result<(), Error> {
+pub fn prepare_results(options: &ResultOptions, stages: &[StageName]) -> Result<(), Error> {
     let Some(results) = &options.results else {
         return Ok(());
     };
@@ -39,7 +36,7 @@ pub fn prepare_results(options: &StageOptions, stages: &[StageName]) -> Result<(
     }
     for stage in &expected_stages {
         let directory = results.join(stage.to_string());
-        output::remove_old(&directory).map_err(on_file(directory.path()))?;
+        report::remove_old(&directory).map_err(on_file(directory.path()))?;
     }
     Ok(())
 }
@@ -66,7 +63,8 @@ impl RunEnd {
 ///
 /// `target`: records what the system under test does, for `--observe` and `--prometheus`.
 pub async fn start_stages(
-    run: &mut Run<impl Place>,
+    run: &mut Run<impl Backend>,
+    options: &ResultOptions,
     stages: &[StageName],
     stages_of_runners: &[StageName],
     wait: bool,
@@ -74,9 +72,9 @@ pub async fn start_stages(
 ) -> RunEnd {
     // Remove an earlier run's results. `prepare_results` does that only for stages that are known in advance.
     for stage in stages {
-        if let Some(directory) = results_directory(run, stage) {
+        if let Some(directory) = results_directory(run, options, stage) {
             // If this fails, writing the new result fails too, and reports why.
-            let _ = output::remove_old(&directory);
+            let _ = report::remove_old(&directory);
         }
     }
 
@@ -93,7 +91,7 @@ pub async fn start_stages(
         };
         // The main test is the runners' last stage. `stages` may end earlier, if the user starts only a warm-up.
         let is_warm_up = Some(stage) != stages_of_runners.last();
-        let summary = start_stage(run, stage, is_warm_up, wait_for, target).await;
+        let summary = start_stage(run, options, stage, is_warm_up, wait_for, target).await;
         let reason = summary.reason;
         let has_failed_threshold = summary.has_failed_threshold();
         results.push(summary);
@@ -122,7 +120,7 @@ pub async fn start_stages(
     // There is one result per started stage.
     let stages_not_started = &stages[results.len()..];
     for stage in stages_not_started {
-        write_missing_result(run, stage, worst_reason);
+        write_missing_result(run, options, stage, worst_reason);
     }
 
     // The last lines on the terminal are about the last stage. Tell the user if the exit code comes from another one.
@@ -137,20 +135,21 @@ pub async fn start_stages(
 
 /// Starts one stage, follows it, and shows its result.
 async fn start_stage(
-    run: &mut Run<impl Place>,
+    run: &mut Run<impl Backend>,
+    options: &ResultOptions,
     stage: &StageName,
     is_warm_up: bool,
     wait_for: WaitFor,
     target: &Observation,
 ) -> Summary {
-    let directory = results_directory(run, stage);
+    let directory = results_directory(run, options, stage);
     // This keeps the HTML report up to date while the stage runs.
-    let page_writer = live_page::observer(directory.clone(), target.clone());
+    let page_writer = live_page::progress_hook(directory.clone(), target.clone());
     run.start_and_follow(stage, is_warm_up, wait_for, page_writer)
         .await;
 
-    let mut history = History::of_options(&run.options);
-    let mut summary = summarize(run, &history, wait_for);
+    let mut history = History::of_options(options);
+    let mut summary = summarize(run, options, &history, wait_for);
     if target.is_wanted() && wait_for == WaitFor::AllEnded {
         add_target_activity(run, &mut summary, target).await;
     }
@@ -160,22 +159,22 @@ async fn start_stage(
     }
 
     // Write the files before calling the script's handleSummary(), which may take a minute, or never return.
-    output::write_result(&summary, directory.as_ref());
+    report::write_result(&summary, directory.as_ref());
     if summary.has_results() {
-        output::keep_in_history(&mut history, || output::json::render(&summary));
+        report::keep_in_history(&mut history, || report::json::render(&summary));
     }
-    call_handle_summaries(run, &summary, directory.as_ref()).await;
+    call_handle_summaries(run, options, &summary, directory.as_ref()).await;
     // Runners on this machine have logs of what k6 and the script printed. The terminal may show only part of it.
-    if let Some(logs) = run.place.finish_output() {
+    if let Some(logs) = run.backend.finish_output() {
         print_error_line(format_args!("full output of k6 and the script: {logs}"));
     }
-    output::print_result(&summary, run.options.output);
+    report::print_result(&summary, options.output);
     summary
 }
 
 /// Adds what the target did during a finished stage to its result.
 async fn add_target_activity(
-    run: &mut Run<impl Place>,
+    run: &mut Run<impl Backend>,
     summary: &mut Summary,
     target: &Observation,
 ) {
@@ -210,9 +209,10 @@ async fn add_target_activity(
 /// Asks a runner to call the script's handleSummary() with the merged metrics, and shows what it returns. If there are
 /// several scripts, each one gets the metrics of its own runners.
 async fn call_handle_summaries(
-    run: &mut Run<impl Place>,
+    run: &mut Run<impl Backend>,
+    options: &ResultOptions,
     summary: &Summary,
-    directory: Option<&OutputFolder>,
+    directory: Option<&OutputDirectory>,
 ) {
     let mut results = Vec::new();
     for script in &summary.scripts {
@@ -223,20 +223,24 @@ async fn call_handle_summaries(
         results.push((None, &summary.merged));
     }
     for (script, merged) in results {
-        let figures = || figures_for_script(merged, &summary.thresholds_of(script));
+        let metrics = || metrics_for_script(merged, &summary.thresholds_of(script));
         // This returns `None` if no runner is waiting to call handleSummary() for this script.
-        if let Some(returned) = run.call_handle_summary(script, figures).await {
-            output::show_script_summary(&returned, script, run.options.output, directory);
+        if let Some(returned) = run.call_handle_summary(script, metrics).await {
+            report::show_script_summary(&returned, script, options.output, directory);
         }
     }
 }
 
 /// Evaluates a finished stage, including against options such as `--baseline`.
-fn summarize(run: &mut Run<impl Place>, history: &History, wait_for: WaitFor) -> Summary {
+fn summarize(
+    run: &mut Run<impl Backend>,
+    options: &ResultOptions,
+    history: &History,
+    wait_for: WaitFor,
+) -> Summary {
     // Move the results out of the run instead of copying them, because many runners' results may need a gigabyte.
     let mut results = mem::take(&mut run.outcome.reported.results);
     let outcome = &run.outcome;
-    let options = &run.options;
     let were_followed_to_end = wait_for == WaitFor::AllEnded;
     if !were_followed_to_end {
         // A short test's results may have arrived already. Ignore them, so that the outcome does not depend on timing.
@@ -244,7 +248,7 @@ fn summarize(run: &mut Run<impl Place>, history: &History, wait_for: WaitFor) ->
     }
     let assessment = assess_runners(outcome, results, were_followed_to_end);
     let load = LoadToCompare {
-        planned_iterations: assessment.made_load.map(|load| load.planned),
+        planned_iterations: assessment.completed_iterations.map(|load| load.planned),
         vus: vus_to_compare(&assessment),
         failed_share: assessment.merged.value("http_req_failed", "rate"),
         is_interleaved: outcome.is_interleaved(),
@@ -282,15 +286,20 @@ fn vus_to_compare(assessment: &Assessment) -> Option<f64> {
 /// main test's files would miss them.
 ///
 /// `reason`: why the whole run ended. The result gets the run's exit code.
-fn write_missing_result(run: &Run<impl Place>, stage: &StageName, reason: ExitReason) {
+fn write_missing_result(
+    run: &Run<impl Backend>,
+    options: &ResultOptions,
+    stage: &StageName,
+    reason: ExitReason,
+) {
     if run.is_trial() {
         // `--find-limit` writes the results of its trials itself.
         return;
     }
-    let Some(directory) = results_directory(run, stage) else {
+    let Some(directory) = results_directory(run, options, stage) else {
         return;
     };
-    let mut outcome = outcome_before_start(&run.place, stage.clone(), run.outcome.wanted);
+    let mut outcome = outcome_before_start(&run.backend, stage.clone(), run.outcome.wanted);
     let failed_stage = run.outcome.stage.clone();
     outcome.error = Some(Error::EarlierStage(failed_stage));
     let no_results = Results::default();
@@ -299,21 +308,25 @@ fn write_missing_result(run: &Run<impl Place>, stage: &StageName, reason: ExitRe
     let assessment = assess_runners(&outcome, no_results, were_followed_to_end);
     let mut summary = judge(&outcome, assessment, &Context::default());
     summary.reason = reason;
-    output::write_result(&summary, Some(&directory));
+    report::write_result(&summary, Some(&directory));
 }
 
 /// The directory for a stage's result. `None` without `--results`.
-fn results_directory(run: &Run<impl Place>, stage: &StageName) -> Option<OutputFolder> {
-    let results = run.options.results.as_ref()?;
-    Some(folder_of_stage(results, stage, run.place.has_stages()))
+fn results_directory(
+    run: &Run<impl Backend>,
+    options: &ResultOptions,
+    stage: &StageName,
+) -> Option<OutputDirectory> {
+    let results = options.results.as_ref()?;
+    Some(directory_of_stage(results, stage, run.backend.has_stages()))
 }
 
 /// The directory for one stage's result, given the `--results` directory.
-pub fn folder_of_stage(
-    results: &OutputFolder,
+pub fn directory_of_stage(
+    results: &OutputDirectory,
     stage: &StageName,
     has_stages: bool,
-) -> OutputFolder {
+) -> OutputDirectory {
     if has_stages {
         results.join(stage.to_string())
     } else {
@@ -323,7 +336,7 @@ pub fn folder_of_stage(
 }
 
 /// Tells runners that are waiting for a start time that they will not get one, because of this error.
-async fn abort_waiting_runners(run: &Run<impl Place>, error: &Error) {
+async fn abort_waiting_runners(run: &Run<impl Backend>, error: &Error) {
     match error {
         // The runners were already told to stop.
         Error::Aborted(_) | Error::NotStopped => return,
@@ -333,15 +346,15 @@ async fn abort_waiting_runners(run: &Run<impl Place>, error: &Error) {
         Error::Silent(_) => return,
         _ => {}
     }
-    let notice = RunNotice::Abort(error.to_string());
+    let message = RunMessage::Abort(error.to_string());
     // If this fails, the runners exit by themselves later.
-    let _ = timeout(ABORTED_WITHIN, run.place.publish_to_run(notice)).await;
+    let _ = timeout(ABORTED_WITHIN, run.backend.publish_to_run(message)).await;
 }
 
 /// Tells the runners not to start any further stage, because a threshold failed in a warm-up.
-async fn abort_after_warm_up(run: &Run<impl Place>, warm_up: &StageName) {
+async fn abort_after_warm_up(run: &Run<impl Backend>, warm_up: &StageName) {
     let why = format!("stage {warm_up} failed, so no other stage starts");
     print_error_line(format_args!("{why}. To continue anyway: --on-failure continue"));
     // If this fails, the runners exit by themselves later.
-    let _ = timeout(ABORTED_WITHIN, run.place.publish_to_run(RunNotice::Abort(why))).await;
+    let _ = timeout(ABORTED_WITHIN, run.backend.publish_to_run(RunMessage::Abort(why))).await;
 }

@@ -9,6 +9,8 @@ use tminus_tests::{program, project};
 
 /// An option as `--help` shows it.
 struct HelpOption {
+    /// Such as `Result`. Options without a heading of their own have `Options`.
+    heading: String,
     /// Such as `-n`. Empty if there is none.
     short: String,
     /// Such as `--namespace NAME`.
@@ -25,34 +27,36 @@ fn options(program_name: &str, command: &[&str]) -> Vec<HelpOption> {
         .expect("it runs");
     let help = String::from_utf8(output.stdout).expect("it is text");
     let mut options: Vec<HelpOption> = Vec::new();
-    let (_, list) = help.split_once("\nOptions:\n").expect("it has options");
-    for line in list.lines() {
-        if line.is_empty() {
-            break;
-        }
+    let mut heading = "";
+    for line in help.lines() {
         let is_option = line.starts_with("  -") || line.starts_with("      --");
         if is_option {
-            // The text stands behind the widest option, two spaces apart.
-            let (names, text) = line.trim().split_once("  ").expect("it is explained");
+            // The text follows after two spaces, or on the next line.
+            let (names, text) = line.trim().split_once("  ").unwrap_or((line.trim(), ""));
             let (short, long) = names.split_once(", ").unwrap_or(("", names));
             options.push(HelpOption {
+                heading: heading.to_owned(),
                 short: short.to_owned(),
                 long: long.replace(['<', '>'], ""),
                 text: text.trim().to_owned(),
             });
-        } else {
-            // A long text goes on in the next line.
-            let option = options.last_mut().expect("a text follows its option");
-            option.text += " ";
-            option.text += line.trim();
+        } else if line.starts_with(' ') {
+            // A text goes on in this line, unless the heading has no options, such as `Arguments`.
+            if let Some(option) = options.last_mut()
+                && option.heading == heading
+            {
+                option.text = format!("{} {}", option.text, line.trim()).trim().to_owned();
+            }
+        } else if !line.is_empty() {
+            heading = line.trim_end_matches(':');
         }
     }
     options.retain(|option| option.long != "--help" && option.long != "--version");
     options
 }
 
-/// The rows of a table with all options of some commands. Commands with the same option share a row.
-fn rows(program_name: &str, commands: &[&str]) -> String {
+/// A table for each heading, with all options of some commands. Commands with the same option share a row.
+fn tables(program_name: &str, commands: &[&str]) -> String {
     let mut rows: Vec<(HelpOption, Vec<&str>)> = Vec::new();
     for command in commands {
         let arguments: Vec<&str> = command.split_whitespace().collect();
@@ -68,32 +72,44 @@ fn rows(program_name: &str, commands: &[&str]) -> String {
             }
         }
     }
-    rows.sort_by(|(one, _), (other, _)| one.long.cmp(&other.long));
-    let mut table = String::new();
-    for (HelpOption { short, long, text }, its_commands) in rows {
+    let mut tables: Vec<(String, String)> = Vec::new();
+    for (HelpOption { heading, short, long, text }, its_commands) in rows {
         let short = if short.is_empty() { String::new() } else { format!(", `{short}`") };
-        let its_commands = its_commands.join(", ");
-        table += &format!("| `{long}`{short} | {its_commands} | {text} |\n");
+        let row = format!("| `{long}`{short} | {} | {text} |\n", its_commands.join(", "));
+        match tables.iter_mut().find(|(other, _)| *other == heading) {
+            Some((_, table)) => *table += &row,
+            None => tables.push((heading, row)),
+        }
     }
-    table
+    let mut page = String::new();
+    for (heading, table) in tables {
+        if heading != "Options" {
+            page += &format!("### {heading}\n\n");
+        }
+        page += &format!("| option | command | description |\n|---|---|---|\n{table}\n");
+    }
+    page
 }
 
 #[test]
 fn the_page_of_options_has_what_help_says() {
-    let commands = ["run", "local", "start", "status", "abort", "setup"];
+    let commands = ["run", "local", "start", "status", "abort"];
     let page = format!(
         "# Options\n\n\
-         These are the options of all commands, as shown by `--help`. You can also set each one with an environment \
+         These are the options of all commands, as shown by `--help`; `-h` shows only the most common ones. You can also set each one with an environment \
          variable, such as `TMINUS_MAX_WAIT` for `--max-wait`.\n\n\
          ## tminus\n\n\
          `tminus completion SHELL` prints the completion script for a shell, and has no options.\n\n\
-         | option | command | description |\n|---|---|---|\n{}\n\
+         {}\
+         ## tminus setup\n\n\
+         {}\
          ## tminus-agent\n\n\
          The agent starts k6 in each runner. In a manifest, set its options with environment variables, such as \
          `TMINUS_NTP`. `tminus-agent clock` checks a machine's clock. In the table, `runner` means `tminus-agent` run without a subcommand.\n\n\
-         | option | command | description |\n|---|---|---|\n{}",
-        rows("tminus", &commands),
-        rows("tminus-agent", &["", "clock"]),
+         {}\n",
+        tables("tminus", &commands),
+        tables("tminus", &["setup"]),
+        tables("tminus-agent", &["", "clock"]).trim_end(),
     );
     let path = project().join("docs/options.md");
     if fs::read_to_string(&path).unwrap_or_default() != page {
@@ -105,8 +121,8 @@ fn the_page_of_options_has_what_help_says() {
 /// All pages for users and for those who change the project.
 fn pages() -> Vec<PathBuf> {
     let mut pages = Vec::new();
-    for folder in [project(), project().join("docs")] {
-        for file in fs::read_dir(folder).expect("it is there") {
+    for directory in [project(), project().join("docs")] {
+        for file in fs::read_dir(directory).expect("it is there") {
             let path = file.expect("it can be read").path();
             if path.extension().is_some_and(|extension| extension == "md") {
                 pages.push(path);
@@ -151,8 +167,8 @@ fn all_links_lead_somewhere() {
                 continue;
             }
             let (file, anchor) = link.split_once('#').unwrap_or((link, ""));
-            let folder = page.parent().expect("it is in a folder");
-            let linked = if file.is_empty() { page.clone() } else { folder.join(file) };
+            let directory = page.parent().expect("it is in a directory");
+            let linked = if file.is_empty() { page.clone() } else { directory.join(file) };
             let leads_somewhere =
                 linked.exists() && (anchor.is_empty() || anchors(&linked).contains(anchor));
             if !leads_somewhere {
@@ -170,8 +186,8 @@ fn all_files_name_the_same_version_of_k6() {
     for path in [
         "docker/agent.Dockerfile",
         "examples/job.yaml",
-        "scheduler/src/cli/run_options.rs",
-        "scheduler/src/manifest/script.rs",
+        "scheduler/kubernetes/src/job_options.rs",
+        "scheduler/kubernetes/src/manifest/script.rs",
     ] {
         let text = fs::read_to_string(project().join(path)).expect("it can be read");
         let (_, after) = text.split_once("grafana/k6:").expect("it names the image");

@@ -1,0 +1,376 @@
+//! The command-line options of `tminus-agent`. Each of them can also be set by an environment variable.
+
+use std::env;
+use std::ffi::OsString;
+use std::net::Ipv6Addr;
+use std::path::{Path, PathBuf};
+use std::str::FromStr;
+use std::time::Duration;
+
+use clap::{Args, Parser, Subcommand, ValueEnum};
+use program::Output;
+use protocol::store::directory;
+use protocol::{AddedThreshold, LatePolicy, LoadPart, Plan, RunnerName, StageName};
+
+/// Starts k6 paused, and resumes it at the start time set by tminus
+// `args_conflicts_with_subcommands` keeps the subcommand `clock` from accepting a runner's options.
+#[derive(Debug, Parser)]
+#[command(name = "tminus-agent", version, args_conflicts_with_subcommands = true)]
+#[command(max_term_width = 100, after_help = AFTER_HELP)]
+pub struct Cli {
+    #[command(subcommand)]
+    pub command: Option<Command>,
+    // Without a subcommand, the agent is a runner.
+    #[command(flatten)]
+    pub options: RunOptions,
+}
+
+const AFTER_HELP: &str = "\
+Each option can also be set by an environment variable: --max-run by TMINUS_MAX_RUN.
+
+Exits with k6's own code (0 instead of 99 if tminus evaluates the thresholds), or with:
+  64 invalid usage               73 k6 not ready       77 already started
+  69 no access to the cluster    74 too late           124 ran for longer than --max-run
+  70 k6 hung                     75 no start time      126, 127 k6 cannot be run
+  71 clock not accurate enough   76 aborted";
+
+/// Options from version 0.1 that no longer have an effect. They are still accepted, because old manifests set them.
+pub const OPTIONS_WITHOUT_EFFECT: [&str; 4] = ["name", "container", "node", "setup-max-age"];
+
+#[derive(Debug, Subcommand)]
+pub enum Command {
+    /// Checks whether this machine's clock is accurate enough for a runner: exits with 0 if so, otherwise with 71
+    Clock(ClockOptions),
+}
+
+/// Names and values of variables for k6's environment.
+pub type Variables = Vec<(&'static str, String)>;
+
+// `--run` and `--runner` default to an empty string. clap does not require them, so that the agent can print its own
+// advice if one is missing.
+#[derive(Debug, Clone, Args)]
+pub struct RunOptions {
+    /// ID of the run to join. On Kubernetes, this is the Job's UID
+    #[arg(value_name = "ID", long, value_parser = parse_name, default_value = "", hide_default_value = true)]
+    pub run: String,
+    /// The test stage to run
+    #[arg(value_name = "NAME", long, value_parser = parse_stage, default_value = protocol::MAIN)]
+    pub stage: StageName,
+    /// Without Kubernetes: the directory shared with tminus
+    #[arg(value_name = "dir:PATH", long, value_parser = parse_store)]
+    store: Option<StoreOption>,
+    /// Without Kubernetes: this runner's name, which must stay the same after a restart
+    #[arg(value_name = "NAME", long, value_parser = parse_runner, default_value = "", hide_default_value = true)]
+    pub runner: RunnerName,
+    /// Generate only this runner's share of the script's load
+    #[arg(long, requires = "runners")]
+    pub split: bool,
+    /// Total number of runners
+    #[arg(value_name = "N", long, value_parser = clap::value_parser!(u32).range(1..))]
+    pub runners: Option<u32>,
+    /// Total number of runners on this machine, if they have different scripts
+    #[arg(value_name = "N", long, hide = true)]
+    all_runners: Option<u32>,
+    /// The name of this runner's script, if the load test has several. All samples get it as a tag
+    #[arg(value_name = "NAME", long, hide = true)]
+    pub script: Option<String>,
+    /// This runner's index, starting at 0 [default: the pod's completion index]
+    #[arg(value_name = "N", long)]
+    index: Option<u32>,
+    /// Number of runners in the clusters before this one, if a load test runs in several
+    #[arg(value_name = "N", long, default_value_t = 0, hide = true)]
+    first_index: u32,
+    /// Generate only this part of the load, such as 3/16. Set by --find-limit
+    #[arg(value_name = "PART", long, hide = true)]
+    pub load: Option<LoadPart>,
+    /// Thresholds in addition to the script's own, one per line, from `tminus --threshold`
+    #[arg(
+        value_name = "METRIC: CONDITION",
+        long = "threshold",
+        value_delimiter = '\n',
+        hide = true
+    )]
+    pub thresholds: Vec<AddedThreshold>,
+    /// When the script's setup() runs: `early` = before the start time, `k6` = after the start time, `once` = before
+    /// the start time, in a
+    /// single runner that shares the data with the others
+    #[arg(value_name = "WHEN", long, default_value = "early")]
+    pub setup: Setup,
+    /// What to do if k6 is not ready at the start time: `refuse`, `join` or `skip` [default: as set by tminus]
+    #[arg(value_name = "POLICY", long)]
+    pub late: Option<LatePolicy>,
+    /// How long k6 is allowed to take to initialize its VUs, not counting setup()
+    #[arg(value_name = "TIME", long, value_parser = humantime::parse_duration, default_value = "10m")]
+    pub ready_timeout: Duration,
+    /// How long to wait for a message from tminus
+    #[arg(value_name = "TIME", long, value_parser = humantime::parse_duration, default_value = "30m")]
+    pub deadline: Duration,
+    /// How long to wait for k6 to stop before killing it
+    #[arg(value_name = "TIME", long, value_parser = humantime::parse_duration, default_value = "20s")]
+    pub grace: Duration,
+    /// Stop k6 if it generates load for longer than this
+    #[arg(value_name = "TIME", long, value_parser = humantime::parse_duration)]
+    pub max_run: Option<Duration>,
+    /// How late a runner can start and still count as on time [default: as set by tminus]
+    #[arg(value_name = "TIME", long, value_parser = humantime::parse_duration, hide = true)]
+    pub late_tolerance: Option<Duration>,
+    /// File for the reason why the agent exits, which `kubectl describe pod` shows
+    #[arg(
+        value_name = "FILE",
+        long,
+        default_value = "/dev/termination-log",
+        hide = true
+    )]
+    pub termination_log: PathBuf,
+    /// Format of the agent's log: `text` or `json`
+    #[arg(value_name = "FORMAT", long, default_value = "text")]
+    pub log_format: Output,
+    /// How long to busy-wait before the start time, up to 2ms. Use 0s if runners share CPU cores
+    #[arg(value_name = "TIME", long, value_parser = humantime::parse_duration, default_value = "1ms")]
+    pub spin: Duration,
+    /// No effect since 0.5, because metrics over time no longer slow k6 down
+    #[arg(long, hide = true)]
+    pub no_live: bool,
+    /// No effect since 0.5, because metrics over time no longer depend on k6's outputs
+    #[arg(long, hide = true)]
+    pub otel: bool,
+    #[command(flatten)]
+    pub clock: ClockSource,
+    /// The command that starts k6, after `--`
+    #[arg(last = true, value_name = "k6 run SCRIPT")]
+    pub k6: Vec<OsString>,
+}
+
+/// Where this runner reads messages from `tminus`, such as the start time, and publishes its status reports.
+#[derive(Debug, Clone)]
+enum StoreOption {
+    /// In this pod's cluster, which is the default.
+    Cluster,
+    Directory(PathBuf),
+}
+
+fn parse_store(text: &str) -> Result<StoreOption, &'static str> {
+    // Manifests for version 0.1 name a ConfigMap here, as `kubernetes:NAME`. That name is ignored, because the
+    // ConfigMap is named after the run.
+    if text.starts_with("kubernetes:") {
+        return Ok(StoreOption::Cluster);
+    }
+    let path = directory::parse(text)?;
+    Ok(StoreOption::Directory(path))
+}
+
+impl RunOptions {
+    /// The directory through which `tminus local` and its runners exchange messages. None in a cluster.
+    pub fn directory(&self) -> Option<&Path> {
+        match &self.store {
+            Some(StoreOption::Directory(path)) => Some(path),
+            Some(StoreOption::Cluster) | None => None,
+        }
+    }
+
+    /// The directory for a link named `k6` that points to the agent. With this directory on the `PATH`, a command such
+    /// as `npm run load` starts the agent instead of k6.
+    pub fn directory_for_links(&self) -> PathBuf {
+        let parent = match self.directory() {
+            Some(path) => path.join(&self.run),
+            // Every container has this directory, and any user can write there.
+            None => "/dev/shm".into(),
+        };
+        let runner: &str = &self.runner;
+        parent.join(format!("tminus-bin-{runner}"))
+    }
+
+    /// Whether this runner runs without Kubernetes, as with `tminus local`.
+    pub fn is_local(&self) -> bool {
+        self.directory().is_some()
+    }
+
+    /// How many runners share this machine's memory. In a cluster, each runner has its own container.
+    pub fn runners_here(&self) -> u32 {
+        if !self.is_local() {
+            return 1;
+        }
+        // With several scripts, `runners` counts only the runners of this runner's script.
+        self.all_runners.or(self.runners).unwrap_or(1)
+    }
+
+    /// Whether this is the only runner of `tminus local`, so there are no others to start together with.
+    pub fn is_only_runner(&self) -> bool {
+        // Check `runners` too, because `runners_here` is also 1 if the number of runners is unknown.
+        let is_alone_with_its_script = self.runners == Some(1);
+        let is_alone_on_machine = self.runners_here() == 1;
+        self.is_local() && is_alone_with_its_script && is_alone_on_machine
+    }
+
+    /// Whether the user started `tminus local` on a terminal. The agent's own output goes to a file, so `tminus local`
+    /// tells it in an environment variable.
+    pub fn is_on_terminal(&self) -> bool {
+        self.is_local() && env::var_os("TMINUS_IS_ON_TERMINAL").is_some()
+    }
+
+    /// This runner's index, starting at 0: from `--index`, or else from the pod of an Indexed Job.
+    pub fn index(&self) -> Option<u32> {
+        if self.index.is_some() {
+            return self.index;
+        }
+        // Kubernetes counts from 0 in each cluster. Adding `first_index` makes the index unique across clusters.
+        let index_of_pod = env::var("JOB_COMPLETION_INDEX").ok()?;
+        let index_in_cluster: u32 = index_of_pod.parse().ok()?;
+        index_in_cluster.checked_add(self.first_index)
+    }
+
+    /// Returns the start plan from `tminus`, with its rules for late runners overridden by this runner's `--late` and
+    /// `--late-tolerance`.
+    pub fn own_plan(&self, mut plan: Plan) -> Plan {
+        if let Some(late) = self.late {
+            plan.late = late;
+        }
+        if let Some(late_tolerance) = self.late_tolerance {
+            plan.late_tolerance = late_tolerance;
+        }
+        plan
+    }
+
+    /// Environment variables that identify the runner to the script. A variable is empty if its value is unknown.
+    pub fn variables(&self) -> Variables {
+        vec![
+            ("TMINUS_RUN", self.run.clone()),
+            ("TMINUS_STAGE", self.stage.to_string()),
+            ("TMINUS_RUNNER", self.runner.to_string()),
+            ("TMINUS_INDEX", text_or_empty(self.index())),
+            ("TMINUS_RUNNERS", text_or_empty(self.runners)),
+        ]
+    }
+}
+
+fn text_or_empty(number: Option<u32>) -> String {
+    match number {
+        Some(number) => number.to_string(),
+        None => String::new(),
+    }
+}
+
+#[derive(Debug, Clone, Args)]
+pub struct ClockSource {
+    /// Time source: HOST[:PORT],… = these NTP servers; `none` = this machine's clock, unchecked; `auto` = the cloud's
+    /// NTP server, or else this machine's clock, with the kernel's estimate of its error if there is one
+    #[arg(value_name = "SOURCE", long, default_value = "auto")]
+    pub ntp: TimeSource,
+    /// Do not start if the clock could be off by more than this [default: 50ms, but `--ntp auto` accepts a less
+    /// accurate clock]
+    #[arg(value_name = "TIME", long, value_parser = humantime::parse_duration)]
+    pub max_clock_error: Option<Duration>,
+    /// Reject a clock whose error is unknown
+    #[arg(long, hide = true)]
+    pub require_ntp: bool,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum TimeSource {
+    /// The cloud's own NTP server, or else this machine's clock, whose error the kernel may know.
+    Auto,
+    /// This machine's clock, whatever its error.
+    None,
+    /// These NTP servers, `HOST:PORT`.
+    Servers(Vec<String>),
+}
+
+impl FromStr for TimeSource {
+    type Err = &'static str;
+
+    fn from_str(text: &str) -> Result<Self, Self::Err> {
+        match text {
+            "auto" => return Ok(Self::Auto),
+            "none" => return Ok(Self::None),
+            _ => {}
+        }
+        let mut servers = Vec::new();
+        for server in text.split(',') {
+            if server.is_empty() {
+                return Err("list NTP servers, or use `auto` or `none`");
+            }
+            servers.push(with_port(server));
+        }
+        Ok(Self::Servers(servers))
+    }
+}
+
+/// Adds the NTP port to a server's name or address, unless it has a port.
+fn with_port(server: &str) -> String {
+    // Check for a bare IPv6 address first, because its last group could be mistaken for a port.
+    if server.parse::<Ipv6Addr>().is_ok() {
+        return format!("[{server}]:123");
+    }
+    let has_port = match server.rsplit_once(':') {
+        Some((_, port)) => port.parse::<u16>().is_ok(),
+        None => false,
+    };
+    if has_port { server.to_owned() } else { format!("{server}:123") }
+}
+
+#[derive(Debug, Args)]
+pub struct ClockOptions {
+    #[command(flatten)]
+    pub source: ClockSource,
+    /// Output format: `text` or `json`
+    #[arg(value_name = "FORMAT", long, default_value = "text")]
+    pub output: Output,
+}
+
+/// When the script's setup() runs.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+pub enum Setup {
+    /// In each runner, before the start time.
+    Early,
+    /// In each runner, after the start time, as k6 does it by itself.
+    K6,
+    /// In one runner for all, before the start time.
+    Once,
+}
+
+fn parse_stage(text: &str) -> Result<StageName, &'static str> {
+    let name = parse_name(text)?;
+    Ok(StageName::new(name))
+}
+
+fn parse_runner(text: &str) -> Result<RunnerName, &'static str> {
+    let name = parse_name(text)?;
+    Ok(RunnerName::new(name))
+}
+
+/// Accepts only characters that are valid in the names of files and of Kubernetes objects.
+fn parse_name(text: &str) -> Result<String, &'static str> {
+    let is_allowed = |letter: char| letter.is_ascii_alphanumeric() || "-._".contains(letter);
+    // A file whose name begins with a dot would be hidden.
+    if text.starts_with('.') || !text.chars().all(is_allowed) {
+        return Err("use only letters, digits, `-`, `_` and `.`");
+    }
+    Ok(text.to_owned())
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn options_of_a_runner_replace_those_of_the_plan() {
+        let plan = json!({
+            "version": "0.5.0", "startAt": "2026-12-22T19:00:00Z", "runners": 1, "judged": true, "wrongClocks": [],
+            "late": "refuse", "lateTolerance": {"secs": 1, "nanos": 0},
+        });
+        for (options, late, tolerance) in [
+            ("", LatePolicy::Refuse, 1),
+            ("--late join", LatePolicy::Join, 1),
+            ("--late join --late-tolerance 9s", LatePolicy::Join, 9),
+        ] {
+            let command = format!("tminus-agent {options} -- k6 run a.js");
+            let options = Cli::parse_from(command.split_whitespace()).options;
+            let plan = serde_json::from_value(plan.clone()).expect("it is a plan");
+            let own_plan = options.own_plan(plan);
+            assert_eq!(own_plan.late, late, "{command}");
+            assert_eq!(own_plan.late_tolerance, Duration::from_secs(tolerance), "{command}");
+        }
+    }
+}

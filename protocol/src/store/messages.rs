@@ -1,0 +1,156 @@
+//! The scheduler's messages to the runners, and the map in which they are stored. A message is either for the whole
+//! run, or for one test stage, such as a warm-up or the main test.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use super::{StoreError, decode};
+use crate::{Plan, RunnerName, SharedSetup, StageName, is_plausible};
+
+/// The keys of the messages for the whole run. All other keys begin with a stage's name.
+const ABORT: &str = "abort";
+const KILL: &str = "kill";
+/// What comes before the runner's name in the key of a [`Message::MetricsOfScript`].
+const METRICS_FOR: &str = "figures-for-";
+
+/// All of a run's messages as they are stored: a ConfigMap's data, or the names and contents of files.
+pub type Entries = BTreeMap<String, String>;
+
+/// A message for one stage's runners. Each is published once, and never changes.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Message {
+    /// How long the scheduler waits for enough runners before it publishes the start time. No runner gives up earlier.
+    MaxWait(Duration),
+    /// The start time.
+    Plan(Plan),
+    /// Runners must wait for `SetUpNow` before they run setup(). Schedulers before 0.6 send neither message, and runners
+    /// then run setup() as soon as they can.
+    SetupFollows,
+    /// Runners must run setup() now, right before the start time, because enough of them are otherwise ready.
+    SetUpNow,
+    /// With `--setup once`: this runner runs setup() for all. `attempt` counts from 0. If the runner is lost, the
+    /// scheduler chooses another one, and publishes it as the next attempt.
+    SetUp { attempt: usize, runner: RunnerName },
+    /// With `--setup once`: setup() has run, and this is where the other runners find its data.
+    SetupData(SharedSetup),
+    /// With `--setup once`: one runner runs teardown() for all. It can do so now, because all others have finished.
+    TearDown,
+    /// All of the stage's runners have finished. A runner that becomes ready only now has no test to join.
+    Over,
+    /// The metrics of all runners together, for the script's handleSummary(): JSON, packed into a text.
+    MetricsOfAll(String),
+    /// Replaces `MetricsOfAll` if the runners have different scripts: the metrics of all runners of one script, and the
+    /// runner that passes them to that script's handleSummary().
+    MetricsOfScript { runner: RunnerName, metrics: String },
+}
+
+/// A message for the runners of all stages.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum RunMessage {
+    /// Every runner stops k6 gracefully, for this reason.
+    Abort(String),
+    /// Every runner that is still stopping k6 kills it.
+    Kill,
+}
+
+impl Message {
+    /// The key and the value of the entry in which this message is stored.
+    pub(super) fn entry(&self, stage: &StageName) -> Result<(String, String), StoreError> {
+        let key = |name: &str| format!("{stage}.{name}");
+        Ok(match self {
+            Self::MaxWait(wait) => (key("max-wait"), serde_json::to_string(wait)?),
+            // Only the start plan's key has no suffix.
+            Self::Plan(plan) => (stage.to_string(), serde_json::to_string(plan)?),
+            Self::SetupFollows => (key("setup-follows"), String::new()),
+            Self::SetUpNow => (key("setup-now"), String::new()),
+            Self::SetUp { attempt, runner } => {
+                (key(&format!("setup-{attempt}")), runner.to_string())
+            }
+            Self::SetupData(data) => (key("setup-data"), serde_json::to_string(data)?),
+            Self::TearDown => (key("teardown"), String::new()),
+            Self::Over => (key("over"), String::new()),
+            Self::MetricsOfAll(packed) => (key("figures"), packed.clone()),
+            Self::MetricsOfScript { runner, metrics } => {
+                (key(&format!("{METRICS_FOR}{runner}")), metrics.clone())
+            }
+        })
+    }
+}
+
+impl RunMessage {
+    /// The key and the value of the entry in which this message is stored.
+    pub(super) fn entry(&self) -> (&str, &str) {
+        match self {
+            Self::Abort(reason) => (ABORT, reason),
+            Self::Kill => (KILL, ""),
+        }
+    }
+}
+
+/// All messages that one stage's runners can read. [`Message`] and [`RunMessage`] explain what each of them means.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct Published {
+    pub plan: Option<Plan>,
+    pub max_wait: Option<Duration>,
+    pub setup_follows: bool,
+    pub set_up_now: bool,
+    /// The runners chosen to run setup() for all. Only the last one still counts, because the others were lost.
+    pub chosen_for_setup: Vec<RunnerName>,
+    pub setup_data: Option<SharedSetup>,
+    pub tear_down: bool,
+    pub is_over: bool,
+    pub metrics_of_all: Option<String>,
+    /// If runners have different scripts: the metrics for each runner that calls a handleSummary().
+    pub metrics_by_runner: BTreeMap<RunnerName, String>,
+    /// Why the whole run was aborted.
+    pub abort: Option<String>,
+    pub kill: bool,
+}
+
+impl Published {
+    /// Reads the messages for this stage and those for the whole run. Ignores the entries of other stages.
+    pub fn from_entries(entries: &Entries, stage: &StageName) -> Result<Self, StoreError> {
+        let stage_entry = |name: &str| entries.get(&format!("{stage}.{name}"));
+        let mut published = Self {
+            setup_follows: stage_entry("setup-follows").is_some(),
+            set_up_now: stage_entry("setup-now").is_some(),
+            tear_down: stage_entry("teardown").is_some(),
+            is_over: stage_entry("over").is_some(),
+            metrics_of_all: stage_entry("figures").cloned(),
+            abort: entries.get(ABORT).cloned(),
+            kill: entries.contains_key(KILL),
+            ..Self::default()
+        };
+        // The start plan's key is the stage's name, without a suffix.
+        let key_of_plan: &str = stage;
+        if let Some(json) = entries.get(key_of_plan) {
+            let plan: Plan = decode(json)?;
+            // Ignore a start plan with a damaged start time. The runners then wait until they give up, as they do if no
+            // start plan arrives.
+            if is_plausible(plan.start_at) {
+                published.plan = Some(plan);
+            }
+        }
+        if let Some(json) = stage_entry("max-wait") {
+            published.max_wait = Some(decode(json)?);
+        }
+        if let Some(json) = stage_entry("setup-data") {
+            published.setup_data = Some(decode(json)?);
+        }
+        let metrics_key_prefix = format!("{stage}.{METRICS_FOR}");
+        for (key, metrics) in entries {
+            if let Some(runner_name) = key.strip_prefix(&metrics_key_prefix) {
+                let runner = RunnerName::new(runner_name);
+                published.metrics_by_runner.insert(runner, metrics.clone());
+            }
+        }
+        // The attempts to run setup() are numbered without gaps, so the first missing number ends the list.
+        for attempt in 0.. {
+            let Some(runner) = stage_entry(&format!("setup-{attempt}")) else {
+                break;
+            };
+            published.chosen_for_setup.push(RunnerName::new(runner));
+        }
+        Ok(published)
+    }
+}

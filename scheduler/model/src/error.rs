@@ -1,0 +1,110 @@
+//! The errors of this program. `results::ExitReason` maps each one to its exit code.
+
+use std::io;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use chrono::{DateTime, Utc};
+use protocol::{StageName, StoreError};
+
+#[derive(Debug, thiserror::Error)]
+pub enum Error {
+    /// The user asked for something impossible.
+    #[error("{0}")]
+    Usage(String),
+    /// The agent's binary cannot be read or started.
+    #[error("{}: {error}: set the path of the tminus-agent binary with --agent", program.display())]
+    Agent { program: PathBuf, error: io::Error },
+    /// There is no cluster, or something in it is missing or wrong, such as the Job.
+    #[error("{0}")]
+    Cluster(String),
+    /// The cluster does not know the kind of an object in the manifest. `api` is the object's `apiVersion`.
+    #[error(
+        "the {kind} {name} was not created, because this cluster has no such kind in {api}: install its CustomResourceDefinition \
+        first"
+    )]
+    UnknownKind { kind: String, name: String, api: String },
+    /// The messages to or from the runners could not be read or written.
+    #[error("{0}")]
+    Store(#[from] StoreError),
+    /// An error in one of several clusters.
+    #[error("{cluster}: {error}")]
+    InCluster { cluster: String, error: Box<Error> },
+    /// The API server rejected a request with 403 Forbidden and this message.
+    #[error("{0}")]
+    Refused(String),
+    #[error(
+        "the runners need permissions that you cannot grant ({why}): ask an administrator to run\n  \
+        tminus setup -n {namespace} --service-account {account} --rights-only | kubectl apply -f -"
+    )]
+    MissingRbac { namespace: String, account: String, why: String },
+
+    // The remaining errors say why a test stage (a warm-up or the main test) did not start, or why tminus stopped
+    // waiting for its end.
+    /// This stage failed, so the stages after it never started.
+    #[error("stage {0} failed")]
+    EarlierStage(StageName),
+    #[error("not enough runners were ready within {0:?} (--max-wait)")]
+    TimedOut(Duration),
+    /// Too many runners ended before the start.
+    #[error("not enough runners are left")]
+    Impossible,
+    /// Too many runners will not become ready unless something is changed.
+    #[error("not enough runners can become ready")]
+    Stuck,
+    /// The text lists the current time in each cluster.
+    #[error(
+        "the clusters' clocks disagree ({0}): set the same NTP servers for all of them with --ntp"
+    )]
+    DifferentClocks(String),
+    #[error("the Job was deleted")]
+    JobDeleted,
+    /// The start time from `--at` came too soon. Contains that time, and how long before it the runners must be ready.
+    #[error("the runners were not ready in time for --at {0}: they must be ready {1:?} before it")]
+    TooSoon(DateTime<Utc>, Duration),
+    /// The run was aborted, for this reason.
+    #[error("aborted: {0}")]
+    Aborted(String),
+    #[error(
+        "no reports from the runners for {0:?}: run `tminus start --wait` to follow the run again"
+    )]
+    Silent(Duration),
+    #[error("some runners have not confirmed that they stopped: run `tminus abort` to try again")]
+    NotStopped,
+}
+
+impl Error {
+    /// Adds the name of the cluster where the error occurred. `name` is `None` if the test uses only one cluster.
+    #[must_use]
+    pub fn in_cluster(self, name: Option<&str>) -> Self {
+        match name {
+            Some(name) => Self::InCluster { cluster: name.to_owned(), error: Box::new(self) },
+            None => self,
+        }
+    }
+
+    /// Undoes [`in_cluster`](Self::in_cluster), so that the caller can match on the error wherever it occurred.
+    pub fn in_any_cluster(&self) -> &Self {
+        match self {
+            Self::InCluster { error, .. } => error.in_any_cluster(),
+            _ => self,
+        }
+    }
+}
+
+impl From<kube::Error> for Error {
+    fn from(error: kube::Error) -> Self {
+        Self::Store(error.into())
+    }
+}
+
+/// Returns a usage error with the text `mistake` if `condition` is false.
+pub fn check(condition: bool, mistake: impl Into<String>) -> Result<(), Error> {
+    if condition { Ok(()) } else { Err(Error::Usage(mistake.into())) }
+}
+
+/// For `map_err`: creates a usage error that names the file or directory as the user wrote it.
+pub fn on_file(path: impl Into<PathBuf>) -> impl FnOnce(io::Error) -> Error {
+    let path = path.into();
+    move |error| Error::Usage(format!("{}: {error}", path.display()))
+}

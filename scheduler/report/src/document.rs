@@ -1,0 +1,102 @@
+//! The content of a report on a run or a `--find-limit` search, independent of its format. The HTML report shows all
+//! of it. The log (the text on the terminal) and the Markdown summary show the most important parts.
+
+use maud::Markup;
+
+use crate::facts::Fact;
+use crate::key_metrics::KeyMetric;
+use crate::marks::{FAILED, PASSED, UNDECIDED};
+
+pub struct Document {
+    /// The name of the test.
+    pub name: String,
+    /// A sentence that says whether the run passed, or which maximum load the search found.
+    pub verdict: String,
+    pub verdict_kind: VerdictKind,
+    /// Remarks on the result. Problems come first, then notes, and then lines without a symbol such as ✗.
+    pub lines: Vec<Line>,
+    /// What `--observe` saw of the system under test: a line for each notable workload.
+    pub target: Vec<String>,
+    /// Details such as the tested hosts and the k6 version.
+    pub facts: Vec<Fact>,
+    /// The body of the report, in order.
+    pub parts: Vec<Part>,
+}
+
+/// The kind of verdict, which determines its colour and its symbol.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum VerdictKind {
+    Passed,
+    /// The test passed, but its numbers may be unreliable.
+    Doubtful,
+    Failed,
+    /// The search ended before it had an answer.
+    Unknown,
+    /// The run or the search is still in progress.
+    Unfinished,
+}
+
+pub struct Line {
+    /// Such as ✗ for a problem. Can be empty.
+    pub mark: &'static str,
+    pub text: String,
+}
+
+pub enum Part {
+    /// Key numbers, such as the request rate.
+    Metrics(Vec<KeyMetric>),
+    Table(Table),
+    /// Charts as ready-made HTML, which only the HTML report shows.
+    Charts(Markup),
+}
+
+pub struct Table {
+    pub title: String,
+    /// The headings of the columns after the first, which contains the rows' names.
+    pub columns: Vec<&'static str>,
+    pub rows: Vec<Row>,
+    /// How many of the first rows the log and the Markdown summary show. The HTML report shows all.
+    pub rows_in_log: usize,
+}
+
+pub struct Row {
+    /// Such as ✗. Can be empty.
+    pub mark: &'static str,
+    /// The row's name, followed by a cell for each column.
+    pub cells: Vec<String>,
+    /// The page that the name links to.
+    pub link: Option<String>,
+}
+
+impl VerdictKind {
+    pub fn symbol(self) -> &'static str {
+        match self {
+            Self::Passed | Self::Doubtful => PASSED,
+            Self::Failed => FAILED,
+            Self::Unknown | Self::Unfinished => UNDECIDED,
+        }
+    }
+}
+
+impl Table {
+    /// Creates a table that only the HTML report shows, unless [`Self::with_rows_in_log`] is called.
+    pub fn new(title: &str, columns: &[&'static str], rows: Vec<Row>) -> Self {
+        Self {
+            title: title.to_owned(),
+            columns: columns.to_vec(),
+            rows,
+            rows_in_log: 0,
+        }
+    }
+
+    /// Makes the log and the Markdown summary show this many rows too.
+    pub fn with_rows_in_log(self, rows_in_log: usize) -> Self {
+        Self { rows_in_log, ..self }
+    }
+}
+
+impl Row {
+    pub fn new(mark: &'static str, cells: Vec<String>) -> Self {
+        Self { mark, cells, link: None }
+    }
+}

@@ -1,0 +1,326 @@
+//! Calculates what all runners measured together. Each value, such as a percentile, is calculated from the results of
+//! all runners when it is needed.
+
+use std::collections::BTreeMap;
+
+use protocol::measurements::{USUAL_STATS, in_one_group, is_in_one_group};
+use protocol::{Kind, LiveMetrics, Metric, RunnerResult, checks, keep_worst_checks, percent_of};
+use serde_json::{Value, json};
+
+use crate::percentile::{Estimate, max, min, percentile};
+
+/// How many checks are listed by name at most. The rest are added up into one. A test can have thousands of checks, for
+/// instance if their names contain an order number.
+const MAX_NAMED_CHECKS: usize = 2000;
+/// The lower bound for a test's duration, in seconds. It is not 0, because counts are divided by the duration.
+const SHORTEST_TIME: f64 = f64::MIN_POSITIVE;
+
+/// A statistic of a metric over all runners, such as `p(95)` of `http_req_duration`. None if no runner has the metric,
+/// or if metrics of its type have no such statistic.
+pub fn merged_value(runners: &[&RunnerResult], metric: &str, statistic: &str) -> Option<Estimate> {
+    let by_runner = metrics_with_samples(runners, metric);
+    match metric_kind(runners, metric)? {
+        Kind::Counter => counter_value(&by_runner, statistic, seconds_of_counters(runners)),
+        Kind::Rate => rate_value(&by_runner, statistic),
+        Kind::Gauge => gauge_value(&by_runner, metric, statistic),
+        Kind::Trend => trend_value(&by_runner, statistic),
+    }
+}
+
+/// A metric as each runner measured it. Skips runners without samples, because k6 writes 0 as their minimum, which must
+/// not become the overall minimum.
+pub fn metrics_with_samples<'a>(runners: &[&'a RunnerResult], metric: &str) -> Vec<&'a Metric> {
+    let mut by_runner = Vec::new();
+    for runner in runners {
+        if let Some(measured) = runner.metrics.get(metric) {
+            // This works for Gauges, too: they normally have no count, but the agent adds a count of 0 to one that the
+            // script never set.
+            let is_without_samples = measured.get("count") == Some(0.0);
+            if !is_without_samples {
+                by_runner.push(measured);
+            }
+        }
+    }
+    by_runner
+}
+
+/// `seconds`: the count is divided by this time to get the rate.
+fn counter_value(by_runner: &[&Metric], statistic: &str, seconds: f64) -> Option<Estimate> {
+    let count = sum(by_runner, "count");
+    match statistic {
+        "count" => Some(Estimate::exact(count)),
+        "rate" => Some(Estimate::exact(count / seconds)),
+        _ => None,
+    }
+}
+
+fn rate_value(by_runner: &[&Metric], statistic: &str) -> Option<Estimate> {
+    let passes = sum(by_runner, "passes");
+    let fails = sum(by_runner, "fails");
+    let count = passes + fails;
+    match statistic {
+        "count" => Some(Estimate::exact(count)),
+        "passes" => Some(Estimate::exact(passes)),
+        "fails" => Some(Estimate::exact(fails)),
+        // k6 has both names for the share of samples that passed: `value` in its summary, and `rate` in thresholds.
+        "rate" | "value" => Some(share(passes, count)),
+        _ => None,
+    }
+}
+
+/// The share of the samples that passed. Without samples, it can be anything from 0 to 1, and is shown as 0, as in k6.
+fn share(passes: f64, count: f64) -> Estimate {
+    if count == 0.0 {
+        Estimate { low: 0.0, value: 0.0, high: 1.0 }
+    } else {
+        Estimate::exact(passes / count)
+    }
+}
+
+fn gauge_value(by_runner: &[&Metric], metric: &str, statistic: &str) -> Option<Estimate> {
+    if metric == "vus" || metric == "vus_max" {
+        // Each runner has its own VUs, so they are added up.
+        return Some(Estimate::exact(sum(by_runner, statistic)));
+    }
+    // Each runner reports one number for this statistic. Find the lowest and the highest of these numbers.
+    let lowest = min(by_runner, statistic);
+    let highest = max(by_runner, statistic);
+    match statistic {
+        // Each runner has its own last value of a Gauge. The highest one is shown, and the bounds cover all of them.
+        "value" => Some(Estimate { low: lowest, value: highest, high: highest }),
+        "min" => Some(Estimate::exact(lowest)),
+        "max" => Some(Estimate::exact(highest)),
+        _ => None,
+    }
+}
+
+fn trend_value(by_runner: &[&Metric], statistic: &str) -> Option<Estimate> {
+    match statistic {
+        "count" => Some(Estimate::exact(sum(by_runner, "count"))),
+        "min" => Some(Estimate::exact(min(by_runner, "min"))),
+        "max" => Some(Estimate::exact(max(by_runner, "max"))),
+        "avg" => Some(Estimate::exact(average(by_runner))),
+        "med" => Some(trend_percentile(by_runner, 50.0)),
+        _ => {
+            // The only other statistics are percentiles, such as `p(95)`.
+            let percent = percent_of(statistic)?;
+            Some(trend_percentile(by_runner, percent))
+        }
+    }
+}
+
+fn trend_percentile(by_runner: &[&Metric], percent: f64) -> Estimate {
+    // If only one runner has samples, its k6 may have calculated the exact percentile.
+    if let [only] = by_runner
+        && let Some(exact) = only.exact_percentile(percent)
+    {
+        return Estimate::exact(exact);
+    }
+    percentile(by_runner, percent)
+}
+
+/// The average of all samples of a Trend. As in k6, it is 0 if there are none.
+fn average(by_runner: &[&Metric]) -> f64 {
+    let mut sum_of_samples = 0.0;
+    for metric in by_runner {
+        if let (Some(average), Some(count)) = (metric.get("avg"), metric.get("count")) {
+            sum_of_samples += average * count;
+        }
+    }
+    let total_count = sum(by_runner, "count");
+    // Avoid dividing by 0.
+    sum_of_samples / total_count.max(1.0)
+}
+
+fn sum(by_runner: &[&Metric], field: &str) -> f64 {
+    let mut sum = 0.0;
+    for metric in by_runner {
+        sum += metric.get(field).unwrap_or(0.0);
+    }
+    sum
+}
+
+/// Whether a metric is a Rate or a Trend for which no runner has samples.
+pub fn has_no_samples(runners: &[&RunnerResult], metric: &str) -> bool {
+    match metric_kind(runners, metric) {
+        Some(Kind::Rate | Kind::Trend) => {
+            let sample_count = merged_value(runners, metric, "count");
+            sample_count == Some(Estimate::exact(0.0))
+        }
+        Some(Kind::Counter | Kind::Gauge) | None => false,
+    }
+}
+
+/// None if no runner has the metric.
+pub fn metric_kind(runners: &[&RunnerResult], metric: &str) -> Option<Kind> {
+    // Prefer a runner with samples. A runner without any may not know the metric's type, and then reports a Trend.
+    if let Some(measured) = metrics_with_samples(runners, metric).first() {
+        return Some(measured.kind());
+    }
+    for runner in runners {
+        if let Some(measured) = runner.metrics.get(metric) {
+            return Some(measured.kind());
+        }
+    }
+    None
+}
+
+/// The type of each metric that any runner has, by metric name.
+pub fn metric_kinds<'a>(runners: &[&'a RunnerResult]) -> BTreeMap<&'a str, Kind> {
+    let mut kinds = BTreeMap::new();
+    for runner in runners {
+        for name in runner.metrics.keys() {
+            if !kinds.contains_key(name.as_str())
+                && let Some(kind) = metric_kind(runners, name)
+            {
+                kinds.insert(name.as_str(), kind);
+            }
+        }
+    }
+    kinds
+}
+
+/// The Trend statistics that the user chose with `--summary-trend-stats`, or else k6's defaults.
+pub fn chosen_statistics(runners: &[&RunnerResult]) -> Vec<String> {
+    for runner in runners {
+        if let Some(chosen) = &runner.trend_stats {
+            return chosen.clone();
+        }
+    }
+    let k6_defaults = USUAL_STATS.split(',');
+    k6_defaults.map(str::to_owned).collect()
+}
+
+/// How long the test took, from the start time to the end of the last runner.
+pub fn load_seconds(runners: &[&RunnerResult]) -> f64 {
+    let mut longest = SHORTEST_TIME;
+    for runner in runners {
+        longest = longest.max(load_seconds_of(runner));
+    }
+    longest
+}
+
+/// The time by which a Counter's count is divided to get its rate. As in k6, it includes setup() and teardown().
+pub fn seconds_of_counters(runners: &[&RunnerResult]) -> f64 {
+    let mut longest = SHORTEST_TIME;
+    for runner in runners {
+        // `setup_seconds` is the time of both setup() and teardown().
+        longest = longest.max(load_seconds_of(runner) + runner.setup_seconds);
+    }
+    longest
+}
+
+/// How long one runner's test took.
+fn load_seconds_of(runner: &RunnerResult) -> f64 {
+    if let Some(seconds) = runner.load_seconds {
+        return seconds;
+    }
+    // Agents up to 0.4 usually do not report the duration, so derive it from the runner's Counters.
+    let mut longest = SHORTEST_TIME;
+    for metric in runner.metrics.values() {
+        // Only a Counter has both fields. Its rate is its count divided by the time of the test.
+        if let (Some(count), Some(rate)) = (metric.get("count"), metric.get("rate")) {
+            let seconds = count / rate;
+            // If the count is 0, this is 0 / 0, or NaN.
+            if seconds.is_finite() {
+                longest = longest.max(seconds);
+            }
+        }
+    }
+    longest
+}
+
+/// Adds up the live metrics of all runners: the metrics over time and by request, which k6 streams during the test.
+pub fn merged_live_metrics(runners: &[&RunnerResult]) -> LiveMetrics {
+    // `live` is None if the runner's k6 could not stream its metrics.
+    let metrics = runners.iter().filter_map(|runner| runner.live.as_ref());
+    LiveMetrics::of_all(metrics)
+}
+
+/// k6's tree of groups and checks, with the counts of all runners added up.
+pub fn root_group(runners: &[&RunnerResult]) -> Value {
+    // A runner whose result is too large flattens its tree: it puts all checks into one group. Trees can only be added
+    // up if they have the same shape, so if one is flat, the others are flattened too.
+    let is_any_tree_flat = runners
+        .iter()
+        .any(|runner| is_in_one_group(&runner.root_group));
+    let mut sum = Value::Null;
+    for runner in runners {
+        if is_any_tree_flat {
+            let all_checks = checks(&runner.root_group);
+            let flat_tree = in_one_group(&all_checks);
+            add_tree(&mut sum, &flat_tree);
+        } else {
+            add_tree(&mut sum, &runner.root_group);
+        }
+    }
+    keep_worst_checks(&mut sum, MAX_NAMED_CHECKS);
+    sum
+}
+
+/// Adds each count of a tree to the count at the same place in `sum`, which is null at first.
+fn add_tree(sum: &mut Value, tree: &Value) {
+    match tree {
+        // A killed runner's tree is null, because it never reported its checks.
+        Value::Null => {}
+        // The only numbers in the tree are a check's `passes` and `fails`.
+        Value::Number(_) => {
+            let count_so_far = sum.as_u64().unwrap_or(0);
+            let count = tree.as_u64().unwrap_or(0);
+            *sum = count_so_far.saturating_add(count).into();
+        }
+        Value::Object(fields) => {
+            if !sum.is_object() {
+                *sum = json!({});
+            }
+            for (name, field) in fields {
+                // `sum[name]` is created if it is not there.
+                add_tree(&mut sum[name], field);
+            }
+        }
+        // The name or the path of a check, which is the same in all runners.
+        Value::String(_) | Value::Bool(_) | Value::Array(_) => *sum = tree.clone(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_checks_of_all_runners_are_added_up() {
+        let runner = |passes: u64| -> RunnerResult {
+            let check = json!({"name": "paid", "path": "::paid", "passes": passes, "fails": 1});
+            let root_group = json!({"name": "", "checks": {"paid": check}, "groups": {}});
+            RunnerResult { root_group, ..RunnerResult::default() }
+        };
+        let killed = RunnerResult::default();
+        let sum = root_group(&[&killed, &runner(2), &runner(5), &killed]);
+        let check = json!({"name": "paid", "path": "::paid", "passes": 7, "fails": 2});
+        assert_eq!(sum, json!({"name": "", "checks": {"paid": check}, "groups": {}}));
+    }
+
+    #[test]
+    fn a_check_is_one_also_if_the_result_of_a_runner_was_too_large() {
+        let check = json!({"name": "paid", "path": "::shop::paid", "passes": 2, "fails": 1});
+        let shop =
+            json!({"name": "shop", "path": "::shop", "groups": {}, "checks": {"paid": check}});
+        let complete = RunnerResult {
+            root_group: json!({"name": "", "path": "", "groups": {"shop": shop}, "checks": {}}),
+            ..RunnerResult::default()
+        };
+        let mut too_large = complete.clone();
+        for number in 0..300 {
+            let path = format!("::order {number}");
+            too_large.root_group["checks"][&path] = json!({"path": path, "passes": 1, "fails": 0});
+        }
+        keep_worst_checks(&mut too_large.root_group, 200);
+        let mut counts = Vec::new();
+        for check in checks(&root_group(&[&complete, &too_large])) {
+            if check.path == "::shop::paid" {
+                counts.push((check.passes, check.fails));
+            }
+        }
+        assert_eq!(counts, [(4, 2)]);
+    }
+}

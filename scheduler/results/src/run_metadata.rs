@@ -1,0 +1,255 @@
+//! Records the circumstances of a test, such as the hosts, the k6 version and the commit, for later comparisons.
+
+use std::collections::BTreeSet;
+use std::env;
+
+use protocol::measurements::MadeWith;
+use protocol::{LiveMetrics, RunnerResult};
+use serde::Serialize;
+
+/// How many hosts are named at most.
+const MAX_HOSTS: usize = 5;
+
+/// The environment variables in which each build server provides the commit and the URL of its build.
+const BUILD_SERVERS: [BuildServer; 7] = [
+    BuildServer {
+        commit: "GITHUB_SHA",
+        address: &[
+            UrlPart::Variable("GITHUB_SERVER_URL"),
+            UrlPart::Variable("GITHUB_REPOSITORY"),
+            UrlPart::Text("actions/runs"),
+            UrlPart::Variable("GITHUB_RUN_ID"),
+        ],
+    },
+    // GitLab
+    BuildServer { commit: "CI_COMMIT_SHA", address: &[UrlPart::Variable("CI_JOB_URL")] },
+    // Jenkins
+    BuildServer { commit: "GIT_COMMIT", address: &[UrlPart::Variable("BUILD_URL")] },
+    BuildServer {
+        commit: "CIRCLE_SHA1",
+        address: &[UrlPart::Variable("CIRCLE_BUILD_URL")],
+    },
+    BuildServer {
+        commit: "BUILDKITE_COMMIT",
+        address: &[UrlPart::Variable("BUILDKITE_BUILD_URL")],
+    },
+    BuildServer {
+        commit: "DRONE_COMMIT_SHA",
+        address: &[UrlPart::Variable("DRONE_BUILD_LINK")],
+    },
+    // Azure Pipelines
+    BuildServer { commit: "BUILD_SOURCEVERSION", address: &[] },
+];
+
+struct BuildServer {
+    /// The environment variable that contains the commit.
+    commit: &'static str,
+    /// The parts of the build's URL, which are joined with `/`. Empty if the URL is unknown.
+    address: &'static [UrlPart],
+}
+
+enum UrlPart {
+    Text(&'static str),
+    /// The value of this environment variable.
+    Variable(&'static str),
+}
+
+impl BuildServer {
+    /// The URL of the current build. None if it is unknown, or if one of its environment variables is not set.
+    fn build_url(&self, read_variable: impl Fn(&str) -> Option<String>) -> Option<String> {
+        if self.address.is_empty() {
+            return None;
+        }
+        let mut parts = Vec::new();
+        for part in self.address {
+            match *part {
+                UrlPart::Text(text) => parts.push(text.to_owned()),
+                UrlPart::Variable(name) => parts.push(read_variable(name)?),
+            }
+        }
+        Some(parts.join("/"))
+    }
+}
+
+#[derive(Debug, Clone, Default, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct RunMetadata {
+    /// The hosts that got requests. A host is missing if the script gave all requests to it a name other than the URL.
+    pub hosts: Vec<String>,
+    /// The versions of k6. Runners may have different ones.
+    pub k6_versions: BTreeSet<String>,
+    /// The names of the script's environment variables. Their values are left out, because they may be secrets.
+    pub variables: BTreeSet<String>,
+    /// The CPU limit of a runner, in thousandths of a CPU. None if there is none, or if it differs between runners.
+    pub cpu_limit: Option<u64>,
+    /// The memory limit of a runner, in bytes. None if there is none, or if it differs between runners.
+    pub memory_limit: Option<u64>,
+    #[serde(flatten)]
+    pub pipeline: Pipeline,
+}
+
+/// The pipeline that started tminus.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
+pub struct Pipeline {
+    /// The commit that the pipeline runs for.
+    pub commit: Option<String>,
+    /// The URL of the pipeline's build.
+    #[serde(rename = "pipeline")]
+    pub address: Option<String>,
+}
+
+impl RunMetadata {
+    /// `live_metrics`: the merged metrics of all runners, which list the requests by name.
+    pub fn new(runners: &[RunnerResult], live_metrics: &LiveMetrics, pipeline: Pipeline) -> Self {
+        // A runner's `made_with` describes its environment: its k6 version, its variables, and its resource limits.
+        let environments: Vec<&MadeWith> = runners
+            .iter()
+            .filter_map(|runner| runner.made_with.as_ref())
+            .collect();
+        let mut metadata = Self {
+            hosts: hosts(live_metrics),
+            cpu_limit: common_limit(&environments, |environment| environment.cpu_limit),
+            memory_limit: common_limit(&environments, |environment| environment.memory_limit),
+            pipeline,
+            ..Self::default()
+        };
+        for environment in environments {
+            if !environment.k6_version.is_empty() {
+                metadata.k6_versions.insert(environment.k6_version.clone());
+            }
+            metadata.variables.extend(environment.variables.clone());
+        }
+        metadata
+    }
+}
+
+/// The hosts in the names of the requests. If the script does not name a request, its name is its URL, as in `GET
+/// http://shop/orders`.
+fn hosts(live_metrics: &LiveMetrics) -> Vec<String> {
+    let mut hosts = Vec::new();
+    for name in live_metrics.requests.keys() {
+        if let Some(host) = host_of_request(name)
+            && !hosts.contains(&host)
+            && hosts.len() < MAX_HOSTS
+        {
+            hosts.push(host);
+        }
+    }
+    hosts
+}
+
+/// The host in a request's name, with its port. None if the name is not a URL.
+fn host_of_request(name: &str) -> Option<String> {
+    let (_method_and_scheme, address) = name.split_once("://")?;
+    let before_path = address.split(['/', '?', '#']).next()?;
+    // Drop the credentials of a URL such as `https://user:password@shop`.
+    let host = before_path.rsplit('@').next()?;
+    Some(host.to_owned())
+}
+
+/// Finds a URL on the runner's own machine for which every request failed. Returns its host, such as `localhost:3000`.
+pub fn unreachable_localhost(live_metrics: &LiveMetrics) -> Option<String> {
+    for (name, counts) in &live_metrics.requests {
+        let Some(host) = host_of_request(name) else {
+            continue;
+        };
+        let have_all_failed = counts.failed > 0 && counts.failed == counts.requests;
+        if is_localhost(&host) && have_all_failed {
+            return Some(host);
+        }
+    }
+    None
+}
+
+/// Whether a host, with or without a port, is the machine that sends the request.
+fn is_localhost(host: &str) -> bool {
+    for local_name in ["localhost", "127.0.0.1", "[::1]"] {
+        if host == local_name || host.starts_with(&format!("{local_name}:")) {
+            return true;
+        }
+    }
+    false
+}
+
+/// The CPU or memory limit that all runners share. None if they have none, or different ones.
+fn common_limit(
+    environments: &[&MadeWith],
+    limit_of: impl Fn(&MadeWith) -> Option<u64>,
+) -> Option<u64> {
+    let first_limit = limit_of(environments.first()?);
+    for environment in environments {
+        if limit_of(environment) != first_limit {
+            return None;
+        }
+    }
+    first_limit
+}
+
+impl Pipeline {
+    /// Reads the pipeline from this process's environment variables. Empty outside a known build server.
+    pub fn of_environment() -> Self {
+        Self::of_variables(|name| env::var(name).ok())
+    }
+
+    /// Recognises the build server by its commit variable. `read_variable` returns an environment variable's value.
+    fn of_variables(read_variable: impl Fn(&str) -> Option<String>) -> Self {
+        for server in BUILD_SERVERS {
+            if let Some(commit) = read_variable(server.commit) {
+                return Self { commit: Some(commit), address: server.build_url(&read_variable) };
+            }
+        }
+        Self::default()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeMap;
+
+    use super::*;
+
+    #[test]
+    fn the_pipeline_is_found_on_each_build_server() {
+        for (variables, commit, address) in [
+            (
+                vec![
+                    ("GITHUB_SHA", "c0ffee"),
+                    ("GITHUB_SERVER_URL", "https://github.com"),
+                    ("GITHUB_REPOSITORY", "shop/shop"),
+                    ("GITHUB_RUN_ID", "7"),
+                ],
+                Some("c0ffee"),
+                Some("https://github.com/shop/shop/actions/runs/7"),
+            ),
+            (
+                vec![("GIT_COMMIT", "c0ffee"), ("BUILD_URL", "http://ci/7/")],
+                Some("c0ffee"),
+                Some("http://ci/7/"),
+            ),
+            (vec![("CI_COMMIT_SHA", "c0ffee")], Some("c0ffee"), None),
+            (vec![("BUILD_SOURCEVERSION", "c0ffee")], Some("c0ffee"), None),
+            (vec![("HOME", "/root")], None, None),
+        ] {
+            let variables = BTreeMap::from_iter(variables);
+            let found =
+                Pipeline::of_variables(|name| variables.get(name).map(|value| (*value).to_owned()));
+            assert_eq!((found.commit.as_deref(), found.address.as_deref()), (commit, address));
+        }
+    }
+
+    #[test]
+    fn hosts_come_from_urls_and_without_passwords() {
+        let mut metrics = LiveMetrics::default();
+        for name in [
+            "GET http://shop/a?next=http://other/",
+            "POST http://shop/b",
+            "GET https://a:secret@api.example:8443/",
+            "GET /orders",
+        ] {
+            metrics
+                .requests
+                .insert(name.to_owned(), protocol::Interval::default());
+        }
+        assert_eq!(hosts(&metrics), ["shop", "api.example:8443"]);
+    }
+}

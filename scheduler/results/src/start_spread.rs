@@ -1,0 +1,129 @@
+//! How far from their plans the runners of a test stage started.
+
+use serde::Serialize;
+
+use crate::RunnerRow;
+
+/// How far from their plans the runners started, in milliseconds.
+#[derive(Debug, Clone, Copy, PartialEq, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Spread {
+    /// By their own clocks, no runner was further from its plan, and no two were further apart than planned.
+    pub measured: f64,
+    /// The same if the clocks are as wrong as they can be. None if their errors are unknown.
+    pub at_most: Option<f64>,
+    /// From the earliest request until every runner had its first response, without the offsets, and including any
+    /// known clock errors. This bounds how far apart the first requests reached the target, apart from the offsets.
+    /// None unless every runner reported a response.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub answered: Option<f64>,
+}
+
+/// Calculates how far from their plans the runners started. None if no runner reported its start.
+///
+/// `share_a_clock`: whether all runners are on one machine. The spread is then exact, even if the clock is wrong.
+pub fn spread(runners: &[RunnerRow], share_a_clock: bool) -> Option<Spread> {
+    let mut reported_starts = Range::default();
+    // The same starts, each widened by its runner's clock error.
+    let mut possible_starts = Range::default();
+    // From the earliest possible request to the latest possible first response.
+    let mut until_answered = Range::default();
+    let mut are_clock_errors_known = true;
+    let mut have_all_answers = true;
+    for runner in runners {
+        let Some(behind_plan) = runner.behind_plan else {
+            continue;
+        };
+        let known_clock_error = if share_a_clock { Some(0.0) } else { runner.clock_error };
+        if known_clock_error.is_none() {
+            are_clock_errors_known = false;
+        }
+        let clock_error = known_clock_error.unwrap_or(0.0);
+        // The plan itself is 0. Without it, runners that are all equally late would seem to be on time.
+        reported_starts.include(0.0);
+        reported_starts.include(behind_plan);
+        possible_starts.include(0.0);
+        possible_starts.include(behind_plan - clock_error);
+        possible_starts.include(behind_plan + clock_error);
+        if let Some(first_request) = runner.lateness
+            && let Some(first_answer) = runner.first_answer
+        {
+            until_answered.include(first_request - runner.offset - clock_error);
+            until_answered.include(first_answer - runner.offset + clock_error);
+        } else {
+            have_all_answers = false;
+        }
+    }
+    Some(Spread {
+        measured: reported_starts.width()?,
+        at_most: if are_clock_errors_known { possible_starts.width() } else { None },
+        answered: if have_all_answers { until_answered.width() } else { None },
+    })
+}
+
+/// The smallest range that contains all values included so far.
+#[derive(Default)]
+struct Range {
+    /// The lowest and the highest value. None until there is a value.
+    ends: Option<(f64, f64)>,
+}
+
+impl Range {
+    /// Extends the range to a value.
+    fn include(&mut self, value: f64) {
+        let (lowest, highest) = self.ends.unwrap_or((value, value));
+        self.ends = Some((lowest.min(value), highest.max(value)));
+    }
+
+    /// None if there are no values.
+    fn width(&self) -> Option<f64> {
+        let (lowest, highest) = self.ends?;
+        Some(highest - lowest)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_spread_includes_the_errors_of_the_clocks() {
+        let row = |behind_plan, clock_error| RunnerRow {
+            behind_plan,
+            clock_error,
+            ..RunnerRow::default()
+        };
+        let expected = |measured, at_most| Some(Spread { measured, at_most, answered: None });
+        let on_many_machines = |rows: &[RunnerRow]| spread(rows, false);
+        let on_one_machine = |rows: &[RunnerRow]| spread(rows, true);
+
+        let not_started = row(None, None);
+        let mut rows =
+            vec![row(Some(1.0), Some(0.5)), not_started.clone(), row(Some(3.0), Some(0.25))];
+        assert_eq!(on_many_machines(&rows), expected(3.0, Some(3.25)));
+
+        let with_unknown_error = row(Some(-0.5), None);
+        rows.push(with_unknown_error);
+        assert_eq!(on_many_machines(&rows), expected(3.5, None));
+        assert_eq!(on_one_machine(&rows), expected(3.5, Some(3.5)));
+        assert_eq!(on_one_machine(&[not_started]), None);
+    }
+
+    #[test]
+    fn the_target_gets_a_request_before_its_answer() {
+        let row = |lateness, first_answer| RunnerRow {
+            behind_plan: Some(0.0),
+            lateness: Some(lateness),
+            first_answer,
+            clock_error: Some(0.5),
+            ..RunnerRow::default()
+        };
+        let mut rows =
+            vec![row(1.0, Some(9.0)), RunnerRow { offset: 100.0, ..row(103.0, Some(104.0)) }];
+        let answered = |rows: &[RunnerRow], share_a_clock| spread(rows, share_a_clock)?.answered;
+        assert_eq!(answered(&rows, true), Some(8.0));
+        assert_eq!(answered(&rows, false), Some(9.0));
+        rows.push(row(2.0, None));
+        assert_eq!(answered(&rows, true), None);
+    }
+}
