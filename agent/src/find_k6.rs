@@ -14,8 +14,9 @@ use crate::in_place_of_k6::prepare_question;
 
 /// A flag that `k6 run --help` lists, and that no other program has.
 const FLAG_OF_K6: &str = "--execution-segment";
-/// How long a program may take to print its help. npm takes half a second.
-const HELP_TIMEOUT: Duration = Duration::from_secs(10);
+/// How long a program may take to print its help. npm takes half a second, but k6 can take over 10 s with `nice` on a
+/// busy machine.
+const HELP_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Parses a command line that runs k6 directly. None if it starts k6 only through another program, or not at all.
 ///

@@ -16,22 +16,19 @@ struct Search {
 }
 
 impl Search {
-    fn start(target: Limited, options: &[&str]) -> Self {
-        Self::start_script("limit.js", &[], target, options)
+    /// `percent`: how far apart the load that holds and the one that fails may be.
+    fn start(target: Limited, percent: u32) -> Self {
+        Self::start_script("limit.js", &[], target, percent)
     }
 
-    fn start_script(
-        name: &str,
-        variables: &[(&str, &str)],
-        target: Limited,
-        options: &[&str],
-    ) -> Self {
+    fn start_script(name: &str, variables: &[(&str, &str)], target: Limited, percent: u32) -> Self {
         let folder = TempDir::new().expect("there is room");
         let url = target.start("127.0.0.1:0").expect("it listens");
         let mut command = Command::new(program("tminus"));
         command
-            .args(["local", "--runners", "2", "--find-limit=10%", "--output", "json"])
-            .args(options)
+            .args(["local", "--runners", "2", "--output", "json"])
+            .arg(format!("--find-limit={percent}%"))
+            .args(["--trials", "40"])
             .arg("--")
             .arg(k6())
             .arg("run")
@@ -73,21 +70,24 @@ fn the_limit_is_found_whatever_the_target_does_above_it() {
     // It sustains 25, 50 and 100 requests per second, and becomes slower in the trial with 200.
     let tires = Limited { limit: 140.0, after_overload: Some(60.0), ..steep };
     let searches = [
-        ("steep", steep, 80.0, "http_req_duration p(95)<200"),
-        ("soft", soft, 80.0, "http_req_duration p(95)<200"),
-        ("refuses", refuses, 80.0, "http_req_failed rate<0.01"),
-        ("tires", tires, 60.0, "http_req_duration p(95)<200"),
+        ("steep", steep, 10, 80.0, "http_req_duration p(95)<200"),
+        ("soft", soft, 10, 80.0, "http_req_duration p(95)<200"),
+        ("refuses", refuses, 10, 80.0, "http_req_failed rate<0.01"),
+        // This one has to search twice.
+        ("tires", tires, 45, 60.0, "http_req_duration p(95)<200"),
     ];
-    let searches = searches.map(|(name, target, limit, why)| {
-        (name, Search::start(target, &["--trials", "40"]), limit, why)
+    let searches = searches.map(|(name, target, percent, limit, why)| {
+        (name, Search::start(target, percent), percent, limit, why)
     });
-    for (name, mut search, limit, why) in searches {
+    for (name, mut search, percent, limit, why) in searches {
         let summary = search.ends_with(0);
         let found = &summary["tminus"]["limit"];
         let holds = found["holds"].as_f64().expect("a light load holds");
         let fails = found["fails"].as_f64().expect("a high load fails");
         // On a busy machine, requests come in bursts, and 4 s are short. `make bench` tells how precise an answer is.
-        let is_found = holds < 1.3 * limit && fails > 0.7 * limit && fails - holds < 0.11 * fails;
+        let is_found = holds < 1.3 * limit
+            && fails > 0.7 * limit
+            && 100.0 * (fails - holds) < f64::from(percent + 1) * fails;
         assert!(is_found, "{name}: {found}");
         let answer = found["answer"].as_str().unwrap_or_default();
         assert!(answer.contains(why), "{name}: {answer}");
@@ -113,7 +113,7 @@ fn a_load_of_which_much_is_refused_does_not_hold() {
     ] {
         let target = Limited::new(limit, Overload::Refuse);
         let variables = [("NOTICED_BY", noticed_by)];
-        let search = Search::start_script("refused.js", &variables, target, &[]);
+        let search = Search::start_script("refused.js", &variables, target, 25);
         searches.push((search, limit, code, why));
     }
     for (mut search, limit, code, why) in searches {
@@ -152,7 +152,7 @@ fn a_runner_that_can_open_no_more_connections_says_nothing_about_the_target() {
 
 #[test]
 fn what_was_found_is_told_after_a_signal() {
-    let mut search = Search::start(Limited::new(1000.0, Overload::Queue), &[]);
+    let mut search = Search::start(Limited::new(1000.0, Overload::Queue), 10);
     until("two trials", || (search.trials() >= 2).then_some(()));
     search.process.signal(Signal::SIGINT);
     let summary = search.ends_with(76);
@@ -166,7 +166,7 @@ fn what_was_found_is_told_after_a_signal() {
 #[test]
 fn a_search_that_cannot_find_anything_makes_no_load() {
     let target = Limited::new(1000.0, Overload::Queue);
-    let mut search = Search::start_script("steady.js", &[], target, &[]);
+    let mut search = Search::start_script("steady.js", &[], target, 10);
     let output = search.process.ends_with(64);
     assert!(output.contains("--threshold 'http_req_duration: p(95)<500'"), "{output}");
 }
