@@ -127,7 +127,7 @@ buildah=(buildah --root /run/images --storage-driver overlay)
 # Nothing can be pulled, so the Dockerfiles are built on images of programs that this machine has.
 build_images() {
     local name programs archive=oci:archive:docker.io/library
-    programs=$(cd "$root" && realpath "${TMINUS_PROGRAMS:?the folder of static programs}")
+    programs=$(cd "$root" && realpath "${TMINUS_PROGRAMS:?the directory of static programs}")
     cp -r "$node/etc/containers" /etc
     mkdir -p /run/build/{busybox/bin,source/target/release}
     cd /run/build

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Builds both programs, or those that a `--package` names, static, for the architecture ARCH (amd64 or arm64), and prints the
-# folder that has them.
+# directory that has them.
 # For arm64 on an amd64 machine, it uses the compiler of `tools/get.sh arm64`.
 #
 # usage: tools/build.sh ARCH [OPTION OF cargo build]…

@@ -1,16 +1,16 @@
 #!/usr/bin/env bash
-# Packs the programs of a folder as tminus-VERSION-SYSTEM-ARCH.tar.gz, to be unpacked into /usr/local or ~/.local.
+# Packs the programs of a directory as tminus-VERSION-SYSTEM-ARCH.tar.gz, to be unpacked into /usr/local or ~/.local.
 # A list of all that is linked into them is beside it, as an SBOM in the format CycloneDX.
 #
-# usage: tools/dist.sh FOLDER [SYSTEM-ARCH [SCHEDULER]]
+# usage: tools/dist.sh DIRECTORY [SYSTEM-ARCH [SCHEDULER]]
 #
-# FOLDER has tminus-scheduler, and tminus-agent for its own system or for others, such as tminus-agent-arm64. SYSTEM-ARCH is
+# DIRECTORY has tminus-scheduler, and tminus-agent for its own system or for others, such as tminus-agent-arm64. SYSTEM-ARCH is
 # linux-amd64, for instance; without it, it is that of this machine. For another one, SCHEDULER is a tminus-scheduler that runs
 # here, and prints the version and the completions.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-programs=${1:?usage: tools/dist.sh FOLDER [SYSTEM-ARCH [SCHEDULER]]}
+programs=${1:?usage: tools/dist.sh DIRECTORY [SYSTEM-ARCH [SCHEDULER]]}
 case $(uname -m) in
     x86_64) here=linux-amd64 ;;
     aarch64) here=linux-arm64 ;;
@@ -26,25 +26,25 @@ case $system in
     *) target=$(uname -m)-unknown-linux-musl ;;
 esac
 version=$("$scheduler" --version | cut -d ' ' -f 2)
-folder=$(mktemp -d)
-trap 'rm -r "$folder"' EXIT
-mkdir "$folder/bin"
+staged=$(mktemp -d)
+trap 'rm -r "$staged"' EXIT
+mkdir "$staged/bin"
 for program in "$programs"/tminus-{scheduler,agent,agent-amd64,agent-arm64}; do
-    [[ ! -f $program ]] || install -t "$folder/bin" "$program"
+    [[ ! -f $program ]] || install -t "$staged/bin" "$program"
 done
 # The same program has two names. Neither is a link, as krew unpacks no links.
-install "$programs/tminus-scheduler" "$folder/bin/tminus"
-install -D -m 644 -t "$folder/share/doc/tminus" LICENSE
-install -D -m 644 -t "$folder/share/doc/tminus/examples" examples/*
+install "$programs/tminus-scheduler" "$staged/bin/tminus"
+install -D -m 644 -t "$staged/share/doc/tminus" LICENSE
+install -D -m 644 -t "$staged/share/doc/tminus/examples" examples/*
 name=tminus-$version-$system
-tools/linked.py "$version" "$target" "$folder/share/doc/tminus/LICENSES-OF-PACKAGES" "$name.cdx.json"
-mkdir -p "$folder"/share/{bash-completion/completions,zsh/site-functions,fish/vendor_completions.d}
+tools/linked.py "$version" "$target" "$staged/share/doc/tminus/LICENSES-OF-PACKAGES" "$name.cdx.json"
+mkdir -p "$staged"/share/{bash-completion/completions,zsh/site-functions,fish/vendor_completions.d}
 for command in tminus tminus-scheduler; do
     # The program prints them for the name by which it is started.
     completion() (exec -a "$command" "$scheduler" completion "$1")
-    completion bash >"$folder/share/bash-completion/completions/$command"
-    completion zsh >"$folder/share/zsh/site-functions/_$command"
-    completion fish >"$folder/share/fish/vendor_completions.d/$command.fish"
+    completion bash >"$staged/share/bash-completion/completions/$command"
+    completion zsh >"$staged/share/zsh/site-functions/_$command"
+    completion fish >"$staged/share/fish/vendor_completions.d/$command.fish"
 done
-tar --create --gzip --owner 0 --group 0 --file "$name.tar.gz" --directory "$folder" bin share
+tar --create --gzip --owner 0 --group 0 --file "$name.tar.gz" --directory "$staged" bin share
 echo "$name.tar.gz"

@@ -244,10 +244,7 @@ impl RunOptions {
 }
 
 fn text_or_empty(number: Option<u32>) -> String {
-    match number {
-        Some(number) => number.to_string(),
-        None => String::new(),
-    }
+    number.map(|number| number.to_string()).unwrap_or_default()
 }
 
 #[derive(Debug, Clone, Args)]

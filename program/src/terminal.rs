@@ -12,7 +12,6 @@ use std::io::{self, Write};
 use serde_json::Value;
 use tracing::warn;
 
-use crate::units::counted;
 use crate::without_commands;
 
 /// Writes a text to standard output unchanged. For text that may quote runners, use [`print_text`].
@@ -51,9 +50,4 @@ pub fn printable(text: &str) -> String {
     text.chars()
         .filter(|char| !char.is_control() || *char == '\n')
         .collect()
-}
-
-/// `1 runner`, `6 runners`
-pub fn runners(count: usize) -> String {
-    counted(count, "runner")
 }

@@ -100,10 +100,9 @@ pub struct UnknownTypes {
 
 impl RunnerResult {
     pub fn is_type_unknown(&self, metric: &str) -> bool {
-        match &self.unknown_types {
-            Some(unknown) => unknown.metrics.iter().any(|name| name == metric),
-            None => false,
-        }
+        self.unknown_types
+            .as_ref()
+            .is_some_and(|unknown| unknown.metrics.iter().any(|name| name == metric))
     }
 
     /// The resources that the runner was short of, such as CPU time. A shortage can inflate the measured latencies.

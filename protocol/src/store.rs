@@ -62,6 +62,14 @@ impl DataOf {
     }
 }
 
+/// Names the data that a runner stores for others.
+#[derive(Debug, Clone, Copy)]
+pub struct DataKey<'a> {
+    pub of: DataOf,
+    pub stage: &'a StageName,
+    pub runner: &'a RunnerName,
+}
+
 #[derive(Debug, thiserror::Error)]
 pub enum StoreError {
     #[error("{}", kubernetes::in_short(.0))]
@@ -177,13 +185,7 @@ impl Store {
 
     /// Stores data for the scheduler or for the other runners. Returns the number of parts, which is at least 1, even
     /// for empty data.
-    pub async fn write_data(
-        &self,
-        data_of: DataOf,
-        stage: &StageName,
-        runner: &RunnerName,
-        data: &[u8],
-    ) -> Result<usize, StoreError> {
+    pub async fn write_data(&self, key: DataKey<'_>, data: &[u8]) -> Result<usize, StoreError> {
         let packed = deflate(data).map_err(|error| StoreError::Data(error.to_string()))?;
         // The packed text is Base64, so cutting it at any byte never splits a character, and nothing is lost.
         let parts: Vec<_> = packed
@@ -201,47 +203,33 @@ impl Store {
         }
         for (number, part) in parts.iter().enumerate() {
             match self {
-                Self::Kubernetes(store) => {
-                    store
-                        .write_part(data_of, stage, runner, number, part)
-                        .await?;
-                }
-                Self::Directory(store) => store.write_part(data_of, stage, runner, number, part)?,
+                Self::Kubernetes(store) => store.write_part(key, number, part).await?,
+                Self::Directory(store) => store.write_part(key, number, part)?,
             }
         }
         Ok(parts.len())
     }
 
     /// Reads the data that a runner stored in this many parts.
-    pub async fn read_data(
-        &self,
-        data_of: DataOf,
-        stage: &StageName,
-        runner: &RunnerName,
-        parts: usize,
-    ) -> Result<Vec<u8>, StoreError> {
+    pub async fn read_data(&self, key: DataKey<'_>, parts: usize) -> Result<Vec<u8>, StoreError> {
         let mut packed = String::new();
         // `parts` comes from a report or message, which may be damaged and claim more parts than there can be.
         for number in 0..parts.min(MOST_PARTS) {
             let part = match self {
-                Self::Kubernetes(store) => store.read_part(data_of, stage, runner, number).await?,
-                Self::Directory(store) => store.read_part(data_of, stage, runner, number)?,
+                Self::Kubernetes(store) => store.read_part(key, number).await?,
+                Self::Directory(store) => store.read_part(key, number)?,
             };
             packed += &part;
         }
-        inflate(&packed, data_of.most_bytes()).map_err(|error| StoreError::Data(error.to_string()))
+        inflate(&packed, key.of.most_bytes()).map_err(|error| StoreError::Data(error.to_string()))
     }
 
-    /// Removes the setup() data that this runner has stored, if any.
-    pub async fn remove_data(
-        &self,
-        stage: &StageName,
-        runner: &RunnerName,
-    ) -> Result<(), StoreError> {
+    /// Removes the data that a runner has stored, if any.
+    pub async fn remove_data(&self, key: DataKey<'_>) -> Result<(), StoreError> {
         for number in 0..MOST_PARTS {
             let was_there = match self {
-                Self::Kubernetes(store) => store.remove_part(stage, runner, number).await?,
-                Self::Directory(store) => store.remove_part(stage, runner, number)?,
+                Self::Kubernetes(store) => store.remove_part(key, number).await?,
+                Self::Directory(store) => store.remove_part(key, number)?,
             };
             // The parts are numbered without gaps, so no more can follow.
             if !was_there {

@@ -32,10 +32,8 @@ pub fn progress_hook(directory: Option<OutputDirectory>, target: Observation) ->
 
 impl LivePage {
     fn is_outdated(&self) -> bool {
-        match self.written_at {
-            Some(written_at) => written_at.elapsed() > PAGE_RENEWED_EVERY,
-            None => true,
-        }
+        self.written_at
+            .is_none_or(|written_at| written_at.elapsed() > PAGE_RENEWED_EVERY)
     }
 
     /// `progress`: the progress line of the stage.

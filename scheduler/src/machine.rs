@@ -129,10 +129,10 @@ impl Machine {
     ///
     /// `published`: the messages, which contain the start time once there is one.
     pub fn show_output(&mut self, published: &Published) {
-        let has_test_started = match &published.plan {
-            Some(plan) => plan.start_at <= Utc::now(),
-            None => false,
-        };
+        let has_test_started = published
+            .plan
+            .as_ref()
+            .is_some_and(|plan| plan.start_at <= Utc::now());
         let mut seen_scripts = HashSet::new();
         for agent in &mut self.agents {
             let NewLines { stdout, logged_by_k6 } = agent.output.copy_to_log();

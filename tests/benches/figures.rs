@@ -72,8 +72,8 @@ fn compare_throughput() {
 /// `of_tminus`: the words that stand between `tminus` and the command of k6. Empty for k6 alone.
 fn requests_per_cpu_second(of_tminus: &[&str]) -> f64 {
     let target = Target::start("127.0.0.1:0", |_| Duration::ZERO).expect("it listens");
-    let folder = tempfile::tempdir().expect("there is room");
-    let cost_file = folder.path().join("cost");
+    let directory = tempfile::tempdir().expect("there is room");
+    let cost_file = directory.path().join("cost");
     let mut command = Command::new(program("measured"));
     if !of_tminus.is_empty() {
         command.arg(program("tminus")).args(of_tminus);
@@ -91,7 +91,7 @@ fn run(command: &mut Command, script_name: &str, target: &str, cost_file: &Path)
         .env("TARGET", target)
         .env("K6_NO_USAGE_REPORT", "true")
         .env("MEASURED", cost_file)
-        .current_dir(cost_file.parent().expect("it is in a folder"))
+        .current_dir(cost_file.parent().expect("it is in a directory"))
         .stdout(Stdio::null())
         .stderr(Stdio::null())
         .status();
@@ -101,7 +101,7 @@ fn run(command: &mut Command, script_name: &str, target: &str, cost_file: &Path)
 /// Prints some percentiles of 40,000 requests as k6 has calculated them, and as tminus has.
 fn compare_percentiles(target: &str) {
     const STATISTICS: [&str; 5] = ["med", "p(90)", "p(95)", "p(99)", "p(99.9)"];
-    let folder = tempfile::tempdir().expect("there is room");
+    let directory = tempfile::tempdir().expect("there is room");
     let status = Command::new(program("tminus"))
         .args(["local", "--runners", "1", "--dir", "results", "--"])
         .arg(k6())
@@ -110,13 +110,13 @@ fn compare_percentiles(target: &str) {
         .arg(script("steady.js"))
         .env("TARGET", target)
         .env("K6_NO_USAGE_REPORT", "true")
-        .current_dir(&folder)
+        .current_dir(&directory)
         .stdout(Stdio::null())
         .stderr(Stdio::null())
         .status();
     assert!(status.expect("it is built").success());
     let latencies = |file: &str| {
-        let json = fs::read(folder.path().join(file)).expect("it is written");
+        let json = fs::read(directory.path().join(file)).expect("it is written");
         let summary: Value = serde_json::from_slice(&json).expect("it is JSON");
         summary["metrics"]["http_req_duration"].clone()
     };
@@ -137,8 +137,8 @@ fn median(costs: &[Cost], figure: fn(&Cost) -> f64) -> f64 {
 }
 
 fn measure(with_tminus: bool, script_name: &str, target: &str) -> Cost {
-    let folder = tempfile::tempdir().expect("there is room");
-    let cost_file = folder.path().join("cost");
+    let directory = tempfile::tempdir().expect("there is room");
+    let cost_file = directory.path().join("cost");
     let mut command = Command::new(program("measured"));
     if with_tminus {
         command = Command::new(program("tminus"));

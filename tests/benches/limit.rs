@@ -48,7 +48,7 @@ fn main() {
 
 /// Searches with two runners.
 fn search(target: Limited) -> Found {
-    let folder = tempfile::tempdir().expect("there is room");
+    let directory = tempfile::tempdir().expect("there is room");
     let mut command = Command::new(program("tminus"));
     command
         .args(["local", "--runners", "2", "--find-limit", "--dir", "out", "--"])
@@ -56,8 +56,8 @@ fn search(target: Limited) -> Found {
         .arg("run")
         .arg(script("limit.js"))
         .env("DURATION", "10s");
-    let seconds = run(&mut command, target, &folder);
-    let summary = read(&folder.path().join("out/summary.json"));
+    let seconds = run(&mut command, target, &directory);
+    let summary = read(&directory.path().join("out/summary.json"));
     let holds = &summary["tminus"]["limit"]["holds"];
     eprintln!("{}", summary["tminus"]["limit"]["answer"]);
     Found { requests_per_second: holds.as_f64().unwrap_or_default(), seconds }
@@ -65,14 +65,14 @@ fn search(target: Limited) -> Found {
 
 /// Raises the load until k6 ends, and returns the rate at that time.
 fn ramp(target: Limited) -> Found {
-    let folder = tempfile::tempdir().expect("there is room");
+    let directory = tempfile::tempdir().expect("there is room");
     let mut command = Command::new(k6());
     command
         .args(["run", "--quiet", "--summary-export", "out.json"])
         .arg(script("ramp.js"))
         .env("K6_NO_USAGE_REPORT", "true");
-    let seconds = run(&mut command, target, &folder);
-    let summary = read(&folder.path().join("out.json"));
+    let seconds = run(&mut command, target, &directory);
+    let summary = read(&directory.path().join("out.json"));
     // k6 writes how many requests there were, and how many in a second. So it tells how long they took.
     let requests = &summary["metrics"]["http_reqs"];
     let count = requests["count"].as_f64().unwrap_or_default();
@@ -81,12 +81,12 @@ fn ramp(target: Limited) -> Found {
 }
 
 /// Runs a command against the target, and returns how many seconds it took.
-fn run(command: &mut Command, target: Limited, folder: &tempfile::TempDir) -> f64 {
+fn run(command: &mut Command, target: Limited, directory: &tempfile::TempDir) -> f64 {
     let url = target.start("127.0.0.1:0").expect("it listens");
     let began = Instant::now();
     let status = command
         .env("TARGET", url)
-        .current_dir(folder)
+        .current_dir(directory)
         .stdout(Stdio::null())
         .stderr(Stdio::null())
         .status();

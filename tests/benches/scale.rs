@@ -50,9 +50,9 @@ fn main() {
 
 /// All that a real runner reports.
 fn record() -> Vec<Report> {
-    let folder = tempfile::tempdir().expect("there is room");
-    let store = directory::Store::open(folder.path(), "one").expect("there is room");
-    let place = ["--store", &format!("dir:{}", folder.path().display()), "--run", "one"];
+    let directory = tempfile::tempdir().expect("there is room");
+    let store = directory::Store::open(directory.path(), "one").expect("there is room");
+    let place = ["--store", &format!("dir:{}", directory.path().display()), "--run", "one"];
     let target = Target::start("127.0.0.1:0", |_| Duration::from_millis(3)).expect("it listens");
     let mut agent = Command::new(program("tminus-agent"));
     agent

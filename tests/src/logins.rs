@@ -13,7 +13,7 @@ use crate::job::{kubeconfig_of_user, kubectl};
 const SECRET: &str = "login";
 
 pub struct Logins {
-    folder: TempDir,
+    directory: TempDir,
     namespace: String,
 }
 
@@ -23,8 +23,8 @@ impl Logins {
     /// # Panics
     /// Outside of a cluster.
     pub fn new(namespace: &str, account: &str) -> Self {
-        let folder = tempfile::tempdir().expect("there is room");
-        let logins = Self { folder, namespace: namespace.to_owned() };
+        let directory = tempfile::tempdir().expect("there is room");
+        let logins = Self { directory, namespace: namespace.to_owned() };
         let admin = env::var("KUBECONFIG").expect("run `make test-cluster`");
         let log = logins.log().display().to_string();
         let plugin = format!(
@@ -35,7 +35,7 @@ token=$(kubectl --kubeconfig {admin} -n {namespace} create token {account} \
 echo '{{"apiVersion": "client.authentication.k8s.io/v1", "status": {{"token": "'$token'"}}}}'
 "#
         );
-        let path = logins.folder.path().join("plugin");
+        let path = logins.directory.path().join("plugin");
         fs::write(&path, plugin).expect("there is room");
         fs::set_permissions(&path, Permissions::from_mode(0o755)).expect("it is there");
         let user = format!(
@@ -48,7 +48,7 @@ echo '{{"apiVersion": "client.authentication.k8s.io/v1", "status": {{"token": "'
     }
 
     pub fn kubeconfig(&self) -> PathBuf {
-        self.folder.path().join("kubeconfig")
+        self.directory.path().join("kubeconfig")
     }
 
     /// How often the plugin was run.
@@ -70,6 +70,6 @@ echo '{{"apiVersion": "client.authentication.k8s.io/v1", "status": {{"token": "'
     }
 
     fn log(&self) -> PathBuf {
-        self.folder.path().join("log")
+        self.directory.path().join("log")
     }
 }

@@ -12,7 +12,7 @@ use tempfile::TempDir;
 
 use crate::{Process, Target, k6, program, script, until};
 
-/// The name of the run, and of its folder in the shared directory.
+/// The name of the run, and of its directory in the shared directory.
 const NAME: &str = "r";
 
 pub struct Run {

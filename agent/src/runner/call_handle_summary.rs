@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use anyhow::Result;
 use protocol::measurements::inflate;
-use protocol::store::DataOf;
+use protocol::store::{DataKey, DataOf};
 use protocol::{Published, Report, ScriptSummary};
 use tokio::time::timeout;
 use tracing::{info, warn};
@@ -118,10 +118,8 @@ impl Runner<'_> {
     async fn publish_summary(&self, summary: &ScriptSummary) -> Result<()> {
         let json = serde_json::to_vec(summary)?;
         let options = self.options;
-        let parts = self
-            .store
-            .write_data(DataOf::Summary, &options.stage, &options.runner, &json)
-            .await?;
+        let key = DataKey { of: DataOf::Summary, stage: &options.stage, runner: &options.runner };
+        let parts = self.store.write_data(key, &json).await?;
         // The summary is stored in parts. Repeat the last status report with their number, so the scheduler reads them.
         let add_part_count = |report: &mut Report| report.summary_parts = Some(parts);
         self.reporter

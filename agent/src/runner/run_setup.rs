@@ -5,8 +5,8 @@
 
 use std::time::Duration;
 
-use protocol::store::DataOf;
-use protocol::{Published, SharedSetup, StoreError};
+use protocol::store::{DataKey, DataOf};
+use protocol::{Published, RunnerName, SharedSetup, StoreError};
 use tokio::time::{Instant, timeout};
 use tracing::{info, warn};
 
@@ -128,10 +128,8 @@ impl Runner<'_> {
             data = self.run_setup_in_k6().await?;
         }
         self.has_run_setup.set(true);
-        let parts = self
-            .store
-            .write_data(DataOf::Setup, &self.options.stage, &self.options.runner, &data)
-            .await?;
+        let key = self.key_of_setup_data(&self.options.runner);
+        let parts = self.store.write_data(key, &data).await?;
         // The scheduler learns from this that the data is stored, and tells the other runners.
         self.reporter
             .change(|report| report.setup_parts = Some(parts));
@@ -140,10 +138,8 @@ impl Runner<'_> {
 
     /// Gives k6 the data from another runner's setup().
     async fn take_data(&self, shared: SharedSetup) -> Result<(), EndReason> {
-        let data = self
-            .store
-            .read_data(DataOf::Setup, &self.options.stage, &shared.runner, shared.parts)
-            .await?;
+        let key = self.key_of_setup_data(&shared.runner);
+        let data = self.store.read_data(key, shared.parts).await?;
         match self.k6.api.put_setup_data(data.clone()).await {
             Ok(()) => {
                 self.setup_data.replace(data);
@@ -205,7 +201,8 @@ impl Runner<'_> {
         let runners = self.messages.borrow().chosen_for_setup.clone();
         let remove_all = async {
             for runner in &runners {
-                self.store.remove_data(&self.options.stage, runner).await?;
+                let key = self.key_of_setup_data(runner);
+                self.store.remove_data(key).await?;
             }
             Ok::<(), StoreError>(())
         };
@@ -228,5 +225,9 @@ impl Runner<'_> {
             Some(since_start) => longest.saturating_sub(since_start),
             None => longest,
         }
+    }
+
+    fn key_of_setup_data<'a>(&'a self, runner: &'a RunnerName) -> DataKey<'a> {
+        DataKey { of: DataOf::Setup, stage: &self.options.stage, runner }
     }
 }

@@ -74,10 +74,9 @@ pub fn in_one_group(checks: &[Check]) -> Value {
 /// Whether [`in_one_group`] created this tree. Its keys are the checks' paths, which begin with `::`. k6's own keys are
 /// the checks' names, which cannot contain `::`.
 pub fn is_in_one_group(root_group: &Value) -> bool {
-    match root_group["checks"].as_object() {
-        Some(checks) => checks.keys().any(|key| key.starts_with("::")),
-        None => false,
-    }
+    root_group["checks"]
+        .as_object()
+        .is_some_and(|checks| checks.keys().any(|key| key.starts_with("::")))
 }
 
 #[cfg(test)]

@@ -103,10 +103,10 @@ impl RunnerResult {
             result.live = Some(LiveMetrics { timeline, ..LiveMetrics::default() });
         }
         let are_metrics_sound = result.metrics.values().all(Metric::is_sound);
-        let is_timeline_sound = match &result.live {
-            Some(live) => live.timeline.is_sound(),
-            None => true,
-        };
+        let is_timeline_sound = result
+            .live
+            .as_ref()
+            .is_none_or(|live| live.timeline.is_sound());
         ensure!(are_metrics_sound && is_timeline_sound, "it was not written by this version");
         // Runners are not trusted, so make the texts safe to show and the numbers safe to calculate with.
         result.clean();

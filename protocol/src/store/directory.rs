@@ -8,8 +8,8 @@ use std::time::Duration;
 
 use tempfile::{NamedTempFile, PersistError};
 
-use super::{DataOf, Entries, MessageReader, StoreError};
-use crate::{Report, RunnerName, StageName};
+use super::{DataKey, Entries, MessageReader, StoreError};
+use crate::{Report, StageName};
 
 /// How often a runner reads the messages.
 const READ_EVERY: Duration = Duration::from_millis(100);
@@ -86,35 +86,22 @@ impl Store {
     /// because in a cluster each must fit into a Lease.
     pub(super) fn write_part(
         &self,
-        data_of: DataOf,
-        stage: &StageName,
-        runner: &RunnerName,
+        key: DataKey<'_>,
         number: usize,
         part: &str,
     ) -> Result<(), StoreError> {
-        let path = self.part_path(data_of, stage, runner, number);
+        let path = self.part_path(key, number);
         fs::write(&path, part).map_err(|error| store_error(&path, error))
     }
 
-    pub(super) fn read_part(
-        &self,
-        data_of: DataOf,
-        stage: &StageName,
-        runner: &RunnerName,
-        number: usize,
-    ) -> Result<String, StoreError> {
-        let path = self.part_path(data_of, stage, runner, number);
+    pub(super) fn read_part(&self, key: DataKey<'_>, number: usize) -> Result<String, StoreError> {
+        let path = self.part_path(key, number);
         fs::read_to_string(&path).map_err(|error| store_error(&path, error))
     }
 
-    /// Removes one part of setup()'s data. Returns false if there is no such part.
-    pub(super) fn remove_part(
-        &self,
-        stage: &StageName,
-        runner: &RunnerName,
-        number: usize,
-    ) -> Result<bool, StoreError> {
-        let path = self.part_path(DataOf::Setup, stage, runner, number);
+    /// Removes one part of a runner's data. Returns false if there is no such part.
+    pub(super) fn remove_part(&self, key: DataKey<'_>, number: usize) -> Result<bool, StoreError> {
+        let path = self.part_path(key, number);
         match fs::remove_file(&path) {
             Ok(()) => Ok(true),
             Err(error) if error.kind() == ErrorKind::NotFound => Ok(false),
@@ -122,15 +109,9 @@ impl Store {
         }
     }
 
-    fn part_path(
-        &self,
-        data_of: DataOf,
-        stage: &StageName,
-        runner: &RunnerName,
-        number: usize,
-    ) -> PathBuf {
+    fn part_path(&self, key: DataKey<'_>, number: usize) -> PathBuf {
         // Such as `setup.main.runner-1.0`.
-        let file_name = format!("{}.{stage}.{runner}.{number}", data_of.name());
+        let file_name = format!("{}.{}.{}.{number}", key.of.name(), key.stage, key.runner);
         self.path.join(file_name)
     }
 

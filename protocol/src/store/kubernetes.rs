@@ -25,7 +25,7 @@ use serde_json::json;
 use tokio::time::{sleep, timeout};
 
 use super::retry::{Patience, RETRY_AFTER, retry_while_away, with_jitter};
-use super::{DataOf, Entries, MessageReader, StoreError};
+use super::{DataKey, Entries, MessageReader, StoreError};
 use crate::{Report, RunnerName, StageName};
 use connection::SILENT_FOR;
 pub use connection::{client, in_short, pause_after_watch_error, watch_config};
@@ -246,14 +246,12 @@ impl Store {
     /// of the data may not fit into one.
     pub(super) async fn write_part(
         &self,
-        data_of: DataOf,
-        stage: &StageName,
-        runner: &RunnerName,
+        key: DataKey<'_>,
         number: usize,
         part: &str,
     ) -> Result<(), StoreError> {
         // Do not add `RUN_LABEL`, because the scheduler expects a report in every Lease with that label.
-        let mut metadata = self.metadata(&part_name(data_of, runner, stage, number));
+        let mut metadata = self.metadata(&part_name(key, number));
         metadata.annotations =
             Some(BTreeMap::from([(DATA_ANNOTATION.to_owned(), part.to_owned())]));
         retry_while_away(|| self.write_lease(metadata.clone())).await
@@ -261,12 +259,10 @@ impl Store {
 
     pub(super) async fn read_part(
         &self,
-        data_of: DataOf,
-        stage: &StageName,
-        runner: &RunnerName,
+        key: DataKey<'_>,
         number: usize,
     ) -> Result<String, StoreError> {
-        let name = part_name(data_of, runner, stage, number);
+        let name = part_name(key, number);
         let lease = retry_while_away(|| self.read_lease(&name)).await?;
         // `write_part` creates no Lease without this annotation.
         Ok(lease
@@ -290,15 +286,14 @@ impl Store {
         found.into_iter().next().ok_or(forbidden)
     }
 
-    /// Removes a part of setup()'s data. Its Lease stays, because runners have no permission to delete one. Returns
+    /// Removes a part of a runner's data. Its Lease stays, because runners have no permission to delete one. Returns
     /// false if there is no such Lease.
     pub(super) async fn remove_part(
         &self,
-        stage: &StageName,
-        runner: &RunnerName,
+        key: DataKey<'_>,
         number: usize,
     ) -> Result<bool, StoreError> {
-        let name = part_name(DataOf::Setup, runner, stage, number);
+        let name = part_name(key, number);
         // In a merge patch, null removes the annotation.
         let without_part =
             Patch::Merge(json!({"metadata": {"annotations": {DATA_ANNOTATION: null}}}));
@@ -377,8 +372,8 @@ pub fn report(lease: &Lease) -> Result<Option<Report>, StoreError> {
 }
 
 /// The name of the Lease that contains a part of a runner's data, such as `tminus-load-0-main-setup-0`.
-fn part_name(data_of: DataOf, runner: &RunnerName, stage: &StageName, number: usize) -> String {
-    format!("{}-{}-{number}", lease_name(runner, stage), data_of.name())
+fn part_name(key: DataKey<'_>, number: usize) -> String {
+    format!("{}-{}-{number}", lease_name(key.runner, key.stage), key.of.name())
 }
 
 /// The name of the Lease that contains a runner's report, such as `tminus-load-0-main`.

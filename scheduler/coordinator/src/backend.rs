@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use model::{Error, Runner, Script};
-use protocol::store::DataOf;
+use protocol::store::{DataKey, DataOf};
 use protocol::{Message, Plan, Published, RunMessage, RunnerName, ScriptSummary, StageName, Store};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
@@ -101,10 +101,8 @@ pub trait Backend {
         runner: &RunnerName,
         parts: usize,
     ) -> Result<ScriptSummary, Error> {
-        let store = &self.messages().store;
-        let json = store
-            .read_data(DataOf::Summary, stage, runner, parts)
-            .await?;
+        let key = DataKey { of: DataOf::Summary, stage, runner };
+        let json = self.messages().store.read_data(key, parts).await?;
         Ok(ScriptSummary::read(&json))
     }
 }

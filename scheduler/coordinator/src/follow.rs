@@ -6,8 +6,7 @@ use std::time::Duration;
 
 use chrono::{DateTime, SecondsFormat, TimeDelta, Utc};
 use model::{Error, Runner, Status};
-use program::terminal;
-use program::units::duration_text;
+use program::units::{counted, duration_text};
 use protocol::{ExitMeaning, Message, Phase, RunMessage, RunnerName};
 
 use crate::{Backend, ConditionTimer, Others, Run, WaitFor, machine_now, progress, setup_turns};
@@ -112,7 +111,7 @@ impl<P: Backend> Run<P> {
         {
             let start_at = plan.start_at.to_rfc3339_opts(SecondsFormat::Millis, true);
             let ready = plan.runners;
-            let wanted = terminal::runners(self.outcome.wanted);
+            let wanted = counted(self.outcome.wanted, "runner");
             let largest_offset = plan.offsets.largest();
             self.say(&format!("starts at {start_at} with {ready} of {wanted}"));
             if !largest_offset.is_zero() {

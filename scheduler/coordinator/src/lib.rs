@@ -33,7 +33,8 @@ use model::{
 };
 use program::progress_line::ProgressLine;
 use program::terminal_text::supports_escape_codes;
-use program::{Signals, terminal, warn_once};
+use program::units::counted;
+use program::{Signals, warn_once};
 use protocol::{Message, Published, RunMessage, StageName};
 use tokio::time::{Instant, sleep, timeout};
 use tracing::info;
@@ -339,7 +340,7 @@ impl<P: Backend> Run<P> {
             }
         }
         if stopping > 0 {
-            let runners = terminal::runners(stopping);
+            let runners = counted(stopping, "runner");
             self.progress.say(&format!(
                 "stopping {runners}, up to 20 s for teardown(); press Ctrl-C again to stop immediately"
             ));

@@ -4,8 +4,7 @@ use std::time::Duration;
 
 use chrono::TimeDelta;
 use model::{GroupedRunners, ReportedMetrics, Runner, Status, Waiting};
-use program::terminal;
-use program::units::duration_text;
+use program::units::{counted, duration_text};
 use protocol::{LatencyHistogram, Phase, Report};
 
 /// Progress until tminus publishes the plan with the start time:
@@ -24,7 +23,7 @@ pub fn line_before_plan(runners: &[Runner], wanted: usize) -> String {
             _ => others.add(&runner.name, runner.status.to_string()),
         }
     }
-    let mut parts = vec![format!("{ready} of {} ready", terminal::runners(wanted))];
+    let mut parts = vec![format!("{ready} of {} ready", counted(wanted, "runner"))];
     parts.extend(others.lines());
     if runners.len() < wanted {
         parts.push(format!("{} not seen yet", wanted - runners.len()));

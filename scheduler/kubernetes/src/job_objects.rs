@@ -79,10 +79,9 @@ pub fn queue(job: &Job) -> Option<&str> {
 
 /// Whether the Job is suspended, and creates its pods only after it is resumed, for instance by Kueue.
 pub(crate) fn is_suspended(job: &Job) -> bool {
-    match &job.spec {
-        Some(spec) => spec.suspend == Some(true),
-        None => false,
-    }
+    job.spec
+        .as_ref()
+        .is_some_and(|spec| spec.suspend == Some(true))
 }
 
 /// Whether the Job has completed or failed.

@@ -186,10 +186,9 @@ impl<'a> Events<'a> {
             let Some(uid) = event.involved_object.uid.as_deref() else {
                 continue;
             };
-            let has_later_event = match last_by_uid.get(uid) {
-                Some(last_so_far) => is_later(last_so_far, event),
-                None => false,
-            };
+            let has_later_event = last_by_uid
+                .get(uid)
+                .is_some_and(|last_so_far| is_later(last_so_far, event));
             if !has_later_event {
                 last_by_uid.insert(uid, event);
             }

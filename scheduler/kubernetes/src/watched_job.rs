@@ -68,10 +68,8 @@ impl LastOutage {
     /// Whether the outage may be the reason for old reports. A runner normally counts as lost if it does not report
     /// for `LOST_AFTER`, so it gets that much time again after an outage.
     fn is_recent(&self) -> bool {
-        match *self.lock() {
-            Some(noticed_at) => noticed_at.elapsed() <= LOST_AFTER,
-            None => false,
-        }
+        self.lock()
+            .is_some_and(|noticed_at| noticed_at.elapsed() <= LOST_AFTER)
     }
 
     fn lock(&self) -> MutexGuard<'_, Option<Instant>> {

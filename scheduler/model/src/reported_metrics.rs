@@ -169,10 +169,10 @@ fn read_result(
 
 /// A number in a runner's result. 0 if k6 did not measure it.
 fn count(result: &RunnerResult, metric_name: &str, field: &str) -> u64 {
-    match result.metrics.get(metric_name) {
-        Some(metric) => metric.get(field).unwrap_or_default() as u64,
-        None => 0,
-    }
+    result
+        .metrics
+        .get(metric_name)
+        .map_or(0, |metric| metric.get(field).unwrap_or_default() as u64)
 }
 
 #[cfg(test)]

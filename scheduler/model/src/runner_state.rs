@@ -137,10 +137,7 @@ impl Runner {
         if self.reported_start().is_some() {
             return true;
         }
-        match plan {
-            Some(plan) => self.was_killed_at_its_start(plan),
-            None => false,
-        }
+        plan.is_some_and(|plan| self.was_killed_at_its_start(plan))
     }
 
     /// Whether the runner started, and was killed before it could report that.
@@ -164,10 +161,9 @@ impl Runner {
 
     /// Whether a threshold with abortOnFail stopped the runner's k6 early.
     pub fn ended_by_threshold(&self) -> bool {
-        match &self.report {
-            Some(report) => report.ended_by_threshold(),
-            None => false,
-        }
+        self.report
+            .as_ref()
+            .is_some_and(|report| report.ended_by_threshold())
     }
 
     /// Whether the runner itself failed. A failed threshold does not count.

@@ -84,10 +84,7 @@ fn requests(summary: &Summary) -> Table {
 
 /// Formats a value with the function `write`. Empty if the value is unknown.
 fn text_or_empty(value: Option<f64>, write: fn(f64) -> String) -> String {
-    match value {
-        Some(value) => write(value),
-        None => String::new(),
-    }
+    value.map(write).unwrap_or_default()
 }
 
 fn failures(summary: &Summary) -> Table {

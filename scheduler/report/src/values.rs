@@ -1,6 +1,6 @@
 //! Measured values and their changes as text.
 
-use program::terminal;
+use program::units::counted;
 use protocol::RunnerName;
 use results::{Difference, Meaning, Summary, Threshold, ThresholdVerdict};
 
@@ -49,7 +49,7 @@ pub fn missing_runners_text(summary: &Summary, metric: &str) -> Option<String> {
 fn name_or_number(runners: &[&RunnerName]) -> String {
     match runners {
         [only] => only.to_string(),
-        _ => terminal::runners(runners.len()),
+        _ => counted(runners.len(), "runner"),
     }
 }
 

@@ -76,9 +76,8 @@ impl Baseline {
 
     /// Whether this is the result of a stage with this name. k6's own files name no stage, and match any.
     pub(super) fn is_of_stage(&self, name: &str) -> bool {
-        match self.summary["tminus"]["stage"].as_str() {
-            Some(stage) => stage == name,
-            None => true,
-        }
+        self.summary["tminus"]["stage"]
+            .as_str()
+            .is_none_or(|stage| stage == name)
     }
 }

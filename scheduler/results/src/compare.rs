@@ -293,10 +293,8 @@ impl Difference {
             Worse::Lower => now < lowest,
             Worse::Neither => false,
         };
-        let exceeds_allowed_change = match allowed_change {
-            Some(allowed_change) => change.abs() > allowed_change,
-            None => false,
-        };
+        let exceeds_allowed_change =
+            allowed_change.is_some_and(|allowed_change| change.abs() > allowed_change);
         let is_in_range = lowest <= now && now <= highest;
         // A single earlier run has no range to be outside of.
         let is_outside = before.len() > 1 && !is_in_range;

@@ -90,10 +90,8 @@ impl CompletedIterations {
 
     /// Whether this is less than `--min-load` requires.
     pub fn is_too_small(self) -> bool {
-        match self.required_share {
-            Some(required_share) => self.made_share() < required_share,
-            None => false,
-        }
+        self.required_share
+            .is_some_and(|required_share| self.made_share() < required_share)
     }
 }
 
@@ -102,10 +100,7 @@ fn counter_value(runners: &[&RunnerResult], counter: &str) -> f64 {
     if metric_kind(runners, counter) != Some(Kind::Counter) {
         return 0.0;
     }
-    match merged_value(runners, counter, "count") {
-        Some(count) => count.value,
-        None => 0.0,
-    }
+    merged_value(runners, counter, "count").map_or(0.0, |count| count.value)
 }
 
 #[cfg(test)]

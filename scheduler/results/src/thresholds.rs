@@ -161,10 +161,10 @@ fn may_abort(threshold: &Threshold, result: &RunnerResult) -> bool {
         // The result must be from an agent of version 0.3.0, which does not list them. Any threshold may be the one.
         return true;
     }
-    match result.aborting_thresholds.get(&threshold.metric) {
-        Some(expressions) => expressions.contains(&threshold.expression),
-        None => false,
-    }
+    result
+        .aborting_thresholds
+        .get(&threshold.metric)
+        .is_some_and(|expressions| expressions.contains(&threshold.expression))
 }
 
 /// Evaluates one threshold. None if no runner has its metric, or if its syntax is invalid.

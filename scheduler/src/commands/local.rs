@@ -9,7 +9,8 @@ use coordinator::{Quorum, Run, STOPPED_WITHIN};
 use kubernetes::observe::Observation;
 use model::{Error, Status, on_file};
 use program::Signals;
-use program::terminal::{print_error_line, runners};
+use program::terminal::print_error_line;
+use program::units::counted;
 use protocol::{Published, StageName};
 use results::{ExitReason, OutputDirectory, ResultOptions};
 use tokio::time::sleep;
@@ -79,7 +80,7 @@ fn new_directory() -> PathBuf {
 }
 
 fn print_log_directory(runner_count: usize, directory: &OutputDirectory) {
-    let runners = runners(runner_count);
+    let runners = counted(runner_count, "runner");
     print_error_line(format_args!("{runners}, with their logs in {}", directory.path().display()));
 }
 

@@ -10,9 +10,9 @@ use kube::Client;
 use kubernetes::manifest::{Manifest, Package, ScriptFile};
 use kubernetes::{ClusterOptions, JobAddress};
 use model::{Error, check};
-use program::terminal::print_error_line;
-use program::units::bytes_text;
-use program::{Signals, terminal};
+use program::Signals;
+use program::terminal::{print, print_error_line};
+use program::units::{bytes_text, counted};
 use results::ExitReason;
 
 use super::find_limit::{SearchOptions, find_limit};
@@ -29,7 +29,7 @@ pub async fn run(options: RunOptions) -> Result<ExitReason, Error> {
         for manifest in &manifests {
             yaml.push(manifest.to_yaml()?);
         }
-        terminal::print(&yaml.join("---\n"));
+        print(&yaml.join("---\n"));
         return Ok(ExitReason::Passed);
     }
     let mut scripts = Vec::new();
@@ -340,7 +340,7 @@ impl JobInCluster {
             None => String::new(),
         };
         let job = self.manifest.name();
-        let number_of_runners = terminal::runners(self.manifest.runners()?);
+        let number_of_runners = counted(self.manifest.runners()?, "runner");
         let namespace = self.client.default_namespace();
         let files = self.manifest.files_beside_script();
         let files_text = describe_files(files);

@@ -1,7 +1,7 @@
 // Opens a file that is too large for an archive of the test.
 import { SharedArray } from 'k6/data';
 
-const lengths = new SharedArray('lengths', () => [open(`${__ENV.FOLDER}/large.txt`).length]);
+const lengths = new SharedArray('lengths', () => [open(`${__ENV.DIRECTORY}/large.txt`).length]);
 
 export const options = { iterations: 1 };
 

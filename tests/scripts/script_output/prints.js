@@ -1,4 +1,4 @@
-// Logs and prints lines that begin with `own:`, and writes files in other folders.
+// Logs and prints lines that begin with `own:`, and writes files in other directories.
 import { sleep } from 'k6';
 
 console.log('own: is read');

@@ -25,10 +25,10 @@ fn run(options: &[&str]) -> Process {
 #[test]
 fn any_manifest_that_runs_k6_runs_unchanged() {
     let target = Target::start(&format!("{NODE}:0"), |_| Duration::ZERO).expect("it listens");
-    let folder = tempfile::tempdir().expect("there is room");
+    let directory = tempfile::tempdir().expect("there is room");
     let jobs = project().join("tests/jobs");
     let script = fs::read_to_string(jobs.join("script.yaml")).expect("it is there");
-    let file = folder.path().join("script.yaml");
+    let file = directory.path().join("script.yaml");
     fs::write(&file, script.replace("http://target", &target.url)).expect("there is room");
     let script = file.to_string_lossy();
     // With the number of runners, and options.
@@ -100,8 +100,8 @@ fn several_scripts_run_as_one_load_test() {
 
     // The same as a manifest with two Jobs.
     let manifest = run(&[&run_scripts[..], &["--dry-run"]].concat()).ends_with(0);
-    let folder = tempfile::tempdir().expect("there is room");
-    let file = folder.path().join("mix.yaml");
+    let directory = tempfile::tempdir().expect("there is room");
+    let file = directory.path().join("mix.yaml");
     fs::write(&file, manifest).expect("there is room");
     let file = file.to_string_lossy();
     let result = summary(&run(&["-f", &file, "-n", "mix"]).ends_with(0));
@@ -185,11 +185,11 @@ fn create_strict_namespace(name: &str) {
 #[test]
 fn a_script_needs_no_manifest_and_runs_where_policies_are_strict() {
     let target = Target::start(&format!("{NODE}:0"), |_| Duration::ZERO).expect("it listens");
-    let folder = tempfile::tempdir().expect("there is room");
+    let directory = tempfile::tempdir().expect("there is room");
     let write = |name: &str, content: &str| {
-        fs::create_dir_all(folder.path().join(name).parent().expect("it has one"))
+        fs::create_dir_all(directory.path().join(name).parent().expect("it has one"))
             .expect("there is room");
-        fs::write(folder.path().join(name), content).expect("there is room");
+        fs::write(directory.path().join(name), content).expect("there is room");
     };
     write("lib/shop.js", "export { default } from 'k6/http';");
     write("users.json", r#"["ann", "ben"]"#);
@@ -200,12 +200,12 @@ fn a_script_needs_no_manifest_and_runs_where_policies_are_strict() {
          export default () => { http.get(`${__ENV.TARGET}/load/${users[__ITER % 2]}`); };",
     );
     write("smoke.json", r#"{"iterations": 10}"#);
-    let config = folder
+    let config = directory
         .path()
         .join("smoke.json")
         .to_string_lossy()
         .into_owned();
-    let script = folder.path().join("tests/Check Out.js");
+    let script = directory.path().join("tests/Check Out.js");
     let variable = format!("TARGET={}", target.url);
     let options = [
         "--pod",

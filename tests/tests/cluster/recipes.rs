@@ -58,13 +58,13 @@ fn steps(page: &str) -> Vec<String> {
 }
 
 /// Runs lines in a shell, as a pipeline does.
-fn run(lines: &str, folder: &Path, variables: &[(&str, &str)]) {
+fn run(lines: &str, directory: &Path, variables: &[(&str, &str)]) {
     let scheduler = program("tminus");
-    let programs = scheduler.parent().expect("it is in a folder").display();
+    let programs = scheduler.parent().expect("it is in a directory").display();
     let search_path = std::env::var("PATH").expect("it is set");
     let output = Command::new("bash")
         .args(["-euc", lines])
-        .current_dir(folder)
+        .current_dir(directory)
         .env("PATH", format!("{programs}:{search_path}"))
         .envs(variables.iter().copied())
         .output()
@@ -80,8 +80,8 @@ fn run(lines: &str, folder: &Path, variables: &[(&str, &str)]) {
 #[test]
 fn the_recipes_work_as_they_stand() {
     let page = fs::read_to_string(project().join("docs/pipelines.md")).expect("it is shipped");
-    let folder = TempDir::new().expect("there is room");
-    let folder = folder.path();
+    let directory = TempDir::new().expect("there is room");
+    let directory = directory.path();
     let target = Target::start("10.89.0.1:0", |_| Duration::ZERO).expect("it listens");
     let job = fs::read_to_string(project().join("examples/job.yaml")).expect("it is shipped");
     // The cloud's time servers are no business of a test.
@@ -89,22 +89,22 @@ fn the_recipes_work_as_they_stand() {
         .replace("http://target", &target.url)
         .replace("env: [", "env: [{name: TMINUS_NTP, value: 10.89.0.1}, ")
         .replace("duration: '30s'", "duration: '2s'");
-    fs::write(folder.join("job.yaml"), job).expect("there is room");
+    fs::write(directory.join("job.yaml"), job).expect("there is room");
     let script = format!(
         "import http from 'k6/http'; open('users.csv'); export default () => {{ http.get('{}/nightly'); }}",
         target.url
     );
-    fs::write(folder.join("script.js"), script).expect("there is room");
-    fs::write(folder.join("users.csv"), "user,password").expect("there is room");
+    fs::write(directory.join("script.js"), script).expect("there is room");
+    fs::write(directory.join("users.csv"), "user,password").expect("there is room");
 
     let lines = console_lines(&page)
         .replace("registry.example.com/tminus-scheduler:VERSION", "tminus-scheduler:1")
         .replace("args: [run,", "args: [run, --ntp, 10.89.0.1,");
-    run(&lines, folder, &[]);
+    run(&lines, directory, &[]);
     let steps = steps(&page);
     // Three runs, what follows them, and two messages.
     assert_eq!(steps.len(), 9, "{steps:#?}");
-    let path = |name: &str| folder.join(name).to_string_lossy().into_owned();
+    let path = |name: &str| directory.join(name).to_string_lossy().into_owned();
     let (kubeconfig, job_summary) = (path("pipeline.kubeconfig"), path("job-summary.md"));
     let content = fs::read_to_string(&kubeconfig).expect("the first lines have written it");
     let webhook = format!("{}/chat", target.url);
@@ -120,7 +120,7 @@ fn the_recipes_work_as_they_stand() {
         ("CHAT_WEBHOOK", &webhook),
     ];
     for step in &steps {
-        run(step, folder, &variables);
+        run(step, directory, &variables);
     }
     for path in ["/projects/7/merge_requests/8/notes", "/chat"] {
         assert_eq!(target.requests(path).len(), 1, "{path}");
@@ -130,7 +130,7 @@ fn the_recipes_work_as_they_stand() {
     assert_eq!(target.requests("/nightly").len(), 6);
     let summary = fs::read_to_string(&job_summary).expect("a step has written it");
     assert!(summary.starts_with("### ✓ Job load-test"), "{summary}");
-    assert!(folder.join("history/history.html").exists());
+    assert!(directory.join("history/history.html").exists());
     let of_pipeline = format!("{NAMESPACE}-pipeline");
     kubectl(&["delete", "namespace", NAMESPACE, &of_pipeline, NIGHTLY, "--wait=false"]);
 }

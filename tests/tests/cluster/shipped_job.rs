@@ -386,10 +386,10 @@ fn a_runner_that_is_throttled_says_so() {
 fn a_deleted_job_leaves_the_figures_up_to_then() {
     let job = Job::new("deleted-job", 60).without_warm_up();
     job.create();
-    let folder = tempfile::tempdir().expect("there is room");
-    let results = folder.path().to_string_lossy();
+    let directory = tempfile::tempdir().expect("there is room");
+    let results = directory.path().to_string_lossy();
     let mut scheduler = job.scheduler(&["start", "--wait", "--results", &results]);
-    let page = || fs::read_to_string(folder.path().join("main/report.html")).unwrap_or_default();
+    let page = || fs::read_to_string(directory.path().join("main/report.html")).unwrap_or_default();
     until("the first figures", || page().contains("<svg").then_some(()));
     kubectl(&["-n", &job.name, "delete", "job", &job.name, "--wait=false"]);
     let output = scheduler.ends_with(78);

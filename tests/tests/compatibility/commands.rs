@@ -143,7 +143,7 @@ fn command_lines_of_released_versions_work() {
             .filter(|program| program.is_tested())
         {
             let output =
-                run_command_line(program, line, &folder_with_examples(version), &kubeconfig);
+                run_command_line(program, line, &directory_with_examples(version), &kubeconfig);
             // Only one of them has text here.
             let text = [output.stdout, output.stderr].concat();
             let text = String::from_utf8_lossy(&text);
@@ -156,18 +156,18 @@ fn command_lines_of_released_versions_work() {
     }
 }
 
-/// Runs a command line in a folder that has all files it names.
+/// Runs a command line in a directory that has all files it names.
 fn run_command_line(
     program: Version,
     line: &str,
-    folder: &TempDir,
+    directory: &TempDir,
     kubeconfig: &NamedTempFile,
 ) -> Output {
-    let manifest = File::open(folder.path().join("job.yaml")).expect("each folder has one");
+    let manifest = File::open(directory.path().join("job.yaml")).expect("each directory has one");
     let mut command = Command::new(program.program("tminus-scheduler"));
     command
         .args(words(line))
-        .current_dir(folder)
+        .current_dir(directory)
         .stdin(manifest)
         .env("KUBECONFIG", kubeconfig.path())
         // `run` packs the program of the agent before it asks for the Job. No pod will run this one, so any small file will do.
@@ -180,11 +180,11 @@ fn run_command_line(
     output.expect("the program was built before the tests")
 }
 
-/// A new folder with all files that the command lines name. `job.yaml` is the example manifest of `version`.
-fn folder_with_examples(version: Version) -> TempDir {
-    let folder = tempfile::tempdir().expect("there is room");
-    for directory in ["examples", "good"] {
-        fs::create_dir(folder.path().join(directory)).expect("there is room");
+/// A new directory with all files that the command lines name. `job.yaml` is the example manifest of `version`.
+fn directory_with_examples(version: Version) -> TempDir {
+    let directory = tempfile::tempdir().expect("there is room");
+    for name in ["examples", "good"] {
+        fs::create_dir(directory.path().join(name)).expect("there is room");
     }
     let manifest = version.files().join("job.yaml");
     let summary = version.files().join("summary.json");
@@ -200,9 +200,9 @@ fn folder_with_examples(version: Version) -> TempDir {
         ("good/1.json", &summary),
         ("good/2.json", &summary),
     ] {
-        fs::copy(content, folder.path().join(name)).expect("the project has this file");
+        fs::copy(content, directory.path().join(name)).expect("the project has this file");
     }
-    folder
+    directory
 }
 
 /// Starts a server that forbids everything, as long as the tests run. Returns a kubeconfig whose cluster it is.

@@ -123,7 +123,7 @@ fn todays_command(name: &str, command: &str) -> Command {
     todays_command
 }
 
-/// Runs a command in the folder of this project, where the paths in `valid_values` begin.
+/// Runs a command in the directory of this project, where the paths in `valid_values` begin.
 fn run(command: &mut Command) -> Output {
     let ended = command.current_dir(project()).output();
     ended.expect("the program was built before the tests")

@@ -12,8 +12,8 @@ use tminus_tests::{Process, Run, k6, program, script, until};
 #[test]
 fn it_takes_the_place_of_k6() {
     // A k6 of another name, as K6=./my-k6 may name one, can only run tests.
-    let folder = tempfile::tempdir().expect("there is room");
-    let link = folder.path().join("k6");
+    let directory = tempfile::tempdir().expect("there is room");
+    let link = directory.path().join("k6");
     symlink(k6(), &link).expect("it is ours");
     let load = script("load.js");
     let (k6, load) = (&*link.to_string_lossy(), &*load.to_string_lossy());
@@ -93,9 +93,9 @@ fn it_ends_though_its_result_cannot_be_written() {
     let mut scheduler = run.start(&["--runners", "1", "--lead", "1s", "--wait"]);
     let mut agent = run.agent("a", &["DURATION=60s"]);
     run.wait_for("a", "running");
-    // All at once, as the scheduler must not see an empty folder.
-    let folder = run.directory.path();
-    fs::rename(folder.join("r/reports"), folder.join("gone")).expect("it is there");
+    // All at once, as the scheduler must not see an empty directory.
+    let directory = run.directory.path();
+    fs::rename(directory.join("r/reports"), directory.join("gone")).expect("it is there");
     // The scheduler cannot go on, and aborts the run.
     let output = agent.ends_with(76);
     assert!(output.contains("the last report could not be written"), "{output}");
@@ -132,13 +132,13 @@ fn what_k6_has_started_ends_with_a_killed_agent() {
     );
     run.wait_for("a", "ready");
     // It writes its samples to a pipe there.
-    let folder = run.directory.path().display().to_string();
+    let directory = run.directory.path().display().to_string();
     let is_there = || {
         let processes = fs::read_dir("/proc").expect("Linux has it").flatten();
         let lines =
             processes.map(|process| fs::read(process.path().join("cmdline")).unwrap_or_default());
         let mut lines = lines.map(|line| String::from_utf8_lossy(&line).into_owned());
-        lines.any(|line| line.contains("--out=csv") && line.contains(&folder))
+        lines.any(|line| line.contains("--out=csv") && line.contains(&directory))
     };
     assert!(is_there());
     agent.signal(Signal::SIGKILL);

@@ -25,13 +25,13 @@ fn a_script_takes_along_what_it_reads_and_nothing_that_it_mentions() {
         "shared/shop.js",
         "shared/users.csv",
     ];
-    let with_k6 = folder_with_k6();
-    for folder_on_path in [Some(&with_k6), None] {
-        let Packed { files, output } = pack("main.js", folder_on_path, Trouble::None);
+    let with_k6 = directory_with_k6();
+    for directory_on_path in [Some(&with_k6), None] {
+        let Packed { files, output } = pack("main.js", directory_on_path, Trouble::None);
         assert_eq!(files, expected, "{output}");
         assert!(output.contains("plus 4 files that the script uses ("), "{output}");
         for file in &files {
-            // The script runs in `load`. Files in that folder are listed without it, and others with their whole paths.
+            // The script runs in `load`. Files in that directory are listed without it, and others with their whole paths.
             let name = file.strip_prefix("load/").unwrap_or(file);
             let is_listed = output
                 .lines()
@@ -46,15 +46,15 @@ fn a_script_takes_along_what_it_reads_and_nothing_that_it_mentions() {
 /// Its CSV file is opened by a module of k6, and not by the usual `open()`.
 #[test]
 fn the_example_with_test_data_takes_its_file_along() {
-    let with_k6 = folder_with_k6();
-    let folder = tempfile::tempdir().expect("there is room");
+    let with_k6 = directory_with_k6();
+    let directory = tempfile::tempdir().expect("there is room");
     for (example, name) in [("login.js", "main.js"), ("users.csv", "users.csv")] {
         let example = project().join("examples").join(example);
-        fs::copy(example, folder.path().join(name)).expect("there is room");
+        fs::copy(example, directory.path().join(name)).expect("there is room");
     }
-    for folder_on_path in [Some(&with_k6), None] {
+    for directory_on_path in [Some(&with_k6), None] {
         let server = ApiServer::start(Trouble::None, None);
-        let mut command = scheduler("main.js", folder.path(), folder_on_path, &server);
+        let mut command = scheduler("main.js", directory.path(), directory_on_path, &server);
         let output = Process::start(&mut command).ends_with(69);
         assert_eq!(packed_files(&server), ["main.js", "users.csv"], "{output}");
     }
@@ -62,17 +62,17 @@ fn the_example_with_test_data_takes_its_file_along() {
 
 #[test]
 fn what_grants_access_stays_here_and_other_files_from_outside_are_named() {
-    let with_k6 = folder_with_k6();
-    let folder = tempfile::tempdir().expect("there is room");
-    let repository = folder.path().join("repository");
+    let with_k6 = directory_with_k6();
+    let directory = tempfile::tempdir().expect("there is room");
+    let repository = directory.path().join("repository");
     fs::create_dir_all(repository.join(".git")).expect("there is room");
-    fs::write(folder.path().join("users.csv"), "ann").expect("there is room");
+    fs::write(directory.path().join("users.csv"), "ann").expect("there is room");
     fs::write(repository.join("credentials.json"), "{}").expect("there is room");
     fs::write(repository.join(".env"), "PASSWORD=a").expect("there is room");
-    fs::write(folder.path().join("login.json"), r#"{"token": "a"}"#).expect("there is room");
+    fs::write(directory.path().join("login.json"), r#"{"token": "a"}"#).expect("there is room");
     symlink("../users.csv", repository.join("link.csv")).expect("there is room");
     let (with, without) = (Some(&with_k6), None);
-    for (path, folder_on_path, code, says) in [
+    for (path, directory_on_path, code, says) in [
         ("../users.csv", with, 69, "uses files from outside"),
         ("../users.csv", without, 69, "uses files from outside"),
         ("link.csv", with, 64, "which is a link to"),
@@ -95,7 +95,7 @@ fn what_grants_access_stays_here_and_other_files_from_outside_are_named() {
         let path = path.replace("KUBECONFIG", &kubeconfig.to_string_lossy());
         let script = format!("open('{path}'); export default () => {{}}");
         fs::write(repository.join("main.js"), script).expect("there is room");
-        let mut command = scheduler("main.js", &repository, folder_on_path, &server);
+        let mut command = scheduler("main.js", &repository, directory_on_path, &server);
         command
             .env("GOOGLE_APPLICATION_CREDENTIALS", repository.join("credentials.json"))
             .env("SCRIPT", repository.join("main.js"));
@@ -107,15 +107,15 @@ fn what_grants_access_stays_here_and_other_files_from_outside_are_named() {
 
 #[test]
 fn a_file_with_secrets_comes_along_if_the_user_names_it() {
-    let with_k6 = folder_with_k6();
-    let folder = tempfile::tempdir().expect("there is room");
+    let with_k6 = directory_with_k6();
+    let directory = tempfile::tempdir().expect("there is room");
     let code = "open('./.env'); export default () => {}";
-    fs::write(folder.path().join("main.js"), code).expect("there is room");
-    fs::write(folder.path().join(".env"), "PASSWORD=a").expect("there is room");
-    fs::write(folder.path().join("secrets.env"), "token=a").expect("there is room");
+    fs::write(directory.path().join("main.js"), code).expect("there is room");
+    fs::write(directory.path().join(".env"), "PASSWORD=a").expect("there is room");
+    fs::write(directory.path().join("secrets.env"), "token=a").expect("there is room");
 
     let server = ApiServer::start(Trouble::None, None);
-    let mut command = scheduler("main.js", folder.path(), Some(&with_k6), &server);
+    let mut command = scheduler("main.js", directory.path(), Some(&with_k6), &server);
     command.args(["--allow-file", ".env", "--", "--secret-source=file=secrets.env"]);
     let output = Process::start(&mut command).ends_with(69);
     assert_eq!(packed_files(&server), [".env", "main.js", "secrets.env"], "{output}");
@@ -123,13 +123,13 @@ fn a_file_with_secrets_comes_along_if_the_user_names_it() {
 
 #[test]
 fn extensions_from_the_internet_are_named_and_can_be_forbidden() {
-    let with_k6 = folder_with_k6();
-    let folder = tempfile::tempdir().expect("there is room");
+    let with_k6 = directory_with_k6();
+    let directory = tempfile::tempdir().expect("there is room");
     let code = "import 'k6/x/faker'; export default () => {}";
-    fs::write(folder.path().join("main.js"), code).expect("there is room");
+    fs::write(directory.path().join("main.js"), code).expect("there is room");
     for (options, is_forbidden) in [(&[][..], false), (&["--no-extensions"], true)] {
         let server = ApiServer::start(Trouble::None, None);
-        let mut command = scheduler("main.js", folder.path(), Some(&with_k6), &server);
+        let mut command = scheduler("main.js", directory.path(), Some(&with_k6), &server);
         let output = Process::start(command.args(options)).ends_with(69);
         assert_eq!(output.contains("k6/x/faker"), !is_forbidden, "{output}");
         let job = server.job().expect("it was created").to_string();
@@ -140,8 +140,8 @@ fn extensions_from_the_internet_are_named_and_can_be_forbidden() {
 
 #[test]
 fn k6_reports_its_use_only_if_the_manifest_says_so() {
-    let folder = tempfile::tempdir().expect("there is room");
-    let file = folder.path().join("job.yaml");
+    let directory = tempfile::tempdir().expect("there is room");
+    let file = directory.path().join("job.yaml");
     for (variables, value) in
         [("[]", "true"), ("[{name: K6_NO_USAGE_REPORT, value: 'false'}]", "false")]
     {
@@ -174,14 +174,14 @@ fn a_script_has_no_network_where_the_job_is_created() {
     let proxy = TcpListener::bind("127.0.0.1:0").expect("there is a port");
     proxy.set_nonblocking(true).expect("it is open");
     let address = proxy.local_addr().expect("it has one");
-    let folder = tempfile::tempdir().expect("there is room");
+    let directory = tempfile::tempdir().expect("there is room");
     let code = "import 'https://module.invalid/a.js'; open('./users.csv'); export default () => {}";
-    fs::write(folder.path().join("main.js"), code).expect("there is room");
-    fs::write(folder.path().join("users.csv"), "ann").expect("there is room");
+    fs::write(directory.path().join("main.js"), code).expect("there is room");
+    fs::write(directory.path().join("users.csv"), "ann").expect("there is room");
 
     let server = ApiServer::start(Trouble::None, None);
-    let with_k6 = folder_with_k6();
-    let mut command = scheduler("main.js", folder.path(), Some(&with_k6), &server);
+    let with_k6 = directory_with_k6();
+    let mut command = scheduler("main.js", directory.path(), Some(&with_k6), &server);
     command.env("HTTPS_PROXY", format!("http://{address}"));
     let output = Process::start(&mut command).ends_with(69);
     assert_eq!(packed_files(&server), ["main.js", "users.csv"], "{output}");
@@ -191,9 +191,9 @@ fn a_script_has_no_network_where_the_job_is_created() {
 
 #[test]
 fn files_that_only_a_runner_can_tell_come_along_as_far_as_they_are_here() {
-    let with_k6 = folder_with_k6();
-    for folder_on_path in [Some(&with_k6), None] {
-        let packed = pack("part.js", folder_on_path, Trouble::None);
+    let with_k6 = directory_with_k6();
+    for directory_on_path in [Some(&with_k6), None] {
+        let packed = pack("part.js", directory_on_path, Trouble::None);
         let expected = ["part.js", "products/de.json", "products/fr.json"];
         assert_eq!(packed.files, expected, "{}", packed.output);
     }
@@ -208,11 +208,11 @@ fn an_api_server_that_is_busy_or_loses_an_answer_is_asked_again() {
     }
 }
 
-/// A folder that has k6 under its usual name, for the PATH. The tests may run a k6 with another name.
-fn folder_with_k6() -> TempDir {
-    let folder = tempfile::tempdir().expect("there is room");
-    symlink(k6(), folder.path().join("k6")).expect("there is room");
-    folder
+/// A directory that has k6 under its usual name, for the PATH. The tests may run a k6 with another name.
+fn directory_with_k6() -> TempDir {
+    let directory = tempfile::tempdir().expect("there is room");
+    symlink(k6(), directory.path().join("k6")).expect("there is room");
+    directory
 }
 
 struct Packed {
@@ -222,27 +222,27 @@ struct Packed {
     output: String,
 }
 
-/// Has the scheduler run a script in the folder `load`.
+/// Has the scheduler run a script in the directory `load`.
 ///
-/// `folder_on_path`: the only folder in the PATH, or none.
-fn pack(script: &str, folder_on_path: Option<&TempDir>, trouble: Trouble) -> Packed {
+/// `directory_on_path`: the only directory in the PATH, or none.
+fn pack(script: &str, directory_on_path: Option<&TempDir>, trouble: Trouble) -> Packed {
     let server = ApiServer::start(trouble, None);
-    let folder = project().join("tests/scripts/bundle/load");
-    let mut command = scheduler(script, &folder, folder_on_path, &server);
+    let directory = project().join("tests/scripts/bundle/load");
+    let mut command = scheduler(script, &directory, directory_on_path, &server);
     // When the Job is created, the API server refuses all further requests: no access to the cluster.
     let output = Process::start(&mut command).ends_with(69);
     Packed { files: packed_files(&server), output }
 }
 
-/// The command that runs a script in a folder. `folder_on_path`: as for `pack`.
+/// The command that runs a script in a directory. `directory_on_path`: as for `pack`.
 fn scheduler(
     script: &str,
-    folder: &Path,
-    folder_on_path: Option<&TempDir>,
+    directory: &Path,
+    directory_on_path: Option<&TempDir>,
     server: &ApiServer,
 ) -> Command {
-    let path = match folder_on_path {
-        Some(folder) => folder.path(),
+    let path = match directory_on_path {
+        Some(directory) => directory.path(),
         None => Path::new(""),
     };
     let mut command = Command::new(program("tminus"));
@@ -250,7 +250,7 @@ fn scheduler(
         .args(["run", script, "--verbose", "-e", "TARGET=http://127.0.0.1:1", "-n", "test"])
         // No pod will run the agent, so any small file will do.
         .args(["--agent", "main.js"])
-        .current_dir(folder)
+        .current_dir(directory)
         .env("KUBECONFIG", server.kubeconfig.path())
         .env("PATH", path);
     command
@@ -260,7 +260,7 @@ fn scheduler(
 fn packed_files(server: &ApiServer) -> Vec<String> {
     let mut files = Vec::new();
     for name in names_in_package(server) {
-        // The agent is in the archive, too, but not in this folder.
+        // The agent is in the archive, too, but not in this directory.
         if let Some(file) = name.strip_prefix("files/") {
             files.push(file.to_owned());
         }

@@ -31,7 +31,7 @@ const COMMANDS: [(&str, &str); 39] = [
     ("$LOCAL sh run-k6.sh run a.js", ""),
     ("PATH=bin:$PATH $LOCAL my-k6 run a.js", ""),
     ("cd tests && $LOCAL ../k6 run b.js", ""),
-    // `/` is the working folder of many containers.
+    // `/` is the working directory of many containers.
     ("cd / && TMINUS_DIR=$OLDPWD/out $LOCAL k6 run $OLDPWD/a.js", ""),
     // The script, and the files that it reads.
     ("$LOCAL k6 run ./a.js", ""),
@@ -67,7 +67,7 @@ const COMMANDS: [(&str, &str); 39] = [
     ("$LOCAL ./missing-k6 run a.js", ""),
 ];
 
-/// What a single runner writes has no runner in its name, and can be outside of the folder.
+/// What a single runner writes has no runner in its name, and can be outside of the directory.
 const OF_ONE_RUNNER: [(&str, &str); 5] = [
     ("$LOCAL k6 run --out csv=out.csv a.js", "out.csv"),
     ("$LOCAL k6 run --out csv=$PWD/out.csv a.js", "out.csv"),
@@ -84,9 +84,9 @@ export const options = { iterations: 4 };
 export default function () { http.get(`${__ENV.TARGET}/load/${product}/${user}`); }
 ";
 
-/// The folder of a user who has built a k6 with `xk6`, and a target for its load.
+/// The directory of a user who has built a k6 with `xk6`, and a target for its load.
 struct Shop {
-    /// Has the folder of the user, which is called `shop`.
+    /// Has the directory of the user, which is called `shop`.
     parent: TempDir,
     target: Target,
 }
@@ -111,19 +111,19 @@ impl Shop {
         }
         for program in ["k6", "bin/my-k6", "tools/linux/amd64/v1/bin/k6", "../path/k6"] {
             shop.write(program, "");
-            let path = shop.folder().join(program);
+            let path = shop.directory().join(program);
             fs::remove_file(&path).expect("it is ours");
             symlink(k6(), &path).expect("there is room");
         }
         shop
     }
 
-    fn folder(&self) -> PathBuf {
+    fn directory(&self) -> PathBuf {
         self.parent.path().join("shop")
     }
 
     fn write(&self, file: &str, content: &str) {
-        let path = self.folder().join(file);
+        let path = self.directory().join(file);
         fs::create_dir_all(path.parent().expect("it has one")).expect("there is room");
         fs::write(&path, content).expect("there is room");
         fs::set_permissions(&path, Permissions::from_mode(0o755)).expect("it is ours");
@@ -139,13 +139,13 @@ impl Shop {
         let mut shell = Command::new("sh");
         let is_root = fs::metadata("/proc/self").expect("Linux has it").uid() == 0;
         if is_root {
-            // Root can use every folder, unless it gives up these rights.
+            // Root can use every directory, unless it gives up these rights.
             shell = Command::new("setpriv");
             shell.args(["--bounding-set", "-dac_override,-dac_read_search", "sh"]);
         }
         shell
             .args(["-c", line])
-            .current_dir(self.folder())
+            .current_dir(self.directory())
             .env("PATH", path)
             .env("LOCAL", local)
             .env("TARGET", &self.target.url);
@@ -211,7 +211,7 @@ fn compare(line: &str, file: &str, runners: usize) -> Vec<String> {
         differences.push(format!("requests {our_requests:?}, not {requests:?}"));
     }
     if !file.is_empty() {
-        let in_file = requests_in(&plain.folder().join(file));
+        let in_file = requests_in(&plain.directory().join(file));
         assert!(in_file > 0, "{line}: {}", plain_run.output());
         for runner in 1..=runners {
             let mut our_file = PathBuf::from(file);
@@ -220,7 +220,7 @@ fn compare(line: &str, file: &str, runners: usize) -> Vec<String> {
                 our_file.set_extension(format!("runner-{runner}"));
                 our_file.add_extension(extension);
             }
-            let in_our_file = requests_in(&ours.folder().join(&our_file));
+            let in_our_file = requests_in(&ours.directory().join(&our_file));
             if in_our_file != in_file {
                 let name = our_file.display();
                 differences.push(format!("{in_our_file} requests in {name}, not {in_file}"));
@@ -243,9 +243,9 @@ fn a_single_runner_writes_the_files_of_plain_k6() {
     compare_all(&OF_ONE_RUNNER, 1);
 }
 
-/// A folder that cannot be used, and what `local` does then.
+/// A directory that cannot be used, and what `local` does then.
 struct LockedCase {
-    folder: &'static str,
+    directory: &'static str,
     mode: u32,
     options: &'static str,
     /// The file that k6 is to write.
@@ -258,7 +258,7 @@ struct LockedCase {
 
 const LOCKED: [LockedCase; 6] = [
     LockedCase {
-        folder: "locked",
+        directory: "locked",
         mode: 0,
         options: "",
         out: "out.csv",
@@ -267,7 +267,7 @@ const LOCKED: [LockedCase; 6] = [
         written: "out.runner-1.csv",
     },
     LockedCase {
-        folder: ".",
+        directory: ".",
         mode: 0o555,
         options: "",
         out: "out.csv",
@@ -277,7 +277,7 @@ const LOCKED: [LockedCase; 6] = [
         written: "",
     },
     LockedCase {
-        folder: ".",
+        directory: ".",
         mode: 0o555,
         options: "--dir ../out",
         out: "out.csv",
@@ -286,7 +286,7 @@ const LOCKED: [LockedCase; 6] = [
         written: "",
     },
     LockedCase {
-        folder: ".",
+        directory: ".",
         mode: 0o555,
         options: "--dir ../out --results results",
         out: "out.csv",
@@ -295,7 +295,7 @@ const LOCKED: [LockedCase; 6] = [
         written: "",
     },
     LockedCase {
-        folder: "locked",
+        directory: "locked",
         mode: 0o555,
         options: "--dir locked/out",
         out: "out.csv",
@@ -304,7 +304,7 @@ const LOCKED: [LockedCase; 6] = [
         written: "",
     },
     LockedCase {
-        folder: "locked",
+        directory: "locked",
         mode: 0o555,
         options: "--dir out",
         out: "locked/out.csv",
@@ -324,7 +324,7 @@ fn a_single_runner_on_a_terminal_shows_colours_and_progress_as_plain_k6_does() {
     for shown in ["script: \x1b[36ma.js\x1b[0m", progress, "TOTAL RESULTS", "passed"] {
         assert!(output.contains(shown), "{shown:?} is missing in {output}");
     }
-    let log = fs::read_to_string(shop.folder().join("out/runner-1.log")).expect("it is written");
+    let log = fs::read_to_string(shop.directory().join("out/runner-1.log")).expect("it is written");
     assert!(log.contains("script: a.js\n") && log.contains("TOTAL RESULTS"), "{log}");
     assert!(!log.contains('\x1b') && !log.contains("interrupted iterations"), "{log}");
 }
@@ -340,26 +340,26 @@ fn a_terminal_that_obeys_no_commands_gets_none() {
 }
 
 #[test]
-fn a_folder_that_cannot_be_written_is_refused_before_the_load() {
+fn a_directory_that_cannot_be_written_is_refused_before_the_load() {
     let mut started = Vec::new();
     for case in &LOCKED {
         let shop = Shop::new();
-        let folder = shop.folder().join(case.folder);
-        fs::create_dir_all(&folder).expect("there is room");
-        fs::set_permissions(&folder, Permissions::from_mode(case.mode)).expect("it is ours");
+        let directory = shop.directory().join(case.directory);
+        fs::create_dir_all(&directory).expect("there is room");
+        fs::set_permissions(&directory, Permissions::from_mode(case.mode)).expect("it is ours");
         let LockedCase { options, out, .. } = case;
         let line = format!("$LOCAL {options} -- k6 run --out csv={out} a.js");
         let run = shop.run(&line, "tminus local --runners 2 --lead 1s");
-        started.push((case, folder, shop, run));
+        started.push((case, directory, shop, run));
     }
-    for (case, folder, shop, mut run) in started {
+    for (case, directory, shop, mut run) in started {
         let output = run.ends_with(case.code);
         // Without this, nobody but root could remove it.
-        fs::set_permissions(&folder, Permissions::from_mode(0o755)).expect("it is ours");
-        assert!(output.contains(case.says), "{}: {output}", case.folder);
+        fs::set_permissions(&directory, Permissions::from_mode(0o755)).expect("it is ours");
+        assert!(output.contains(case.says), "{}: {output}", case.directory);
         assert_eq!(shop.target.is_idle(), case.code != 0, "{output}");
         if !case.written.is_empty() {
-            assert_eq!(requests_in(&shop.folder().join(case.written)), 4, "{output}");
+            assert_eq!(requests_in(&shop.directory().join(case.written)), 4, "{output}");
         }
     }
 }
@@ -370,7 +370,7 @@ fn a_wrong_minimum_is_refused_before_any_runner_starts() {
     let local = "tminus local --runners 2 --min-runners 3 --dir out --";
     let output = shop.run("$LOCAL k6 run a.js", local).ends_with(64);
     assert!(output.contains("--min-runners must be between 1 and 2"), "{output}");
-    assert!(!shop.folder().join("out").exists(), "no runner has a folder");
+    assert!(!shop.directory().join("out").exists(), "no runner has a directory");
 }
 
 #[test]
@@ -379,7 +379,7 @@ fn a_directory_can_be_used_again() {
     let local = "tminus local --runners 2 --lead 1s --dir out --";
     shop.run("$LOCAL k6 run --out csv=out.csv a.js", local)
         .ends_with(0);
-    let file = |name: &str| shop.folder().join(name);
+    let file = |name: &str| shop.directory().join(name);
     fs::rename(file("out.runner-1.csv"), file("before.csv")).expect("it is there");
     fs::remove_file(file("out.runner-2.csv")).expect("it is there");
 
@@ -395,9 +395,9 @@ fn a_directory_can_be_used_again() {
 }
 
 #[test]
-fn the_agent_of_the_working_folder_is_only_taken_if_it_is_named() {
-    let folder = TempDir::new().expect("there is room");
-    let file = |name: &str| folder.path().join(name);
+fn the_agent_of_the_working_directory_is_only_taken_if_it_is_named() {
+    let directory = TempDir::new().expect("there is room");
+    let file = |name: &str| directory.path().join(name);
     fs::create_dir_all(file("bin")).expect("there is room");
     fs::create_dir_all(file("alone")).expect("there is room");
     // No agent is beside this one.
@@ -421,7 +421,7 @@ fn the_agent_of_the_working_folder_is_only_taken_if_it_is_named() {
         command.args(["local", "--runners", "1"]).args(options);
         command.args(["--", "k6", "run", "a.js"]);
         let path = format!("{path}:/nowhere");
-        let mut run = Process::start(command.env("PATH", &path).current_dir(&folder));
+        let mut run = Process::start(command.env("PATH", &path).current_dir(&directory));
         let output = run.ends_with(code);
         assert!(code == 1 || output.contains("--agent"), "{path}: {output}");
     }

@@ -30,34 +30,34 @@ openssl x509 -in v1.crt -noout -text | grep 'Version: 1 '
 "#;
 
 struct ApiServer {
-    folder: TempDir,
+    directory: TempDir,
     address: String,
     _process: Process,
 }
 
 impl ApiServer {
     fn start() -> Self {
-        let folder = TempDir::new().expect("there is room");
+        let directory = TempDir::new().expect("there is room");
         let mut shell = Command::new("sh");
         shell
             .args(["-ec", CREATE_CERTIFICATES])
-            .current_dir(&folder);
+            .current_dir(&directory);
         Process::start(&mut shell).ends_with(0);
-        write_response(folder.path());
+        write_response(directory.path());
 
         let mut openssl = Command::new("openssl");
         openssl
             .args(["s_server", "-HTTP", "-accept", "127.0.0.1:0"])
             .args(["-cert", "server.crt", "-key", "server.key"])
             .args(["-CAfile", "ca.crt", "-Verify", "1", "-verify_return_error"])
-            .current_dir(&folder);
+            .current_dir(&directory);
         let process = Process::start(&mut openssl);
         let address = until("the server's address", || {
             let output = process.output();
             let (_, after) = output.split_once("ACCEPT ")?;
             Some(after.split_once('\n')?.0.to_owned())
         });
-        Self { folder, address, _process: process }
+        Self { directory, address, _process: process }
     }
 
     /// `tminus status`, for a user with this certificate and key.
@@ -69,7 +69,7 @@ impl ApiServer {
             "clusters": [{"name": "a", "cluster": cluster}],
             "users": [{"name": "a", "user": {"client-certificate": certificate, "client-key": key}}],
         });
-        let path = self.folder.path().join("kubeconfig");
+        let path = self.directory.path().join("kubeconfig");
         fs::write(&path, kubeconfig.to_string()).expect("there is room");
         let mut command = Command::new(program("tminus"));
         command
@@ -80,8 +80,8 @@ impl ApiServer {
 }
 
 /// The server answers with the file that has the request's path.
-fn write_response(folder: &Path) {
-    let jobs = folder.join("apis/batch/v1/namespaces/default/jobs");
+fn write_response(directory: &Path) {
+    let jobs = directory.join("apis/batch/v1/namespaces/default/jobs");
     fs::create_dir_all(&jobs).expect("there is room");
     let status = json!({"kind": "Status", "status": "Failure", "code": 400, "message": GREETING});
     let body = status.to_string();

@@ -12,7 +12,7 @@ use tminus_tests::{Limited, Overload, Process, k6, number, program, script, unti
 /// A search with two runners, whose scripts ask for 400 requests per second together.
 struct Search {
     process: Process,
-    _folder: TempDir,
+    _directory: TempDir,
 }
 
 impl Search {
@@ -22,7 +22,7 @@ impl Search {
     }
 
     fn start_script(name: &str, variables: &[(&str, &str)], target: Limited, percent: u32) -> Self {
-        let folder = TempDir::new().expect("there is room");
+        let directory = TempDir::new().expect("there is room");
         let url = target.start("127.0.0.1:0").expect("it listens");
         let mut command = Command::new(program("tminus"));
         command
@@ -36,8 +36,8 @@ impl Search {
             .env("TARGET", url)
             .env("DURATION", "4s")
             .envs(variables.iter().copied())
-            .current_dir(&folder);
-        Self { process: Process::start(&mut command), _folder: folder }
+            .current_dir(&directory);
+        Self { process: Process::start(&mut command), _directory: directory }
     }
 
     /// How many trials the table has so far.
@@ -129,7 +129,7 @@ fn a_load_of_which_much_is_refused_does_not_hold() {
 
 #[test]
 fn a_runner_that_can_open_no_more_connections_says_nothing_about_the_target() {
-    let folder = TempDir::new().expect("there is room");
+    let directory = TempDir::new().expect("there is room");
     let target = Limited::new(10_000.0, Overload::Queue);
     // With the whole load, k6 has 100 users with a connection each.
     let mut command = Command::new("sh");
@@ -143,7 +143,7 @@ fn a_runner_that_can_open_no_more_connections_says_nothing_about_the_target() {
         .env("TARGET", target.start("127.0.0.1:0").expect("it listens"))
         .env("DURATION", "1s")
         .env("NOTICED_BY", "requests")
-        .current_dir(&folder);
+        .current_dir(&directory);
     let output = Process::start(&mut command).ends_with(78);
     let answer = summary(&output)["tminus"]["limit"]["answer"].to_string();
     let expected = "a runner reached its limit of open files";

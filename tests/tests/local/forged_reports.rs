@@ -142,7 +142,7 @@ fn many_runners_with_names_of_their_own_have_a_readable_result() {
 
 #[test]
 fn a_stage_is_no_path_to_the_files_of_others() {
-    let folder = tempfile::tempdir().expect("there is room");
+    let directory = tempfile::tempdir().expect("there is room");
     let manifest = json!({
         "apiVersion": "batch/v1", "kind": "Job", "metadata": {"name": "load"},
         "spec": {"template": {"spec": {"containers": [{
@@ -151,15 +151,15 @@ fn a_stage_is_no_path_to_the_files_of_others() {
         }]}}},
     });
     // This is the result of another run.
-    let of_others = folder.path().join("others/summary.json");
-    fs::create_dir(folder.path().join("others")).expect("there is room");
+    let of_others = directory.path().join("others/summary.json");
+    fs::create_dir(directory.path().join("others")).expect("there is room");
     fs::write(&of_others, "{\"tminus\": 1}").expect("there is room");
-    fs::write(folder.path().join("job.yaml"), manifest.to_string()).expect("there is room");
+    fs::write(directory.path().join("job.yaml"), manifest.to_string()).expect("there is room");
 
     let mut command = Command::new(program("tminus"));
     command
         .args(["run", "-f", "job.yaml", "--results", "results"])
-        .current_dir(&folder)
+        .current_dir(&directory)
         // There is no cluster. The results are prepared before one is needed.
         .env("KUBECONFIG", "/dev/null")
         .env_remove("KUBERNETES_SERVICE_HOST");
@@ -177,10 +177,10 @@ fn the_data_of_setup_are_gone_after_teardown() {
     let run = Run::default();
     let once = ["--setup", "once"];
     let mut agents = [run.agent("a", &once), run.agent("b", &once)];
-    let folder = run.directory.path().join("r");
+    let directory = run.directory.path().join("r");
     let has_data = || {
-        // The runners create the folder.
-        let files = fs::read_dir(&folder).into_iter().flatten().flatten();
+        // The runners create the directory.
+        let files = fs::read_dir(&directory).into_iter().flatten().flatten();
         files
             .into_iter()
             .any(|file| file.file_name().to_string_lossy().starts_with("setup."))

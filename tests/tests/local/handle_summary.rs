@@ -1,5 +1,5 @@
 //! With several runners, the script's handleSummary() also gets the figures of all of them. What it returns then is
-//! shown, and its files are in the folder of the results.
+//! shown, and its files are in the directory of the results.
 
 use std::fs;
 use std::os::unix::fs::symlink;
@@ -11,9 +11,9 @@ use tempfile::TempDir;
 use tminus_tests::{k6, program, script};
 
 /// Runs `k6 run` with `report.js`. `runners`: 0 for plain k6.
-fn run(folder: &Path, runners: usize, variables: &[(&str, &str)]) -> Output {
-    // The script also writes to the folder above its own.
-    let work = folder.join("work");
+fn run(directory: &Path, runners: usize, variables: &[(&str, &str)]) -> Output {
+    // The script also writes to the directory above its own.
+    let work = directory.join("work");
     fs::create_dir_all(&work).expect("there is room");
     let mut command = Command::new(k6());
     if runners > 0 {
@@ -57,14 +57,14 @@ fn shape(value: &Value) -> Value {
 
 #[test]
 fn handle_summary_gets_the_sum_of_all_runners_in_the_shape_of_k6() {
-    let folder = TempDir::new().expect("there is room");
-    run(folder.path(), 0, &[]);
-    let of_k6 = data(&folder.path().join("work/data.json"));
+    let directory = TempDir::new().expect("there is room");
+    run(directory.path(), 0, &[]);
+    let of_k6 = data(&directory.path().join("work/data.json"));
 
-    let output = run(folder.path(), 3, &[]);
+    let output = run(directory.path(), 3, &[]);
     let stdout = String::from_utf8_lossy(&output.stdout);
     assert!(stdout.starts_with("18 iterations of all\n"), "{stdout}");
-    let files = folder.path().join("work/out/handleSummary");
+    let files = directory.path().join("work/out/handleSummary");
     let of_all = data(&files.join("data.json"));
     let metrics_of_k6 = of_k6["metrics"].as_object().expect("it has them");
     for (name, metric) in metrics_of_k6 {
@@ -93,12 +93,12 @@ fn handle_summary_gets_the_sum_of_all_runners_in_the_shape_of_k6() {
 
 #[test]
 fn a_path_of_handle_summary_does_not_lead_out_of_the_results() {
-    let folder = TempDir::new().expect("there is room");
-    let absolute = folder.path().join("absolute");
+    let directory = TempDir::new().expect("there is room");
+    let absolute = directory.path().join("absolute");
     fs::create_dir(&absolute).expect("there is room");
     let path = absolute.to_string_lossy();
-    run(folder.path(), 2, &[("ABSOLUTE", &path)]);
-    let files = folder.path().join("work/out/handleSummary");
+    run(directory.path(), 2, &[("ABSOLUTE", &path)]);
+    let files = directory.path().join("work/out/handleSummary");
     let inside = files.join(path.trim_start_matches('/')).join("report.html");
     assert!(inside.exists(), "{}", inside.display());
 }
@@ -112,19 +112,19 @@ fn links_below_the_results_are_not_followed() {
         ("report.html.new", "outside/keep.txt"),
         ("runner-1.log", "outside/keep.txt"),
     ] {
-        let folder = TempDir::new().expect("there is room");
-        let outside = folder.path().join("outside");
+        let directory = TempDir::new().expect("there is room");
+        let outside = directory.path().join("outside");
         fs::create_dir(&outside).expect("there is room");
         fs::write(outside.join("keep.txt"), "mine").expect("there is room");
-        // The folder of the results may be a link itself.
-        let results = folder.path().join("results");
+        // The directory of the results may be a link itself.
+        let results = directory.path().join("results");
         let link = results.join(link);
         fs::create_dir_all(link.parent().expect("it has one")).expect("there is room");
-        symlink(folder.path().join(leads_to), &link).expect("there is room");
-        fs::create_dir(folder.path().join("work")).expect("there is room");
-        symlink(&results, folder.path().join("work/out")).expect("there is room");
+        symlink(directory.path().join(leads_to), &link).expect("there is room");
+        fs::create_dir(directory.path().join("work")).expect("there is room");
+        symlink(&results, directory.path().join("work/out")).expect("there is room");
 
-        let output = run(folder.path(), 2, &[]);
+        let output = run(directory.path(), 2, &[]);
         let stderr = String::from_utf8_lossy(&output.stderr);
         assert!(data(&results.join("summary.json")).is_object(), "{stderr}");
         let kept = fs::read(outside.join("keep.txt")).expect("it is there");
@@ -136,17 +136,17 @@ fn links_below_the_results_are_not_followed() {
 
 #[test]
 fn an_exception_in_handle_summary_costs_only_the_scripts_own_report() {
-    let folder = TempDir::new().expect("there is room");
-    let output = run(folder.path(), 2, &[("FAILS_FOR", "all")]);
+    let directory = TempDir::new().expect("there is room");
+    let output = run(directory.path(), 2, &[("FAILS_FOR", "all")]);
     let stderr = String::from_utf8_lossy(&output.stderr);
     assert!(stderr.contains("handleSummary() failed: Error: no such template"), "{stderr}");
-    let result = data(&folder.path().join("work/out/summary.json"));
+    let result = data(&directory.path().join("work/out/summary.json"));
     assert_eq!(result["metrics"]["orders"]["count"], 24);
     // The thresholds on `payment` and `basket` fail, with or without a report.
     assert_eq!(output.status.code(), Some(99), "{stderr}");
 
     // If it fails only for single runners, the whole test still has its report.
-    let output = run(folder.path(), 2, &[("FAILS_FOR", "runner-1")]);
+    let output = run(directory.path(), 2, &[("FAILS_FOR", "runner-1")]);
     let stdout = String::from_utf8_lossy(&output.stdout);
     assert!(stdout.starts_with("12 iterations of all\n"), "{stdout}");
 }

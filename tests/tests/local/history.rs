@@ -9,14 +9,14 @@ use tempfile::TempDir;
 use tminus_tests::{k6, program, project, script};
 
 /// Runs a script with `--history`, and returns its `summary.json`. `iterations`: as many are made.
-fn run(folder: &Path, iterations: &str) -> Value {
+fn run(directory: &Path, iterations: &str) -> Value {
     let output = Command::new(program("tminus"))
         .args(["local", "--runners", "1", "--dir", "out", "--history", "history"])
         .args(["--baseline-fail", "50%", "--output", "json", "--"])
         .arg(k6())
         .args(["run", "--iterations", iterations])
         .arg(script("script_output").join("is-silent.js"))
-        .current_dir(folder)
+        .current_dir(directory)
         .env("K6_NO_USAGE_REPORT", "true")
         .stdin(Stdio::null())
         .output()
@@ -27,17 +27,17 @@ fn run(folder: &Path, iterations: &str) -> Value {
 
 #[test]
 fn earlier_runs_are_kept_and_compared() {
-    let folder = TempDir::new().expect("there is room");
-    let history = folder.path().join("history");
+    let directory = TempDir::new().expect("there is room");
+    let history = directory.path().join("history");
     fs::create_dir(&history).expect("there is room");
     // Results of earlier versions may be put there, by any name. This one is of another test.
     let released = project().join("tests/released/0.3.0/summary.json");
     fs::copy(released, history.join("of 0.3.0.json")).expect("there is room");
     fs::write(history.join("something else.json"), "[1]").expect("there is room");
 
-    let first = run(folder.path(), "20");
+    let first = run(directory.path(), "20");
     assert_eq!(first["tminus"]["baseline"], Value::Array(Vec::new()));
-    let second = run(folder.path(), "20");
+    let second = run(directory.path(), "20");
     let compared = second["tminus"]["baseline"]
         .as_array()
         .expect("it is a list");

@@ -96,8 +96,8 @@ impl Home {
     fn path(&self) -> std::ffi::OsString {
         let old = std::env::var_os("PATH").unwrap_or_default();
         let programs = [self.programs.path().to_owned()];
-        let folders = programs.into_iter().chain(std::env::split_paths(&old));
-        std::env::join_paths(folders).expect("there is no colon in them")
+        let directories = programs.into_iter().chain(std::env::split_paths(&old));
+        std::env::join_paths(directories).expect("there is no colon in them")
     }
 
     fn orders(&self, file: impl AsRef<Path>) -> String {

@@ -12,7 +12,7 @@ use tminus_tests::run::summary;
 use tminus_tests::{Process, Target, k6, program, script, until};
 
 /// `local` with two runners, of which all requests of the second one fail.
-fn start(folder: &TempDir, target: &Target) -> Process {
+fn start(directory: &TempDir, target: &Target) -> Process {
     let mut command = Command::new(program("tminus"));
     command
         .args(["local", "--runners=2", "--output=json", "--dir=out", "--"])
@@ -21,8 +21,8 @@ fn start(folder: &TempDir, target: &Target) -> Process {
         .arg(script("verdict/fails-and-is-killed.js"))
         .env("TARGET", &target.url)
         // The runners share a directory there.
-        .env("TMPDIR", folder.path())
-        .current_dir(folder);
+        .env("TMPDIR", directory.path())
+        .current_dir(directory);
     Process::start(&mut command)
 }
 
@@ -44,8 +44,8 @@ fn agent(scheduler: &Process, runner: &str) -> Option<Pid> {
 }
 
 /// How many failed requests a runner has reported so far.
-fn reported_failures(folder: &TempDir, runner: &str) -> Option<u64> {
-    for file in fs::read_dir(folder.path()).ok()?.flatten() {
+fn reported_failures(directory: &TempDir, runner: &str) -> Option<u64> {
+    for file in fs::read_dir(directory.path()).ok()?.flatten() {
         let report = file.path().join(format!("run/reports/main.{runner}"));
         if let Ok(report) = fs::read(report) {
             let report: Value = serde_json::from_slice(&report).ok()?;
@@ -57,11 +57,11 @@ fn reported_failures(folder: &TempDir, runner: &str) -> Option<u64> {
 
 #[test]
 fn the_failures_of_a_killed_runner_stay_in_the_result() {
-    let folder = TempDir::new().expect("there is room");
+    let directory = TempDir::new().expect("there is room");
     let target = Target::start("127.0.0.1:0", |_| Duration::ZERO).expect("it listens");
-    let mut scheduler = start(&folder, &target);
+    let mut scheduler = start(&directory, &target);
     until("failed requests", || {
-        let failures = reported_failures(&folder, "runner-2")?;
+        let failures = reported_failures(&directory, "runner-2")?;
         (failures > 30).then_some(())
     });
     let killed = agent(&scheduler, "runner-2").expect("it runs");
@@ -77,7 +77,7 @@ fn the_failures_of_a_killed_runner_stay_in_the_result() {
     let check = &summary["root_group"]["checks"]["there is an answer"];
     assert!(check["passes"].as_u64() > Some(30), "{check}");
 
-    let read = |file: &str| fs::read_to_string(folder.path().join("out").join(file));
+    let read = |file: &str| fs::read_to_string(directory.path().join("out").join(file));
     let junit = read("junit.xml").expect("it is written");
     assert!(junit.contains(r#"<skipped message="100.00% (without runner-2)"/>"#), "{junit}");
     for file in ["report.html", "summary.md"] {

@@ -34,12 +34,12 @@ fn thresholds_are_evaluated_by_the_type_of_their_metric_or_fail() {
         (false, "{ errors: ['rate<=1'] }", 99, unknown_type),
         (false, "{}", 0, "lacks errors, because the type is unknown: no archives here"),
     ] {
-        let folder = TempDir::new().expect("there is room");
+        let directory = TempDir::new().expect("there is room");
         let script = SCRIPT.replace("THRESHOLDS", thresholds);
-        fs::write(folder.path().join("shop.js"), script).expect("there is room");
+        fs::write(directory.path().join("shop.js"), script).expect("there is room");
         let mut chosen_k6 = k6();
         if !reads_archives {
-            chosen_k6 = folder.path().join("k6");
+            chosen_k6 = directory.path().join("k6");
             fs::write(&chosen_k6, k6_without_archives()).expect("there is room");
             fs::set_permissions(&chosen_k6, Permissions::from_mode(0o755)).expect("it is ours");
         }
@@ -49,7 +49,7 @@ fn thresholds_are_evaluated_by_the_type_of_their_metric_or_fail() {
             .arg(chosen_k6)
             .args(["run", "shop.js"])
             .env("TMINUS_NTP", "none")
-            .current_dir(&folder);
+            .current_dir(&directory);
         let output = Process::start(&mut command).ends_with(code);
         assert!(output.contains(expected), "{output}");
     }

@@ -25,7 +25,7 @@ fn slow(_: &str) -> Duration {
 }
 
 fn scheduler(
-    folder: &TempDir,
+    directory: &TempDir,
     target: &str,
     runners: &str,
     script_name: &str,
@@ -44,13 +44,13 @@ fn scheduler(
     command
         .env("TARGET", target)
         .env("DURATION", "2s")
-        .current_dir(folder);
+        .current_dir(directory);
     command
 }
 
 /// When each request ended, in seconds after the start, and how long it took.
-fn samples(folder: &Path, start_at: DateTime<Utc>) -> Vec<(f64, f64)> {
-    let files = (1..=3).map(|runner| folder.join(format!("samples.runner-{runner}.json")));
+fn samples(directory: &Path, start_at: DateTime<Utc>) -> Vec<(f64, f64)> {
+    let files = (1..=3).map(|runner| directory.join(format!("samples.runner-{runner}.json")));
     let text: String = files
         .map(|file| fs::read_to_string(file).expect("k6 has written it"))
         .collect();
@@ -66,13 +66,13 @@ fn samples(folder: &Path, start_at: DateTime<Utc>) -> Vec<(f64, f64)> {
 
 #[test]
 fn each_moment_has_the_percentiles_of_all_runners() {
-    let (folder, target) = (
+    let (directory, target) = (
         tempfile::tempdir().expect("there is room"),
         Target::start("127.0.0.1:0", latency),
     );
     let target = target.expect("it listens").url;
     let mut output = Process::start(&mut scheduler(
-        &folder,
+        &directory,
         &target,
         "3",
         "slows-down.js",
@@ -84,7 +84,7 @@ fn each_moment_has_the_percentiles_of_all_runners() {
         .expect("it started")
         .parse()
         .expect("it is a time");
-    let samples = samples(folder.path(), start_at);
+    let samples = samples(directory.path(), start_at);
     let moments = summary["overTime"].as_array().expect("there are some");
     let counted: u64 = moments
         .iter()
@@ -119,16 +119,17 @@ fn each_moment_has_the_percentiles_of_all_runners() {
 
 #[test]
 fn the_page_is_there_while_the_test_runs() {
-    let (folder, target) = (
+    let (directory, target) = (
         tempfile::tempdir().expect("there is room"),
         Target::start("127.0.0.1:0", latency),
     );
     let target = target.expect("it listens");
-    let read =
-        |name: &str| fs::read_to_string(folder.path().join("out").join(name)).unwrap_or_default();
+    let read = |name: &str| {
+        fs::read_to_string(directory.path().join("out").join(name)).unwrap_or_default()
+    };
     // The page is written every 5 s, and the first figures come after as long.
     let mut run = Process::start(
-        scheduler(&folder, &target.url, "2", "slows-down.js", &[]).env("UNTIL_ENOUGH", "yes"),
+        scheduler(&directory, &target.url, "2", "slows-down.js", &[]).env("UNTIL_ENOUGH", "yes"),
     );
     until("the figures of a running test", || {
         let page = read("report.html");
@@ -147,16 +148,16 @@ fn the_page_is_there_while_the_test_runs() {
     assert!(!page.contains("http-equiv=\"refresh\"") && !page.contains("style=\""), "{page}");
     // Nothing of this stays beside a run that fails.
     let mut failing =
-        scheduler(&folder, &target.url, "2", "fails-in-init.js", &["--results", "out"]);
+        scheduler(&directory, &target.url, "2", "fails-in-init.js", &["--results", "out"]);
     Process::start(&mut failing).ends_with(107);
     assert!(!read("report.html").contains("POST orders"));
 }
 
 #[test]
 fn outputs_of_the_user_keep_their_figures_and_the_page_has_them_too() {
-    let folder = tempfile::tempdir().expect("there is room");
+    let directory = tempfile::tempdir().expect("there is room");
     let target = Target::start("127.0.0.1:0", latency).expect("it listens");
-    let mut command = scheduler(&folder, &target.url, "2", "load.js", &["--output=json"]);
+    let mut command = scheduler(&directory, &target.url, "2", "load.js", &["--output=json"]);
     command
         .args(["--out=experimental-prometheus-rw", "--out=csv=rows.csv"])
         .env("K6_PROMETHEUS_RW_SERVER_URL", format!("{}/write", target.url));
@@ -170,14 +171,14 @@ fn outputs_of_the_user_keep_their_figures_and_the_page_has_them_too() {
     // The requests of setup() are not in the load.
     assert!(requests > 40, "{summary:#}");
     assert!(!target.requests("/write").is_empty());
-    assert!(folder.path().join("rows.runner-2.csv").exists());
+    assert!(directory.path().join("rows.runner-2.csv").exists());
 }
 
 #[test]
 fn a_target_that_is_down_is_named() {
-    let folder = tempfile::tempdir().expect("there is room");
+    let directory = tempfile::tempdir().expect("there is room");
     let mut output = Process::start(&mut scheduler(
-        &folder,
+        &directory,
         "http://127.0.0.1:9",
         "1",
         "load.js",
@@ -198,18 +199,18 @@ fn names(junit: &str) -> Vec<&str> {
 
 #[test]
 fn a_run_is_compared_with_earlier_ones() {
-    let folder = tempfile::tempdir().expect("there is room");
+    let directory = tempfile::tempdir().expect("there is room");
     let [usual, slow] = [latency, slow].map(|latency| {
         Target::start("127.0.0.1:0", latency)
             .expect("it listens")
             .url
     });
     let run = |target: &str, options: &[&str], code| {
-        let output = Process::start(&mut scheduler(&folder, target, "1", "load.js", options))
+        let output = Process::start(&mut scheduler(&directory, target, "1", "load.js", options))
             .ends_with(code);
-        let results = folder.path().join("out");
+        let results = directory.path().join("out");
         let junit = fs::read_to_string(results.join("junit.xml")).expect("it is written");
-        fs::copy(results.join("summary.json"), folder.path().join("before.json"))
+        fs::copy(results.join("summary.json"), directory.path().join("before.json"))
             .expect("it is written");
         (output, junit)
     };
@@ -224,7 +225,7 @@ fn a_run_is_compared_with_earlier_ones() {
     assert_eq!(names(&same), names(&worse));
     assert!(worse.contains("<failure") && !same.contains("<failure"), "{worse}");
     let mut wrong = Process::start(&mut scheduler(
-        &folder,
+        &directory,
         &usual,
         "1",
         "load.js",

@@ -63,27 +63,27 @@ const CASES: [Case; 46] = [
     case("infinite-sample", &[], 99, "seconds_per_item"),
     case("metric-named-vus", &["-eCHECK=gauge"], 99, "vus_free"),
     case("metric-named-vus", &["-eCHECK=trend"], 0, "vus_wait"),
-    case("output-in-a-folder", &[], 0, "results/report.runner-1.txt"),
+    case("output-in-a-directory", &[], 0, "results/report.runner-1.txt"),
     case(
-        "output-in-a-folder",
+        "output-in-a-directory",
         &["--summary-export=results/sum.json"],
         0,
         "results/sum.runner-2.json",
     ),
     case(
-        "output-in-a-folder",
+        "output-in-a-directory",
         &["--out=csv=results/rows.csv"],
         0,
         "results/rows.runner-2.csv",
     ),
     case(
-        "output-in-a-folder",
+        "output-in-a-directory",
         &["--out=csv=/proc/self/cwd/rows.csv"],
         0,
         "rows.runner-1.csv",
     ),
     case(
-        "output-in-a-folder",
+        "output-in-a-directory",
         &["K6_OUT=csv=results/../rows.csv"],
         0,
         "rows.runner-2.csv",
@@ -152,7 +152,7 @@ const CASES: [Case; 46] = [
     ),
     case("message-with-a-colour", &[], 0, "k6 logged errors: Error: no stock left at"),
     case(
-        "summary-into-a-missing-folder",
+        "summary-into-a-missing-directory",
         &[],
         0,
         "open missing/report.runner-1.txt: no such file or directory",
@@ -165,11 +165,11 @@ const CASES: [Case; 46] = [
     ),
 ];
 
-fn start(case: &Case, folder: &Path) -> Process {
+fn start(case: &Case, directory: &Path) -> Process {
     let mut command = Command::new(program("tminus"));
     command
         .args(["local", "--runners", "2", "--lead", "1s", "--dir", "out"])
-        .current_dir(folder);
+        .current_dir(directory);
     let is_ours = |flag: &&&str| ["--split", "--setup=once"].contains(*flag);
     command
         .args(case.flags.iter().filter(is_ours))
@@ -193,21 +193,21 @@ fn the_answer_is_that_of_plain_k6() {
     let mut wrong: Vec<String> = Vec::new();
     for some in CASES.chunks(4) {
         let started = some.iter().map(|case| {
-            let folder = TempDir::new().expect("there is room");
-            let write = |name: &str, content: &str| fs::write(folder.path().join(name), content);
-            fs::create_dir(folder.path().join("results")).expect("there is room");
+            let directory = TempDir::new().expect("there is room");
+            let write = |name: &str, content: &str| fs::write(directory.path().join(name), content);
+            fs::create_dir(directory.path().join("results")).expect("there is room");
             write("smoke.json", r#"{"iterations": 3}"#).expect("there is room");
             write("secrets.txt", "user=me").expect("there is room");
-            (case, start(case, folder.path()), folder)
+            (case, start(case, directory.path()), directory)
         });
-        for (case, mut run, folder) in started.collect::<Vec<_>>() {
+        for (case, mut run, directory) in started.collect::<Vec<_>>() {
             let Case { script, flags, code, says } = case;
             let (ended, output) = (run.code(), run.output());
-            let file = folder.path().join(says);
+            let file = directory.path().join(says);
             let is_written = fs::metadata(&file).is_ok_and(|file| file.len() > 0);
             let is_right = ended == *code && (is_written || output.contains(says));
             let log = |runner: &str| {
-                fs::read_to_string(folder.path().join("out").join(runner)).unwrap_or_default()
+                fs::read_to_string(directory.path().join("out").join(runner)).unwrap_or_default()
             };
             if !is_right
                 || ["runner-1.log", "runner-2.log"]
@@ -225,7 +225,7 @@ fn the_answer_is_that_of_plain_k6() {
 #[test]
 fn a_limit_for_requests_is_dealt_out() {
     let target = Target::start("127.0.0.1:0", |_| Duration::ZERO).expect("it listens");
-    let folder = TempDir::new().expect("there is room");
+    let directory = TempDir::new().expect("there is room");
     let mut command = Command::new(program("tminus"));
     command.args(["local", "--runners", "2", "--split", "--lead", "1s", "--dir", "out", "--"]);
     command
@@ -235,7 +235,7 @@ fn a_limit_for_requests_is_dealt_out() {
     Process::start(
         command
             .env("TARGET", &target.url)
-            .current_dir(folder.path()),
+            .current_dir(directory.path()),
     )
     .ends_with(0);
     // Ten a second, for four seconds.

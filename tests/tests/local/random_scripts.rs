@@ -78,11 +78,11 @@ fn options(random: &mut Random) -> Value {
 
 fn is_same(seed: u64) -> bool {
     let mut random = Random::new(seed);
-    let folder = tempfile::tempdir().expect("there is room");
+    let directory = tempfile::tempdir().expect("there is room");
     let options = options(&mut random);
     let ending = random.one_of(&SUMMARIES);
     let script = SCRIPT.replace("OPTIONS", &options.to_string()) + ending;
-    fs::write(folder.path().join("script.js"), &script).expect("there is room");
+    fs::write(directory.path().join("script.js"), &script).expect("there is room");
     let flags = random.one_of(&[
         &[][..],
         &["--quiet"],
@@ -100,7 +100,7 @@ fn is_same(seed: u64) -> bool {
         "plain.json",
     ]);
     plain
-        .current_dir(&folder)
+        .current_dir(&directory)
         .stdout(Stdio::null())
         .stderr(Stdio::null());
     let code = plain
@@ -112,12 +112,12 @@ fn is_same(seed: u64) -> bool {
     ours.args(["local", "--runners", "1", "--lead", "1s", "--output", "json", "--"])
         .arg(k6())
         .arg("run");
-    let mut ours = Process::start(ours.args(flags).arg("script.js").current_dir(&folder));
+    let mut ours = Process::start(ours.args(flags).arg("script.js").current_dir(&directory));
     let (our_code, output) = (ours.code(), ours.output());
 
     // Without a handleSummary(), k6 exports what it has measured.
     let difference = if ending.is_empty() {
-        difference(folder.path(), &output)
+        difference(directory.path(), &output)
     } else {
         None
     };
@@ -131,8 +131,8 @@ fn is_same(seed: u64) -> bool {
 }
 
 /// The first metric that is not the same.
-fn difference(folder: &Path, output: &str) -> Option<String> {
-    let plain = fs::read(folder.join("plain.json")).expect("k6 has written it");
+fn difference(directory: &Path, output: &str) -> Option<String> {
+    let plain = fs::read(directory.join("plain.json")).expect("k6 has written it");
     let plain: Value = serde_json::from_slice(&plain).expect("it is JSON");
     let ours = &summary(output)["metrics"];
     let deterministic = ["sold", "good", "took", "stock", "checks", "iterations"];

@@ -112,7 +112,7 @@ const CASES: [Case; 24] = [
     },
     Case {
         script: "own-tags.js",
-        flags: &["XDG_CONFIG_HOME=FOLDER/config"],
+        flags: &["XDG_CONFIG_HOME=DIRECTORY/config"],
         code: 99,
         says: "runner:ci-7",
     },
@@ -155,13 +155,16 @@ const CONFIG: &str = r#"{"tags": {"runner": "ci-7"}, "out": ["json=samples.json"
 
 /// Adds a script and its flags to a command that has the program of k6 as its last word.
 ///
-/// `folder`: where k6 runs. Scripts find it in the variable FOLDER.
-fn add_test(command: &mut Command, script: &Path, flags: &[&str], folder: &Path) {
-    command.current_dir(folder).env("FOLDER", folder).arg("run");
+/// `directory`: where k6 runs. Scripts find it in the variable DIRECTORY.
+fn add_test(command: &mut Command, script: &Path, flags: &[&str], directory: &Path) {
+    command
+        .current_dir(directory)
+        .env("DIRECTORY", directory)
+        .arg("run");
     for flag in flags {
         match flag.split_once('=') {
             Some((name, value)) if flag.starts_with(char::is_uppercase) => {
-                command.env(name, value.replace("FOLDER", &folder.to_string_lossy()));
+                command.env(name, value.replace("DIRECTORY", &directory.to_string_lossy()));
             }
             _ => {
                 command.arg(flag);
@@ -171,20 +174,20 @@ fn add_test(command: &mut Command, script: &Path, flags: &[&str], folder: &Path)
     command.arg(script);
 }
 
-/// A folder with the files that the scripts and flags of the tests name.
-fn folder() -> TempDir {
-    let folder = TempDir::new().expect("there is room");
-    fs::create_dir_all(folder.path().join("config/k6")).expect("there is room");
-    fs::write(folder.path().join("config/k6/config.json"), CONFIG).expect("there is room");
-    let large = File::create(folder.path().join("large.txt")).expect("there is room");
+/// A directory with the files that the scripts and flags of the tests name.
+fn directory() -> TempDir {
+    let directory = TempDir::new().expect("there is room");
+    fs::create_dir_all(directory.path().join("config/k6")).expect("there is room");
+    fs::write(directory.path().join("config/k6/config.json"), CONFIG).expect("there is room");
+    let large = File::create(directory.path().join("large.txt")).expect("there is room");
     large.set_len(20_000_000).expect("there is room");
-    folder
+    directory
 }
 
 /// Runs a test with plain k6. Returns its exit code and output.
-fn run_plain(script: &Path, flags: &[&str], folder: &Path) -> (i32, String) {
+fn run_plain(script: &Path, flags: &[&str], directory: &Path) -> (i32, String) {
     let mut command = Command::new(k6());
-    add_test(&mut command, script, flags, folder);
+    add_test(&mut command, script, flags, directory);
     let mut process = Process::start(&mut command);
     (process.code(), process.output())
 }
@@ -199,15 +202,15 @@ struct Measured {
 }
 
 /// Runs a test with one runner.
-fn run_measured(k6: &Path, script: &Path, flags: &[&str], folder: &Path) -> Measured {
+fn run_measured(k6: &Path, script: &Path, flags: &[&str], directory: &Path) -> Measured {
     let mut command = Command::new(program("tminus"));
     command
         .args(["local", "--runners", "1", "--lead", "1s", "--dir", "out", "--"])
         .arg(k6);
-    add_test(&mut command, script, flags, folder);
+    add_test(&mut command, script, flags, directory);
     let mut process = Process::start(&mut command);
     let code = process.code();
-    let log = fs::read_to_string(folder.join("out/runner-1.log")).unwrap_or_default();
+    let log = fs::read_to_string(directory.join("out/runner-1.log")).unwrap_or_default();
     Measured { code, output: process.output() + &log, log }
 }
 
@@ -224,8 +227,8 @@ fn lines_of_script(output: &str) -> Vec<&str> {
 }
 
 /// The names of all tags in the samples that k6 has written.
-fn tags(folder: &Path) -> Vec<String> {
-    let samples = fs::read_to_string(folder.join("samples.json")).unwrap_or_default();
+fn tags(directory: &Path) -> Vec<String> {
+    let samples = fs::read_to_string(directory.join("samples.json")).unwrap_or_default();
     let mut tags = Vec::new();
     for sample in samples.lines() {
         let sample: serde_json::Value = serde_json::from_str(sample).expect("it is JSON");
@@ -245,7 +248,7 @@ fn tags(folder: &Path) -> Vec<String> {
 /// Runs a test with plain k6 and with tminus. Returns what is different, if anything is.
 fn difference(case: &Case) -> Option<String> {
     let Case { script: name, flags, code, says } = case;
-    let (plain, measured) = (folder(), folder());
+    let (plain, measured) = (directory(), directory());
     let script = script("script_environment").join(name);
     let (plain_code, plain_output) = run_plain(&script, flags, plain.path());
     let Measured { code: measured_code, log, output } =
@@ -281,16 +284,16 @@ fn a_script_does_not_notice_that_it_is_measured() {
 
 #[test]
 fn a_script_may_have_any_name() {
-    let folder = folder();
+    let directory = directory();
     let scripts = script("script_environment");
     let name = Path::new("a shop's \"tëst\" 100%.ts");
-    fs::create_dir(folder.path().join("lib")).expect("there is room");
+    fs::create_dir(directory.path().join("lib")).expect("there is room");
     for file in ["lib/greet.js", "lib/products.txt"] {
-        fs::copy(scripts.join(file), folder.path().join(file)).expect("there is room");
+        fs::copy(scripts.join(file), directory.path().join(file)).expect("there is room");
     }
-    fs::copy(scripts.join("typescript.ts"), folder.path().join(name)).expect("there is room");
+    fs::copy(scripts.join("typescript.ts"), directory.path().join(name)).expect("there is room");
 
-    let Measured { code, log, output } = run_measured(&k6(), name, &[], folder.path());
+    let Measured { code, log, output } = run_measured(&k6(), name, &[], directory.path());
     assert_eq!(code, 0, "{output}");
     assert_eq!(lines_of_script(&log).len(), 2, "{output}");
     assert!(output.contains("> hello summary"), "{output}");
@@ -298,39 +301,39 @@ fn a_script_may_have_any_name() {
 
 #[test]
 fn an_archive_of_k6_is_run_like_its_script() {
-    let folder = folder();
+    let directory = directory();
     let script = script("script_environment/looks-at-its-data.js");
     let mut archive = Command::new(k6());
     archive
         .args(["archive", "--archive-out", "shop.tar"])
         .arg(script);
-    Process::start(archive.current_dir(&folder)).ends_with(0);
+    Process::start(archive.current_dir(&directory)).ends_with(0);
 
     let archive = Path::new("shop.tar");
-    let (plain_code, plain_output) = run_plain(archive, &[], folder.path());
-    let Measured { code, log, output } = run_measured(&k6(), archive, &[], folder.path());
+    let (plain_code, plain_output) = run_plain(archive, &[], directory.path());
+    let Measured { code, log, output } = run_measured(&k6(), archive, &[], directory.path());
     assert_eq!((plain_code, code), (0, 0), "{output}");
     assert_eq!(lines_of_script(&plain_output), lines_of_script(&log));
 }
 
 #[test]
 fn a_program_that_cannot_start_k6_says_why() {
-    let folder = folder();
-    let broken_k6 = folder.path().join("k6");
+    let directory = directory();
+    let broken_k6 = directory.path().join("k6");
     fs::write(&broken_k6, "#!/bin/sh\necho 'this machine has no licence' >&2\nexit 3\n")
         .expect("there is room");
     fs::set_permissions(&broken_k6, Permissions::from_mode(0o755)).expect("it is there");
 
     let script = script("script_environment/without-default.js");
-    let Measured { code, output, .. } = run_measured(&broken_k6, &script, &[], folder.path());
+    let Measured { code, output, .. } = run_measured(&broken_k6, &script, &[], directory.path());
     assert_eq!(code, 3, "{output}");
     assert!(output.contains("exit code 3: this machine has no licence"), "{output}");
 }
 
 #[test]
 fn a_switch_of_a_newer_k6_takes_no_value() {
-    let folder = folder();
-    let newer_k6 = folder.path().join("k6");
+    let directory = directory();
+    let newer_k6 = directory.path().join("k6");
     // Adds a switch `--newer` to the real k6.
     let program = format!(
         r#"#!/bin/bash
@@ -348,7 +351,7 @@ exec {} "$@"
 
     let script = script("script_environment/without-default.js");
     let Measured { code, output, .. } =
-        run_measured(&newer_k6, &script, &["--newer"], folder.path());
+        run_measured(&newer_k6, &script, &["--newer"], directory.path());
     assert_eq!(code, 0, "{output}");
     assert!(output.contains("> bought"), "{output}");
     assert!(output.contains("TOTAL RESULTS"), "{output}");

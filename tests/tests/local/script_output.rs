@@ -14,16 +14,16 @@ struct Written {
     stderr: String,
 }
 
-/// A folder with the folders into which `prints.js` writes.
-struct Folder {
+/// A directory with the directories into which `prints.js` writes.
+struct Directory {
     parent: TempDir,
 }
 
-impl Folder {
+impl Directory {
     fn new() -> Self {
         let parent = TempDir::new().expect("there is room");
-        for folder in ["work", "reports", "absolute"] {
-            fs::create_dir(parent.path().join(folder)).expect("there is room");
+        for directory in ["work", "reports", "absolute"] {
+            fs::create_dir(parent.path().join(directory)).expect("there is room");
         }
         Self { parent }
     }
@@ -53,10 +53,10 @@ impl Folder {
         written
     }
 
-    /// The names of the files in a folder.
-    fn files(&self, folder: impl AsRef<Path>) -> Vec<String> {
+    /// The names of the files in a directory.
+    fn files(&self, directory: impl AsRef<Path>) -> Vec<String> {
         let mut names = Vec::new();
-        for file in fs::read_dir(self.parent.path().join(folder)).expect("it is there") {
+        for file in fs::read_dir(self.parent.path().join(directory)).expect("it is there") {
             let file = file.expect("it is there");
             if file.path().is_file() {
                 names.push(file.file_name().to_string_lossy().into_owned());
@@ -86,8 +86,8 @@ fn a_single_runner_says_what_plain_k6_says() {
         &["-e", "REPORT=table", "--log-format=json", "--quiet"],
         &["-e", "REPORT=none"],
     ] {
-        let plain = Folder::new().run(0, &[], flags, "prints.js");
-        let ours = Folder::new().run(1, &[], flags, "prints.js");
+        let plain = Directory::new().run(0, &[], flags, "prints.js");
+        let ours = Directory::new().run(1, &[], flags, "prints.js");
         for (plain, ours) in [(&plain.stdout, &ours.stdout), (&plain.stderr, &ours.stderr)] {
             assert_eq!(lines_of_script(ours), lines_of_script(plain), "{flags:?}: {ours}");
         }
@@ -96,7 +96,7 @@ fn a_single_runner_says_what_plain_k6_says() {
 
 #[test]
 fn a_report_in_json_is_whole() {
-    let ours = Folder::new().run(1, &[], &["-q", "-e", "REPORT=json"], "prints.js");
+    let ours = Directory::new().run(1, &[], &["-q", "-e", "REPORT=json"], "prints.js");
     let mut values = serde_json::Deserializer::from_str(&ours.stdout).into_iter::<Value>();
     let report = values.next().expect("it comes first").expect("it is JSON");
     assert_eq!(report["own:"][1], "b");
@@ -105,7 +105,7 @@ fn a_report_in_json_is_whole() {
 #[test]
 fn only_the_result_is_on_standard_output_if_it_is_json() {
     let options = ["--output", "json"];
-    let ours = Folder::new().run(1, &options, &["-e", "REPORT=table"], "prints.js");
+    let ours = Directory::new().run(1, &options, &["-e", "REPORT=table"], "prints.js");
     assert!(
         ours.stderr
             .contains("\n  own: first line\n\n  own: ✓ last line\n")
@@ -116,13 +116,13 @@ fn only_the_result_is_on_standard_output_if_it_is_json() {
 
 #[test]
 fn several_runners_name_the_logs_that_say_more() {
-    let ours = Folder::new().run(2, &[], &["-e", "REPORT=table"], "prints.js");
+    let ours = Directory::new().run(2, &[], &["-e", "REPORT=table"], "prints.js");
     assert!(ours.stderr.contains("runner-*.log in out"), "{}", ours.stderr);
     // The summary of the script is there once, for the whole test.
     assert_eq!(ours.stdout.matches("own: first line").count(), 1, "{}", ours.stdout);
 
-    let folder = Folder::new();
-    let ours = folder.run(2, &[], &[], "is-silent.js");
+    let directory = Directory::new();
+    let ours = directory.run(2, &[], &[], "is-silent.js");
     assert!(!ours.stderr.contains(".log in out"), "{}", ours.stderr);
     assert!(!ours.stdout.contains("RESULTS OF THIS RUNNER"), "{}", ours.stdout);
 }
@@ -132,9 +132,9 @@ fn a_warning_about_the_shape_of_the_test_is_shown_once() {
     for flags in [&["--vus", "2"][..], &["--vus", "2", "--log-format", "raw"]] {
         let count = |written: &Written| written.stderr.matches("overrides scenarios").count();
         // k6 v1 does not warn.
-        let expected = count(&Folder::new().run(0, &[], flags, "is-silent.js"));
+        let expected = count(&Directory::new().run(0, &[], flags, "is-silent.js"));
         for runners in [1, 3] {
-            let ours = Folder::new().run(runners, &[], flags, "is-silent.js");
+            let ours = Directory::new().run(runners, &[], flags, "is-silent.js");
             assert_eq!(count(&ours), expected, "{runners} {flags:?}: {}", ours.stderr);
         }
     }
@@ -143,14 +143,14 @@ fn a_warning_about_the_shape_of_the_test_is_shown_once() {
 #[test]
 fn files_are_where_the_script_wants_them() {
     for (runners, names) in [(1, &[""][..]), (2, &[".runner-1", ".runner-2"])] {
-        let folder = Folder::new();
-        let ours = folder.run(runners, &[], &["-e", "REPORT=none"], "prints.js");
+        let directory = Directory::new();
+        let ours = directory.run(runners, &[], &["-e", "REPORT=none"], "prints.js");
         for (place, file) in [("", "above"), ("reports", "beside"), ("absolute", "absolute")] {
             let expected: Vec<_> = names
                 .iter()
                 .map(|name| format!("{file}{name}.txt"))
                 .collect();
-            assert_eq!(folder.files(place), expected, "{}", ours.stderr);
+            assert_eq!(directory.files(place), expected, "{}", ours.stderr);
         }
     }
 }

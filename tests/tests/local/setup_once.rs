@@ -15,13 +15,13 @@ use tminus_tests::{Process, Target, k6, program, script, until};
 struct Run {
     scheduler: Process,
     target: Target,
-    folder: TempDir,
+    directory: TempDir,
 }
 
 impl Run {
     fn start(name: &str, options: &[&str]) -> Self {
         let target = Target::start("127.0.0.1:0", |_| Duration::ZERO).expect("it listens");
-        let folder = TempDir::new().expect("there is room");
+        let directory = TempDir::new().expect("there is room");
         let mut command = Command::new(program("tminus"));
         command
             .args(["local", "--runners", "3", "--output", "json", "--dir", "out"])
@@ -34,15 +34,15 @@ impl Run {
             .env("TARGET", &target.url)
             .env("DURATION", "until-enough")
             // The runners share a directory there.
-            .env("TMPDIR", folder.path());
-        let scheduler = Process::start(command.current_dir(&folder));
-        Self { scheduler, target, folder }
+            .env("TMPDIR", directory.path());
+        let scheduler = Process::start(command.current_dir(&directory));
+        Self { scheduler, target, directory }
     }
 
     /// The report of the runner that has run setup().
     fn chosen(&self, phase: &str) -> String {
         until(phase, || {
-            let mut entries = fs::read_dir(self.folder.path()).ok()?.flatten();
+            let mut entries = fs::read_dir(self.directory.path()).ok()?.flatten();
             let shared =
                 entries.find(|it| it.file_name().to_string_lossy().starts_with("tminus-"))?;
             let reports = fs::read_dir(shared.path().join("run/reports"))
@@ -58,14 +58,15 @@ impl Run {
 
     /// Kills the agent of a runner, and its k6 with it.
     fn kill(&self, runner: &str) {
-        let folder = self.folder.path().to_string_lossy().into_owned();
+        let directory = self.directory.path().to_string_lossy().into_owned();
         let processes = fs::read_dir("/proc").expect("Linux has it").flatten();
         let agent = processes.filter_map(|process| {
             let line = fs::read(process.path().join("cmdline")).ok()?;
             let line = String::from_utf8_lossy(&line).replace('\0', " ");
             let is_agent = Path::new(line.split(' ').next()?).ends_with("tminus-agent");
-            let is_its =
-                is_agent && line.contains(&folder) && line.contains(&format!("--runner {runner} "));
+            let is_its = is_agent
+                && line.contains(&directory)
+                && line.contains(&format!("--runner {runner} "));
             is_its.then(|| process.file_name().to_str()?.parse().ok())?
         });
         agent.for_each(|id| kill(Pid::from_raw(id), Signal::SIGKILL).expect("it runs"));

@@ -11,8 +11,8 @@ use tminus_tests::run::summary;
 use tminus_tests::{Process, Target, k6, program, script};
 
 /// `tminus local search.js checkout.js`
-fn run(folder: &Path, target: &Target, options: &[&str]) -> Process {
-    let programs = folder.join("programs");
+fn run(directory: &Path, target: &Target, options: &[&str]) -> Process {
+    let programs = directory.join("programs");
     if !programs.exists() {
         fs::create_dir(&programs).expect("there is room");
         symlink(k6(), programs.join("k6")).expect("there is room");
@@ -26,21 +26,22 @@ fn run(folder: &Path, target: &Target, options: &[&str]) -> Process {
             .args(["--dir", "out", "-e", &format!("TARGET={}", target.url)])
             .args(options)
             .env("PATH", path)
-            .current_dir(folder),
+            .current_dir(directory),
     )
 }
 
 #[test]
 fn two_scripts_make_one_load_test_with_results_for_each() {
-    let folder = TempDir::new().expect("there is room");
+    let directory = TempDir::new().expect("there is room");
     let target = Target::start("127.0.0.1:0", |_| Duration::ZERO).expect("it listens");
     let counts = ["--runners", "search=1,checkout=2"];
-    let output = run(folder.path(), &target, &counts).ends_with(0);
+    let output = run(directory.path(), &target, &counts).ends_with(0);
     assert!(output.contains("20 searches") && output.contains("20 orders"), "{output}");
     assert!(output.contains("passed: 2 of 2 thresholds hold"), "{output}");
 
-    let read =
-        |name: &str| fs::read_to_string(folder.path().join("out").join(name)).expect("it is there");
+    let read = |name: &str| {
+        fs::read_to_string(directory.path().join("out").join(name)).expect("it is there")
+    };
     let json = summary(&read("summary.json").replace('\n', ""));
     let scripts = json["tminus"]["scripts"].as_array().expect("there are two");
     for (result, name, started) in [(&scripts[0], "checkout", 2), (&scripts[1], "search", 1)] {
@@ -67,7 +68,7 @@ fn two_scripts_make_one_load_test_with_results_for_each() {
 
 #[test]
 fn a_threshold_that_one_script_misses_fails_the_test_and_is_named_with_it() {
-    let folder = TempDir::new().expect("there is room");
+    let directory = TempDir::new().expect("there is room");
     let target = Target::start("127.0.0.1:0", |_| Duration::ZERO).expect("it listens");
     for (options, code, last_line) in [
         // The requests of both scripts together would be enough.
@@ -85,7 +86,7 @@ fn a_threshold_that_one_script_misses_fails_the_test_and_is_named_with_it() {
         (vec!["--setup", "once"], 64, "--setup once works only with one script"),
         (vec!["--runners", "search=2"], 64, "one for each script: search, checkout"),
     ] {
-        let output = run(folder.path(), &target, &options).ends_with(code);
+        let output = run(directory.path(), &target, &options).ends_with(code);
         assert!(output.contains(last_line), "{options:?}: {output}");
     }
 }

@@ -56,13 +56,14 @@ fn each_virtual_user_has_its_own_row() {
     let examples = project().join("examples");
     let all_rows = fs::read_to_string(examples.join("users.csv")).expect("it is shipped");
     for case in CASES {
-        let folder = tempfile::tempdir().expect("there is room");
-        fs::copy(examples.join("login.js"), folder.path().join("login.js")).expect("there is room");
+        let directory = tempfile::tempdir().expect("there is room");
+        fs::copy(examples.join("login.js"), directory.path().join("login.js"))
+            .expect("there is room");
         let mut rows: String = all_rows.split_inclusive('\n').take(1 + case.rows).collect();
         if case.is_from_windows {
             rows = format!("\u{feff}{}", rows.replace('\n', "\r\n"));
         }
-        fs::write(folder.path().join("users.csv"), rows).expect("there is room");
+        fs::write(directory.path().join("users.csv"), rows).expect("there is room");
         let target = Target::start("127.0.0.1:0", |_| Duration::ZERO).expect("it listens");
 
         let mut command = Command::new(program("tminus"));
@@ -73,7 +74,7 @@ fn each_virtual_user_has_its_own_row() {
             .arg(k6())
             .args(["run", "login.js", "--duration=1s", case.vus])
             .env("TARGET", &target.url)
-            .current_dir(&folder);
+            .current_dir(&directory);
         let output = Process::start(&mut command).ends_with(0);
 
         let expected: BTreeSet<String> = [

@@ -172,7 +172,7 @@ const CASES: &[Case] = &[
     },
 ];
 
-fn start(case: &Case, target: &Target, folder: &Path) -> Process {
+fn start(case: &Case, target: &Target, directory: &Path) -> Process {
     let mut command = Command::new(program("tminus"));
     command
         .args(["local", "--lead=1s", "--dir=out"])
@@ -183,7 +183,7 @@ fn start(case: &Case, target: &Target, folder: &Path) -> Process {
         .arg(script("verdict").join(case.script).with_extension("js"))
         .env("TARGET", &target.url)
         .envs(case.variables.iter().copied())
-        .current_dir(folder);
+        .current_dir(directory);
     Process::start(&mut command)
 }
 
@@ -201,10 +201,10 @@ fn the_last_lines_say_what_the_result_is_worth() {
     for cases in CASES.chunks(4) {
         let mut started = Vec::new();
         for case in cases {
-            let folder = TempDir::new().expect("there is room");
-            started.push((case, start(case, &target, folder.path()), folder));
+            let directory = TempDir::new().expect("there is room");
+            started.push((case, start(case, &target, directory.path()), directory));
         }
-        for (case, mut run, _folder) in started {
+        for (case, mut run, _directory) in started {
             let code = run.code();
             let output = run.output();
             let says_all = case.says.iter().all(|text| output.contains(text));
@@ -219,7 +219,7 @@ fn the_last_lines_say_what_the_result_is_worth() {
 
 /// The rate of a Counter of `ends-itself`. `runner`: the command that comes before k6.
 fn rate_of_orders(runner: &[&str], end: &str) -> f64 {
-    let folder = TempDir::new().expect("there is room");
+    let directory = TempDir::new().expect("there is room");
     let file = if runner.is_empty() { "summary.json" } else { "out/summary.json" };
     let mut command = Command::new(k6());
     if !runner.is_empty() {
@@ -233,9 +233,9 @@ fn rate_of_orders(runner: &[&str], end: &str) -> f64 {
     command
         .arg(script("verdict/ends-itself.js"))
         .env("END", end)
-        .current_dir(&folder);
+        .current_dir(&directory);
     Process::start(&mut command).code();
-    let summary = fs::read(folder.path().join(file)).expect("it is written");
+    let summary = fs::read(directory.path().join(file)).expect("it is written");
     let summary: Value = serde_json::from_slice(&summary).expect("it is JSON");
     let rate = &summary["metrics"]["orders"]["rate"];
     rate.as_f64().expect("it is a number")
@@ -256,10 +256,10 @@ fn rates_are_those_of_k6_however_the_load_ends() {
 
 #[test]
 fn programs_read_how_much_of_the_load_was_made() {
-    let folder = TempDir::new().expect("there is room");
+    let directory = TempDir::new().expect("there is room");
     // The first one plans 400 iterations.
-    start(&CASES[0], &target(), folder.path()).ends_with(0);
-    let read = |file: &str| fs::read_to_string(folder.path().join("out").join(file));
+    start(&CASES[0], &target(), directory.path()).ends_with(0);
+    let read = |file: &str| fs::read_to_string(directory.path().join("out").join(file));
 
     let summary = read("summary.json").expect("it is written");
     let summary: Value = serde_json::from_str(&summary).expect("it is JSON");

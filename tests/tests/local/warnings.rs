@@ -10,13 +10,13 @@ use tminus_tests::{Process, Run, Target, k6, program, script};
 /// That a runner with enough CPU time says nothing is not tested here: this machine may be busy with something else.
 #[test]
 fn a_runner_without_cpu_time_left_says_so() {
-    let folder = tempfile::tempdir().expect("there is room");
+    let directory = tempfile::tempdir().expect("there is room");
     let target = Target::start("127.0.0.1:0", |_| Duration::ZERO).expect("it listens");
     let cpus = available_parallelism().expect("Linux tells it").get();
     let mut scheduler = Command::new(program("tminus"));
     scheduler
         .args(["local", "--runners", "1", "--lead", "1s", "--dir"])
-        .arg(folder.path())
+        .arg(directory.path())
         .arg("--")
         .arg(k6())
         .arg("run")

@@ -27,10 +27,7 @@ pub fn pod_spec(job: &Job) -> Option<&PodSpec> {
 
 /// All containers of a Job's pods, in the order in which they run.
 pub fn containers_of_job(job: &Job) -> Vec<PodContainer<'_>> {
-    match pod_spec(job) {
-        Some(pod) => containers(pod),
-        None => Vec::new(),
-    }
+    pod_spec(job).map(containers).unwrap_or_default()
 }
 
 /// All containers of a pod, in the order in which they run.

@@ -1,8 +1,8 @@
 //! Warns if each runner would send its samples to a separate test in Grafana Cloud.
 
 use program::guessed_k6::starts_k6_in_shell;
-use program::terminal;
 use program::terminal::print_error_line;
+use program::units::counted;
 
 use crate::job_objects::PodContainer;
 
@@ -12,7 +12,7 @@ const SHARED_TEST: &str = "K6_CLOUD_PUSH_REF_ID";
 /// Warns if a container sends its samples to Grafana Cloud and there are several runners.
 pub fn warn_of_separate_cloud_tests(container: &PodContainer, runners: usize) {
     if runners > 1 && sends_to_cloud(container) && !container.has_variable(SHARED_TEST) {
-        let runners = terminal::runners(runners);
+        let runners = counted(runners, "runner");
         print_error_line(format_args!(
             "warning: with `--out cloud`, {runners} each create a separate test in Grafana Cloud: leave it \
              out, or have them share a test with the variable {SHARED_TEST}"

@@ -6,8 +6,8 @@ use chrono::Utc;
 use coordinator::StageOptions;
 use model::Error;
 use program::k6_command::ADDED_FLAGS;
-use program::terminal;
 use program::terminal::print_error_line;
+use program::units::counted;
 use protocol::{SCRIPT_VARIABLE, THRESHOLD_VARIABLE};
 use serde_json::{Value, json};
 
@@ -137,7 +137,7 @@ fn run_each_pod_once(job_spec: &mut Value, runners: usize) {
         print_error_line(format_args!(
             "warning: the Job has `completions: {completions}`, but runs one test with {}. For more at once, use \
             --runners",
-            terminal::runners(runners)
+            counted(runners, "runner")
         ));
     }
     job_spec["parallelism"] = json!(runners);

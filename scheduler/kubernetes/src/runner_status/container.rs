@@ -50,10 +50,10 @@ pub fn container_status(pod: &Pod, stage: &StageName, now: DateTime<Utc>) -> Sta
         && let Some(state) = &container.state
         && let Some(running) = &state.running
     {
-        let has_just_started = match &running.started_at {
-            Some(started_at) => now.timestamp() - unix_seconds(started_at) < STARTUP_SECONDS,
-            None => false,
-        };
+        let has_just_started = running
+            .started_at
+            .as_ref()
+            .is_some_and(|started_at| now.timestamp() - unix_seconds(started_at) < STARTUP_SECONDS);
         // The pod shows only that the container is running. If the runner has sent a status report,
         // `Runner::update_status` replaces this status.
         return Status::Waiting(if has_just_started {

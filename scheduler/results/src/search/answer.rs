@@ -126,10 +126,10 @@ impl Search {
             return ExitReason::Incomplete;
         }
         // With `--baseline-fail`, the limit must not be much lower than in earlier searches.
-        let is_too_low = match &self.difference {
-            Some(difference_from_baseline) => difference_from_baseline.fails,
-            None => false,
-        };
+        let is_too_low = self
+            .difference
+            .as_ref()
+            .is_some_and(|difference_from_baseline| difference_from_baseline.fails);
         if answer.holds.is_none() || is_too_low {
             ExitReason::ThresholdFailed
         } else {

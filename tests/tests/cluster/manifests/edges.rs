@@ -146,9 +146,9 @@ const EDGES: [Edge; 15] = [
 
 impl Edge {
     fn check(&self) {
-        let folder = project().join("tests/jobs/edges");
+        let directory = project().join("tests/jobs/edges");
         let file = |name: &str| {
-            folder
+            directory
                 .join(format!("{name}.yaml"))
                 .to_string_lossy()
                 .into_owned()

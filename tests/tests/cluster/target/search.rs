@@ -17,15 +17,15 @@ const LIMIT: f64 = 80.0;
 
 /// Searches with three runners, and returns both bounds.
 fn search(command: &mut Command, url: &str) -> (f64, f64) {
-    let folder = TempDir::new().expect("there is room");
+    let directory = TempDir::new().expect("there is room");
     command
         .env("TMINUS_FIND_LIMIT", "10%")
         .env("TMINUS_RUNNERS", "3")
         .env("TMINUS_OUTPUT", "json")
-        .env("TMINUS_RESULTS", folder.path().join("results"))
+        .env("TMINUS_RESULTS", directory.path().join("results"))
         .env("TARGET", url)
         .env("DURATION", "6s")
-        .current_dir(&folder);
+        .current_dir(&directory);
     let began = Instant::now();
     let mut process = Process::start(command);
     // A search takes longer than anything else that tests wait for.
@@ -40,7 +40,7 @@ fn search(command: &mut Command, url: &str) -> (f64, f64) {
     }
     let output = process.ends_with(0);
     eprintln!("{output}after {:.0?}", began.elapsed());
-    let page = fs::read_to_string(folder.path().join("results/report.html"));
+    let page = fs::read_to_string(directory.path().join("results/report.html"));
     let page = page.expect("the search has written it");
     // Each point leads to the page of its trial.
     let link = page
@@ -48,7 +48,7 @@ fn search(command: &mut Command, url: &str) -> (f64, f64) {
         .nth(1)
         .expect("the first trial has a page");
     let (link, _) = link.split_once('"').expect("the link has an end");
-    let trial = folder.path().join(format!("results/trial-01{link}"));
+    let trial = directory.path().join(format!("results/trial-01{link}"));
     assert!(trial.is_file(), "{}", trial.display());
 
     let limit = &summary(&output)["tminus"]["limit"];

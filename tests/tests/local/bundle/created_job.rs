@@ -8,7 +8,7 @@ use tminus_tests::{Process, program, project};
 
 use super::api_server::{ApiServer, Trouble};
 
-/// Has the scheduler run something with these options, in the folder of `part.js`.
+/// Has the scheduler run something with these options, in the directory of `part.js`.
 fn run(server: &ApiServer, options: &[&str]) -> Process {
     let mut command = Command::new(program("tminus"));
     command
@@ -85,8 +85,8 @@ fn a_printed_manifest_has_the_files_of_the_script_and_runs() {
     let (_config_map, job) = manifest
         .split_once("\n---\n")
         .expect("there are two objects");
-    let folder = tempfile::tempdir().expect("there is room");
-    let file = folder.path().join("job.yaml");
+    let directory = tempfile::tempdir().expect("there is room");
+    let file = directory.path().join("job.yaml");
     fs::write(&file, job).expect("there is room");
     let output = run(&server, &["-f", &file.to_string_lossy()]).ends_with(69);
     assert!(output.contains("created the Job part with 2 runners"), "{output}");
@@ -102,8 +102,8 @@ fn what_kubectl_refuses_is_refused_before_anything_is_changed() {
     let job = json!({"apiVersion": "batch/v1", "kind": "Job", "metadata": {"name": "load"}, "spec": {"template": pod}});
     let metadata = json!({"name": "script", "namespace": "b"});
     let map = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata});
-    let folder = tempfile::tempdir().expect("there is room");
-    let file = folder.path().join("job.json");
+    let directory = tempfile::tempdir().expect("there is room");
+    let file = directory.path().join("job.json");
     let path = file.to_string_lossy();
     for (objects, options, says) in [
         (

@@ -13,9 +13,9 @@ use tminus_tests::{Process, program, project};
 use super::api_server::{ApiServer, Nodes, Trouble};
 use super::names_in_package;
 
-/// A folder with the scheduler, and with an agent for this machine and one for the other architecture.
+/// A directory with the scheduler, and with an agent for this machine and one for the other architecture.
 struct Release {
-    folder: TempDir,
+    directory: TempDir,
 }
 
 /// The names of an architecture: that of a release, and that of `uname -m`.
@@ -33,9 +33,9 @@ fn of_this_machine_and_the_other() -> [Architecture; 2] {
 
 impl Release {
     fn new() -> Self {
-        let folder = tempfile::tempdir().expect("there is room");
+        let directory = tempfile::tempdir().expect("there is room");
         let copy = |from: &Path, name: &str| {
-            fs::copy(from, folder.path().join(name)).expect("there is room");
+            fs::copy(from, directory.path().join(name)).expect("there is room");
         };
         copy(&program("tminus"), "tminus");
         // Any program for this machine will do.
@@ -46,15 +46,17 @@ impl Release {
         let mut content = b"\x7fELF\x02\x01\x01".to_vec();
         content.resize(18, 0);
         content.extend([machine, 0]);
-        let path = folder.path().join(format!("tminus-agent-{}", other.name));
+        let path = directory
+            .path()
+            .join(format!("tminus-agent-{}", other.name));
         fs::write(path, content).expect("there is room");
-        Self { folder }
+        Self { directory }
     }
 
     /// Has the scheduler create a Job for a script. The API server refuses all later requests, which ends the run.
     fn run(&self, trouble: Trouble, nodes: Nodes, options: &[&str]) -> ApiServer {
         let server = ApiServer::start(trouble, nodes);
-        let mut command = Command::new(self.folder.path().join("tminus"));
+        let mut command = Command::new(self.directory.path().join("tminus"));
         command
             .args(["run", "part.js", "-n", "test"])
             .args(options)
@@ -98,8 +100,8 @@ fn the_agent_comes_for_each_architecture_that_the_nodes_have() {
 
 #[test]
 fn config_maps_arrive_through_a_slow_uplink() {
-    let folder = tempfile::tempdir().expect("there is room");
-    let agent = folder.path().join("agent");
+    let directory = tempfile::tempdir().expect("there is room");
+    let agent = directory.path().join("agent");
     // Random bytes cannot be compressed. These take 14 s on their way.
     let mut random = vec![0; 900_000];
     let mut source = fs::File::open("/dev/urandom").expect("Linux has it");
@@ -133,16 +135,16 @@ fn a_pod_takes_the_agent_for_its_node_if_nobody_has_changed_it() {
     }
 }
 
-/// Runs the command of the init container, as on a node whose `uname -m` prints `machine`. `pod`: a folder in place of the
+/// Runs the command of the init container, as on a node whose `uname -m` prints `machine`. `pod`: a directory in place of the
 /// root of the pod's file system.
 fn unpack(server: &ApiServer, pod: &Path, machine: &str, changes_a_part: bool) -> Output {
-    let folder = |name: &str| -> PathBuf {
+    let directory = |name: &str| -> PathBuf {
         let path = pod.join(name);
         fs::create_dir(&path).expect("there is room");
         path
     };
-    let (parts, programs) = (folder("tminus-parts"), folder("programs"));
-    folder("tminus");
+    let (parts, programs) = (directory("tminus-parts"), directory("programs"));
+    directory("tminus");
     for map in server.config_maps() {
         let name = map["metadata"]["name"].as_str().expect("it has one");
         let encoded = map["binaryData"][name].as_str().expect("it has one");
