@@ -21,8 +21,8 @@ impl ReportedRun {
     /// A run that was started with so many runners.
     pub fn new(runners: usize) -> Self {
         let directory = tempfile::tempdir().expect("there is room");
-        for directory in ["reports", "published"] {
-            fs::create_dir_all(directory.path().join("r").join(directory)).expect("there is room");
+        for name in ["reports", "published"] {
+            fs::create_dir_all(directory.path().join("r").join(name)).expect("there is room");
         }
         let run = Self { directory, runners };
         let no_time = json!({"secs": 1, "nanos": 0});
