@@ -16,6 +16,7 @@ pub mod run;
 pub mod target;
 
 use std::env;
+use std::io::{self, Write};
 use std::path::PathBuf;
 use std::process::Command;
 use std::sync::LazyLock;
@@ -129,6 +130,28 @@ pub fn k6() -> PathBuf {
         project().join(String::from_utf8_lossy(&found.stdout).trim_end())
     });
     K6.clone()
+}
+
+/// Whether the tested k6 has a feature that came with the version `since`, such as `[0, 58]`. If not, this says so, also
+/// in a test that passes.
+///
+/// # Panics
+/// If k6 does not tell its version.
+pub fn k6_has(feature: &str, since: [u32; 2]) -> bool {
+    let output = Command::new(k6()).arg("version").output();
+    let text = String::from_utf8_lossy(&output.expect("it is there").stdout).into_owned();
+    let (_name, version) = text.split_once(" v").expect("it is like `k6 v1.2.3`");
+    let numbers = Vec::from_iter(
+        version
+            .split('.')
+            .map_while(|number| number.parse::<u32>().ok()),
+    );
+    let has_feature = numbers[..2] >= since[..];
+    if !has_feature {
+        // The test harness would hide `eprintln!`.
+        let _ = writeln!(io::stderr(), "not tested, because this k6 does not have it: {feature}");
+    }
+    has_feature
 }
 
 /// A k6 script of the tests, such as `load.js`.

@@ -321,11 +321,11 @@ fn a_single_runner_on_a_terminal_shows_colours_and_progress_as_plain_k6_does() {
     let on_terminal = "script --quiet --return --command 'env -u NO_COLOR TERM=xterm $LOCAL k6 run a.js' typescript";
     let output = shop.run(on_terminal, local).ends_with(0);
     let progress = "complete and 0 interrupted iterations\x1b[K";
-    for shown in ["script: \x1b[36ma.js\x1b[0m", progress, "TOTAL RESULTS", "passed"] {
+    for shown in ["script: \x1b[36ma.js\x1b[0m", progress, "p(90)=", "passed"] {
         assert!(output.contains(shown), "{shown:?} is missing in {output}");
     }
     let log = fs::read_to_string(shop.directory().join("out/runner-1.log")).expect("it is written");
-    assert!(log.contains("script: a.js\n") && log.contains("TOTAL RESULTS"), "{log}");
+    assert!(log.contains("script: a.js\n") && log.contains("p(90)="), "{log}");
     assert!(!log.contains('\x1b') && !log.contains("interrupted iterations"), "{log}");
 }
 

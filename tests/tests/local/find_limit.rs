@@ -7,7 +7,7 @@ use nix::sys::signal::Signal;
 use serde_json::Value;
 use tempfile::TempDir;
 use tminus_tests::run::summary;
-use tminus_tests::{Limited, Overload, Process, k6, number, program, script, until};
+use tminus_tests::{Limited, Overload, Process, k6, k6_has, number, program, script, until};
 
 /// A search with two runners, whose scripts ask for 400 requests per second together.
 struct Search {
@@ -111,6 +111,9 @@ fn a_load_of_which_much_is_refused_does_not_hold() {
         ("test", 80.0, 0, "exit code 110: test run was marked as failed"),
         ("requests", refuses_from_the_start, 99, "does not hold even "),
     ] {
+        if noticed_by == "test" && !k6_has("exec.test.fail()", [0, 59]) {
+            continue;
+        }
         let target = Limited::new(limit, Overload::Refuse);
         let variables = [("NOTICED_BY", noticed_by)];
         let search = Search::start_script("refused.js", &variables, target, 25);

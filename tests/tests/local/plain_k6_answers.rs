@@ -6,7 +6,7 @@ use std::process::Command;
 use std::time::Duration;
 
 use tempfile::TempDir;
-use tminus_tests::{Process, Target, k6, program, script};
+use tminus_tests::{Process, Target, k6, k6_has, program, script};
 
 struct Case {
     script: &'static str,
@@ -191,7 +191,11 @@ fn start(case: &Case, directory: &Path) -> Process {
 #[test]
 fn the_answer_is_that_of_plain_k6() {
     let mut wrong: Vec<String> = Vec::new();
-    for some in CASES.chunks(4) {
+    let mut cases = Vec::from_iter(&CASES);
+    if !k6_has("--secret-source", [0, 58]) {
+        cases.retain(|case| !case.flags.concat().contains("--secret-source"));
+    }
+    for some in cases.chunks(4) {
         let started = some.iter().map(|case| {
             let directory = TempDir::new().expect("there is room");
             let write = |name: &str, content: &str| fs::write(directory.path().join(name), content);

@@ -177,8 +177,12 @@ fn add_test(command: &mut Command, script: &Path, flags: &[&str], directory: &Pa
 /// A directory with the files that the scripts and flags of the tests name.
 fn directory() -> TempDir {
     let directory = TempDir::new().expect("there is room");
-    fs::create_dir_all(directory.path().join("config/k6")).expect("there is room");
-    fs::write(directory.path().join("config/k6/config.json"), CONFIG).expect("there is room");
+    // Up to v0.57, k6 looks in the second one.
+    for name in ["config/k6", "config/loadimpact/k6"] {
+        let config_directory = directory.path().join(name);
+        fs::create_dir_all(&config_directory).expect("there is room");
+        fs::write(config_directory.join("config.json"), CONFIG).expect("there is room");
+    }
     let large = File::create(directory.path().join("large.txt")).expect("there is room");
     large.set_len(20_000_000).expect("there is room");
     directory
@@ -354,5 +358,5 @@ exec {} "$@"
         run_measured(&newer_k6, &script, &["--newer"], directory.path());
     assert_eq!(code, 0, "{output}");
     assert!(output.contains("> bought"), "{output}");
-    assert!(output.contains("TOTAL RESULTS"), "{output}");
+    assert!(output.contains("p(90)="), "{output}");
 }
