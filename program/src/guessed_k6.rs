@@ -5,22 +5,17 @@ use std::ffi::OsString;
 use std::path::Path;
 
 use crate::K6Command;
-use crate::k6_command::{Action, first_argument};
+use crate::k6_command::{Action, first_argument, to_strings};
 
 /// Characters that begin or end a command within a shell line.
 const COMMAND_SEPARATORS: [char; 6] = [';', '|', '&', '(', ')', '`'];
 
 /// Parses a container's command.
 pub fn read_command(words: Vec<OsString>) -> K6Command {
-    match find_k6_position(&texts(&words)) {
+    match find_k6_position(&to_strings(&words)) {
         Some(k6_position) => K6Command::with_program(words, k6_position),
         None => K6Command::without_run(words),
     }
-}
-
-fn texts(words: &[OsString]) -> Vec<String> {
-    let to_text = |word: &OsString| word.to_string_lossy().into_owned();
-    words.iter().map(to_text).collect()
 }
 
 /// Whether a command is a `k6 run` that starts k6 directly, not through a program such as `npm`.
@@ -37,14 +32,16 @@ pub fn starts_k6_in_shell(command: &K6Command) -> bool {
         return false;
     }
     // Any word may be the shell script, such as the last one in `sh -c "k6 run a.js"`.
-    let words = texts(&command.words);
+    let words = to_strings(&command.words);
     words.iter().any(|word| !k6_in_shell(word).is_empty())
 }
 
 /// Whether a command runs a test with k6.
 pub fn makes_load(command: &K6Command) -> bool {
     // Require `k6` somewhere in the command, because `read_command` classifies even `npm run build` as `Action::Run`.
-    let names_k6 = texts(&command.words).iter().any(|word| word.contains("k6"));
+    let names_k6 = to_strings(&command.words)
+        .iter()
+        .any(|word| word.contains("k6"));
     names_k6 && (command.action == Action::Run || starts_k6_in_shell(command))
 }
 

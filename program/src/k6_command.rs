@@ -235,7 +235,7 @@ impl K6Command {
     }
 }
 
-fn to_strings(words: &[OsString]) -> Vec<String> {
+pub(crate) fn to_strings(words: &[OsString]) -> Vec<String> {
     let to_text = |word: &OsString| word.to_string_lossy().into_owned();
     words.iter().map(to_text).collect()
 }

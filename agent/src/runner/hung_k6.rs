@@ -14,21 +14,10 @@ use crate::end::EndReason;
 /// How much longer than its own timeouts k6 may take, for example on a machine without a free CPU.
 const TOLERANCE: Duration = Duration::from_secs(30);
 
-/// k6's timeout for a function of the script.
-struct TimeoutOption {
-    /// The option's name in a script.
-    name: &'static str,
-    /// The timeout if the script does not set one.
-    default: Duration,
-}
-
-const SETUP_TIMEOUT: TimeoutOption =
-    TimeoutOption { name: "setupTimeout", default: Duration::from_secs(60) };
-const TEARDOWN_TIMEOUT: TimeoutOption =
-    TimeoutOption { name: "teardownTimeout", default: Duration::from_secs(60) };
-/// k6 before 2.2 does not have this option, and always uses the default.
-const HANDLE_SUMMARY_TIMEOUT: TimeoutOption =
-    TimeoutOption { name: "handleSummaryTimeout", default: Duration::from_secs(120) };
+// k6's defaults for the script's options `setupTimeout`, `teardownTimeout` and `handleSummaryTimeout`.
+const DEFAULT_SETUP_TIMEOUT: Duration = Duration::from_secs(60);
+const DEFAULT_TEARDOWN_TIMEOUT: Duration = Duration::from_secs(60);
+const DEFAULT_SUMMARY_TIMEOUT: Duration = Duration::from_secs(120);
 
 impl Runner<'_> {
     /// A timer that expires when the test and teardown() are overdue, which means that k6 is hung. Start it when the
@@ -42,7 +31,7 @@ impl Runner<'_> {
         let mut limit = longest_load + self.longest_teardown();
         // With `--setup k6`, setup() runs only now. Otherwise it ran before the start time.
         if self.test.setup == Setup::K6 {
-            limit += self.timeout_of(&SETUP_TIMEOUT);
+            limit += self.timeout_of("setupTimeout", DEFAULT_SETUP_TIMEOUT);
         }
         sleep(limit).await;
         EndReason::Hung(limit)
@@ -61,12 +50,13 @@ impl Runner<'_> {
 
     /// The longest time that handleSummary() can take.
     pub(super) fn longest_summary(&self) -> Duration {
-        self.timeout_of(&HANDLE_SUMMARY_TIMEOUT)
+        // k6 before 2.2 does not have this option, and always uses the default.
+        self.timeout_of("handleSummaryTimeout", DEFAULT_SUMMARY_TIMEOUT)
     }
 
     /// The longest time that teardown() can take, unless k6 hangs.
     pub(super) fn longest_teardown(&self) -> Duration {
-        self.timeout_of(&TEARDOWN_TIMEOUT) + TOLERANCE
+        self.timeout_of("teardownTimeout", DEFAULT_TEARDOWN_TIMEOUT) + TOLERANCE
     }
 
     /// The longest time that this runner's test can take. None if that is unknown, or if the test never ends by itself.
@@ -74,10 +64,10 @@ impl Runner<'_> {
         measurements::longest_load(&self.test.script.options)
     }
 
-    fn timeout_of(&self, option: &TimeoutOption) -> Duration {
-        let Some(value_in_script) = self.test.script.options[option.name].as_str() else {
-            return option.default;
+    fn timeout_of(&self, option: &str, default: Duration) -> Duration {
+        let Some(value_in_script) = self.test.script.options[option].as_str() else {
+            return default;
         };
-        humantime::parse_duration(value_in_script).unwrap_or(option.default)
+        humantime::parse_duration(value_in_script).unwrap_or(default)
     }
 }

@@ -225,12 +225,6 @@ impl LoadTest {
         self.setup == Setup::Once
     }
 
-    /// A prefix for this runner's temporary files. It is the marker file's name, which is unique on this machine.
-    fn unique_name(&self) -> String {
-        let marker_name = self.marker.file_name().unwrap_or_default();
-        marker_name.to_string_lossy().into_owned()
-    }
-
     /// The directory for files that only k6 and the agent need. The marker is in it, too.
     pub fn directory(&self) -> &Path {
         directory_of(&self.marker)
@@ -298,9 +292,8 @@ impl LoadTest {
 
     /// Creates the pipe for k6's samples, and begins to read from it.
     pub fn receive_samples(&self) -> io::Result<Samples> {
-        let pipe = self
-            .directory()
-            .join(format!("{}.samples", self.unique_name()));
+        // The marker's name is unique on this machine.
+        let pipe = self.marker.with_added_extension("samples");
         let metrics_with_thresholds = selections(&self.script.options);
         let metrics = Metrics::new(metrics_with_thresholds, self.waits_after_load());
         Samples::receive(pipe, metrics)

@@ -221,10 +221,8 @@ impl Runner<'_> {
         let Some(longest) = self.max_duration() else {
             return Duration::ZERO;
         };
-        match self.time_since_start() {
-            Some(since_start) => longest.saturating_sub(since_start),
-            None => longest,
-        }
+        let since_start = self.time_since_start().unwrap_or_default();
+        longest.saturating_sub(since_start)
     }
 
     fn key_of_setup_data<'a>(&'a self, runner: &'a RunnerName) -> DataKey<'a> {

@@ -42,7 +42,7 @@ impl Store {
     /// Keeps passing the current messages to `reader`. Returns only if an error occurs.
     pub(super) async fn follow(&self, reader: &MessageReader<'_>) -> StoreError {
         loop {
-            let entries = match self.messages() {
+            let entries = match self.read_directory(MESSAGES) {
                 Ok(entries) => entries,
                 Err(error) => return error,
             };
@@ -51,10 +51,6 @@ impl Store {
             }
             tokio::time::sleep(READ_EVERY).await;
         }
-    }
-
-    fn messages(&self) -> Result<Entries, StoreError> {
-        self.read_directory(MESSAGES)
     }
 
     /// Writes a message unless its key is there already, and returns all messages.
@@ -67,7 +63,7 @@ impl Store {
         {
             return Err(store_error(&path, error));
         }
-        self.messages()
+        self.read_directory(MESSAGES)
     }
 
     pub(super) fn publish_report(&self, report: &Report) -> Result<(), StoreError> {

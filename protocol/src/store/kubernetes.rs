@@ -43,14 +43,6 @@ const POLL_EVERY: Duration = Duration::from_secs(3);
 /// The timeout for a poll starts at this value, and doubles whenever a poll times out.
 const FIRST_POLL_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// The result of [`Store::poll_messages`].
-enum PollResult {
-    Messages(Box<ConfigMap>),
-    NothingPublished,
-    TooSlow,
-    Failed(Error),
-}
-
 #[derive(Clone)]
 pub struct Store {
     config_maps: Api<ConfigMap>,
@@ -106,7 +98,9 @@ impl Store {
             let poll_after = if reader.has_plan() { SILENT_FOR } else { POLL_EVERY };
             let poll = async {
                 sleep(poll_after).await;
-                self.poll_messages(poll_timeout).await
+                // This works even if the watch's connection is dead, because kube uses HTTP/1.1, where no other request
+                // can share a connection with a watch.
+                timeout(poll_timeout, self.config_maps.get_opt(&name)).await
             };
             let result = tokio::select! {
                 Some(event) = watch.next() => match event {
@@ -118,10 +112,11 @@ impl Store {
                     },
                 },
                 poll_result = poll => match poll_result {
-                    PollResult::Messages(map) => self.read_messages(*map, reader),
-                    PollResult::NothingPublished => Ok(()),
-                    PollResult::Failed(error) => Err(error.into()),
-                    PollResult::TooSlow => {
+                    Ok(Ok(Some(map))) => self.read_messages(map, reader),
+                    // Nothing has been published yet.
+                    Ok(Ok(None)) => Ok(()),
+                    Ok(Err(error)) => Err(error.into()),
+                    Err(_too_slow) => {
                         // Wait longer next time. Each timeout forces a new connection, and with a thousand runners,
                         // those reconnects alone can overload the API server.
                         poll_timeout *= 2;
@@ -139,18 +134,6 @@ impl Store {
                     warn_if_it_lasts(error);
                 }
             }
-        }
-    }
-
-    /// Requests the messages once. This works even if the watch's connection is dead, because kube uses HTTP/1.1, where
-    /// no other request can share a connection with a watch.
-    async fn poll_messages(&self, longest_wait: Duration) -> PollResult {
-        let name = self.config_map_name();
-        match timeout(longest_wait, self.config_maps.get_opt(&name)).await {
-            Ok(Ok(Some(map))) => PollResult::Messages(Box::new(map)),
-            Ok(Ok(None)) => PollResult::NothingPublished,
-            Ok(Err(error)) => PollResult::Failed(error),
-            Err(_too_slow) => PollResult::TooSlow,
         }
     }
 
