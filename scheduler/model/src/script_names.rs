@@ -1,5 +1,6 @@
 //! The names of scripts. The Job or the runners of a script are named after it, and so are its results.
 
+use std::collections::BTreeSet;
 use std::path::Path;
 
 use crate::{Error, check};
@@ -53,11 +54,8 @@ fn valid_name(text: &str) -> String {
 }
 
 fn has_duplicates(names: &[String]) -> bool {
-    let mut sorted = names.to_vec();
-    sorted.sort();
-    sorted
-        .windows(2)
-        .any(|neighbours| neighbours[0] == neighbours[1])
+    let different_names = BTreeSet::from_iter(names);
+    different_names.len() < names.len()
 }
 
 #[cfg(test)]

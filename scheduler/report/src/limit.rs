@@ -15,9 +15,8 @@ use program::warn_once;
 use results::OutputDirectory;
 use results::search::Search;
 
-use super::result_files::{self, Contents};
+use super::result_files;
 use crate::search_document::document;
-use crate::{html, markdown};
 
 /// Writes the result files, which have the same names as those of a normal test. During the search, they contain what
 /// is known so far.
@@ -29,13 +28,7 @@ pub fn write_files(search: &Search, directory: &OutputDirectory) {
 }
 
 fn try_to_write(search: &Search, directory: &OutputDirectory) -> Result<()> {
-    // The HTML report and the Markdown show the same content, which is called a document.
     let document = document(search, &directory.path());
-    let contents = Contents {
-        page: html::render(&document),
-        markdown: markdown::render(&document),
-        junit: search_junit::render(search)?,
-        json: search_json::render(search),
-    };
-    result_files::write_files(directory, &contents)
+    let junit = search_junit::render(search)?;
+    result_files::write_files(directory, &document, junit, &search_json::render(search))
 }

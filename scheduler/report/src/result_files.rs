@@ -11,6 +11,7 @@ use results::{OutputDirectory, Summary};
 use serde_json::Value;
 
 use super::html::{self, STYLES, STYLES_FILE};
+use crate::document::Document;
 use crate::run_document::document;
 use crate::{json, junit, markdown, script_files};
 
@@ -23,15 +24,8 @@ const HISTORY: &str = "history.html";
 
 /// Writes all files for a finished test. Returns the HTML report's path.
 pub fn write_result(summary: &Summary, directory: &OutputDirectory) -> Result<PathBuf> {
-    // The HTML report and the Markdown show the same content, which is called a document.
-    let document = document(summary);
-    let contents = Contents {
-        page: html::render(&document),
-        markdown: markdown::render(&document),
-        junit: junit::render(summary)?,
-        json: json::render(summary),
-    };
-    write_files(directory, &contents)?;
+    let junit = junit::render(summary)?;
+    write_files(directory, &document(summary), junit, &json::render(summary))?;
     Ok(directory.path().join(HTML_REPORT_FILE))
 }
 
@@ -44,26 +38,27 @@ pub fn write_trial(summary: &Summary, directory: &OutputDirectory) -> Result<()>
     write(directory, JSON, &json)
 }
 
-/// The contents of the files of a result.
-pub struct Contents {
-    /// The HTML report.
-    pub page: String,
-    pub markdown: String,
-    pub junit: String,
-    pub json: Value,
-}
-
 /// Writes all files. The disk may be nearly full, so the small files that programs need come before the HTML report.
-pub fn write_files(directory: &OutputDirectory, contents: &Contents) -> Result<()> {
-    let json = serde_json::to_string_pretty(&contents.json)?;
-    let small_files = [(MARKDOWN, &contents.markdown), (JUNIT, &contents.junit), (JSON, &json)];
+///
+/// `document`: the content of both the HTML report and the Markdown.
+pub fn write_files(
+    directory: &OutputDirectory,
+    document: &Document,
+    junit: String,
+    json: &Value,
+) -> Result<()> {
+    let small_files = [
+        (MARKDOWN, markdown::render(document)),
+        (JUNIT, junit),
+        (JSON, serde_json::to_string_pretty(json)?),
+    ];
     let mut small_files_written = write_each(directory, &small_files);
     if small_files_written.is_err() {
         // Make room by removing the HTML report that was written during the test, and try again.
         remove_page(directory);
         small_files_written = write_each(directory, &small_files);
     }
-    let page_written = write_page(&contents.page, directory);
+    let page_written = write_page(&html::render(document), directory);
     if page_written.is_err() {
         // Otherwise, the old report would remain, and show the test as still running.
         remove_page(directory);
@@ -73,7 +68,7 @@ pub fn write_files(directory: &OutputDirectory, contents: &Contents) -> Result<(
 }
 
 /// Writes as many of these files as possible. Returns the last error.
-fn write_each(directory: &OutputDirectory, files: &[(&str, &String)]) -> Result<()> {
+fn write_each(directory: &OutputDirectory, files: &[(&str, String)]) -> Result<()> {
     let mut written = Ok(());
     for (name, content) in files {
         if let Err(error) = write(directory, name, content) {

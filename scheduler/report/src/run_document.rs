@@ -10,7 +10,7 @@ use crate::key_metrics::key_metrics;
 use crate::marks::{FAILED, NOTE};
 use crate::runners_line::{runners_line, runners_line_with_stage};
 use crate::target_lines::target_lines;
-use crate::verdict::{has_warnings, verdict};
+use crate::verdict::{verdict, warnings};
 use crate::{PAGE_RENEWED_EVERY, tables};
 
 pub fn document(summary: &Summary) -> Document {
@@ -46,7 +46,7 @@ fn verdict_kind(summary: &Summary) -> VerdictKind {
         VerdictKind::Unfinished
     } else if summary.reason != ExitReason::Passed {
         VerdictKind::Failed
-    } else if had_shortage || has_warnings(summary) {
+    } else if had_shortage || !warnings(summary).is_empty() {
         VerdictKind::Doubtful
     } else {
         VerdictKind::Passed

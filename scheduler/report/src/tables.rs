@@ -27,8 +27,8 @@ const REQUESTS_IN_LOG: usize = 3;
 const FAILURES_IN_LOG: usize = 5;
 
 /// All tables except the thresholds, which come first.
-pub fn all_others(summary: &Summary) -> impl Iterator<Item = Table> {
-    let tables = [
+pub fn all_others(summary: &Summary) -> Vec<Table> {
+    vec![
         groups("Scripts", &summary.scripts),
         groups("Clusters", &summary.clusters),
         requests(summary),
@@ -40,8 +40,7 @@ pub fn all_others(summary: &Summary) -> impl Iterator<Item = Table> {
         metrics_table(summary, "Counters", Kind::Counter, &["count", "rate"]),
         metrics_table(summary, "Rates", Kind::Rate, &["rate", "count"]),
         metrics_table(summary, "Gauges", Kind::Gauge, &["value", "min", "max"]),
-    ];
-    tables.into_iter()
+    ]
 }
 
 /// A row for each script or cluster. `groups` is empty if the test has only one.
@@ -72,7 +71,7 @@ fn requests(summary: &Summary) -> Table {
             vec![name.clone(), key_metrics.requests.to_string(), key_metrics.failed.to_string()];
         for percent in [50.0, 95.0, 99.0] {
             let latency = key_metrics.latency.percentile(percent);
-            cells.push(text_or_empty(latency, duration_text));
+            cells.push(latency.map(duration_text).unwrap_or_default());
         }
         rows.push(Row::new("", cells));
     }
@@ -80,11 +79,6 @@ fn requests(summary: &Summary) -> Table {
     // With only one request name, the table would repeat the totals.
     let rows_in_log = if rows.len() > 1 { REQUESTS_IN_LOG } else { 0 };
     Table::new("Requests, slowest first", &columns, rows).with_rows_in_log(rows_in_log)
-}
-
-/// Formats a value with the function `write`. Empty if the value is unknown.
-fn text_or_empty(value: Option<f64>, write: fn(f64) -> String) -> String {
-    value.map(write).unwrap_or_default()
 }
 
 fn failures(summary: &Summary) -> Table {
@@ -238,9 +232,9 @@ fn runners(summary: &Summary) -> Table {
         let p95 = measured.and_then(|measured| measured.p95);
         let cells = vec![
             runner.runner.to_string(),
-            text_or_empty(requests, number_text),
-            text_or_empty(p95, duration_text),
-            text_or_empty(runner.lateness, duration_text),
+            requests.map(number_text).unwrap_or_default(),
+            p95.map(duration_text).unwrap_or_default(),
+            runner.lateness.map(duration_text).unwrap_or_default(),
             runner.status.clone(),
         ];
         rows.push(Row::new("", cells));

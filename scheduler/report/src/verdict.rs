@@ -165,13 +165,8 @@ fn worst_problem_text(summary: &Summary) -> Option<String> {
     Some(format!("{beginning}…"))
 }
 
-/// Whether the result may be worthless even if the run passed.
-pub fn has_warnings(summary: &Summary) -> bool {
-    !warnings(summary).is_empty()
-}
-
 /// Problems that do not fail the run, but may make its result worthless, such as `6 of 6 checks failed`.
-fn warnings(summary: &Summary) -> Vec<String> {
+pub fn warnings(summary: &Summary) -> Vec<String> {
     let mut warnings = Vec::new();
     // Warn if planned iterations are missing. If there are fewer than `--min-load` requires (`is_too_small`), the run
     // fails instead.

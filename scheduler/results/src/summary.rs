@@ -218,6 +218,10 @@ pub fn judge(outcome: &Outcome, assessment: Assessment, context: &Context) -> Su
     }
     thresholds.extend(demands.thresholds);
     let mut findings = assessment.findings;
+    // Mention a missing baseline even if this run failed, because the next run will have the same problem.
+    if context.baselines.is_empty() && context.allowed_change.is_some() {
+        findings.push(Finding::note(NO_EARLIER_RUN));
+    }
     findings.extend(demands.findings);
 
     // In a cluster, failed requests to localhost suggest a wrong address. With `tminus local`, it is a valid target.
@@ -321,9 +325,6 @@ fn judge_demands(
         ..Demands::default()
     };
 
-    if context.baselines.is_empty() && context.allowed_change.is_some() {
-        demands.findings.push(Finding::note(NO_EARLIER_RUN));
-    }
     // Ignore `--baseline-fail` if results are missing: fewer runners send fewer requests, however fast the target is.
     let has_all_results = count_complete_results(merged, unfinished) >= outcome.wanted;
     let allowed_change = if has_all_results { context.allowed_change } else { None };
@@ -373,10 +374,6 @@ fn not_judged(AddedThreshold { metric, expression }: &AddedThreshold) -> Finding
 /// `reason`: the reason for the exit code so far.
 fn unjudged_demands(reason: ExitReason, context: &Context) -> Vec<Finding> {
     let mut findings = Vec::new();
-    // Mention a missing baseline even if this run failed, because the next run will have the same problem.
-    if context.baselines.is_empty() && context.allowed_change.is_some() {
-        findings.push(Finding::note(NO_EARLIER_RUN));
-    }
     if reason != ExitReason::Passed {
         // The run failed before it had results, which explains why the other demands were not evaluated.
         return findings;
