@@ -59,6 +59,14 @@ pub struct Plan {
     pub offsets: Offsets,
 }
 
+impl Plan {
+    /// Whether a runner is to call handleSummary(). The plan names one for the whole test, or one for each script.
+    pub fn is_chosen_for_summary(&self, runner: &RunnerName) -> bool {
+        self.runner_for_summary.as_ref() == Some(runner)
+            || self.runners_for_script_summaries.contains(runner)
+    }
+}
+
 /// How long after the start time each runner resumes k6, so that the arrivals of all runners interleave. They are
 /// stored in microseconds, which keeps the start plan of 1,000 runners at about 30 kB.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -16,12 +16,12 @@ use chrono::Utc;
 use nix::unistd::Pid;
 use program::Output;
 use protocol::store::directory;
-use protocol::{Published, RunnerName, StageName, Store};
+use protocol::{Message, Published, RunMessage, RunnerName, StageName, Store};
 use tempfile::TempDir;
 
 pub use local_agent::agent_program;
 
-use coordinator::{Backend, Messages, Snapshot};
+use coordinator::{Backend, Messages, Publishing, Snapshot};
 use model::{Error, Runner, RunnerEnd, Script, Status, Waiting, check};
 use program::{progress_line, terminal};
 
@@ -266,7 +266,15 @@ impl Backend for Machine {
         Ok(Snapshot { runners, published, is_current: true, is_queued: false })
     }
 
-    fn messages(&self) -> &Messages {
-        &self.messages
+    fn messages_of(&self, runner: &RunnerName) -> (&Messages, RunnerName) {
+        (&self.messages, runner.clone())
+    }
+
+    fn publish(&self, stage: &StageName, message: Message) -> Publishing<Published> {
+        self.messages.publish(stage, message)
+    }
+
+    fn publish_to_run(&self, message: RunMessage) -> Publishing<()> {
+        self.messages.publish_to_run(message)
     }
 }

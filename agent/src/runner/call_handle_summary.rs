@@ -30,12 +30,7 @@ impl Runner<'_> {
     /// such a function. Call this after k6 exits.
     pub(super) fn is_chosen_for_summary(&self) -> bool {
         let is_chosen = match &self.messages.borrow().plan {
-            Some(plan) => {
-                let runner = &self.options.runner;
-                // With several scripts, the scheduler chooses one runner per script instead of one for all.
-                plan.runner_for_summary.as_ref() == Some(runner)
-                    || plan.runners_for_script_summaries.contains(runner)
-            }
+            Some(plan) => plan.is_chosen_for_summary(&self.options.runner),
             None => false,
         };
         is_chosen && self.test.script.has_handle_summary

@@ -4,8 +4,7 @@ use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use model::{Error, Runner, Script};
-use protocol::store::{DataKey, DataOf};
-use protocol::{Message, Plan, Published, RunMessage, RunnerName, ScriptSummary, StageName, Store};
+use protocol::{Message, Plan, Published, RunMessage, RunnerName, StageName, Store};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
@@ -59,8 +58,8 @@ pub trait Backend {
     /// where `poll` reads them from files each time.
     async fn refresh(&self) {}
 
-    /// The run's messages. The default methods below use its store to publish and read.
-    fn messages(&self) -> &Messages;
+    /// The messages of a runner's Job or machine, and the name that the runner has there.
+    fn messages_of(&self, runner: &RunnerName) -> (&Messages, RunnerName);
 
     /// Whether a new runner may still replace this one. Call this for a runner that ended before it started k6.
     fn may_replace(&self, _runner: &RunnerName) -> bool {
@@ -69,11 +68,7 @@ pub trait Backend {
 
     /// Publishes a message for a stage's runners. Messages never change: if the stage already has a start time, for
     /// example, a second one is ignored. Returns all messages that are now in effect.
-    fn publish(&self, stage: &StageName, message: Message) -> Publishing<Published> {
-        let store = self.messages().store.clone();
-        let stage = stage.clone();
-        Box::pin(async move { Ok(store.publish(&stage, &message).await?) })
-    }
+    fn publish(&self, stage: &StageName, message: Message) -> Publishing<Published>;
 
     /// Copies the start plan, which contains the start time, from the first Job to the load test's other Jobs. Fails if
     /// that takes longer than `longest_wait`. By default, there are no other Jobs.
@@ -87,34 +82,17 @@ pub trait Backend {
     }
 
     /// Publishes a message for the runners of all stages.
-    fn publish_to_run(&self, message: RunMessage) -> Publishing<()> {
-        let store = self.messages().store.clone();
-        Box::pin(async move { Ok(store.publish_to_run(&message).await?) })
-    }
-
-    /// Reads the return value of the script's handleSummary(). It can be large, so `runner` stored it in pieces.
-    ///
-    /// `parts`: the number of pieces.
-    async fn read_summary(
-        &self,
-        stage: &StageName,
-        runner: &RunnerName,
-        parts: usize,
-    ) -> Result<ScriptSummary, Error> {
-        let key = DataKey { of: DataOf::Summary, stage, runner };
-        let json = self.messages().store.read_data(key, parts).await?;
-        Ok(ScriptSummary::read(&json))
-    }
+    fn publish_to_run(&self, message: RunMessage) -> Publishing<()>;
 }
 
 /// A request to publish a message. It does not borrow the [`Backend`], so the caller can keep checking the runners while
 /// it waits for the request.
 pub type Publishing<T> = BoxFuture<'static, Result<T, Error>>;
 
-/// Reads a run's messages, one stage at a time.
+/// Publishes a run's messages, and reads them one stage at a time.
 pub struct Messages {
     /// Where the messages are stored: in the cluster, or in a directory.
-    store: Store,
+    pub(crate) store: Store,
     /// The stage of the last call to `of_stage`. None before the first call.
     followed: Option<FollowedStage>,
 }
@@ -130,6 +108,17 @@ struct FollowedStage {
 impl Messages {
     pub fn new(store: Store) -> Self {
         Self { store, followed: None }
+    }
+
+    pub fn publish(&self, stage: &StageName, message: Message) -> Publishing<Published> {
+        let store = self.store.clone();
+        let stage = stage.clone();
+        Box::pin(async move { Ok(store.publish(&stage, &message).await?) })
+    }
+
+    pub fn publish_to_run(&self, message: RunMessage) -> Publishing<()> {
+        let store = self.store.clone();
+        Box::pin(async move { Ok(store.publish_to_run(&message).await?) })
     }
 
     /// Returns a stage's messages. The first call for a stage returns none, because it only starts reading them in the

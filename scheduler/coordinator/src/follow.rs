@@ -105,9 +105,8 @@ impl<P: Backend> Run<P> {
 
     /// Prints the start time, except with `--find-limit`, which would repeat the line for each of its runs.
     fn say_start_time(&mut self) {
-        let is_part_of_search = self.supervisor.is_some();
         if let Some(plan) = &self.outcome.plan
-            && !is_part_of_search
+            && !self.is_trial()
         {
             let start_at = plan.start_at.to_rfc3339_opts(SecondsFormat::Millis, true);
             let ready = plan.runners;

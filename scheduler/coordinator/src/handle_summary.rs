@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use model::{Error, Runner, Status};
 use protocol::measurements::deflate;
+use protocol::store::{DataKey, DataOf};
 use protocol::{Message, RunnerName, ScriptSummary, StageName};
 use serde_json::Value;
 use tokio::time::sleep;
@@ -78,10 +79,7 @@ impl<P: Backend> Run<P> {
     fn runner_that_awaits_metrics(&self, script: Option<&str>) -> Option<RunnerName> {
         let plan = self.outcome.plan.as_ref()?;
         for runner in &self.outcome.runners {
-            // The plan names either one runner for the whole test, or one for each script.
-            let is_chosen = plan.runner_for_summary.as_ref() == Some(&runner.name)
-                || plan.runners_for_script_summaries.contains(&runner.name);
-            if is_chosen
+            if plan.is_chosen_for_summary(&runner.name)
                 && runner.script.as_deref() == script
                 && let Some(report) = &runner.report
                 && report.awaits_metrics
@@ -105,8 +103,10 @@ async fn ask_runner<P: Backend>(
     let Some(number_of_parts) = wait_for_summary(backend, stage, runner).await else {
         return Ok(None);
     };
-    let summary = backend.read_summary(stage, runner, number_of_parts).await?;
-    Ok(Some(summary))
+    let (messages, name_in_store) = backend.messages_of(runner);
+    let key = DataKey { of: DataOf::Summary, stage, runner: &name_in_store };
+    let json = messages.store.read_data(key, number_of_parts).await?;
+    Ok(Some(ScriptSummary::read(&json)))
 }
 
 /// Waits until a runner has stored handleSummary()'s return value. A large value is split into parts, and this returns

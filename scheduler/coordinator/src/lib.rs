@@ -153,10 +153,8 @@ impl<P: Backend> Run<P> {
         self.time = RunnersTime::default();
         self.slots = RunnerSlots::default();
 
-        // The scheduler needs results to evaluate the thresholds, and only runners that have ended have one.
-        let scheduler_judges_thresholds = wait_for == WaitFor::AllEnded;
         // Wait until enough runners are ready and publish the start plan. Then send it to all other clusters.
-        let plan_or_error = match self.wait_for_plan(scheduler_judges_thresholds).await {
+        let plan_or_error = match self.wait_for_plan(wait_for).await {
             Ok(plan) => self.share_plan(plan).await,
             Err(error) => Err(error),
         };

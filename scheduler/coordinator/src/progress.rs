@@ -7,6 +7,8 @@ use model::{GroupedRunners, ReportedMetrics, Runner, Status, Waiting};
 use program::units::{counted, duration_text};
 use protocol::{LatencyHistogram, Phase, Report};
 
+use crate::quorum::count_with_status;
+
 /// Progress until tminus publishes the plan with the start time:
 ///
 /// `5 of 6 runners ready; load-test-3: image k6:typo cannot be pulled`
@@ -61,10 +63,7 @@ pub fn line_after_plan(
         let whole_seconds_left = -since_start.num_seconds();
         return format!("starts in {} s", whole_seconds_left + 1);
     }
-    let running = runners
-        .iter()
-        .filter(|runner| runner.status == Status::Running)
-        .count();
+    let running = count_with_status(&Status::Running, runners);
     let mut reports: Vec<&Report> = Vec::new();
     let mut reports_of_running: Vec<&Report> = Vec::new();
     for runner in runners {

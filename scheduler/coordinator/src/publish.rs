@@ -13,7 +13,7 @@ use tracing::info;
 use crate::handle_summary::choose_runner_for_summary;
 use crate::quorum::count_ready;
 use crate::start_time::LEAST_LEAD;
-use crate::{Backend, Run, interleave, machine_now, setup_turns};
+use crate::{Backend, Run, WaitFor, interleave, machine_now, setup_turns};
 
 /// The maximum time for copying the plan from the first cluster to the others.
 const SHARE_PLAN_TIMEOUT: Duration = Duration::from_secs(30);
@@ -21,10 +21,7 @@ const SHARE_PLAN_TIMEOUT: Duration = Duration::from_secs(30);
 impl<P: Backend> Run<P> {
     /// Publishes the plan. Returns the plan that applies, which may be another scheduler's. `None` if the caller must
     /// try again, because the runners' time is not known yet or the API server does not answer in time.
-    pub(super) async fn publish_plan(
-        &self,
-        scheduler_judges_thresholds: bool,
-    ) -> Result<Option<Plan>, Error> {
+    pub(super) async fn publish_plan(&self, wait_for: WaitFor) -> Result<Option<Plan>, Error> {
         // Do this before reading the time, so that it does not shorten the lead.
         let offsets = if self.options.no_interleave {
             Offsets::default()
@@ -37,7 +34,7 @@ impl<P: Backend> Run<P> {
         // The lead is the time from now until the start.
         let lead = self.options.lead.max(LEAST_LEAD);
         let start_at = self.choose_start_time(now, lead)?;
-        let plan = self.make_plan(start_at, offsets, scheduler_judges_thresholds);
+        let plan = self.make_plan(start_at, offsets, wait_for);
         let stage = &self.outcome.stage;
         info!(%stage, start_at = %plan.start_at, runners = plan.runners, "plan");
 
@@ -51,12 +48,7 @@ impl<P: Backend> Run<P> {
         }
     }
 
-    fn make_plan(
-        &self,
-        start_at: DateTime<Utc>,
-        offsets: Offsets,
-        scheduler_judges_thresholds: bool,
-    ) -> Plan {
+    fn make_plan(&self, start_at: DateTime<Utc>, offsets: Offsets, wait_for: WaitFor) -> Plan {
         let runners = &self.outcome.runners;
         // These runners must not start, because their clocks disagree with the others.
         let mut wrong_clocks = Vec::new();
@@ -65,6 +57,8 @@ impl<P: Backend> Run<P> {
                 wrong_clocks.push(runner.name.clone());
             }
         }
+        // The scheduler needs results to evaluate the thresholds, and only runners that have ended have one.
+        let scheduler_judges_thresholds = wait_for == WaitFor::AllEnded;
         let mut runner_for_summary = None;
         let mut runners_for_script_summaries = Vec::new();
         if self.wants_merged_summary(scheduler_judges_thresholds) {
@@ -96,11 +90,10 @@ impl<P: Backend> Run<P> {
 
     /// Whether a runner should call the script's handleSummary() after the test, with the metrics of all runners.
     fn wants_merged_summary(&self, waits_for_results: bool) -> bool {
-        // Only the runs of `--find-limit` have a supervisor, and they do not show custom summaries.
-        let is_part_of_search = self.supervisor.is_some();
         // A single runner's own summary already covers the whole test.
         let is_single_local_runner = P::IS_ONE_MACHINE && self.outcome.runners.len() == 1;
-        waits_for_results && !is_part_of_search && !is_single_local_runner
+        // The runs of `--find-limit` do not show custom summaries.
+        waits_for_results && !self.is_trial() && !is_single_local_runner
     }
 
     /// Sends the plan to the runners of all clusters, and returns it. If some of them cannot be reached, it fails early

@@ -16,8 +16,9 @@ pub struct Quorum {
     pub wait_for_others: Duration,
 }
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub enum Verdict {
+    #[default]
     Wait,
     Start,
     /// Too few runners are left for the minimum, because the others have ended.
@@ -88,7 +89,7 @@ pub fn count_awaiting_setup(runners: &[Runner]) -> usize {
     count_with_status(&Status::Waiting(Waiting::Setup), runners)
 }
 
-fn count_with_status(status: &Status, runners: &[Runner]) -> usize {
+pub fn count_with_status(status: &Status, runners: &[Runner]) -> usize {
     runners
         .iter()
         .filter(|runner| runner.status == *status)

@@ -11,7 +11,8 @@ use tracing::info;
 
 use crate::quorum::{Verdict, count_awaiting_setup, count_ready};
 use crate::{
-    Backend, ConditionTimer, Publishing, Run, interleave, machine_now, progress, setup_turns,
+    Backend, ConditionTimer, Publishing, Run, WaitFor, interleave, machine_now, progress,
+    setup_turns,
 };
 
 /// The progress line appears only after this time, because it is not needed if all runners are ready at once.
@@ -36,6 +37,7 @@ const GIVE_UP_MISSING_OBJECT_AFTER: Duration = Duration::from_secs(10);
 
 /// State that is kept between polls of the runners. Each timer measures how long a condition has been true without
 /// interruption.
+#[derive(Default)]
 struct Gathering {
     /// How long the runners have had to become ready. Time in a Kueue queue does not count.
     waiting_timer: ConditionTimer,
@@ -56,28 +58,14 @@ struct Gathering {
 impl<P: Backend> Run<P> {
     /// Waits until enough runners are ready, and publishes the plan. Returns the plan that applies, which may be
     /// another scheduler's.
-    ///
-    /// `scheduler_judges_thresholds`: whether this scheduler will wait for the results and evaluate the thresholds over
-    /// all runners.
-    pub(super) async fn wait_for_plan(
-        &mut self,
-        scheduler_judges_thresholds: bool,
-    ) -> Result<Plan, Error> {
+    pub(super) async fn wait_for_plan(&mut self, wait_for: WaitFor) -> Result<Plan, Error> {
         // The start time depends on the runners' clocks, and only a fresh report shows what time it is there. Poll once
         // now, so that later polls can tell fresh reports from old ones.
         self.update_runners_and_messages().await?;
         // The message `MaxWait` tells the runners how long this scheduler waits, and each answers with a fresh report.
         // The `select!` below sends it, and keeps resending it in case the ConfigMap that contains it is deleted.
         let mut sending_max_wait = self.send_max_wait_after(Duration::ZERO);
-        let mut gathering = Gathering {
-            waiting_timer: ConditionTimer::default(),
-            waited: Duration::ZERO,
-            queue_timer: ConditionTimer::default(),
-            minimum_ready_timer: ConditionTimer::default(),
-            hopeless_timer: ConditionTimer::default(),
-            last_verdict: Verdict::Wait,
-            shown_obstacles: HashSet::new(),
-        };
+        let mut gathering = Gathering::default();
         loop {
             self.update_runners_and_messages().await?;
             // Another scheduler, or an earlier attempt of this loop, may have published a plan.
@@ -100,7 +88,7 @@ impl<P: Backend> Run<P> {
                 if let Some(supervisor) = &self.supervisor {
                     supervisor.check_runners(&self.outcome)?;
                 }
-                if let Some(plan) = self.publish_plan(scheduler_judges_thresholds).await? {
+                if let Some(plan) = self.publish_plan(wait_for).await? {
                     self.warn_of_old_agents();
                     return Ok(plan);
                 }
@@ -293,7 +281,7 @@ mod tests {
     use clap::Parser;
     use model::samples;
     use program::Signals;
-    use protocol::{StageName, Store, exit, store};
+    use protocol::{RunMessage, RunnerName, StageName, Store, exit, store};
     use tokio::time::Instant;
 
     use super::*;
@@ -343,8 +331,16 @@ mod tests {
             })
         }
 
-        fn messages(&self) -> &Messages {
-            &self.messages
+        fn messages_of(&self, runner: &RunnerName) -> (&Messages, RunnerName) {
+            (&self.messages, runner.clone())
+        }
+
+        fn publish(&self, stage: &StageName, message: Message) -> Publishing<Published> {
+            self.messages.publish(stage, message)
+        }
+
+        fn publish_to_run(&self, message: RunMessage) -> Publishing<()> {
+            self.messages.publish_to_run(message)
         }
     }
 
@@ -357,7 +353,10 @@ mod tests {
         let quorum = Quorum::new(&options.stage, 1).expect("it is valid");
         let mut run = Run::new(job, quorum, options.stage, Signals::listen());
         let began = Instant::now();
-        let error = run.wait_for_plan(true).await.expect_err("no runner comes");
+        let error = run
+            .wait_for_plan(WaitFor::AllEnded)
+            .await
+            .expect_err("no runner comes");
         assert!(matches!(error, Error::Impossible), "{error}");
         assert!(began.elapsed() > in_queue);
     }

@@ -8,7 +8,7 @@ mod job_names;
 mod remainder;
 
 use k8s_openapi::api::batch::v1::{Job, JobCondition};
-use k8s_openapi::api::core::v1::{Pod, PodCondition};
+use k8s_openapi::api::core::v1::{ContainerStateTerminated, ContainerStatus, Pod, PodCondition};
 use kube::ResourceExt;
 use model::{Error, check};
 use protocol::StageName;
@@ -69,6 +69,28 @@ pub(crate) fn is_evicted_or_deleted(pod: &Pod) -> bool {
 pub(crate) fn disruption(pod: &Pod) -> Option<&PodCondition> {
     let mut conditions = pod.status.as_ref()?.conditions.iter().flatten();
     conditions.find(|condition| condition.type_ == "DisruptionTarget" && condition.status == "True")
+}
+
+fn phase_of(pod: &Pod) -> Option<&str> {
+    pod.status.as_ref()?.phase.as_deref()
+}
+
+pub(crate) fn has_finished(pod: &Pod) -> bool {
+    matches!(phase_of(pod), Some("Succeeded" | "Failed"))
+}
+
+pub(crate) fn container_statuses(pod: &Pod) -> Vec<&ContainerStatus> {
+    let mut all = Vec::new();
+    if let Some(status) = &pod.status {
+        all.extend(status.container_statuses.iter().flatten());
+        all.extend(status.init_container_statuses.iter().flatten());
+    }
+    all
+}
+
+/// How a container exited. `None` if it is waiting or running.
+pub(crate) fn termination(container: &ContainerStatus) -> Option<&ContainerStateTerminated> {
+    container.state.as_ref()?.terminated.as_ref()
 }
 
 /// The Kueue queue that decides when the Job runs. Only the queue may resume such a Job, and it can suspend it again.

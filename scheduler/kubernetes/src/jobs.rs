@@ -15,7 +15,7 @@ use coordinator::{Backend, Messages, Publishing, Snapshot};
 use futures_util::future::join_all;
 use kube::ResourceExt;
 use model::{Error, Script, check};
-use protocol::{Message, Plan, Published, RunMessage, RunnerName, ScriptSummary, StageName};
+use protocol::{Message, Plan, Published, RunMessage, RunnerName, StageName};
 use tokio::time::timeout;
 
 use crate::{JobAddress, WatchedJob, job_objects};
@@ -165,7 +165,7 @@ impl Member {
             }
             other => other,
         };
-        let publishing = self.watched.publish(stage, message);
+        let publishing = self.watched.messages.publish(stage, message);
         Box::pin(async move {
             match publishing.await {
                 Ok(published) => Ok(with_full_names(cluster_name.as_deref(), published)),
@@ -331,9 +331,9 @@ impl Backend for Jobs {
         }
     }
 
-    /// Required by [`Backend`], but never called: only its default methods use this, and `Jobs` overrides those.
-    fn messages(&self) -> &Messages {
-        self.members[0].watched.messages()
+    fn messages_of(&self, runner: &RunnerName) -> (&Messages, RunnerName) {
+        let (member, pod) = self.job_and_pod_of(runner);
+        (&member.watched.messages, pod)
     }
 
     /// Whether Kubernetes may replace this runner's pod.
@@ -392,7 +392,7 @@ impl Backend for Jobs {
         let mut publishing = Vec::new();
         for member in &self.members {
             let cluster = member.address.cluster.name.clone();
-            let publishing_here = member.watched.publish_to_run(message.clone());
+            let publishing_here = member.watched.messages.publish_to_run(message.clone());
             publishing.push(async move {
                 let result = publishing_here.await;
                 result.map_err(|error| error.in_cluster(cluster.as_deref()))
@@ -405,18 +405,5 @@ impl Backend for Jobs {
             }
             Ok(())
         })
-    }
-
-    /// Reads what the script's handleSummary() returned in this runner.
-    ///
-    /// `parts`: the number of parts in which the runner stored it.
-    async fn read_summary(
-        &self,
-        stage: &StageName,
-        runner: &RunnerName,
-        parts: usize,
-    ) -> Result<ScriptSummary, Error> {
-        let (member, pod) = self.job_and_pod_of(runner);
-        member.watched.read_summary(stage, &pod, parts).await
     }
 }

@@ -14,6 +14,7 @@ use kube::ResourceExt;
 use model::{Runner, Status};
 use protocol::{Report, RunnerName, StageName};
 
+use crate::job_objects::has_finished;
 use crate::runner_status::removal_reason;
 
 /// A pod annotation from Kubernetes: how many earlier pods with the same completion index failed without being counted
@@ -102,12 +103,7 @@ fn count_gone_pods(job: &Job, pods: &[Arc<Pod>]) -> usize {
         if let Some(count) = pod.annotations().get(IGNORED_FAILURES) {
             ended = ended.saturating_add(count.parse().unwrap_or(0));
         }
-        let phase = pod
-            .status
-            .as_ref()
-            .and_then(|status| status.phase.as_deref());
-        let has_ended = matches!(phase, Some("Succeeded" | "Failed"));
-        if has_ended {
+        if has_finished(pod) {
             ended_but_present += 1;
         }
     }

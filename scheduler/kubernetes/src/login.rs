@@ -23,6 +23,7 @@ use protocol::store::kubernetes;
 use tokio::time::{Instant, timeout};
 use tower::service_fn;
 
+use crate::ClusterOptions;
 use crate::kubeconfig::{Access, find_access};
 
 /// Do not log in more often than this, because the user may have to confirm each login.
@@ -34,23 +35,24 @@ const RENEWAL_TIMEOUT: Duration = Duration::from_secs(10);
 static CONNECTIONS: tokio::sync::Mutex<BTreeMap<Option<String>, Arc<Connection>>> =
     tokio::sync::Mutex::const_new(BTreeMap::new());
 
-/// Returns a client for a cluster. All clients for the same context share one login.
-///
-/// - `context`: `None` for the current one.
-/// - `namespace`: `None` for the context's namespace.
-pub async fn client(context: Option<&str>, namespace: Option<&str>) -> Result<Client, Error> {
+/// Returns a client for a cluster. Finds the cluster and the namespace as kubectl does. All clients for the same
+/// context share one login.
+pub async fn client(cluster: &ClusterOptions) -> Result<Client, Error> {
     let mut connections = CONNECTIONS.lock().await;
-    let key = context.map(str::to_owned);
-    let connection = match connections.get(&key) {
+    let connection = match connections.get(&cluster.context) {
         Some(connection) => connection.clone(),
         None => {
-            let connection = Arc::new(Connection::open(context).await?);
-            connections.insert(key, connection.clone());
+            let connection = Arc::new(Connection::open(cluster.context.as_deref()).await?);
+            connections.insert(cluster.context.clone(), connection.clone());
             connection
         }
     };
     let default_namespace = &connection.access.config.default_namespace;
-    let namespace = namespace.unwrap_or(default_namespace).to_owned();
+    let namespace = cluster
+        .namespace
+        .as_ref()
+        .unwrap_or(default_namespace)
+        .clone();
     // The client sends all its requests through the shared connection, which keeps the login valid.
     let service = service_fn(move |request| {
         let connection = connection.clone();

@@ -9,7 +9,7 @@ use std::hash::Hash;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use coordinator::{Backend, Messages, Snapshot, machine_now};
+use coordinator::{Messages, Snapshot, machine_now};
 use futures_util::StreamExt;
 use k8s_openapi::api::batch::v1::Job;
 use k8s_openapi::api::core::v1::{Event, Pod};
@@ -29,7 +29,7 @@ use tokio::time::{Instant, sleep};
 use super::runner_status::{self, ClusterState};
 use crate::known_pods::KnownPods;
 use crate::reports::Reports;
-use crate::{ClusterOptions, JobAddress, job_objects, login};
+use crate::{JobAddress, client, job_objects};
 
 /// How long to wait for a missing Job. A pipeline may create the Job and start `tminus` at the same time.
 const JOB_CREATION_TIMEOUT: Duration = Duration::from_secs(30);
@@ -40,7 +40,7 @@ pub struct WatchedJob {
     /// The Job as it was when `tminus` connected.
     pub job: Job,
     client: Client,
-    messages: Messages,
+    pub(crate) messages: Messages,
     /// The watched copy of the Job with `job`'s name. It is empty if that Job was deleted, and contains a different Job
     /// if the user created it again.
     jobs: reflector::Store<Job>,
@@ -161,20 +161,9 @@ impl WatchedJob {
         }
         Err(Error::JobDeleted)
     }
-}
 
-impl Backend for WatchedJob {
-    const IS_ONE_MACHINE: bool = false;
-
-    fn test_name(&self) -> String {
-        self.job.name_any()
-    }
-
-    fn has_stages(&self) -> bool {
-        true
-    }
-
-    async fn poll(&mut self, stage: &StageName) -> Result<Snapshot, Error> {
+    /// Returns the current state of a stage in this Job.
+    pub(crate) async fn poll(&mut self, stage: &StageName) -> Result<Snapshot, Error> {
         let (job, pods) = self.job_and_pods()?;
         self.known_pods.update(&job, &pods);
         // Kueue keeps a Job suspended while it waits in its queue.
@@ -198,17 +187,15 @@ impl Backend for WatchedJob {
         })
     }
 
-    async fn refresh(&self) {
+    /// Reads all status reports again, in case the watch that delivers new ones is dead.
+    pub(crate) async fn refresh(&self) {
         if let Err(error) = self.reports.read_all().await {
             warn_if_it_lasts(StoreError::from(error));
         }
     }
 
-    fn messages(&self) -> &Messages {
-        &self.messages
-    }
-
-    fn may_replace(&self, runner: &RunnerName) -> bool {
+    /// Whether a new pod may still replace this runner's.
+    pub(crate) fn may_replace(&self, runner: &RunnerName) -> bool {
         if job_objects::replaces_failed_pods(&self.job) {
             return true;
         }
@@ -280,11 +267,6 @@ fn store(client: &Client, job: &Job) -> Store {
 
 fn uid_of(job: &Job) -> String {
     job.uid().expect("the API server gives each Job a UID")
-}
-
-/// Finds the cluster and the namespace as kubectl does.
-pub async fn client(cluster: &ClusterOptions) -> Result<Client, Error> {
-    login::client(cluster.context.as_deref(), cluster.namespace.as_deref()).await
 }
 
 /// Finds a Job that may be about to be created.

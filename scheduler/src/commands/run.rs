@@ -11,6 +11,7 @@ use kubernetes::manifest::{Manifest, Package, ScriptFile};
 use kubernetes::{ClusterOptions, JobAddress};
 use model::{Error, check};
 use program::Signals;
+use program::progress_line::with_signs_of_life;
 use program::terminal::{print, print_error_line};
 use program::units::{bytes_text, counted};
 use results::ExitReason;
@@ -78,7 +79,7 @@ async fn search(
         let scripts = scripts.iter().map(Script::for_next_run).collect();
         let mut test = LoadTest::prepare(options_of_run, scripts).await?;
         if test.create_jobs(&mut signals).await? == Creation::Interrupted {
-            return Ok(RunEnd::before_start(ExitReason::Aborted));
+            return Ok(RunEnd { reason: ExitReason::Aborted, results: Vec::new() });
         }
         // Announce only the first run's Jobs, because the lines for later runs would be nearly the same.
         if is_first_run.get() {
@@ -218,9 +219,12 @@ impl LoadTest {
         let mut position = 0;
         while position < self.jobs.len() {
             let JobInCluster { cluster_options, client, manifest, .. } = &self.jobs[position];
-            let deleted = manifest
-                .delete_old_job(client, cluster_options, replace)
-                .await;
+            let name = manifest.name();
+            let deletion = manifest.delete_old_job(client, cluster_options, replace);
+            let progress_line =
+                || format!("still waiting for the pods of the old Job {name} to finish");
+            // `with_signs_of_life` awaits the deletion, and prints the line now and then if that takes long.
+            let deleted = with_signs_of_life(deletion, progress_line).await;
             match deleted {
                 Ok(()) => position += 1,
                 // This removes the Job from the list, so `position` then points to the next one.

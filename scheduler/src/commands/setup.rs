@@ -79,7 +79,9 @@ pub async fn setup(options: &SetupOptions) -> Result<ExitReason, Error> {
     let mut objects = namespace_with_rbac(namespace, &options.service_account);
     objects.retain(|object| is_wanted(object, options, &existing));
     if existing.old_role_creates_jobs {
-        objects.push(run_binding_of_old_account(namespace));
+        // Keep the old account's permission to create Jobs. In versions 0.2 and 0.3, that was part of its main Role,
+        // which this manifest replaces with one that lacks it.
+        objects.push(role_binding(RUN_ROLE, namespace, OLD_PIPELINE, namespace));
     }
     set_quota_of_leases(&mut objects, namespace, runners);
     if let Some(level) = &options.pod_security {
@@ -150,15 +152,14 @@ fn is_of_namespace(object: &Value, namespace: &str) -> bool {
     namespace_of_object == namespace
 }
 
-/// Keeps the old account's permission to create Jobs. In versions 0.2 and 0.3, that was part of its main Role, which
-/// this manifest replaces with one that lacks it.
-fn run_binding_of_old_account(namespace: &str) -> Value {
+/// A RoleBinding in `namespace` that gives an account the Role with the same name.
+fn role_binding(name: &str, namespace: &str, account: &str, account_namespace: &str) -> Value {
     json!({
         "apiVersion": "rbac.authorization.k8s.io/v1",
         "kind": "RoleBinding",
-        "metadata": {"name": RUN_ROLE, "namespace": namespace},
-        "roleRef": {"apiGroup": "rbac.authorization.k8s.io", "kind": "Role", "name": RUN_ROLE},
-        "subjects": [{"kind": "ServiceAccount", "name": OLD_PIPELINE, "namespace": namespace}],
+        "metadata": {"name": name, "namespace": namespace},
+        "roleRef": {"apiGroup": "rbac.authorization.k8s.io", "kind": "Role", "name": name},
+        "subjects": [{"kind": "ServiceAccount", "name": account, "namespace": account_namespace}],
     })
 }
 

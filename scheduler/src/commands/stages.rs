@@ -48,13 +48,6 @@ pub struct RunEnd {
     pub results: Vec<Summary>,
 }
 
-impl RunEnd {
-    /// The end of a run that did not reach its first stage.
-    pub fn before_start(reason: ExitReason) -> Self {
-        Self { reason, results: Vec::new() }
-    }
-}
-
 /// Starts stages (the warm-ups and the main test) one after another, and stops after the first one that goes wrong.
 ///
 /// `stages_of_runners`: all stages that the runners have. The user may want to start only some of them.

@@ -6,13 +6,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use k8s_openapi::api::batch::v1::Job;
-use k8s_openapi::api::core::v1::{ContainerStateTerminated, ContainerStatus, Pod};
+use k8s_openapi::api::core::v1::{ContainerStatus, Pod};
 use program::Action;
 use protocol::exit;
 
 use super::{
-    PodContainer, containers, is_evicted_or_deleted, is_over, is_suspended, pods_at_once,
-    replaces_failed_pods,
+    PodContainer, container_statuses, containers, has_finished, is_evicted_or_deleted, is_over,
+    is_suspended, phase_of, pods_at_once, replaces_failed_pods, termination,
 };
 
 /// How long the containers may take to exit on their own after the test has ended or was aborted.
@@ -107,10 +107,6 @@ fn have_all_succeeded(job: &Job, pods: &[Arc<Pod>]) -> bool {
     succeeded_pods.count() as i32 >= completions
 }
 
-fn phase_of(pod: &Pod) -> Option<&str> {
-    pod.status.as_ref()?.phase.as_deref()
-}
-
 /// Whether the Job has created a pod for each runner, and replaces none of them.
 fn creates_no_more_pods(job: &Job, pods: &[Arc<Pod>]) -> bool {
     let has_all_pods = pods.len() >= pods_at_once(job);
@@ -120,14 +116,16 @@ fn creates_no_more_pods(job: &Job, pods: &[Arc<Pod>]) -> bool {
 }
 
 fn state_of(pod: &Pod) -> PodState {
-    let has_ended = matches!(phase_of(pod), Some("Succeeded" | "Failed"));
-    if has_ended || pod.metadata.deletion_timestamp.is_some() {
+    if has_finished(pod) || pod.metadata.deletion_timestamp.is_some() {
         return PodState::Ended;
     }
     if !running_containers(pod).is_empty() {
         return PodState::Running;
     }
-    if container_statuses(pod).into_iter().any(has_ever_exited) {
+    if user_container_statuses(pod)
+        .into_iter()
+        .any(has_ever_exited)
+    {
         PodState::BetweenContainers
     } else {
         PodState::NeverStarted
@@ -138,26 +136,16 @@ fn has_ever_exited(container: &ContainerStatus) -> bool {
     termination(container).is_some() || container.restart_count > 0
 }
 
-/// How a container exited. `None` if it is waiting or running.
-fn termination(container: &ContainerStatus) -> Option<&ContainerStateTerminated> {
-    container.state.as_ref()?.terminated.as_ref()
-}
-
 /// The statuses of the user's containers: all except the init container that `tminus run` adds.
-fn container_statuses(pod: &Pod) -> Vec<&ContainerStatus> {
-    let Some(status) = &pod.status else {
-        return Vec::new();
-    };
-    let mut statuses: Vec<&ContainerStatus> = Vec::new();
-    statuses.extend(status.init_container_statuses.iter().flatten());
-    statuses.extend(status.container_statuses.iter().flatten());
+fn user_container_statuses(pod: &Pod) -> Vec<&ContainerStatus> {
+    let mut statuses = container_statuses(pod);
     statuses.retain(|container| container.name != UNPACKING);
     statuses
 }
 
 fn running_containers(pod: &Pod) -> BTreeSet<String> {
     let mut running = BTreeSet::new();
-    for container in container_statuses(pod) {
+    for container in user_container_statuses(pod) {
         if let Some(state) = &container.state
             && state.running.is_some()
         {
@@ -196,7 +184,7 @@ pub fn containers_with_second_load(pod: &Pod) -> Vec<String> {
         return Vec::new();
     };
     let mut names = Vec::new();
-    let statuses = container_statuses(pod);
+    let statuses = user_container_statuses(pod);
     for container in containers(spec) {
         let status = statuses
             .iter()

@@ -14,7 +14,8 @@ impl Manifest {
     /// `brings_agent`: whether `tminus run` ships the agent. Only then are the runners numbered across all clusters,
     /// because an agent in the user's images may be too old for that.
     pub fn for_clusters(&self, brings_agent: bool) -> Result<Vec<Self>, Error> {
-        if self.is_for_one_cluster() {
+        let is_for_one_cluster = self.runners_in_clusters.len() == 1;
+        if is_for_one_cluster {
             return Ok(vec![self.clone()]);
         }
         let mut manifests = Vec::new();
@@ -33,10 +34,6 @@ impl Manifest {
             manifests.push(manifest);
         }
         Ok(manifests)
-    }
-
-    pub fn is_for_one_cluster(&self) -> bool {
-        self.runners_in_clusters.len() == 1
     }
 
     /// Numbers this cluster's runners from `first_index` on. The clusters before this one have the lower numbers.

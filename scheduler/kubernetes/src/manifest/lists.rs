@@ -29,12 +29,8 @@ pub fn remove_items(object: &mut Value, field: &str, unwanted: impl Fn(&Value) -
 
 /// Adds an item at the end.
 pub fn append(list: &mut Value, item: Value) {
-    if list.is_null() {
-        *list = json!([]);
-    }
-    if let Some(items) = list.as_array_mut() {
-        items.push(item);
-    }
+    let end = items(list).len();
+    insert(list, end, [item]);
 }
 
 /// Adds items before the one at this position.

@@ -6,7 +6,6 @@ use k8s_openapi::api::batch::v1::Job;
 use kube::api::{DeleteParams, Preconditions};
 use kube::{Api, Client, ResourceExt};
 use model::Error;
-use program::progress_line::with_signs_of_life;
 use protocol::store::retry::retry_while_busy;
 use tokio::time::{Instant, sleep};
 
@@ -26,20 +25,6 @@ impl Manifest {
     /// - `cluster`: the options that select the cluster, for the error message.
     /// - `replace`: delete the old Job even if it is still running.
     pub async fn delete_old_job(
-        &self,
-        client: &Client,
-        cluster: &ClusterOptions,
-        replace: bool,
-    ) -> Result<(), Error> {
-        let name = self.name();
-        let deletion = self.delete_and_wait_until_gone(client, cluster, replace);
-        // `with_signs_of_life` awaits the deletion, and prints this line now and then if that takes long.
-        let progress_line =
-            || format!("still waiting for the pods of the old Job {name} to finish");
-        with_signs_of_life(deletion, progress_line).await
-    }
-
-    async fn delete_and_wait_until_gone(
         &self,
         client: &Client,
         cluster: &ClusterOptions,

@@ -8,20 +8,6 @@ use serde_json::{Value, json};
 use super::Manifest;
 use super::objects::{parse_yaml, read_objects};
 
-/// Lists whose items have a name, and the field that contains this name. As in `kubectl patch`, an item changes the
-/// existing item of the same name, or is added if there is none. All other lists are replaced.
-const LISTS_OF_NAMED_ITEMS: [(&str, &str); 9] = [
-    ("containers", "name"),
-    ("env", "name"),
-    ("hostAliases", "ip"),
-    ("imagePullSecrets", "name"),
-    ("initContainers", "name"),
-    ("ports", "containerPort"),
-    ("topologySpreadConstraints", "topologyKey"),
-    ("volumeMounts", "mountPath"),
-    ("volumes", "name"),
-];
-
 /// Fields of a Pod, as JSON.
 #[derive(Debug, Clone, PartialEq)]
 pub struct PodChanges(Value);
@@ -96,14 +82,17 @@ fn merge(value: &mut Value, changes: &Value) {
     }
 }
 
-/// The field that identifies the items of a list, such as `mountPath` for `volumeMounts`. `None` if there is none.
+/// The field that identifies the items of a list. As in `kubectl patch`, an item changes the existing item with the
+/// same value there, or is added if there is none. `None` for all other lists, which are replaced.
 fn identifying_field_of(list_name: &str) -> Option<&'static str> {
-    for (list, identifying_field) in LISTS_OF_NAMED_ITEMS {
-        if list == list_name {
-            return Some(identifying_field);
-        }
+    match list_name {
+        "containers" | "env" | "imagePullSecrets" | "initContainers" | "volumes" => Some("name"),
+        "hostAliases" => Some("ip"),
+        "ports" => Some("containerPort"),
+        "topologySpreadConstraints" => Some("topologyKey"),
+        "volumeMounts" => Some("mountPath"),
+        _ => None,
     }
-    None
 }
 
 /// Changes the items that exist, and appends the others. `key`: the field that identifies an item.

@@ -11,6 +11,7 @@ use kube::ResourceExt;
 use protocol::clean::{clean_number, clean_text};
 use results::{EventKind, Life, PodRecord};
 
+use crate::job_objects::{container_statuses, disruption, has_finished};
 use crate::parse_quantity;
 
 /// For a pod that existed before the observation began. It is worth knowing if it is not ready.
@@ -164,9 +165,7 @@ fn limit(resources: &Option<ResourceRequirements>, name: &str) -> Option<f64> {
 /// Why and when the pod was told to go. `None` if it was not.
 fn removal(pod: &Pod) -> Option<(EventKind, i64)> {
     // Kubernetes sets this condition for an eviction of any kind, including preemption and the loss of the node.
-    if let Some(disruption) = condition(pod, "DisruptionTarget")
-        && disruption.status == "True"
-    {
+    if let Some(disruption) = disruption(pod) {
         return Some((EventKind::Evicted, unix_time(&disruption.last_transition_time)?));
     }
     // `deletionTimestamp` is the end of the grace period, which began with the request to delete the pod.
@@ -181,26 +180,9 @@ fn is_of_job(pod: &Pod) -> bool {
     owners.any(|owner| owner.kind == "Job")
 }
 
-fn has_finished(pod: &Pod) -> bool {
-    let phase = pod
-        .status
-        .as_ref()
-        .and_then(|status| status.phase.as_deref());
-    matches!(phase, Some("Succeeded" | "Failed"))
-}
-
 fn condition<'pod>(pod: &'pod Pod, name: &str) -> Option<&'pod PodCondition> {
     let conditions = pod.status.as_ref()?.conditions.as_ref()?;
     conditions.iter().find(|condition| condition.type_ == name)
-}
-
-fn container_statuses(pod: &Pod) -> Vec<&ContainerStatus> {
-    let mut all = Vec::new();
-    if let Some(status) = &pod.status {
-        all.extend(status.container_statuses.iter().flatten());
-        all.extend(status.init_container_statuses.iter().flatten());
-    }
-    all
 }
 
 fn unix_time(time: &Option<Time>) -> Option<i64> {

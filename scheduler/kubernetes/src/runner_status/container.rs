@@ -7,7 +7,7 @@ use model::{RunnerEnd, Status, Stuck, Waiting};
 use protocol::StageName;
 
 use super::{ended_without_code, waiting_or_stuck};
-use crate::job_objects::containers;
+use crate::job_objects::{containers, termination};
 
 /// How long a running container counts as starting. Within this time, its tminus-agent should have read the script and
 /// sent its first status report.
@@ -32,7 +32,7 @@ pub fn container_status(pod: &Pod, stage: &StageName, now: DateTime<Utc>) -> Sta
         .find(|container| Some(&container.name) == stage_container_name);
     // Check the container before the pod, because its own exit code says more than the pod's failure.
     if let Some(container) = container_of_stage
-        && let Some(end) = end_of(container)
+        && let Some(end) = termination(container)
     {
         return Status::Ended(runner_end(end));
     }
@@ -96,17 +96,13 @@ fn failed_pod_status(pod_status: &PodStatus, containers: &[&ContainerStatus]) ->
     }
     // Otherwise another container failed, such as an init container.
     for container in containers {
-        if let Some(end) = end_of(container)
+        if let Some(end) = termination(container)
             && end.exit_code != 0
         {
             return Status::Ended(runner_end(end));
         }
     }
     ended_without_code("pod failed")
-}
-
-fn end_of(container: &ContainerStatus) -> Option<&ContainerStateTerminated> {
-    container.state.as_ref()?.terminated.as_ref()
 }
 
 /// Converts a Kubernetes timestamp to seconds since 1970, so that it can be used with chrono.
