@@ -10,7 +10,7 @@ for (const rate of (__ENV.RATES || '1').split(',').map(Number)) {
     : { executor: 'constant-arrival-rate', rate, duration };
   options.scenarios[`rate_${rate}`] = {
     ...load,
-    preAllocatedVUs: Math.max(4, rate),
+    preAllocatedVUs: Number(__ENV.VUS || Math.max(4, rate)),
     // Each runner starts STAGGER ms after the one before it.
     startTime: `${(__ENV.STAGGER || 0) * (__ENV.TMINUS_INDEX || 0)}ms`,
     env: { RATE: String(rate) },

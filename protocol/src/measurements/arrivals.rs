@@ -18,6 +18,7 @@ const MAX_RATES: usize = 16;
 pub struct Arrivals {
     /// The time between two iterations, for each arrival rate, shortest first. A ramp counts with its peak.
     pub intervals: Vec<Duration>,
+    pub has_ramp: bool,
     /// The earliest `startTime` of these scenarios. A script may give each runner another one.
     #[serde(skip_serializing_if = "Duration::is_zero")]
     pub start_time: Duration,
@@ -35,18 +36,21 @@ impl Arrivals {
         let part = given_part.or(execution_segment(options)).unwrap_or(1.0);
         let mut intervals = Vec::new();
         let mut start_time = f64::INFINITY;
+        let mut has_ramp = false;
         for scenario in scenarios(options).unwrap_or_default() {
+            let share = share_of_rate(&scenario, part);
             // The conversion fails for a rate of 0, which starts no iterations.
             if let Some(rate) = peak_rate(&scenario)
-                && let Ok(interval) = Duration::try_from_secs_f64(1.0 / (rate * part))
+                && let Ok(interval) = Duration::try_from_secs_f64(1.0 / (rate * share))
             {
                 intervals.push(interval);
+                has_ramp |= scenario["executor"] == "ramping-arrival-rate";
                 start_time = start_time.min(seconds(&scenario["startTime"]).unwrap_or(0.0));
             }
         }
         let segment = options["executionSegment"].as_str().map(str::to_owned);
         let start_time = Duration::try_from_secs_f64(start_time).unwrap_or_default();
-        let mut arrivals = Self { intervals, start_time, segment };
+        let mut arrivals = Self { intervals, has_ramp, start_time, segment };
         arrivals.clean();
         arrivals
     }
@@ -54,6 +58,16 @@ impl Arrivals {
     /// Offsets are shorter than this: the longest interval, or [`MAX_OFFSET`]. None without an arrival rate.
     pub fn offset_range(&self) -> Option<Duration> {
         Some(MAX_OFFSET.min(*self.intervals.last()?))
+    }
+
+    /// Whether offsets can spread these arrivals for the whole test. They suit only a ramp's peak, and cannot fill an
+    /// interval that is longer than [`MAX_OFFSET`].
+    pub fn can_be_even(&self) -> bool {
+        !self.has_ramp
+            && self
+                .intervals
+                .iter()
+                .all(|interval| *interval <= MAX_OFFSET)
     }
 
     /// Sorts the intervals, and makes them safe to divide by.
@@ -80,6 +94,25 @@ fn peak_rate(scenario: &Value) -> Option<f64> {
         _ => return None,
     };
     Some(peak / time_unit)
+}
+
+/// The share of a scenario's rate that k6 generates for an execution segment of this size. k6 divides the VUs first,
+/// and then the rate in the same proportion. So a sixteenth of four VUs is one VU, with a quarter of the rate.
+fn share_of_rate(scenario: &Value, part: f64) -> f64 {
+    let Some(all_vus) = scenario["maxVUs"]
+        .as_f64()
+        .or(scenario["preAllocatedVUs"].as_f64())
+    else {
+        return part;
+    };
+    // The larger segment gets the first VU, and the others are dealt out evenly. The margin covers rounding errors.
+    let share_of_other_vus = (all_vus - 1.0) * part;
+    let own_vus = if part >= 0.5 {
+        1.0 + (share_of_other_vus + 1e-9).floor()
+    } else {
+        (share_of_other_vus - 1e-9).ceil()
+    };
+    own_vus / all_vus
 }
 
 /// How long after k6 is resumed its first iteration is due. None if only k6 knows that: the test begins with a ramp
@@ -153,6 +186,26 @@ mod tests {
         ] {
             let expected = Vec::from_iter(milliseconds.into_iter().map(Duration::from_millis));
             assert_eq!(Arrivals::of_script(&options, part).intervals, expected, "{options}");
+        }
+    }
+
+    #[test]
+    fn a_part_of_the_rate_is_that_of_whole_vus() {
+        // The last column is what k6 prints as "max VUs".
+        for (vus, part, own_vus) in [
+            (4, 1.0 / 16.0, 1),
+            (2, 1.0 / 16.0, 1),
+            (1, 1.0 / 4.0, 0),
+            (17, 1.0 / 16.0, 1),
+            (100, 3.0 / 17.0, 18),
+            (5, 1.0 / 2.0, 3),
+            (4, 1.0 / 2.0, 2),
+            (5, 3.0 / 4.0, 4),
+            (10, 5.0 / 7.0, 7),
+            (7, 1.0, 7),
+        ] {
+            let share = share_of_rate(&json!({"preAllocatedVUs": vus}), part);
+            assert_eq!(share, f64::from(own_vus) / f64::from(vus), "{part} of {vus} VUs");
         }
     }
 

@@ -6,9 +6,10 @@ use std::time::Duration;
 
 use chrono::{DateTime, SecondsFormat, TimeDelta, Utc};
 use model::{Error, Runner, Status};
-use program::units::{counted, duration_text};
+use program::units::counted;
 use protocol::{ExitMeaning, Message, Phase, RunMessage, RunnerName};
 
+use crate::interleave::line_about_offsets;
 use crate::{Backend, ConditionTimer, Others, Run, WaitFor, machine_now, progress, setup_turns};
 
 /// How often to print a new progress line if the output goes to a log instead of a terminal.
@@ -111,13 +112,10 @@ impl<P: Backend> Run<P> {
             let start_at = plan.start_at.to_rfc3339_opts(SecondsFormat::Millis, true);
             let ready = plan.runners;
             let wanted = counted(self.outcome.wanted, "runner");
-            let largest_offset = plan.offsets.largest();
+            let about_offsets = line_about_offsets(&plan.offsets, &self.outcome.runners);
             self.say(&format!("starts at {start_at} with {ready} of {wanted}"));
-            if !largest_offset.is_zero() {
-                let largest = duration_text(largest_offset.as_secs_f64() * 1e3);
-                self.say(&format!(
-                    "the runners take turns like one big k6: they start up to {largest} apart"
-                ));
+            if let Some(line) = about_offsets {
+                self.say(&line);
             }
         }
     }

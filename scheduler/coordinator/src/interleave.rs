@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use model::{GroupedRunners, Runner, Status};
+use program::units::duration_text;
 use protocol::measurements::Arrivals;
 use protocol::{MAX_OFFSET, Offsets};
 
@@ -71,6 +72,23 @@ fn wait_for_turn(turn: Duration, own_delay: Duration, range: Duration) -> Durati
     Duration::from_nanos(missing.rem_euclid(range.as_nanos() as i128) as u64)
 }
 
+/// Tells the user what the offsets achieve. None if all runners start at the start time.
+pub fn line_about_offsets(offsets: &Offsets, runners: &[Runner]) -> Option<String> {
+    if offsets.largest().is_zero() {
+        return None;
+    }
+    let largest = duration_text(offsets.largest().as_secs_f64() * 1e3);
+    let mut arrivals = runners.iter().filter_map(arrivals_of);
+    let effect = if !arrivals.all(Arrivals::can_be_even) {
+        "; with a ramp or a rate under 1/s, only --split is as even as one k6"
+    } else if ready(runners).any(|runner| arrivals_of(runner).is_none()) {
+        ", except for those with an old agent"
+    } else {
+        ", so the load arrives as from one big k6"
+    };
+    Some(format!("the runners take turns, up to {largest} apart{effect}"))
+}
+
 /// Returns lines for the user about the runners whose agent is too old to start at an offset.
 pub fn notes_on_old_agents(runners: &[Runner]) -> Vec<String> {
     let mut old_agents = GroupedRunners::default();
@@ -81,7 +99,7 @@ pub fn notes_on_old_agents(runners: &[Runner]) -> Vec<String> {
         {
             let version = &report.version;
             let text = format!(
-                "has tminus-agent {version}, which cannot interleave arrivals: an arrival rate sends requests in bursts"
+                "tminus-agent {version} cannot interleave arrivals, so an arrival rate may send requests in bursts"
             );
             old_agents.add(&runner.name, text);
         }

@@ -74,6 +74,12 @@ impl Baseline {
         }
     }
 
+    /// Whether offsets spread the arrivals of this run's runners. None for k6's own files, which had a single runner.
+    pub(super) fn is_interleaved(&self) -> Option<bool> {
+        let tminus_fields = self.summary.get("tminus")?;
+        Some(tminus_fields["interleaved"] == true)
+    }
+
     /// Whether this is the result of a stage with this name. k6's own files name no stage, and match any.
     pub(super) fn is_of_stage(&self, name: &str) -> bool {
         self.summary["tminus"]["stage"]

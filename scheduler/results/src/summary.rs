@@ -331,6 +331,16 @@ fn judge_demands(
     let compared = compare(&outcome.stage, merged, &context.baselines, allowed_change);
     demands.differences = compared.differences;
     demands.findings.extend(compared.findings);
+    let other_kind = Some(!outcome.is_interleaved());
+    if context
+        .baselines
+        .iter()
+        .any(|baseline| baseline.is_interleaved() == other_kind)
+    {
+        demands.findings.push(Finding::note(
+            "latencies may differ from --baseline because only one of the runs interleaved its runners' arrivals",
+        ));
+    }
 
     if let Some(load) = &mut demands.completed_iterations {
         load.required_share = context.min_load;

@@ -34,7 +34,7 @@ fn an_agent_that_cannot_interleave_starts_at_the_start_time() {
         let _old = run.agent_with(&script("arrivals.js"), "b", &[]);
         let output = scheduler.ends_with(0);
         let number = version.number().expect("it is released");
-        let note = format!("b: has tminus-agent {number}, which cannot interleave arrivals");
+        let note = format!("b: tminus-agent {number} cannot interleave arrivals");
         assert_eq!(output.matches(&note).count(), 1, "{output}");
         let runners = &summary(&output)["tminus"]["runners"];
         assert_eq!([&runners[0]["offset"], &runners[1]["offset"]], [500.0, 0.0], "{output}");

@@ -36,6 +36,11 @@ fn the_target_gets_no_bursts() {
         for (path, rate) in paths {
             assert_even(&local.target, path, *rate, &format!("{options}: {output}"));
         }
+        assert_eq!(
+            output.contains("only --split is as even"),
+            options.contains("RAMP"),
+            "{output}"
+        );
         let needs_offsets = !options.contains("--split") && !options.contains("STAGGER=250");
         assert_eq!(summary(&output)["tminus"]["interleaved"], needs_offsets, "{options}");
     }
@@ -55,7 +60,7 @@ fn the_runners_of_each_script_take_turns_with_each_other() {
         .ends_with(0);
     assert_even(&local.target, "/1", 3.0, &output);
     assert_even(&local.target, "/2", 4.0, &output);
-    assert!(output.contains("the runners take turns like one big k6"), "{output}");
+    assert!(output.contains("so the load arrives as from one big k6"), "{output}");
 }
 
 #[test]
@@ -85,12 +90,12 @@ fn the_turns_are_those_of_the_runners_that_came() {
 #[test]
 fn a_trial_takes_turns_at_its_own_rate() {
     let local = Local::default();
-    // The first trial has a sixteenth of the load.
-    let options = "--runners 4 --find-limit --trials 1 --output json RATES=16";
+    // The first trial is for a sixteenth of the load. That is one of the four VUs, so k6 sends a quarter of the rate.
+    let options = "--runners 4 --find-limit --trials 1 --output json RATES=8 VUS=4";
     let output = local
         .start(&[&script("arrivals.js")], options)
         .ends_with(78);
-    assert_even(&local.target, "/16", 4.0, &output);
+    assert_even(&local.target, "/8", 8.0, &output);
     assert_eq!(summary(&output)["tminus"]["interleaved"], true, "{output}");
 }
 
