@@ -124,4 +124,9 @@ fn bursts_can_be_asked_for_and_are_not_compared_with_turns() {
             .count(),
         2
     );
+
+    let saved = local.directory.path().join("turns.json");
+    fs::copy(local.directory.path().join("out/summary.json"), saved).expect("it was written");
+    let notes = run("--no-interleave --baseline turns.json")["notes"].to_string();
+    assert!(notes.contains("only one of the runs interleaved"), "{notes}");
 }
