@@ -70,7 +70,8 @@ fn six_pods_reach_the_target_together() {
 fn pods_without_an_index_take_turns() {
     let job = Job::new("turns", 4)
         .without_warm_up()
-        .with("completionMode: Indexed", "");
+        .with("completionMode: Indexed", "")
+        .with("backoffLimitPerIndex:", "backoffLimit:");
     let script = fs::read_to_string(project().join("tests/scripts/arrivals.js"));
     let patch = json!({"data": {"script.js": script.expect("it is there")}}).to_string();
     kubectl(&["-n", &job.name, "patch", "configmap", "turns-script", "--patch", &patch]);
