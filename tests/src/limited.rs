@@ -5,12 +5,12 @@
 
 use std::collections::VecDeque;
 use std::io::{self, BufReader, Write};
-use std::net::{TcpListener, TcpStream};
+use std::net::TcpStream;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use crate::target::read_request;
+use crate::target::{listen, read_request};
 
 /// How long an answer takes if nothing else is to be done.
 const USUAL: Duration = Duration::from_millis(20);
@@ -61,7 +61,7 @@ impl Limited {
 
     /// Starts it at an address such as `127.0.0.1:0`, and returns its URL.
     pub fn start(self, address: &str) -> io::Result<String> {
-        let listener = TcpListener::bind(address)?;
+        let listener = listen(address)?;
         let url = format!("http://{}", listener.local_addr()?);
         let state = Arc::new(Mutex::new(State::default()));
         thread::spawn(move || {
@@ -75,8 +75,8 @@ impl Limited {
 
     fn serve(self, stream: TcpStream, state: &Mutex<State>) -> io::Result<()> {
         stream.set_nodelay(true)?;
-        let mut writer = stream.try_clone()?;
-        let mut reader = BufReader::new(stream);
+        let mut writer = &stream;
+        let mut reader = BufReader::new(&stream);
         while read_request(&mut reader)?.is_some() {
             let now = Instant::now();
             let ready_at = {

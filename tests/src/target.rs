@@ -8,6 +8,8 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread;
 use std::time::{Duration, Instant};
 
+use nix::sys::resource::{Resource, getrlimit, setrlimit};
+
 pub struct Target {
     pub url: String,
     record: Arc<Mutex<Record>>,
@@ -28,7 +30,7 @@ fn lock(record: &Mutex<Record>) -> MutexGuard<'_, Record> {
 impl Target {
     /// `latency`: how long the answer to a path takes.
     pub fn start(address: &str, latency: fn(&str) -> Duration) -> io::Result<Self> {
-        let listener = TcpListener::bind(address)?;
+        let listener = listen(address)?;
         let url = format!("http://{}", listener.local_addr()?);
         let record = Arc::new(Mutex::default());
         let record_of_server = record.clone();
@@ -114,13 +116,21 @@ impl Target {
     }
 }
 
+/// Listens, and lifts this process's limit of open files. The targets of all tests share it, and have more connections
+/// than the usual 1,024.
+pub(crate) fn listen(address: &str) -> io::Result<TcpListener> {
+    let (_soft_limit, hard_limit) = getrlimit(Resource::RLIMIT_NOFILE)?;
+    setrlimit(Resource::RLIMIT_NOFILE, hard_limit, hard_limit)?;
+    TcpListener::bind(address)
+}
+
 fn serve(
     stream: TcpStream,
     latency: fn(&str) -> Duration,
     record: &Mutex<Record>,
 ) -> io::Result<()> {
     stream.set_nodelay(true)?;
-    let (mut reader, mut writer) = (BufReader::new(stream.try_clone()?), stream);
+    let (mut reader, mut writer) = (BufReader::new(&stream), &stream);
     loop {
         let Some((path, body)) = read_request(&mut reader)? else {
             return Ok(());
