@@ -2,7 +2,7 @@
 //! npm, make, a shell, or a company's own k6.
 
 use std::fs::{self, Permissions};
-use std::os::unix::fs::{MetadataExt, PermissionsExt, chown};
+use std::os::unix::fs::{MetadataExt, PermissionsExt, chown, symlink};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -148,6 +148,8 @@ fn a_test_ends_with_the_command_that_starts_it() {
 fn a_k6_that_the_agent_cannot_reach_makes_no_load() {
     let home = Home::new();
     let pinned = home.programs.path().join("k6");
+    // The agent looks for Docker on the `PATH`, but never runs it.
+    symlink("/bin/false", home.programs.path().join("docker")).expect("there is room");
     for (command, says) in [
         ("true".to_owned(), "ended without starting `k6`"),
         (format!("sh -c '{} run shop.js'", pinned.display()), "without a path"),
