@@ -1,9 +1,11 @@
 //! What an old agent cannot do is said in one line, and never passes unchecked.
 
+use std::io::{self, Write};
+
 use tminus_tests::run::summary;
 use tminus_tests::{Local, Process, Run, script};
 
-use crate::Version::{self, V0_4, V0_6};
+use crate::Version::{self, V0_3, V0_4, V0_6};
 use crate::{tested_releases, words};
 
 /// The tested releases that `is_old` accepts.
@@ -12,16 +14,6 @@ fn releases(is_old: impl Fn(Version) -> bool) -> Vec<Version> {
     versions.retain(|version| is_old(*version));
     assert!(!versions.is_empty(), "RELEASES must include the oldest release");
     versions
-}
-
-/// Starts two runners with this version's agent.
-fn start(local: &Local, version: Version, name: &str, options: &[&str]) -> Process {
-    let mut command = local.command(&[&script(name)], "--runners 2");
-    command
-        .arg("--agent")
-        .arg(version.program("tminus-agent"))
-        .args(options);
-    Process::start(&mut command)
 }
 
 #[test]
@@ -48,26 +40,37 @@ fn an_added_threshold_is_evaluated_if_the_agent_measures_its_metric() {
         for (threshold, expected) in [
             ("http_reqs: count<6", "count of http_reqs is 6, not <6"),
             (
-                "http_reqs{name:shop}: count>=6",
+                "http_reqs{name:shop}: count>5",
                 "was not evaluated: the metric was not measured",
             ),
         ] {
-            let local = Local::default();
-            let options = ["--threshold", threshold];
-            let output = start(&local, version, "three-requests.js", &options).ends_with(99);
+            let run = Run { agent: version.program("tminus-agent"), ..Run::default() };
+            let mut scheduler = run.start(
+                &[&words("--runners 2 --lead 2s --wait --threshold")[..], &[threshold]].concat(),
+            );
+            let _agents =
+                ["a", "b"].map(|name| run.agent_with(&script("three-requests.js"), name, &[]));
+            let output = scheduler.ends_with(99);
             assert!(output.contains(expected), "{version:?}, {threshold}: {output}");
         }
     }
 }
 
+/// `--find-limit` needs `tminus local`, which cannot start an agent of 0.2.0.
 #[test]
 fn an_agent_that_cannot_scale_its_load_prevents_a_search() {
-    for version in releases(|version| version < V0_4) {
-        let local = Local::default();
-        let output = start(&local, version, "arrivals.js", &["--find-limit"]).ends_with(64);
-        let number = version.number().expect("it is released");
-        let expected = format!("runner-1 has tminus-agent {number}, which cannot scale its load");
-        assert!(output.contains(&expected), "{output}");
-        assert!(local.target.requests("/1").is_empty());
+    if !V0_3.is_tested() {
+        // The test harness would hide `eprintln!`.
+        let _ = writeln!(
+            io::stderr(),
+            "not tested, because RELEASES lacks 0.3.0: --find-limit with an old agent"
+        );
+        return;
     }
+    let local = Local::default();
+    let mut command = local.command(&[&script("arrivals.js")], "--runners 2 --find-limit --agent");
+    let output = Process::start(command.arg(V0_3.program("tminus-agent"))).ends_with(64);
+    let expected = "runner-1 has tminus-agent 0.3.0, which cannot scale its load";
+    assert!(output.contains(expected), "{output}");
+    assert!(local.target.requests("/1").is_empty());
 }

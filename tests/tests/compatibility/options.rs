@@ -206,6 +206,8 @@ fn valid_values(option: &ReleasedOption) -> &'static [&'static str] {
         ("--ntp", _) => &["auto", "none", "ntp1.example.com,ntp2.example.com:123"],
         ("--on-failure" | "--on-lost", _) => &["continue", "abort"],
         ("--pod-security", _) => &["restricted", "baseline", "privileged"],
+        ("--pod", _) => &["{spec: {nodeSelector: {pool: load-test}}}"],
+        ("--prometheus", _) => &["monitoring/prometheus:9090"],
         ("--setup", _) => &["early", "k6", "once"],
         ("--threshold", _) => &["http_req_duration: p(95)<500"],
         (_, "N") => &["1"],
