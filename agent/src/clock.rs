@@ -13,7 +13,7 @@ mod measurement;
 mod ntp;
 
 use std::convert::Infallible;
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use program::warn_once;
@@ -23,7 +23,20 @@ use crate::agent_options::{ClockSource, TimeSource};
 pub use measurement::{Bounds, ClockError, Measurement, largest_drift};
 
 /// What the clock showed when this runner resumed its paused k6. Empty before that.
-pub type ResumedAt = Arc<OnceLock<Bounds>>;
+#[derive(Debug, Clone, Default)]
+pub struct ResumedAt(Arc<Mutex<Option<Bounds>>>);
+
+impl ResumedAt {
+    pub fn get(&self) -> Option<Bounds> {
+        *self.lock()
+    }
+
+    /// Hold this while resuming k6. On a busy machine, a short test can be over before the resuming thread runs again,
+    /// and [`get`](Self::get) must not say then that it never started.
+    pub fn lock(&self) -> MutexGuard<'_, Option<Bounds>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
 
 /// How often to measure the clock. A clock can drift by 0.5 ms per second, so the error grows by 8 ms in between.
 const MEASURE_EVERY: Duration = Duration::from_secs(16);

@@ -421,7 +421,7 @@ mod tests {
         assert_eq!(read("\r\x1b[J\x1b[2AINFO[0000] a\x1b[0K\n"), "INFO[0000] a\x1b[0K\n");
         assert_eq!(read("\x1b[K\n"), "");
         let now = Utc::now();
-        let _ = resumed_at.set(Bounds {
+        *resumed_at.lock() = Some(Bounds {
             earliest: now,
             latest: now,
             is_error_known: true,
