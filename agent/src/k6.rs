@@ -18,14 +18,15 @@ pub mod script_thresholds;
 pub mod whole_test;
 
 use std::ffi::OsString;
-use std::io;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::ops::Range;
+use std::path::Path;
 use std::process::Stdio;
 use std::time::Duration;
+use std::{fs, io};
 
-use nix::sys::signal::{Signal, killpg};
-use nix::unistd::Pid;
+use nix::sys::signal::{Signal, kill, killpg};
+use nix::unistd::{Pid, getpgid};
 use program::{K6Command, signals};
 use protocol::exit;
 use tokio::net::TcpSocket;
@@ -74,6 +75,32 @@ impl Group {
         // An error means that the whole group has exited already.
         let _ = killpg(self.id, signal);
     }
+
+    /// Signals only the process that has this file open, or the whole group if none can be found.
+    pub fn signal_writer_of(self, file: &Path, signal: Signal) {
+        let mut members = process_ids().filter(|id| getpgid(Some(*id)) == Ok(self.id));
+        match members.find(|id| has_open(*id, file)) {
+            // An error means that it has exited already.
+            Some(writer) => _ = kill(writer, signal),
+            None => self.signal(signal),
+        }
+    }
+}
+
+fn process_ids() -> impl Iterator<Item = Pid> {
+    let entries = fs::read_dir("/proc").into_iter().flatten().flatten();
+    entries.filter_map(|entry| Some(Pid::from_raw(entry.file_name().to_str()?.parse().ok()?)))
+}
+
+fn has_open(process: Pid, file: &Path) -> bool {
+    let (Ok(file), Ok(descriptors)) =
+        (fs::canonicalize(file), fs::read_dir(format!("/proc/{process}/fd")))
+    else {
+        return false;
+    };
+    descriptors
+        .flatten()
+        .any(|descriptor| fs::read_link(descriptor.path()).is_ok_and(|path| path == file))
 }
 
 /// How k6 exited.
@@ -85,6 +112,8 @@ pub struct K6Exit {
     pub errors: String,
     /// Whether k6's log says that a threshold with abortOnFail stopped it.
     pub ended_by_threshold: bool,
+    /// Whether k6's log says that the script called `exec.test.fail()`.
+    pub is_marked_as_failed: bool,
     /// How many iterations threw an exception, as far as k6's log shows it.
     pub exceptions: u64,
 }
@@ -235,6 +264,7 @@ impl Process {
             errors: errors.join("\n"),
             // Check the exit code too, because the script itself could have logged k6's message about abortOnFail.
             ended_by_threshold: logged.mentions_abort_on_fail && code == exit::THRESHOLDS,
+            is_marked_as_failed: logged.mentions_test_fail,
             exceptions: logged.exceptions,
         };
         self.exit = Some(k6_exit.clone());

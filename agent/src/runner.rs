@@ -14,6 +14,7 @@ mod load_test;
 mod metric_kinds;
 mod read_messages;
 mod run_setup;
+mod run_teardown;
 mod single_runner;
 mod stop;
 mod wait_for_start;
@@ -26,6 +27,7 @@ use std::time::Duration;
 use humantime::format_duration;
 use nix::sys::signal::Signal;
 use program::{K6Command, Signals};
+use protocol::measurements::longest_load;
 use protocol::{Phase, Plan, Published, Report, Store, exit};
 use tokio::sync::watch;
 use tokio::task::spawn_blocking;
@@ -35,13 +37,14 @@ use tracing::info;
 use crate::agent_options::{RunOptions, Setup};
 use crate::clock::{Clock, ResumedAt};
 use crate::end::{EndReason, end_without_k6};
-use crate::k6::api::{PAUSED_BEFORE_RUN, SetupError, has_load_begun, is_load_over};
+use crate::k6::api::{FunctionError, PAUSED_BEFORE_RUN, has_failed, has_load_begun, is_load_over};
 use crate::k6::known_metrics::KnownMetrics;
 use crate::k6::samples::Samples;
 use crate::k6::{Api, Group};
 use crate::reporter::Reporter;
 use load_test::LoadTest;
 use read_messages::{read_messages, wait_for_error};
+use run_teardown::Teardown;
 use single_runner::wait_for_start_time;
 
 /// How often to ask k6 for its status before the test.
@@ -135,6 +138,7 @@ async fn run_k6(
         // With `--find-limit`, the scheduler needs to know which part of the script's load this runner generates.
         report.scaled_load = test.scaled_load(options);
         report.arrivals = Some(test.arrivals(options));
+        report.max_duration = longest_load(&test.script.options).map(format_like_k6);
     });
     // A single local runner waits before it starts k6, so that k6 is barely paused and behaves as without tminus.
     if options.is_only_runner()
@@ -153,11 +157,13 @@ async fn run_k6(
         options,
         test,
         clock,
+        teardown: Teardown::new(api.clone()),
         k6: K6 { api, group: process.group, is_finishing: Cell::new(false) },
         has_run_setup: Cell::new(false),
         setup_data: RefCell::default(),
         setup_took: Cell::default(),
         load_ended_at: Cell::default(),
+        has_k6_failed: Cell::new(false),
         samples,
         known_metrics: RefCell::new(test.known_metrics.clone()),
         has_unknown_thresholds: Cell::new(false),
@@ -205,6 +211,14 @@ async fn run_k6(
         // In all other cases, k6 is still running.
         _ => runner.stop_k6(&end, &mut process, signals).await,
     };
+    let k6_exit = runner.teardown.add_to(k6_exit);
+    let k6_exit = runner.without_errors_of_partial_summary(k6_exit);
+    // The abort may be the scheduler's answer to this k6's failure, and must not hide it.
+    let has_failed_before_abort =
+        matches!(end, EndReason::Aborted(_)) && runner.has_k6_failed.get();
+    if matches!(end, EndReason::K6Exited(_)) || has_failed_before_abort {
+        end = EndReason::K6Exited(k6_exit.clone());
+    }
     // The result needs each metric's type, such as Counter or Trend, and k6 may not have reported all of them.
     if runner.has_started() {
         tokio::select! {
@@ -256,8 +270,11 @@ struct Runner<'a> {
     has_run_setup: Cell<bool>,
     /// What setup() returned, as JSON. Empty if k6 did not report it.
     setup_data: RefCell<Vec<u8>>,
-    /// The total time that this runner spent in setup() before the start time and in teardown() after the test.
+    /// How long setup() took before the start time.
     setup_took: Cell<Duration>,
+    teardown: Teardown,
+    /// Whether a lingering k6 ended its load by itself, and will exit with an error.
+    has_k6_failed: Cell<bool>,
     /// When the test ended. Set only if k6 keeps running after the test (`--linger`).
     load_ended_at: Cell<Option<Instant>>,
     /// What k6 measures.
@@ -298,14 +315,39 @@ impl Runner<'_> {
         self.resume_k6_at_start_time(plan).await?;
         self.wait_until_k6_runs().await?;
         self.reporter.set_phase(Phase::Running);
+        self.report_limits_of_teardown();
 
         self.wait_until_load_has_ended().await?;
-        // With `--setup once`, the scheduler chooses one runner to run teardown() for all.
-        self.run_teardown_for_all_if_chosen().await;
-        self.k6.finish();
+        if self.k6.group.lingers {
+            self.complete_test().await;
+        }
         // Normally k6 now exits, and the caller drops this future. The wait ends only if k6 hangs.
         let hung = self.wait_for_hung_summary().await;
         Err(hung)
+    }
+
+    /// Does what a lingering k6 waits for after its load, and then lets it exit.
+    async fn complete_test(&self) {
+        let status = self.k6.wait_for_status(is_load_over).await;
+        self.has_k6_failed.set(has_failed(status));
+        if self.test.keeps_data_of_late_setup() {
+            self.fetch_setup_data().await;
+        }
+        if self.tears_down_after_load() {
+            self.tear_down_after_others(status).await;
+        }
+        self.finish_k6();
+    }
+
+    /// Tells a lingering k6 to write its summary and exit. Call this after the test.
+    fn finish_k6(&self) {
+        if self.k6.group.lingers && !self.k6.is_finishing.get() {
+            self.k6.is_finishing.set(true);
+            // A command around k6, such as a shell script, would die of this signal. k6 is the one that writes samples.
+            self.k6
+                .group
+                .signal_writer_of(self.samples.pipe(), Signal::SIGTERM);
+        }
     }
 
     /// Does everything that must be done before the test, and returns the start plan.
@@ -368,10 +410,6 @@ impl Runner<'_> {
         if has_timed_out && self.k6.api.status().await == Some(PAUSED_BEFORE_RUN) {
             return Err(EndReason::NotResumed("it is still paused".to_owned()));
         }
-        // Now that the test runs, tell the scheduler how long it can take.
-        let max_duration = self.max_duration().map(format_like_k6);
-        self.reporter
-            .change(|report| report.max_duration = max_duration);
         Ok(())
     }
 
@@ -380,8 +418,8 @@ impl Runner<'_> {
     async fn wait_until_load_has_ended(&self) -> Result<(), EndReason> {
         let limit = self.options.max_run.unwrap_or(Duration::MAX);
         tokio::select! {
-            // With `--setup once`, k6 waits for a signal after the test, and its status shows that the test is over.
-            () = self.k6.wait_for_status(is_load_over) => {}
+            // A lingering k6 waits for a signal after the test, and its status shows that the test is over.
+            _ = self.k6.wait_for_status(is_load_over) => {}
             // Otherwise, k6 writes its last samples and exits.
             () = self.wait_for_last_samples() => {}
             () = sleep(limit) => return Err(EndReason::RanTooLong(limit)),
@@ -421,7 +459,7 @@ impl Runner<'_> {
 
     /// Whether to retry a failed setup() after the start time. That helps if it used something that is only available
     /// while the test runs, such as `exec.instance`.
-    fn can_run_setup_later(&self, error: &SetupError) -> bool {
+    fn can_run_setup_later(&self, error: &FunctionError) -> bool {
         // With `--setup once`, the other runners need setup()'s data before the start time.
         let is_needed_earlier = self.test.setup == Setup::Once;
         error.needs_running_test && !is_needed_earlier
@@ -429,26 +467,20 @@ impl Runner<'_> {
 }
 
 impl K6 {
-    /// Waits until k6 has a status that `is_wanted` accepts.
-    async fn wait_for_status(&self, is_wanted: impl Fn(u64) -> bool) {
+    /// Waits until k6 has a status that `is_wanted` accepts, and returns it.
+    async fn wait_for_status(&self, is_wanted: impl Fn(u64) -> bool) -> u64 {
         loop {
             let status = self.api.status().await;
-            if status.is_some_and(&is_wanted) {
-                return;
+            if let Some(status) = status
+                && is_wanted(status)
+            {
+                return status;
             }
             let pause = match status {
                 Some(status) if has_load_begun(status) => POLL_INTERVAL_DURING_TEST,
                 _ => POLL_INTERVAL_BEFORE_TEST,
             };
             sleep(pause).await;
-        }
-    }
-
-    /// Tells k6 to write its summary and exit. Call this after the test. Without `--linger`, k6 does this by itself.
-    fn finish(&self) {
-        if self.group.lingers && !self.is_finishing.get() {
-            self.is_finishing.set(true);
-            self.group.signal(Signal::SIGTERM);
         }
     }
 }

@@ -34,6 +34,13 @@ pub struct Plan {
     /// The runner that runs teardown() for all. None without `--setup once`.
     #[serde(rename = "tearsDown", default, skip_serializing_if = "Option::is_none")]
     pub runner_for_teardown: Option<RunnerName>,
+    /// Whether the scheduler announces when the load of all runners is over, so that each one's teardown() can wait for
+    /// that. Schedulers before 0.7 do so only with `--setup once`.
+    #[serde(default)]
+    pub announces_teardown: bool,
+    /// How long the load of any runner can last. None if that is unknown, and in plans up to 0.6.0.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub longest_load: Option<Duration>,
     /// The runner that calls the script's handleSummary() an extra time, with the merged metrics of all runners.
     /// None if the scheduler does not wait for results.
     #[serde(

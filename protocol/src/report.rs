@@ -76,9 +76,15 @@ pub struct Report {
     /// setup() as soon as they can, and do not report this.
     #[serde(default, skip_serializing_if = "is_false")]
     pub awaits_setup: bool,
-    /// Whether this runner has finished the test, and will run teardown() as soon as all other runners have finished.
+    /// Whether this runner's load is over, and it will run teardown() as soon as that of all others is.
     #[serde(default, skip_serializing_if = "is_false")]
     pub awaits_teardown: bool,
+    /// Whether this runner is going to exit with an error after teardown(), for example after `exec.test.abort()`.
+    #[serde(default, skip_serializing_if = "is_false")]
+    pub failed_before_teardown: bool,
+    /// For the user: how teardown() differs here from that of one big k6, for example because it could not wait.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub note_on_teardown: Option<String>,
     /// Whether this runner has finished, and waits for the metrics of all runners, to call the script's handleSummary()
     /// with them.
     #[serde(default, skip_serializing_if = "is_false", rename = "awaitsFigures")]
@@ -224,6 +230,7 @@ impl Report {
         if let Some(reason) = &mut self.reason {
             *reason = first_clean_line(reason);
         }
+        self.note_on_teardown = self.note_on_teardown.as_deref().map(first_clean_line);
         if let Some(arrivals) = &mut self.arrivals {
             arrivals.clean();
         }

@@ -237,6 +237,7 @@ fn report() -> Value {
         exit_code: Some(0),
         reason: Some(HARMFUL_TEXT.to_owned()),
         max_duration: Some(HARMFUL_TEXT.to_owned()),
+        note_on_teardown: Some(HARMFUL_TEXT.to_owned()),
         ended_by_threshold: Some(true),
         setup_parts: Some(1),
         summary_parts: Some(1),

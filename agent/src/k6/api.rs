@@ -14,6 +14,8 @@ use serde_json::{Value, json};
 pub const PAUSED_BEFORE_RUN: u64 = 4;
 /// The status after the whole test and teardown(). k6 reports a higher one if something stopped the test early.
 const COMPLETED: u64 = 9;
+/// The status after a threshold, `exec.test.abort()` or the agent stopped the test.
+pub const INTERRUPTED: u64 = 10;
 
 /// How long to wait for a response, except while setup() or teardown() runs.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(2);
@@ -29,16 +31,21 @@ pub fn is_load_over(status: u64) -> bool {
     status >= COMPLETED
 }
 
+/// Whether this k6 status means that the test was stopped early, or that the script marked it as failed.
+pub fn has_failed(status: u64) -> bool {
+    status > COMPLETED
+}
+
 #[derive(Clone)]
 pub struct Api {
     pub address: SocketAddr,
     http: reqwest::Client,
 }
 
-/// Why setup() failed.
-#[derive(Debug, thiserror::Error)]
+/// Why setup() or teardown() failed.
+#[derive(Debug, Clone, thiserror::Error)]
 #[error("{reason}")]
-pub struct SetupError {
+pub struct FunctionError {
     /// In k6's words.
     reason: String,
     /// The exit code that a plain `k6 run` would return for this failure.
@@ -47,8 +54,9 @@ pub struct SetupError {
     pub needs_running_test: bool,
 }
 
-impl SetupError {
-    fn new(reason: String) -> Self {
+impl FunctionError {
+    /// `timeout_code`: k6's exit code if this function takes too long.
+    fn new(reason: String, timeout_code: u8) -> Self {
         let is_async_exception = reason.starts_with("Uncaught (in promise)");
         // k6 uses Go's word "marshaling" if it cannot convert setup()'s return value to JSON.
         let is_data_not_json = reason.contains("marshaling");
@@ -56,7 +64,7 @@ impl SetupError {
         let exit_code = if is_async_exception || is_data_not_json {
             exit::K6_FAILED
         } else if reason.contains("execution timed out") {
-            exit::SETUP_TIMED_OUT
+            timeout_code
         } else if reason.contains("test aborted") {
             exit::SCRIPT_ABORTED
         } else {
@@ -86,6 +94,12 @@ impl Api {
         status["attributes"]["status"].as_u64()
     }
 
+    /// Whether a threshold had failed when k6 last evaluated them.
+    pub async fn has_failed_threshold(&self) -> bool {
+        let status = self.get("status").await.unwrap_or_default();
+        status["attributes"]["tainted"] == true
+    }
+
     /// The metrics that have thresholds or samples. None if k6 does not respond.
     pub async fn metrics(&self) -> Option<Value> {
         self.get("metrics").await
@@ -104,11 +118,17 @@ impl Api {
 
     /// Runs setup() while k6 is paused, and returns its data as JSON, which is empty if the script has no setup().
     /// There is no timeout here, because k6 itself stops a setup() that takes too long.
-    pub async fn set_up(&self) -> Result<Vec<u8>, SetupError> {
+    pub async fn set_up(&self) -> Result<Vec<u8>, FunctionError> {
         let response = self
             .call(Method::POST, "setup", NO_BODY)
             .await
-            .map_err(SetupError::new)?;
+            .map_err(|reason| FunctionError::new(reason, exit::SETUP_TIMED_OUT))?;
+        Ok(setup_data(&response).unwrap_or_default().to_vec())
+    }
+
+    /// What setup() returned in this k6, as JSON.
+    pub async fn get_setup_data(&self) -> Result<Vec<u8>, String> {
+        let response = self.call(Method::GET, "setup", NO_BODY).await?;
         Ok(setup_data(&response).unwrap_or_default().to_vec())
     }
 
@@ -119,8 +139,10 @@ impl Api {
     }
 
     /// Runs teardown(), and returns when it has finished.
-    pub async fn tear_down(&self) -> Result<(), String> {
-        self.call(Method::POST, "teardown", NO_BODY).await?;
+    pub async fn tear_down(&self) -> Result<(), FunctionError> {
+        self.call(Method::POST, "teardown", NO_BODY)
+            .await
+            .map_err(|reason| FunctionError::new(reason, exit::TEARDOWN_TIMED_OUT))?;
         Ok(())
     }
 

@@ -78,6 +78,8 @@ pub struct AddedArguments<'a> {
     pub part: Option<Part>,
     /// When setup() runs, and in which runners.
     pub setup: Setup,
+    /// Whether the agent runs teardown() instead of k6.
+    pub runs_teardown: bool,
     /// Whether the agent evaluates the thresholds instead of k6.
     pub judges_thresholds: bool,
     /// Whether to turn off k6's end-of-test summary.
@@ -134,8 +136,8 @@ impl AddedArguments<'_> {
             // The agent runs setup() through k6's API, before the start time.
             arguments.push("--no-setup".into());
         }
-        if self.setup == Setup::Once {
-            // One agent runs teardown() through k6's API when all runners have finished the test.
+        if self.runs_teardown {
+            // The agent runs teardown() through k6's API when all runners have finished the test.
             arguments.push("--no-teardown".into());
         }
         if let Some(part) = self.part {
@@ -305,6 +307,7 @@ mod tests {
                 is_alone: false,
                 script: Some("pay"),
                 setup: Setup::Early,
+                runs_teardown: false,
                 judges_thresholds: false,
                 has_no_summary: false,
                 k6_version: "2.2.0",

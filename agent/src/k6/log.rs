@@ -36,6 +36,8 @@ const FIELDS_AFTER_MESSAGE: [&str; 5] =
     [" error=", " executor=", " hint=", " scenario=", " source="];
 /// What k6 logs when a threshold with abortOnFail stops it early.
 const ABORT_ON_FAIL: &str = "abortOnFail enabled";
+/// What k6 logs when the script calls `exec.test.fail()`.
+const MARKED_AS_FAILED: &str = "test marked as failed";
 /// How many errors are kept. With [`LONGEST_ERROR`], they fit into the 4 kB of a Kubernetes termination message.
 const KEPT_ERRORS: usize = 5;
 /// How many characters of an error are kept.
@@ -50,6 +52,8 @@ pub struct LoggedErrors {
     pub other_lines: Vec<String>,
     /// Whether a line says that a threshold with abortOnFail stopped k6. A script could log such a line, too.
     pub mentions_abort_on_fail: bool,
+    /// Whether a line says that the script called `exec.test.fail()`.
+    pub mentions_test_fail: bool,
     /// How many iterations threw an exception. k6 logs an entry for each, and has no metric for their number.
     pub exceptions: u64,
     /// Whether the current log entry is an error that may still turn out to be an exception. On a terminal, an entry
@@ -65,6 +69,9 @@ impl LoggedErrors {
         let is_abort_on_fail = line.contains(ABORT_ON_FAIL);
         if is_abort_on_fail {
             self.mentions_abort_on_fail = true;
+        }
+        if line.contains(MARKED_AS_FAILED) {
+            self.mentions_test_fail = true;
         }
         let is_error = is_abort_on_fail || contains_any(&ERROR_MARKS);
         let begins_entry = has_log_level || is_error;

@@ -12,7 +12,7 @@ use std::fs::{self, File, Permissions};
 use std::io::{self, BufRead, BufReader, Read};
 use std::os::fd::AsRawFd;
 use std::os::unix::fs::{MetadataExt, PermissionsExt};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread::{self, JoinHandle};
 use std::{process, str};
@@ -86,6 +86,10 @@ impl Samples {
             write_end: RefCell::new(Some(write_end)),
             reader: RefCell::new(Some(reader)),
         })
+    }
+
+    pub fn pipe(&self) -> &Path {
+        &self.pipe
     }
 
     /// The value of k6's `--out` flag that makes k6 write its samples to the pipe.

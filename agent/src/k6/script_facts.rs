@@ -29,6 +29,15 @@ use crate::agent_options::Variables;
 const ENVIRONMENT_SWITCH: &str = "K6_INCLUDE_SYSTEM_ENV_VARS";
 /// The beginning of k6's error for an unknown flag. The flag's name follows.
 const UNKNOWN_FLAG: &str = "unknown flag: --";
+/// `exec.instance`, and its properties in case the script gives it another name.
+const WORDS_OF_INSTANCE: [&str; 6] = [
+    "exec.instance",
+    "currentTestRunDuration",
+    "iterationsCompleted",
+    "iterationsInterrupted",
+    "vusActive",
+    "vusInitialized",
+];
 
 /// What is known about a test.
 #[derive(Debug, Default)]
@@ -41,6 +50,12 @@ pub struct Script {
     pub has_handle_summary: bool,
     /// Whether the code mentions setup(), and so probably has one.
     pub has_setup: bool,
+    /// Whether the code mentions teardown(), and so probably has one.
+    pub has_teardown: bool,
+    /// Whether the code mentions `exec.instance` or one of its properties.
+    pub uses_instance: bool,
+    /// Whether the code mentions `exec.test.fail()`.
+    pub uses_test_fail: bool,
     /// The script with its files and options, as `k6 archive` packed them. None if that failed, or if there is no disk
     /// space for the archive.
     pub archive: Option<Archive>,
@@ -194,6 +209,11 @@ fn read_archive(archive: &mut ChildStdout, directory: &Path) -> io::Result<Scrip
             let code = read_all(entry)?;
             script.has_handle_summary |= contains(&code, b"handleSummary");
             script.has_setup |= contains(&code, b"setup");
+            script.has_teardown |= contains(&code, b"teardown");
+            script.uses_instance |= WORDS_OF_INSTANCE
+                .iter()
+                .any(|word| contains(&code, word.as_bytes()));
+            script.uses_test_fail |= contains(&code, b"test.fail");
         }
     }
     // Read to the very end, so that the copy also gets the empty blocks that end a tar file.

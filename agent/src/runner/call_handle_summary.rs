@@ -11,7 +11,8 @@ use tokio::time::timeout;
 use tracing::{info, warn};
 
 use super::Runner;
-use crate::k6::arguments::with_variables;
+use crate::k6::K6Exit;
+use crate::k6::arguments::{Part, with_variables};
 use crate::k6::whole_test::{self, WholeTest};
 
 /// How long to wait for the other runners' work after the test, such as teardown(). Without this timeout, the Job would
@@ -24,6 +25,9 @@ const METRICS_TIMEOUT: Duration = Duration::from_secs(60);
 const MAX_METRICS_BYTES: u64 = 10 << 20;
 /// How long to try to report to the scheduler that handleSummary() has finished.
 const REPORT_TIMEOUT: Duration = Duration::from_secs(20);
+/// What k6 logs if the script's summary throws an exception, and if its own does.
+const SUMMARY_ERROR_MARKS: [&str; 2] =
+    [" at handleSummary (", "error while generating the summary"];
 
 impl Runner<'_> {
     /// Whether this runner should call handleSummary() for the whole test: the scheduler chose it, and the script has
@@ -34,6 +38,17 @@ impl Runner<'_> {
             None => false,
         };
         is_chosen && self.test.script.has_handle_summary
+    }
+
+    /// A runner with a part of the load may lack metrics that the script's summary reads, or even have no iterations.
+    /// The test as a whole does not have these errors, so they stay in the runner's log.
+    pub(super) fn without_errors_of_partial_summary(&self, mut k6_exit: K6Exit) -> K6Exit {
+        if Part::of_runner(self.options).is_some() {
+            let mut errors: Vec<&str> = k6_exit.errors.lines().collect();
+            errors.retain(|error| !SUMMARY_ERROR_MARKS.iter().any(|mark| error.contains(mark)));
+            k6_exit.errors = errors.join("\n");
+        }
+        k6_exit
     }
 
     /// If this runner was chosen for it, waits for the metrics of all runners, and makes k6 call handleSummary() with
@@ -65,7 +80,9 @@ impl Runner<'_> {
             let has_metrics = self.merged_metrics(messages).is_some();
             messages.is_over || messages.abort.is_some() || has_metrics
         });
-        let time_for_others = self.longest_time_left() + OTHERS_FINISH_TIMEOUT;
+        let time_for_others = self
+            .longest_time_left()
+            .saturating_add(OTHERS_FINISH_TIMEOUT);
         timeout(time_for_others, run_ended).await.ok()?;
 
         // Then give the scheduler time to merge the metrics. This returns at once if they have already arrived.

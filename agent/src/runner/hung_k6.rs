@@ -13,6 +13,8 @@ use crate::end::EndReason;
 
 /// How much longer than its own timeouts k6 may take, for example on a machine without a free CPU.
 const TOLERANCE: Duration = Duration::from_secs(30);
+/// How long the other runners are assumed to go on if the test has no known end.
+const TIME_LEFT_IF_UNKNOWN: Duration = Duration::from_secs(600);
 
 // k6's defaults for the script's options `setupTimeout`, `teardownTimeout` and `handleSummaryTimeout`.
 const DEFAULT_SETUP_TIMEOUT: Duration = Duration::from_secs(60);
@@ -62,6 +64,22 @@ impl Runner<'_> {
     /// The longest time that this runner's test can take. None if that is unknown, or if the test never ends by itself.
     pub(super) fn max_duration(&self) -> Option<Duration> {
         measurements::longest_load(&self.test.script.options)
+    }
+
+    /// How much longer the load of any runner can last. All started at the same time: if the test takes at most 10
+    /// minutes, and 6 have passed here, the others finish within 4 minutes.
+    pub(super) fn longest_time_left(&self) -> Duration {
+        // Other runners may have a longer script.
+        let of_all = self
+            .messages
+            .borrow()
+            .plan
+            .as_ref()
+            .and_then(|plan| plan.longest_load);
+        let Some(longest) = of_all.max(self.max_duration()) else {
+            return TIME_LEFT_IF_UNKNOWN;
+        };
+        longest.saturating_sub(self.time_since_start().unwrap_or_default())
     }
 
     fn timeout_of(&self, option: &str, default: Duration) -> Duration {

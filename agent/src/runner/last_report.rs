@@ -33,7 +33,8 @@ impl Runner<'_> {
             result = Some(self.result(&k6_exit, last_sample_at));
         }
         if let Some(result) = &result
-            && let Some(threshold) = threshold_that_ended_k6(result, &k6_exit, self.reads_log())
+            && let Some(threshold) =
+                threshold_that_ended_k6(result, &k6_exit, self.test.reads_log())
         {
             // This replaces any other reason, even an abort. The scheduler aborts all runners when a threshold stops
             // one of them, so the abort may have arrived while the same threshold was already stopping k6 here.
@@ -136,8 +137,8 @@ impl Runner<'_> {
         // The k6 version, the names of the `--env` variables, and the container's limits.
         result.made_with = Some(self.test.made_with());
         result.cpu_use = self.time_since_start().and_then(cpu_use_of_k6);
-        // Despite their names, both fields include the time of teardown() if the agent ran it (`--setup once`).
-        result.setup_seconds = self.setup_took.get().as_secs_f64();
+        // Despite their names, both fields include the time of teardown() if the agent ran it.
+        result.setup_seconds = (self.setup_took.get() + self.teardown.took()).as_secs_f64();
         result
     }
 
@@ -171,14 +172,7 @@ impl Runner<'_> {
     fn can_count_exceptions(&self) -> bool {
         // With the log format `raw`, an exception looks like a message from the script.
         let has_only_messages = self.test.command.setting("log-format").as_deref() == Some("raw");
-        self.reads_log() && !has_only_messages
-    }
-
-    /// Whether k6 writes its log to the agent, and not to a file or a server.
-    fn reads_log(&self) -> bool {
-        let log_output = self.test.command.setting("log-output").unwrap_or_default();
-        // Empty means k6's default, which is stderr.
-        matches!(log_output.as_str(), "" | "stderr" | "stdout")
+        self.test.reads_log() && !has_only_messages
     }
 
     /// Whether the scheduler evaluates the thresholds over all runners, according to its start plan.

@@ -48,6 +48,8 @@ pub struct LoadTest {
     variables: Variables,
     /// When setup() runs. This can differ from the user's `--setup`.
     pub setup: Setup,
+    /// Whether this is the single runner of a `tminus local`.
+    is_only_runner: bool,
     /// Whether the agent evaluates the thresholds instead of k6, using this runner's samples. A failed threshold with
     /// `abortOnFail` then stops the test. Any failed threshold determines the exit code, unless `tminus` evaluates
     /// the thresholds over all runners.
@@ -93,6 +95,7 @@ impl LoadTest {
         );
         let mut test = Self {
             setup: when_setup_runs(options, &script),
+            is_only_runner: options.is_only_runner(),
             thresholds: thresholds(&script.options),
             // These two are decided below, because that needs the other fields.
             agent_evaluates_thresholds: false,
@@ -219,10 +222,56 @@ impl LoadTest {
         false
     }
 
-    /// Whether k6 keeps running after the test until it gets a signal. That is needed with `--setup once`, where one
-    /// runner runs teardown() after all others have finished.
+    /// Whether k6 keeps running after the test until it gets a signal, because the agent still needs its API.
     fn waits_after_load(&self) -> bool {
-        self.setup == Setup::Once
+        self.agent_runs_teardown() || self.keeps_data_of_late_setup()
+    }
+
+    /// Whether k6 leaves teardown() to the agents, which hold it back until the load of all runners is over.
+    pub fn agent_runs_teardown(&self) -> bool {
+        let can_wait = self.has_teardown_beside_others() && self.why_k6_runs_teardown().is_none();
+        self.setup == Setup::Once || can_wait
+    }
+
+    /// Why k6 has to run teardown() itself, and so does not wait for the other runners. None if it does not.
+    pub fn why_k6_runs_teardown(&self) -> Option<&'static str> {
+        if !self.has_teardown_beside_others() || self.setup == Setup::Once {
+            None
+        } else if self.k6_runs_setup() {
+            // k6's API does not show whether that setup() has failed, after which teardown() must not run.
+            Some("k6 runs it, because it also runs setup() (--setup k6)")
+        } else if self.script.uses_instance {
+            Some("k6 runs it, because exec.instance would not work otherwise")
+        } else if self.may_fail_unseen_in_teardown() {
+            Some("k6 runs it, because --log-output would hide an exec.test.fail() otherwise")
+        } else {
+            None
+        }
+    }
+
+    /// Whether the agent could miss an `exec.test.fail()` in a teardown() that it runs. Only k6's log shows it.
+    pub fn may_fail_unseen_in_teardown(&self) -> bool {
+        self.script.has_teardown && self.script.uses_test_fail && !self.reads_log()
+    }
+
+    fn has_teardown_beside_others(&self) -> bool {
+        self.script.has_teardown && self.wants_teardown() && !self.is_only_runner
+    }
+
+    fn k6_runs_setup(&self) -> bool {
+        self.setup == Setup::K6 && self.script.wants_setup()
+    }
+
+    /// Whether k6 runs setup() itself, and its data is needed afterwards, for the handleSummary() of the whole test.
+    pub fn keeps_data_of_late_setup(&self) -> bool {
+        self.k6_runs_setup() && self.script.has_handle_summary && !self.is_only_runner
+    }
+
+    /// Whether k6 writes its log to the agent, and not to a file or a server.
+    pub fn reads_log(&self) -> bool {
+        let log_output = self.command.setting("log-output").unwrap_or_default();
+        // Empty means k6's default, which is stderr.
+        matches!(log_output.as_str(), "" | "stderr" | "stdout")
     }
 
     /// The directory for files that only k6 and the agent need. The marker is in it, too.
@@ -266,8 +315,7 @@ impl LoadTest {
     /// How long after k6 is resumed its first iteration is due. None if only k6 knows that.
     pub fn first_iteration_due(&self, options: &RunOptions) -> Option<Duration> {
         let has_execution_segment = Part::of_runner(options).is_some();
-        let runs_setup_first = self.setup == Setup::K6 && self.script.wants_setup();
-        if has_execution_segment || runs_setup_first {
+        if has_execution_segment || self.k6_runs_setup() {
             return None;
         }
         first_iteration_due(&self.script.options)
@@ -317,6 +365,7 @@ impl LoadTest {
             script: options.script.as_deref(),
             part: Part::of_runner(options),
             setup: self.setup,
+            runs_teardown: self.agent_runs_teardown(),
             judges_thresholds: self.agent_evaluates_thresholds,
             has_no_summary: self.has_no_summary,
             k6_version: &self.script.k6_version,

@@ -1,7 +1,6 @@
 //! Makes k6 run the script's setup() before the start time.
 //!
-//! With `--setup once`, one runner runs setup() for all runners, and one runs teardown() for all. The scheduler chooses
-//! them, and publishes their names in its messages. Without `--setup once`, each k6 process runs teardown() itself.
+//! With `--setup once`, one runner runs setup() for all runners. The scheduler chooses it, and publishes its name.
 
 use std::time::Duration;
 
@@ -13,11 +12,7 @@ use tracing::{info, warn};
 use super::Runner;
 use crate::agent_options::Setup;
 use crate::end::EndReason;
-use crate::k6::api::SetupError;
-
-/// The scheduler announces when all runners have finished. If that message never comes, teardown() runs anyway, this
-/// long after the latest possible end of the test.
-const EXTRA_WAIT: Duration = Duration::from_secs(600);
+use crate::k6::api::FunctionError;
 
 /// How long to try to remove setup()'s data.
 const REMOVAL_TIMEOUT: Duration = Duration::from_secs(5);
@@ -56,6 +51,7 @@ impl Runner<'_> {
                 // The wait ends as soon as the closure returns `Some`.
                 self.wait_for_scheduler(|messages| may_set_up(messages).then_some(()))
                     .await?;
+                self.end_if_too_late()?;
                 self.reporter.set_reason("running setup()");
                 self.run_setup_in_k6().await?;
                 self.has_run_setup.set(true);
@@ -74,7 +70,7 @@ impl Runner<'_> {
     }
 
     /// Makes k6 run setup(), and returns its data.
-    async fn run_setup_in_k6(&self) -> Result<Vec<u8>, SetupError> {
+    async fn run_setup_in_k6(&self) -> Result<Vec<u8>, FunctionError> {
         let began = Instant::now();
         let data = self.k6.api.set_up().await?;
         self.setup_took.set(began.elapsed());
@@ -149,51 +145,6 @@ impl Runner<'_> {
         }
     }
 
-    /// Whether this runner runs teardown() for all: the scheduler chose it, and it has started the test.
-    pub(super) fn is_chosen_for_teardown(&self) -> bool {
-        let is_teardown_shared = self.test.setup == Setup::Once;
-        let is_chosen = match &self.messages.borrow().plan {
-            Some(plan) => plan.runner_for_teardown.as_ref() == Some(&self.options.runner),
-            None => false,
-        };
-        is_teardown_shared && is_chosen && self.has_started()
-    }
-
-    /// If this runner runs teardown() for all, waits until the others have finished the test, and makes k6 run
-    /// teardown(). Otherwise does nothing.
-    pub(super) async fn run_teardown_for_all_if_chosen(&self) {
-        if !self.is_chosen_for_teardown() {
-            return;
-        }
-        // If a threshold with abortOnFail stopped the test here, the scheduler has to stop the other runners as well.
-        // So report this before teardown() runs.
-        let end_by_threshold = self.failed_aborting_thresholds().map(EndReason::Threshold);
-        self.reporter.change(|report| {
-            report.awaits_teardown = true;
-            report.ended_by_threshold = Some(end_by_threshold.is_some());
-            report.reason = end_by_threshold.and_then(|end| end.explanation());
-        });
-
-        // The scheduler sets `tear_down` when all other runners have finished the test.
-        let end_of_others = self.wait_until(|messages| messages.tear_down);
-        let limit = self.longest_time_left() + EXTRA_WAIT;
-        if timeout(limit, end_of_others).await.is_err() {
-            warn!("it is unknown whether the other runners have finished: running teardown() now");
-        }
-        let began = Instant::now();
-        // The user may have disabled teardown().
-        if self.test.wants_teardown() {
-            match timeout(self.longest_teardown(), self.k6.api.tear_down()).await {
-                Ok(Ok(())) => {}
-                Ok(Err(reason)) => warn!("teardown() failed: {reason}"),
-                Err(_too_late) => warn!("teardown() did not finish"),
-            }
-        }
-        // `setup_took` is the total time of setup() and teardown().
-        self.setup_took.set(self.setup_took.get() + began.elapsed());
-        self.remove_setup_data().await;
-    }
-
     /// Removes the data that setup() returned for all runners. It is no longer needed, and may contain secrets, such as
     /// test users' tokens.
     pub(super) async fn remove_setup_data(&self) {
@@ -213,16 +164,11 @@ impl Runner<'_> {
         }
     }
 
-    /// How much longer the other runners' test can take. All runners started at the same time: if the test takes at
-    /// most 10 minutes, and 6 have passed here, the others finish within 4 minutes.
-    ///
-    /// Zero if the test's maximum duration is unknown.
-    pub(super) fn longest_time_left(&self) -> Duration {
-        let Some(longest) = self.max_duration() else {
-            return Duration::ZERO;
-        };
-        let since_start = self.time_since_start().unwrap_or_default();
-        longest.saturating_sub(since_start)
+    /// Asks k6 for the data of a setup() that it ran itself. Call this while k6 lingers after the test.
+    pub(super) async fn fetch_setup_data(&self) {
+        if let Ok(data) = self.k6.api.get_setup_data().await {
+            self.setup_data.replace(data);
+        }
     }
 
     fn key_of_setup_data<'a>(&'a self, runner: &'a RunnerName) -> DataKey<'a> {

@@ -1,13 +1,15 @@
 //! Stops k6 if it still runs when its runner must end, for example after a signal. k6 then has the time set by
 //! `--grace` to run teardown() and to write its summary.
-//!
-//! With `--setup once`, the scheduler chooses one runner to run teardown() for all, after the others have finished.
+
+use std::future::pending;
 
 use nix::sys::signal::Signal;
 use program::Signals;
 use tokio::time::sleep;
 
 use super::Runner;
+use super::run_teardown::OTHERS_STOP_WITHIN;
+use crate::agent_options::Setup;
 use crate::end::EndReason;
 use crate::k6::api::is_load_over;
 use crate::k6::{K6Exit, Process};
@@ -23,6 +25,16 @@ impl Runner<'_> {
         process: &mut Process,
         signals: &mut Signals,
     ) -> K6Exit {
+        if self.owes_teardown(end) {
+            tokio::select! {
+                () = self.stop_load_and_wait_for_others(end) => {}
+                // Keep reporting that this runner waits. This returns only after an error.
+                _ = self.reporter.keep_publishing(self.messages.clone()) => {}
+                () = self.wait_until(|messages| messages.kill) => {}
+                _ = signals.next() => {}
+                k6_exit = process.wait_for_end() => return k6_exit,
+            }
+        }
         tokio::select! {
             k6_exit = self.stop_gracefully(end, process, signals) => return k6_exit,
             () = self.wait_until(|messages| messages.kill) => {}
@@ -32,6 +44,24 @@ impl Runner<'_> {
         process.wait_for_end().await
     }
 
+    /// Ends this runner's load, and waits until that of the others is over, as far as `end` leaves time for it.
+    async fn stop_load_and_wait_for_others(&self, end: &EndReason) {
+        let stopping = async {
+            self.stop_load().await;
+            self.report_stopped_load(end);
+            pending().await
+        };
+        // After a signal, the pod is about to be killed. Without the store, no announcement can arrive. And a hung k6
+        // is unlikely to run teardown() at all.
+        let is_urgent =
+            matches!(end, EndReason::Signal(_) | EndReason::Store(_) | EndReason::Hung(_));
+        tokio::select! {
+            () = stopping => {}
+            () = self.wait_for_others() => {}
+            () = sleep(OTHERS_STOP_WITHIN), if is_urgent => {}
+        }
+    }
+
     /// Lets k6 run teardown() and write its summary, and waits for it to exit.
     async fn stop_gracefully(
         &self,
@@ -39,15 +69,17 @@ impl Runner<'_> {
         process: &mut Process,
         signals: &mut Signals,
     ) -> K6Exit {
-        if self.needs_teardown_without_load(end) {
+        if self.owes_teardown(end) {
+            let tearing_down = async {
+                // The wait for the others may have ended before k6 had stopped.
+                self.stop_load().await;
+                self.run_teardown().await;
+            };
             tokio::select! {
-                // Stop k6 even if teardown() fails.
-                _ = self.k6.api.tear_down() => {}
+                () = tearing_down => {}
                 // A user who sends a signal now does not want to wait for teardown().
                 _ = signals.next() => {}
             }
-            // With `--setup once`, setup()'s data was stored for the other runners. None of them will need it now.
-            self.remove_setup_data().await;
         }
 
         // Leave k6 alone if it was already told to finish, because another signal would cut its summary short.
@@ -55,11 +87,8 @@ impl Runner<'_> {
         if !is_writing_summary {
             match end {
                 // k6 gets the user's signal, and exits as it would without an agent.
-                EndReason::Signal(signal) if !self.is_chosen_for_teardown() => {
-                    self.k6.group.signal(*signal)
-                }
-                // There was no signal, or this runner first has to run teardown() for all.
-                _ => self.end_load(process, signals).await,
+                EndReason::Signal(signal) => self.k6.group.signal(*signal),
+                _ => self.end_load(process).await,
             }
         }
 
@@ -72,8 +101,14 @@ impl Runner<'_> {
         }
     }
 
-    /// Makes k6 stop the test, run teardown() for all if this runner was chosen for that, write its summary, and exit.
-    async fn end_load(&self, process: &mut Process, signals: &mut Signals) {
+    async fn stop_load(&self) {
+        if self.has_started() && self.k6.api.stop().await {
+            self.k6.wait_for_status(is_load_over).await;
+        }
+    }
+
+    /// Makes k6 stop the test, write its summary, and exit.
+    async fn end_load(&self, process: &mut Process) {
         let has_answered = self.k6.api.stop().await;
         if !has_answered {
             // k6's API is not up while k6 still reads the script, so use a signal instead.
@@ -81,35 +116,26 @@ impl Runner<'_> {
             return;
         }
         tokio::select! {
-            () = self.k6.wait_for_status(is_load_over) => {}
+            _ = self.k6.wait_for_status(is_load_over) => self.finish_k6(),
             // Without the flag `--linger`, k6 exits by itself after the test.
-            _ = process.wait_for_end() => return,
+            _ = process.wait_for_end() => {}
         }
-        // The last quarter of the grace period is left for the summary.
-        let time_for_teardown = self.options.grace * 3 / 4;
-        tokio::select! {
-            () = self.run_teardown_for_all_if_chosen() => {}
-            () = sleep(time_for_teardown) => {}
-            // Keep reporting to the scheduler that this runner waits for the others. This returns only after an error.
-            _ = self.reporter.keep_publishing(self.messages.clone()) => {}
-            // A user who sends a signal now does not want to wait for teardown().
-            _ = signals.next() => {}
-        }
-        // Tell k6 to write its summary and exit.
-        self.k6.finish();
     }
 
-    /// Whether the agent must request teardown(): setup() ran here, and no test follows after which k6 would run
-    /// teardown().
-    fn needs_teardown_without_load(&self, end: &EndReason) -> bool {
-        let ran_setup_but_no_test = self.has_run_setup.get() && !self.has_started();
-        if !ran_setup_but_no_test || !self.test.wants_teardown() {
+    /// Whether the agent still has to run teardown(), because k6 will not.
+    fn owes_teardown(&self, end: &EndReason) -> bool {
+        if self.has_started() {
+            return self.tears_down_after_load() && !self.k6.is_finishing.get();
+        }
+        // There was no test here, but setup() may have run.
+        if !self.has_run_setup.get() {
             return false;
         }
         // If the other runners have setup()'s data, they can run the test without this one, and one of them then runs
         // teardown() for all. But they run no test if the run was aborted, or if no start time was published.
         let others_have_data = self.messages.borrow().setup_data.is_some();
         let others_run_no_test = matches!(end, EndReason::Aborted(_) | EndReason::NoPlan(_));
-        !others_have_data || others_run_no_test
+        let has_something_to_do = self.test.script.has_teardown || self.test.setup == Setup::Once;
+        has_something_to_do && (!others_have_data || others_run_no_test)
     }
 }

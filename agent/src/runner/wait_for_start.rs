@@ -11,7 +11,7 @@ use super::Runner;
 use crate::clock::ClockError;
 use crate::end::EndReason;
 use crate::metrics::FirstLoad;
-use crate::trigger::Trigger;
+use crate::trigger::{Trigger, check_start};
 
 /// How long before the start time to measure the clock once more. The clock error grows from then on.
 const LAST_MEASUREMENT_LEAD_TIME: Duration = Duration::from_secs(3);
@@ -38,10 +38,22 @@ impl Runner<'_> {
         }
         // With `--late join`, a runner can start during the others' test, but not after it. The other policies are
         // applied right before k6 is resumed, when the exact delay is known.
-        if plan.late == LatePolicy::Join && self.messages.borrow().is_over {
+        let messages = self.messages.borrow();
+        if plan.late == LatePolicy::Join && (messages.is_over || messages.tear_down) {
             return Err(EndReason::Over);
         }
         Ok(plan)
+    }
+
+    /// Fails if this runner can no longer take part in the test. Its setup() would then only disturb the others.
+    pub(super) fn end_if_too_late(&self) -> Result<(), EndReason> {
+        let Some(published_plan) = self.messages.borrow().plan.clone() else {
+            return Ok(());
+        };
+        let mut plan = self.options.own_plan(published_plan);
+        // The runner's offset is not chosen yet.
+        plan.late_tolerance = plan.late_tolerance.saturating_add(plan.offsets.largest());
+        check_start(&plan, &self.clock.now()?, self.clock.max_error)
     }
 
     async fn wait_for_published_plan(&self) -> Result<Plan, EndReason> {

@@ -33,7 +33,7 @@ pub enum Message {
     SetUp { attempt: usize, runner: RunnerName },
     /// With `--setup once`: setup() has run, and this is where the other runners find its data.
     SetupData(SharedSetup),
-    /// With `--setup once`: one runner runs teardown() for all. It can do so now, because all others have finished.
+    /// The load of all runners is over, so teardown() can run.
     TearDown,
     /// All of the stage's runners have finished. A runner that becomes ready only now has no test to join.
     Over,

@@ -69,7 +69,7 @@ impl<P: Backend> Run<P> {
                 return Err(Error::Silent(MAX_SILENCE));
             }
 
-            // With `--setup once`, one runner waits for a message that all others have ended, then runs teardown().
+            // Runners hold teardown() back until a message says that the load of all is over.
             let only_teardown_is_left = setup_turns::only_teardown_is_left(&awaited);
 
             // Show 0 s until the time since the start is known.
@@ -203,7 +203,12 @@ impl<P: Backend> Run<P> {
         if runner.ended_by_threshold() {
             return self.threshold_ends_the_test();
         }
-        runner.has_failed() && self.options.on_failure == Some(Others::Abort)
+        let is_about_to_fail = runner
+            .report
+            .as_ref()
+            .is_some_and(|report| report.failed_before_teardown);
+        let has_failed = runner.has_failed() || is_about_to_fail;
+        has_failed && self.options.on_failure == Some(Others::Abort)
     }
 
     /// Whether a threshold with abortOnFail stops all runners, just as it stops a whole k6 test. It does, unless the

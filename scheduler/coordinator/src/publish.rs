@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use chrono::{DateTime, Utc};
-use model::Error;
+use model::{Error, Runner};
 use program::warn_once;
 use protocol::{LatePolicy, Message, Offsets, Plan, VERSION};
 use tokio::time::timeout;
@@ -80,6 +80,8 @@ impl<P: Backend> Run<P> {
             scheduler_judges_thresholds,
             wrong_clocks,
             runner_for_teardown: setup_turns::choose_runner_for_teardown(runners, &self.published),
+            announces_teardown: wait_for == WaitFor::AllEnded,
+            longest_load: longest_load(runners),
             runner_for_summary,
             runners_for_script_summaries,
             // Runners can compress the metrics in their reports. Schedulers before 0.5 could not read that.
@@ -134,4 +136,13 @@ impl<P: Backend> Run<P> {
             None => LatePolicy::Refuse,
         }
     }
+}
+
+/// How long the load of any of these runners can last, as far as they have reported that.
+fn longest_load(runners: &[Runner]) -> Option<Duration> {
+    let reports = runners.iter().filter_map(|runner| runner.report.as_ref());
+    let texts = reports.filter_map(|report| report.max_duration.as_ref());
+    texts
+        .filter_map(|text| humantime::parse_duration(text).ok())
+        .max()
 }

@@ -80,16 +80,17 @@ pub fn choose_runner_for_teardown(runners: &[Runner], published: &Published) -> 
     ready.first().cloned()
 }
 
-/// Whether all runners have ended except one, which is waiting to run teardown() for all.
+/// Whether the load is over everywhere, and the runners that have not ended yet are waiting to run teardown().
 ///
 /// `awaited`: the runners that tminus is still waiting for.
 pub fn only_teardown_is_left(awaited: &[&Runner]) -> bool {
-    if let [last_runner] = awaited
-        && let Some(report) = &last_runner.report
-    {
-        return report.awaits_teardown;
-    }
-    false
+    let awaits_teardown = |runner: &&Runner| {
+        runner
+            .report
+            .as_ref()
+            .is_some_and(|report| report.awaits_teardown)
+    };
+    !awaited.is_empty() && awaited.iter().all(awaits_teardown)
 }
 
 #[cfg(test)]

@@ -24,6 +24,8 @@ pub fn plan() -> Plan {
         scheduler_judges_thresholds: true,
         wrong_clocks: Vec::new(),
         runner_for_teardown: None,
+        announces_teardown: true,
+        longest_load: None,
         runner_for_summary: None,
         runners_for_script_summaries: Vec::new(),
         reads_packed_metrics: true,

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use coordinator::{Backend, Others, Run, WaitFor, outcome_before_start};
 use kubernetes::observe::Observation;
-use model::{Error, Results, on_file};
+use model::{Error, Results, Runner, on_file};
 use program::terminal::print_error_line;
 use program::warn_once;
 use protocol::{RunMessage, StageName};
@@ -239,7 +239,10 @@ fn summarize(
         // A short test's results may have arrived already. Ignore them, so that the outcome does not depend on timing.
         results.clear();
     }
-    let assessment = assess_runners(outcome, results, were_followed_to_end);
+    let mut assessment = assess_runners(outcome, results, were_followed_to_end);
+    assessment
+        .findings
+        .extend(outcome.runners.iter().filter_map(note_on_teardown));
     let load = LoadToCompare {
         planned_iterations: assessment.completed_iterations.map(|load| load.planned),
         vus: vus_to_compare(&assessment),
@@ -257,6 +260,12 @@ fn summarize(
         context.thresholds = &options.thresholds;
     }
     judge(outcome, assessment, &context)
+}
+
+/// How a runner's teardown() differed from that of one big k6, if it did.
+fn note_on_teardown(runner: &Runner) -> Option<Finding> {
+    let note = runner.report.as_ref()?.note_on_teardown.as_ref()?;
+    Some(Finding::about(&runner.name, ExitReason::Passed, note))
 }
 
 /// The total number of VUs. If a script does not plan a fixed number of iterations, its run is compared only with

@@ -28,6 +28,7 @@ mod several_scripts;
 mod split;
 mod start_command;
 mod start_precision;
+mod teardown;
 mod test_data;
 mod verdict;
 mod warnings;

@@ -40,3 +40,17 @@ fn several_runners_make_the_load_of_one() {
         assert_eq!(point["data"]["tags"]["team"], "shop");
     }
 }
+
+#[test]
+fn the_summary_of_a_runner_without_load_is_no_error_of_the_test() {
+    let directory = tempfile::tempdir().expect("there is room");
+    let code = "export default function () {}
+        export function handleSummary(data) { return { stdout: `${data.metrics.iterations.values.count} in all` }; }";
+    fs::write(directory.path().join("one.js"), code).expect("there is room");
+    let mut command = Command::new(program("tminus"));
+    command.args(["local", "--runners", "2", "--lead", "1s", "--split", "--"]);
+    command.arg(k6()).args(["run", "one.js"]);
+    let output = Process::start(command.current_dir(&directory)).ends_with(0);
+    assert!(output.contains("1 in all"), "{output}");
+    assert!(!output.contains("k6 logged errors"), "{output}");
+}
