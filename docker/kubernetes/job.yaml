@@ -4,6 +4,7 @@
 # Write the address of your image in place of tminus-k6:1, such as registry.example.com/tminus-agent:VERSION.
 #
 #   kubectl -n load-test create configmap load-test-script --from-file script.js
+#   kubectl -n load-test delete job load-test --ignore-not-found
 #   kubectl apply -f job.yaml
 #   tminus start --job load-test -n load-test --wait
 apiVersion: batch/v1

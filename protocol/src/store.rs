@@ -148,6 +148,15 @@ impl Store {
         }
     }
 
+    /// Reads a stage's messages once.
+    pub async fn read(&self, stage: &StageName) -> Result<Published, StoreError> {
+        let entries = match self {
+            Self::Kubernetes(store) => retry::retry_unless_refused(|| store.entries()).await?,
+            Self::Directory(store) => store.entries()?,
+        };
+        Published::from_entries(&entries, stage)
+    }
+
     /// Publishes a message for a stage's runners, unless there is one of its kind already. Returns all of the stage's
     /// messages, so that the caller can see whether its own message or an earlier one is in effect.
     pub async fn publish(

@@ -1,5 +1,6 @@
 //! The commands and their options. The `///` comment on an option is its help text.
 
+mod given_options;
 mod limit_options;
 mod local_options;
 mod script_position;
@@ -14,6 +15,7 @@ use kubernetes::{ClustersOptions, JobAddress, JobOptions, ObserveOptions, Runner
 use model::Error;
 use protocol::{StageName, store};
 
+pub use given_options::StoredOptions;
 pub use limit_options::LimitOptions;
 pub use local_options::{LocalOptions, LocalScript};
 pub use script_position::{hint_for_flags_of_k6, is_script, with_script_before_baseline};

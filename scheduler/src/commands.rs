@@ -1,11 +1,12 @@
-//! The program's commands, one per file. The exceptions are `find_limit.rs`, `job.rs`, `job_end.rs` and `stages.rs`,
-//! which contain code that several commands share.
+//! The program's commands, one per file. The exceptions are `find_limit.rs`, `job.rs`, `job_end.rs`, `rules.rs` and
+//! `stages.rs`, which contain code that several commands share.
 
 mod abort;
 mod find_limit;
 mod job;
 mod job_end;
 mod local;
+mod rules;
 mod run;
 mod setup;
 mod stages;

@@ -35,7 +35,7 @@ pub struct Machine {
     /// The directory shared with the runners.
     store: directory::Store,
     /// Reads and publishes the messages in that directory.
-    messages: Messages,
+    pub messages: Messages,
     /// The agents that `tminus local` started, grouped by script. Empty for commands with `--store`, where the user
     /// starts the agents.
     agents: Vec<Agent>,

@@ -53,6 +53,10 @@ impl Store {
         }
     }
 
+    pub(super) fn entries(&self) -> Result<Entries, StoreError> {
+        self.read_directory(MESSAGES)
+    }
+
     /// Writes a message unless its key is there already, and returns all messages.
     pub(super) fn set_once(&self, key: &str, value: &str) -> Result<Entries, StoreError> {
         let path = self.path.join(MESSAGES).join(key);

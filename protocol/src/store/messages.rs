@@ -21,6 +21,8 @@ pub type Entries = BTreeMap<String, String>;
 pub enum Message {
     /// How long the scheduler waits for enough runners before it publishes the start time. No runner gives up earlier.
     MaxWait(Duration),
+    /// Only for later schedulers: the Jobs and options of the command that started this stage, as JSON.
+    Rules(String),
     /// The start time.
     Plan(Plan),
     /// Runners must wait for `SetUpNow` before they run setup(). Schedulers before 0.6 send neither message, and runners
@@ -59,6 +61,7 @@ impl Message {
         let key = |name: &str| format!("{stage}.{name}");
         Ok(match self {
             Self::MaxWait(wait) => (key("max-wait"), serde_json::to_string(wait)?),
+            Self::Rules(json) => (key("rules"), json.clone()),
             // Only the start plan's key has no suffix.
             Self::Plan(plan) => (stage.to_string(), serde_json::to_string(plan)?),
             Self::SetupFollows => (key("setup-follows"), String::new()),
@@ -92,6 +95,7 @@ impl RunMessage {
 pub struct Published {
     pub plan: Option<Plan>,
     pub max_wait: Option<Duration>,
+    pub rules: Option<String>,
     pub setup_follows: bool,
     pub set_up_now: bool,
     /// The runners chosen to run setup() for all. Only the last one still counts, because the others were lost.
@@ -112,6 +116,7 @@ impl Published {
     pub fn from_entries(entries: &Entries, stage: &StageName) -> Result<Self, StoreError> {
         let stage_entry = |name: &str| entries.get(&format!("{stage}.{name}"));
         let mut published = Self {
+            rules: stage_entry("rules").cloned(),
             setup_follows: stage_entry("setup-follows").is_some(),
             set_up_now: stage_entry("setup-now").is_some(),
             tear_down: stage_entry("teardown").is_some(),

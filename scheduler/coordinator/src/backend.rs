@@ -121,6 +121,10 @@ impl Messages {
         Box::pin(async move { Ok(store.publish_to_run(&message).await?) })
     }
 
+    pub async fn read(&self, stage: &StageName) -> Result<Published, Error> {
+        Ok(self.store.read(stage).await?)
+    }
+
     /// Returns a stage's messages. The first call for a stage returns none, because it only starts reading them in the
     /// background.
     pub fn of_stage(&mut self, stage: &StageName) -> Published {

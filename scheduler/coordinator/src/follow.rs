@@ -92,7 +92,7 @@ impl<P: Backend> Run<P> {
             // Tell runners that come later not to start. Ignore an error, because it does not affect the result.
             let _ = self.publish(Message::Over).await;
         }
-        self.check_for_abort()
+        self.check_for_abort(&runners_at_start)
     }
 
     /// Aborts this run if its `supervisor` asks for that. The supervisor is the `--find-limit` search that started it.
@@ -219,7 +219,7 @@ impl<P: Backend> Run<P> {
 
     /// Fails if a person or a pipeline aborted the run. An abort because of one of the run's own runners is part of its
     /// result, and not an error.
-    fn check_for_abort(&mut self) -> Result<(), Error> {
+    fn check_for_abort(&mut self, runners_at_start: &[RunnerName]) -> Result<(), Error> {
         // This message may come from this scheduler, from another one, or from `tminus abort`.
         let Some(reason) = self.published.abort.clone() else {
             return Ok(());
@@ -229,8 +229,11 @@ impl<P: Backend> Run<P> {
             return Ok(());
         }
         let runners = &self.outcome.runners;
-        if self.threshold_ends_the_test() && runners.iter().any(Runner::ended_by_threshold) {
-            // An earlier scheduler of the same run aborted the others because of this threshold.
+        let is_cause = |runner: &Runner| {
+            runners_at_start.contains(&runner.name) && self.must_end_the_others(runner)
+        };
+        if runners.iter().any(is_cause) {
+            // An earlier scheduler of the same run aborted the others because of this runner.
             self.outcome.aborted_for = Some(reason);
             return Ok(());
         }

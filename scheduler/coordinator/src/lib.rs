@@ -90,6 +90,8 @@ pub struct Run<P> {
     pub options: StageOptions,
     /// `None` unless the run is a trial of `--find-limit`.
     pub supervisor: Option<Rc<dyn Supervisor>>,
+    /// What a later scheduler needs in order to give the same verdict. It is stored with each stage.
+    pub rules: Option<String>,
     quorum: Quorum,
     signals: Signals,
     /// When this program received the first signal to stop.
@@ -119,6 +121,7 @@ impl<P: Backend> Run<P> {
             backend,
             options,
             supervisor: None,
+            rules: None,
             quorum,
             signals,
             stopped_at: None,
@@ -379,6 +382,7 @@ pub fn outcome_before_start<P: Backend>(backend: &P, stage: StageName, wanted: u
         test_name: backend.test_name(),
         stage,
         is_warm_up: false,
+        is_old: false,
         shows_stage: backend.has_stages(),
         wanted,
         scripts: backend.scripts(),

@@ -62,6 +62,9 @@ impl<P: Backend> Run<P> {
         // The start time depends on the runners' clocks, and only a fresh report shows what time it is there. Poll once
         // now, so that later polls can tell fresh reports from old ones.
         self.update_runners_and_messages().await?;
+        // The single runner of a `tminus local` does not wait for this program, so it may have ended already.
+        self.outcome.is_old =
+            has_run_to_its_end(&self.outcome.runners) && !self.backend.has_single_runner();
         // The message `MaxWait` tells the runners how long this scheduler waits, and each answers with a fresh report.
         // The `select!` below sends it, and keeps resending it in case the ConfigMap that contains it is deleted.
         let mut sending_max_wait = self.send_max_wait_after(Duration::ZERO);
@@ -144,15 +147,20 @@ impl<P: Backend> Run<P> {
     }
 
     /// Returns a future that first waits for `delay`. Then it tells the runners how long this scheduler waits for them,
-    /// and that it will announce when to run setup().
+    /// and that it will announce when to run setup(). It also stores the run's rules.
     fn send_max_wait_after(&self, delay: Duration) -> Publishing<Published> {
         let stage = &self.outcome.stage;
+        let rules = self.rules.clone();
+        let send_rules = rules.map(|rules| self.backend.publish(stage, Message::Rules(rules)));
         let send_setup_follows = self.backend.publish(stage, Message::SetupFollows);
         let send_max_wait = self
             .backend
             .publish(stage, Message::MaxWait(self.options.max_wait));
         Box::pin(async move {
             sleep(delay).await;
+            if let Some(send_rules) = send_rules {
+                send_rules.await?;
+            }
             // The order matters: a runner that sees only `MaxWait` assumes that setup() will not be announced.
             send_setup_follows.await?;
             send_max_wait.await
@@ -262,6 +270,13 @@ impl Gathering {
         }
         has_new_obstacle
     }
+}
+
+/// Whether these runners have run a test, and none of them is still at it.
+fn has_run_to_its_end(runners: &[Runner]) -> bool {
+    let has_started = |runner: &Runner| runner.reported_start().is_some();
+    let is_active = |runner: &Runner| matches!(runner.status, Status::Armed | Status::Running);
+    runners.iter().any(has_started) && !runners.iter().any(is_active)
 }
 
 /// How long to wait for stuck runners.

@@ -40,7 +40,7 @@ pub struct WatchedJob {
     /// The Job as it was when `tminus` connected.
     pub job: Job,
     client: Client,
-    pub(crate) messages: Messages,
+    pub messages: Messages,
     /// The watched copy of the Job with `job`'s name. It is empty if that Job was deleted, and contains a different Job
     /// if the user created it again.
     jobs: reflector::Store<Job>,

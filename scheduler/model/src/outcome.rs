@@ -11,6 +11,8 @@ pub struct Outcome {
     pub stage: StageName,
     /// Whether the main test is still to come.
     pub is_warm_up: bool,
+    /// Whether the stage had already ended when this command first saw it.
+    pub is_old: bool,
     /// Whether messages name the stage. `tminus local` omits the name, because it has only one stage.
     pub shows_stage: bool,
     /// How many runners the user asked for.

@@ -41,6 +41,7 @@ pub fn outcome(runners: Vec<Runner>) -> Outcome {
         test_name: "a test".to_owned(),
         stage: StageName::main(),
         is_warm_up: false,
+        is_old: false,
         shows_stage: true,
         wanted: runners.len(),
         scripts: Vec::new(),

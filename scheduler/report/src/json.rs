@@ -112,6 +112,9 @@ fn tminus_fields(summary: &Summary) -> Value {
         "byRequest": by_request(summary),
         "failures": summary.merged.live_metrics.failures,
     });
+    if summary.is_old {
+        fields["oldResult"] = true.into();
+    }
     // What `--observe` measured in the system under test.
     if let Some(target) = &summary.target {
         fields["target"] = target_fields(summary, target);

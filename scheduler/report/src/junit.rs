@@ -15,6 +15,7 @@ use crate::findings::complete_problems;
 use crate::key_metrics::{KeyMetric, key_metrics};
 use crate::runners_line::runners_line_with_stage;
 use crate::values::{comparison_text, measured_text, missing_runners_text};
+use crate::verdict::old_result_text;
 
 /// One test in the file.
 struct Case {
@@ -104,6 +105,9 @@ pub(crate) fn valid_text(text: &str) -> String {
 
 fn runners_cases(summary: &Summary) -> Vec<Case> {
     let mut cases = vec![problems_case(summary)];
+    if let Some(text) = old_result_text(summary) {
+        cases.push(Case { name: "the result is new".to_owned(), status: warning(), text });
+    }
     // `completed_iterations` compares the completed iterations with the planned ones, if the script plans a fixed number.
     if let Some(load) = summary.completed_iterations {
         let misses_min_load = load.is_too_small();

@@ -165,9 +165,16 @@ fn worst_problem_text(summary: &Summary) -> Option<String> {
     Some(format!("{beginning}…"))
 }
 
+/// None unless the test had ended before this command.
+pub(crate) fn old_result_text(summary: &Summary) -> Option<String> {
+    let start_at = summary.start_at.filter(|_| summary.is_old)?;
+    let time = start_at.format("%Y-%m-%d %H:%M:%S UTC");
+    Some(format!("this is an old result, from {time}: the test was not run again"))
+}
+
 /// Problems that do not fail the run, but may make its result worthless, such as `6 of 6 checks failed`.
 pub fn warnings(summary: &Summary) -> Vec<String> {
-    let mut warnings = Vec::new();
+    let mut warnings = Vec::from_iter(old_result_text(summary));
     // Warn if planned iterations are missing. If there are fewer than `--min-load` requires (`is_too_small`), the run
     // fails instead.
     if let Some(load) = summary.completed_iterations

@@ -30,6 +30,8 @@ pub struct Summary {
     /// Whether to show the stage's name. `local` has only one stage, and the user did not name it.
     pub shows_stage: bool,
     pub state: State,
+    /// Whether the stage had ended before this command.
+    pub is_old: bool,
     /// When this summary was made.
     pub made_at: DateTime<Utc>,
     /// None until `tminus` has published a start time.
@@ -470,6 +472,7 @@ fn summary_without_results(outcome: &Outcome, state: State, runners: Vec<RunnerR
         stage: outcome.stage.clone(),
         shows_k6: outcome.shows_k6,
         shows_stage: outcome.shows_stage,
+        is_old: outcome.is_old,
         state,
         made_at: Utc::now(),
         start_at: outcome.plan.as_ref().map(|plan| plan.start_at),

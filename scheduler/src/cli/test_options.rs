@@ -5,8 +5,12 @@ use coordinator::StageOptions;
 use protocol::{LoadPart, THRESHOLD_VARIABLE};
 use results::ResultOptions;
 
+use super::given_options::GivenOptions;
+
 #[derive(Debug, Clone, Args)]
 pub struct TestOptions {
+    #[command(flatten)]
+    pub given: GivenOptions,
     #[command(flatten)]
     pub result: ResultOptions,
     #[command(flatten)]

@@ -17,9 +17,9 @@ use program::terminal::print_error_line;
 use protocol::{ExitMeaning, StageName, exit};
 use results::ExitReason;
 use tokio::time::timeout;
-use tracing::warn;
 
 use super::job_end::{ENDED_WITHIN, end_job, end_job_at_once};
+use super::rules::Rules;
 use super::stages::{RunEnd, start_stages};
 use crate::cli::TestOptions;
 
@@ -40,9 +40,9 @@ pub struct JobStart {
 }
 
 /// Waits until the Jobs exist, starts their stages, and ends each Job that does not end by itself.
-pub async fn start_jobs(start: JobStart, mut signals: Signals) -> Result<RunEnd, Error> {
+pub async fn start_jobs(mut start: JobStart, mut signals: Signals) -> Result<RunEnd, Error> {
     let jobs = tokio::select! {
-        connected = connect(&start) => connected?,
+        connected = connect_to_whole_run(&mut start) => connected?,
         _signal = signals.next() => return Err(Error::Aborted(STOPPED_BY_SIGNAL.to_owned())),
     };
     let stages_of_job = jobs.stages()?;
@@ -55,11 +55,6 @@ pub async fn start_jobs(start: JobStart, mut signals: Signals) -> Result<RunEnd,
     for member in jobs.members() {
         let job = &member.watched.job;
         job_objects::warn_of_surprises(job);
-        if job_objects::is_over(job) {
-            warn!(
-                "this Job has finished; here is its result. To run it again, delete and recreate it"
-            );
-        }
         pods_at_once += job_objects::pods_at_once(job);
     }
 
@@ -68,7 +63,9 @@ pub async fn start_jobs(start: JobStart, mut signals: Signals) -> Result<RunEnd,
     let quorum = Quorum::new(&start.options.stage, wanted_runners)?;
     let clusters = observed_clusters(&jobs).await?;
     let target = Observation::start(&start.target, &clusters);
+    let rules = Rules::of_jobs(&jobs, start.runners, &start.options);
     let mut run = Run::new(jobs, quorum, start.options.stage, signals);
+    run.rules = Some(rules.to_json());
     run.supervisor = start.supervisor;
     let options = &start.options.result;
     let end = start_stages(&mut run, options, &stages, &stages_of_job, start.wait, &target).await;
@@ -192,15 +189,52 @@ fn ends_by_itself(run: &Run<Jobs>, watched: &WatchedJob) -> bool {
     true
 }
 
-/// Waits until all Jobs exist, but not longer than `--max-wait`.
-async fn connect(start: &JobStart) -> Result<Jobs, Error> {
+/// Connects to the Jobs. If an earlier command has started them, this adds its other Jobs and its options to `start`.
+async fn connect_to_whole_run(start: &mut JobStart) -> Result<Jobs, Error> {
+    let mut members = connect(&start.jobs, start).await?;
+    let Some(rules) = stored_rules(&members, start.stages.first()).await? else {
+        return Jobs::new(members);
+    };
+    let all_options = start.options.given.with_stored(&rules.options)?;
+    start.options = all_options.test;
+    start.target = all_options.target;
+    let other_jobs = rules.other_jobs(&start.jobs)?;
+    // A `--runners` covers only the Jobs that the user named.
+    if start.runners.is_none() || !other_jobs.is_empty() {
+        start.runners = rules.runners.map(|runners| runners as usize);
+    }
+    for member in connect(&other_jobs, start).await? {
+        rules.check_member(&member)?;
+        members.push(member);
+    }
+    Jobs::new(members)
+}
+
+/// `stage`: the first one to start. None for the Jobs' first one.
+async fn stored_rules(
+    members: &[Member],
+    stage: Option<&StageName>,
+) -> Result<Option<Rules>, Error> {
+    for Member { address, watched } in members {
+        let stages_of_job = job_objects::stages(&watched.job)?;
+        let rules = Rules::read(&watched.messages, stage.unwrap_or(&stages_of_job[0])).await;
+        let rules = rules.map_err(|error| error.in_cluster(address.cluster.name.as_deref()))?;
+        if rules.is_some() {
+            return Ok(rules);
+        }
+    }
+    Ok(None)
+}
+
+/// Waits until these Jobs exist, but not longer than `--max-wait`.
+async fn connect(jobs: &[JobAddress], start: &JobStart) -> Result<Vec<Member>, Error> {
     let max_wait = start.options.stage.max_wait;
-    let mut names: Vec<&str> = start.jobs.iter().map(|job| job.name.as_str()).collect();
+    let mut names: Vec<&str> = jobs.iter().map(|job| job.name.as_str()).collect();
     // A Job has the same name in each cluster.
     names.dedup();
     let line_while_waiting = || format!("still waiting for the Job {}", names.join(", "));
     let mut connections = Vec::new();
-    for job in &start.jobs {
+    for job in jobs {
         connections.push(WatchedJob::connect(job));
     }
     // A long wait prints this line every minute.
@@ -212,8 +246,8 @@ async fn connect(start: &JobStart) -> Result<Jobs, Error> {
     let mut members = Vec::new();
     let mut errors = Vec::new();
     let mut runners_found = 0;
-    // `results` has the same order as `start.jobs`.
-    for (address, result) in start.jobs.iter().zip(results) {
+    // `results` has the same order as `jobs`.
+    for (address, result) in jobs.iter().zip(results) {
         match result {
             Ok(watched) => {
                 runners_found += job_objects::pods_at_once(&watched.job);
@@ -229,7 +263,7 @@ async fn connect(start: &JobStart) -> Result<Jobs, Error> {
         }
         accept_missing_cluster(error, runners_found, &start.options.stage)?;
     }
-    Jobs::new(members)
+    Ok(members)
 }
 
 /// Decides whether the run can continue without the cluster in which `error` occurred, and prints a warning if so.

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use coordinator::{Backend, Others, Run, WaitFor, outcome_before_start};
 use kubernetes::observe::Observation;
-use model::{Error, Results, Runner, on_file};
+use model::{Error, Outcome, Results, Runner, on_file};
 use program::terminal::print_error_line;
 use program::warn_once;
 use protocol::{RunMessage, StageName};
@@ -142,6 +142,8 @@ async fn start_stage(
         .await;
 
     let mut history = History::of_options(options);
+    // An earlier command may have saved this very result, which must not be compared with itself, or count twice.
+    let is_in_history = remove_from_history(&mut history, &run.outcome);
     let mut summary = summarize(run, options, &history, wait_for);
     if target.is_wanted() && wait_for == WaitFor::AllEnded {
         add_target_activity(run, &mut summary, target).await;
@@ -153,7 +155,7 @@ async fn start_stage(
 
     // Write the files before calling the script's handleSummary(), which may take a minute, or never return.
     report::write_result(&summary, directory.as_ref());
-    if summary.has_results() {
+    if summary.has_results() && !is_in_history {
         report::keep_in_history(&mut history, || report::json::render(&summary));
     }
     call_handle_summaries(run, options, &summary, directory.as_ref()).await;
@@ -161,8 +163,25 @@ async fn start_stage(
     if let Some(logs) = run.backend.finish_output() {
         print_error_line(format_args!("full output of k6 and the script: {logs}"));
     }
+    if summary.is_old && !run.outcome.is_warm_up {
+        print_error_line(
+            "this test had already finished. A new one needs a new Job, or with --store a new --run",
+        );
+    }
     report::print_result(&summary, options.output);
     summary
+}
+
+/// Forgets this stage among the earlier runs, and returns whether it was one of them. Its file stays.
+fn remove_from_history(history: &mut History, outcome: &Outcome) -> bool {
+    let Some(plan) = &outcome.plan else {
+        return false;
+    };
+    let runs_before = history.runs.len();
+    history.runs.retain(|run| {
+        !(run.is_of(&outcome.test_name, &outcome.stage) && run.start_at == plan.start_at)
+    });
+    history.runs.len() < runs_before
 }
 
 /// Adds what the target did during a finished stage to its result.

@@ -11,6 +11,7 @@ use protocol::StageName;
 use results::ExitReason;
 
 use super::job::{JobStart, end_unstarted_jobs, start_jobs};
+use super::rules::Rules;
 use super::stages::{prepare_results, start_stages};
 use crate::cli::StartOptions;
 use crate::machine::Machine;
@@ -40,16 +41,22 @@ pub async fn start(options: StartOptions) -> Result<ExitReason, Error> {
     if let Some((path, run_id)) = options.backend.directory() {
         let machine = Machine::open(path, run_id)?;
         let runners = runners.expect("clap requires --runners where there is no --job");
-        let quorum = Quorum::new(&options.test.stage, runners)?;
-        let mut run = Run::new(machine, quorum, options.test.stage, signals);
         let mut stages = options.stages;
         if stages.is_empty() {
             stages.push(StageName::main());
         }
+        let mut test = options.test;
+        if let Some(rules) = Rules::read(&machine.messages, &stages[0]).await? {
+            test = test.given.with_stored(&rules.options)?.test;
+        }
+        let rules = Rules::without_jobs(&test);
+        let quorum = Quorum::new(&test.stage, runners)?;
+        let mut run = Run::new(machine, quorum, test.stage, signals);
+        run.rules = Some(rules.to_json());
         let no_target = Observation::default();
         // There is no Job that lists the runners' stages, so assume that they have none besides `stages`.
         let stages_of_runners = &stages;
-        let result = &options.test.result;
+        let result = &test.result;
         let end =
             start_stages(&mut run, result, &stages, stages_of_runners, options.wait, &no_target)
                 .await;

@@ -98,6 +98,12 @@ fn several_scripts_run_as_one_load_test() {
     let status = String::from_utf8_lossy(&status.stdout);
     assert!(status.contains("checkout-1-") && status.contains("search-0-"), "{status}");
 
+    // The Job whose own thresholds hold leads to the whole test.
+    let mut again = Command::new(program("tminus"));
+    again.args(["start", "--wait", "-n", "mix", "--job", "search"]);
+    let output = Process::start(&mut again).ends_with(99);
+    assert!(output.contains("3 of 3 runners") && output.contains("old result"), "{output}");
+
     // The same as a manifest with two Jobs.
     let manifest = run(&[&run_scripts[..], &["--dry-run"]].concat()).ends_with(0);
     let directory = tempfile::tempdir().expect("there is room");

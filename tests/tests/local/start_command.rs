@@ -33,6 +33,30 @@ fn there_is_one_start_time_whatever_the_schedulers_do() {
 }
 
 #[test]
+fn a_later_command_judges_by_the_rules_of_the_first_and_calls_the_result_old() {
+    let run = Run::default();
+    let history = run.directory.path().join("history");
+    let options = ["--runners", "1", "--wait", "--output", "json", "--history"];
+    let options = [&options[..], &[history.to_str().expect("it is text")]].concat();
+    let mut first =
+        run.start(&[&options[..], &["--lead", "1s", "--threshold", "http_reqs: count<1"]].concat());
+    let _agent = run.agent("a", &[]);
+    assert!(summary(&first.ends_with(99))["tminus"]["oldResult"].is_null());
+
+    let results = run.directory.path().join("results");
+    let to_files = ["--results", results.to_str().expect("it is text")];
+    let output = run.start(&[&options[..], &to_files].concat()).ends_with(99);
+    assert_eq!(summary(&output)["tminus"]["oldResult"], true, "{output}");
+    for file in ["summary.md", "report.html", "junit.xml"] {
+        let text = fs::read_to_string(results.join("main").join(file)).expect("it is written");
+        assert!(text.contains("this is an old result"), "{text}");
+    }
+    let files = fs::read_dir(history).expect("it is written").flatten();
+    let saved = files.filter(|file| file.path().extension() == Some("json".as_ref()));
+    assert_eq!(saved.count(), 1);
+}
+
+#[test]
 fn the_minimum_is_enough_after_a_while() {
     let run = Run::default();
     let options = ["--runners", "3", "--min-runners", "2", "--wait-for-others", "2s", "--wait"];

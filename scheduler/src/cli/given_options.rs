@@ -1,0 +1,213 @@
+//! The options for a test as the user wrote them, so that they can be stored with the run and read again.
+//!
+//! This works on clap's definitions, so a new field of [`TestOptions`] or [`ObserveOptions`] needs nothing here.
+
+use std::collections::BTreeMap;
+use std::ffi::OsString;
+use std::fs;
+
+use clap::parser::ValueSource;
+use clap::{Arg, ArgMatches, Args, Command, CommandFactory, FromArgMatches, Parser};
+use kubernetes::ObserveOptions;
+use model::Error;
+use program::terminal::print_error_line;
+use protocol::clean::clean_text;
+
+use super::TestOptions;
+
+/// These say where one command shows the result, and not how the test is run and judged.
+const NOT_STORED: [&str; 2] = ["output", "results"];
+
+/// The values of each option, by its name without `--`. A switch has none.
+pub type StoredOptions = BTreeMap<String, Vec<String>>;
+
+/// The options that the user set, on the command line or by a variable. It must be the first field that clap fills,
+/// because the others remove their values.
+#[derive(Debug, Clone, Default)]
+pub struct GivenOptions(BTreeMap<String, Vec<OsString>>);
+
+/// All options that [`GivenOptions`] covers.
+#[derive(Debug, Parser)]
+#[command(no_binary_name = true)]
+pub struct AllOptions {
+    #[command(flatten)]
+    pub test: TestOptions,
+    #[command(flatten)]
+    pub target: ObserveOptions,
+}
+
+impl GivenOptions {
+    pub fn to_store(&self) -> StoredOptions {
+        let mut stored = StoredOptions::new();
+        for (name, values) in &self.0 {
+            if !NOT_STORED.contains(&name.as_str()) {
+                let texts = values
+                    .iter()
+                    .map(|value| value.to_string_lossy().into_owned());
+                stored.insert(name.clone(), texts.collect());
+            }
+        }
+        stored
+    }
+
+    /// Adds those `stored` options that the user has not set now, and tells the user about them.
+    pub fn with_stored(&self, stored: &StoredOptions) -> Result<AllOptions, Error> {
+        let command = AllOptions::command();
+        let mut added = Vec::new();
+        for (name, values) in stored {
+            if self.0.contains_key(name) || NOT_STORED.contains(&name.as_str()) {
+                continue;
+            }
+            let mut options = command.get_arguments();
+            let Some(option) = options.find(|option| option.get_long() == Some(name)) else {
+                return Err(Error::Usage(format!(
+                    "the run was started with --{}, which this tminus does not know: use the version that started it",
+                    clean_text(name)
+                )));
+            };
+            let values = Vec::from_iter(values.iter().map(|value| clean_text(value).into()));
+            let words = words_of(name, &values);
+            // Anyone who can write the run's ConfigMap can store options, and must not reach all files of this machine.
+            if takes_path(option) && !values.iter().all(is_in_working_directory) {
+                print_error_line(format_args!(
+                    "warning: the run's {} is left out, because it is not in the working directory: repeat it",
+                    words.join(" ".as_ref()).display()
+                ));
+                continue;
+            }
+            added.extend(words);
+        }
+        if !added.is_empty() {
+            let words = added.join(" ".as_ref());
+            print_error_line(format_args!("using the run's options: {}", words.display()));
+        }
+        let given = self
+            .0
+            .iter()
+            .flat_map(|(name, values)| words_of(name, values));
+        AllOptions::try_parse_from(given.chain(added)).map_err(cannot_apply)
+    }
+}
+
+/// `--name=value` for each value, or `--name` for a switch.
+fn words_of(name: &str, values: &[OsString]) -> Vec<OsString> {
+    if values.is_empty() {
+        return vec![format!("--{name}").into()];
+    }
+    let with_name =
+        |value: &OsString| [format!("--{name}").into(), value.clone()].join("=".as_ref());
+    values.iter().map(with_name).collect()
+}
+
+fn takes_path(option: &Arg) -> bool {
+    let value_names = option.get_value_names().unwrap_or_default();
+    value_names
+        .iter()
+        .any(|name| name == "FILE" || name == "DIR")
+}
+
+/// False if the path does not exist.
+fn is_in_working_directory(path: &OsString) -> bool {
+    match (fs::canonicalize(path), fs::canonicalize(".")) {
+        (Ok(path), Ok(working_directory)) => path.starts_with(working_directory),
+        _ => false,
+    }
+}
+
+fn cannot_apply(error: clap::Error) -> Error {
+    // The first paragraph says what is wrong. The others are about a command line that the user did not write.
+    let text = error.to_string();
+    let mistake = text.split("\n\n").next().unwrap_or_default();
+    let words = Vec::from_iter(mistake.trim_start_matches("error: ").split_whitespace());
+    Error::Usage(format!("the run's options cannot be applied: {}", words.join(" ")))
+}
+
+impl FromArgMatches for GivenOptions {
+    fn from_arg_matches(matches: &ArgMatches) -> Result<Self, clap::Error> {
+        let mut given = BTreeMap::new();
+        for option in AllOptions::command().get_arguments() {
+            let id = option.get_id().as_str();
+            // This is an error for the options that the current command does not have.
+            if let Ok(Some(values)) = matches.try_get_raw(id)
+                && matches.value_source(id) != Some(ValueSource::DefaultValue)
+                && let Some(name) = option.get_long()
+            {
+                let values = Vec::from_iter(values.map(OsString::from));
+                if option.get_action().takes_values() {
+                    given.insert(name.to_owned(), values);
+                } else if values == ["true"] {
+                    given.insert(name.to_owned(), Vec::new());
+                }
+            }
+        }
+        Ok(Self(given))
+    }
+
+    fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {
+        *self = Self::from_arg_matches(matches)?;
+        Ok(())
+    }
+}
+
+/// It adds no options of its own.
+impl Args for GivenOptions {
+    fn augment_args(command: Command) -> Command {
+        command
+    }
+
+    fn augment_args_for_update(command: Command) -> Command {
+        command
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use super::*;
+    use crate::cli::{self, Cli};
+
+    fn given(command: &str) -> GivenOptions {
+        match Cli::parse_from(command.split(' ')).command {
+            cli::Command::Run(options) => options.test.given,
+            cli::Command::Start(options) => options.test.given,
+            _ => panic!("{command} starts no Job"),
+        }
+    }
+
+    #[test]
+    fn a_later_command_gets_the_options_that_it_does_not_set() {
+        let first = "tminus run a.js --min-load 95% --lead 2s --no-interleave --observe shop --observe db --results r";
+        let later = given("tminus start --job a --lead 3s --output json");
+        let all = later
+            .with_stored(&given(first).to_store())
+            .expect("they are valid");
+        assert_eq!(all.test.result.min_load, Some(0.95));
+        assert_eq!(all.test.stage.lead, Duration::from_secs(3));
+        assert!(all.test.stage.no_interleave);
+        assert_eq!(all.target.observe.len(), 2);
+        assert!(all.test.result.results.is_none());
+        assert_eq!(all.test.result.output, program::Output::Json);
+    }
+
+    #[test]
+    fn stored_options_are_not_trusted() {
+        let with = |options: &[(&str, &str)]| {
+            let as_stored =
+                |(name, value): &(&str, &str)| ((*name).to_owned(), vec![(*value).to_owned()]);
+            GivenOptions::default().with_stored(&options.iter().map(as_stored).collect())
+        };
+        for (path, is_used) in [("src", true), ("..", false), ("/", false), ("missing", false)] {
+            let all = with(&[("history", path), ("results", path)]).expect("they are valid");
+            assert_eq!(all.test.result.history.is_some(), is_used, "{path}");
+            assert!(all.test.result.results.is_none());
+        }
+        for wrong in [
+            &[("from-the-future", "1")][..],
+            &[("min-load", "all")],
+            &[("baseline", "/a.json"), ("baseline-fail", "5%")],
+        ] {
+            assert!(with(wrong).is_err(), "{wrong:?}");
+        }
+    }
+}

@@ -1,0 +1,111 @@
+//! The rules of a run: which Jobs belong to it, and its options. The command that starts a test stage stores them with
+//! it, so that a later `tminus start` gives the same verdict.
+
+use std::collections::BTreeSet;
+
+use coordinator::Messages;
+use kube::ResourceExt;
+use kubernetes::JobAddress;
+use kubernetes::jobs::{Jobs, Member};
+use model::{Error, check};
+use protocol::clean::clean_text;
+use protocol::{StageName, StoreError};
+use serde::{Deserialize, Serialize};
+
+use crate::cli::{StoredOptions, TestOptions};
+
+/// The largest number of Jobs that stored rules may add to a command.
+const MOST_JOBS: usize = 1000;
+
+#[derive(Default, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub struct Rules {
+    pub options: StoredOptions,
+    /// How many runners the user asked for, if that is not simply what the Jobs have.
+    pub runners: Option<u32>,
+    /// A Job has the same name in each cluster.
+    job_names: BTreeSet<String>,
+    job_uids: BTreeSet<String>,
+    clusters: usize,
+    /// Such as ` --job a -n shop --context eu --context us`. Only for messages, because kubeconfigs differ.
+    options_to_find: String,
+}
+
+impl Rules {
+    pub fn without_jobs(options: &TestOptions) -> Self {
+        Self { options: options.given.to_store(), ..Self::default() }
+    }
+
+    pub fn of_jobs(jobs: &Jobs, runners: Option<usize>, options: &TestOptions) -> Self {
+        let members = jobs.members();
+        Self {
+            runners: runners.and_then(|runners| runners.try_into().ok()),
+            job_names: members
+                .iter()
+                .map(|member| member.address.name.clone())
+                .collect(),
+            job_uids: members
+                .iter()
+                .filter_map(|member| member.watched.job.uid())
+                .collect(),
+            clusters: count_clusters(members.iter().map(|member| &member.address)),
+            options_to_find: jobs.options_to_find(),
+            ..Self::without_jobs(options)
+        }
+    }
+
+    /// None if no command has begun to start this stage, or if that was a tminus before 0.7.
+    pub async fn read(messages: &Messages, stage: &StageName) -> Result<Option<Self>, Error> {
+        let Some(json) = messages.read(stage).await?.rules else {
+            return Ok(None);
+        };
+        Ok(serde_json::from_str(&json).map_err(StoreError::from)?)
+    }
+
+    pub fn to_json(&self) -> String {
+        serde_json::to_string(self).expect("it has only texts and numbers")
+    }
+
+    /// The run's Jobs besides those that the user `named`. Fails if the user named too few clusters.
+    pub fn other_jobs(&self, named: &[JobAddress]) -> Result<Vec<JobAddress>, Error> {
+        let options = clean_text(&self.options_to_find);
+        check(
+            count_clusters(named.iter()) >= self.clusters,
+            format!("this test runs in {} clusters: tminus start{options} --wait", self.clusters),
+        )?;
+        // The user's first Job is there once for each cluster.
+        let clusters = Vec::from_iter(named.iter().filter(|job| job.name == named[0].name));
+        let mut others = Vec::new();
+        for name in self.job_names.iter().take(MOST_JOBS) {
+            check(is_job_name(name), "the run's rules are damaged: start a new run")?;
+            if named.iter().all(|job| job.name != *name) {
+                for job in &clusters {
+                    others.push(JobAddress { name: name.clone(), cluster: job.cluster.clone() });
+                }
+            }
+        }
+        Ok(others)
+    }
+
+    /// Fails if a Job has only the name of one of the run's Jobs.
+    pub fn check_member(&self, member: &Member) -> Result<(), Error> {
+        let uid = member.watched.job.uid().unwrap_or_default();
+        let name = &member.address.name;
+        check(
+            self.job_uids.contains(&uid),
+            format!(
+                "this test's Job {name} has been replaced by another run's, so its result is gone: run the test again"
+            ),
+        )
+    }
+}
+
+fn count_clusters<'a>(jobs: impl Iterator<Item = &'a JobAddress>) -> usize {
+    BTreeSet::from_iter(jobs.map(|job| &job.cluster.context)).len()
+}
+
+/// A name becomes part of a URL, and of messages.
+fn is_job_name(name: &str) -> bool {
+    let is_allowed = |char: char| char.is_ascii_alphanumeric() || "-.".contains(char);
+    name.starts_with(|char: char| char.is_ascii_alphanumeric()) && name.chars().all(is_allowed)
+}
