@@ -105,8 +105,8 @@ fuzz: ## Looks for input that makes a program panic: SECONDS=60 of each kind
 
 .PHONY: bench
 bench: build ## Measures what tminus costs k6, and on a real Kubernetes, as root, starts of six pods and a thousand runners
-	cargo bench $(LOCKED) --package tminus-tests --bench start --bench figures --bench interleaving --bench limit --bench scale --bench clusters --no-run
-	TMINUS_PROGRAMS=target/$(HOST)/release cargo bench $(LOCKED) --package tminus-tests --bench figures --bench interleaving --bench limit
+	cargo bench $(LOCKED) --package tminus-tests --bench start --bench figures --bench busy_runner --bench interleaving --bench limit --bench scale --bench clusters --no-run
+	TMINUS_PROGRAMS=target/$(HOST)/release cargo bench $(LOCKED) --package tminus-tests --bench figures --bench busy_runner --bench interleaving --bench limit
 	TMINUS_LAST_RELEASE=$$(tools/get.sh last-release-optimized) TMINUS_PROGRAMS=target/$(HOST)/release tests/cluster.sh \
 		cargo bench $(LOCKED) --package tminus-tests --bench start --bench scale --offline
 	cargo build $(LOCKED) --workspace --bins --tests

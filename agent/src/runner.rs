@@ -123,7 +123,7 @@ async fn run_k6(
     let clock = Clock::new(&options.clock);
     let (messages, mut message_reader) = read_messages(store.clone(), options.stage.clone());
     // k6 writes its samples to a pipe, which must exist before k6 starts.
-    let samples = match test.receive_samples() {
+    let samples = match test.receive_samples(options) {
         Ok(samples) => Rc::new(samples),
         Err(error) => {
             let program = test.command.words[0].clone();

@@ -20,7 +20,7 @@ use serde_json::Value;
 
 pub use arrivals::{Arrivals, first_iteration_due};
 pub use checks::{Check, checks, in_one_group, is_in_one_group, keep_worst_checks};
-pub use longest_load::{longest_load, planned_duration};
+pub use longest_load::{longest_load, most_vus, planned_duration};
 pub use made_with::MadeWith;
 pub use packing::{deflate, inflate};
 pub use planned_load::{PlannedLoad, has_arrival_rate, seconds};

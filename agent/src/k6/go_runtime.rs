@@ -9,7 +9,8 @@ use crate::agent_options::Variables;
 use crate::health::Cgroup;
 
 /// The value for `GOGC`: by how many percent the heap may grow between garbage collections. With Go's default of 100,
-/// k6 spends a sixth of its CPU time collecting garbage. Going above 400 saves little more.
+/// k6 spends a sixth of its CPU time collecting garbage. Going above 400 saves little more. It takes more than twice
+/// the memory, so only a k6 with few VUs gets it.
 const HEAP_GROWTH_PERCENT: &str = "400";
 /// The percentage of its container's memory above which k6 collects garbage more often. The rest is for the agent, and
 /// for memory that Go does not count.
@@ -17,15 +18,18 @@ const MEMORY_PERCENT_FOR_K6: u64 = 75;
 
 /// The environment variables that tune Go for k6, except those that the user has already set.
 ///
-/// `runners`: how many runners share this machine.
-pub fn variables(runners: u32) -> Variables {
+/// - `runners`: how many runners share this machine.
+/// - `has_many_vus`: whether k6 needs so much memory that doubling it matters.
+pub fn variables(runners: u32, has_many_vus: bool) -> Variables {
     let container = Cgroup::of_this_container();
     let mut variables = Vec::new();
     // Raise GOGC only together with a memory limit, because k6 could run out of memory otherwise.
     if let Some(memory) = container.memory_limit().or_else(free_memory) {
         let bytes_for_all_k6 = memory / 100 * MEMORY_PERCENT_FOR_K6;
         let bytes_per_k6 = bytes_for_all_k6 / u64::from(runners.max(1));
-        variables.push(("GOGC", HEAP_GROWTH_PERCENT.to_owned()));
+        if !has_many_vus {
+            variables.push(("GOGC", HEAP_GROWTH_PERCENT.to_owned()));
+        }
         variables.push(("GOMEMLIMIT", bytes_per_k6.to_string()));
     }
     if let Some(cpu_limit) = container.cpu_limit()

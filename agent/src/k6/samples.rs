@@ -13,11 +13,14 @@ use std::io::{self, BufRead, BufReader, Read};
 use std::os::fd::AsRawFd;
 use std::os::unix::fs::{MetadataExt, PermissionsExt};
 use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicI64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread::{self, JoinHandle};
 use std::{process, str};
 
+use chrono::{DateTime, Utc};
 use csv::{ByteRecord, ReaderBuilder};
+use nix::fcntl::{FcntlArg, fcntl};
 use nix::sys::stat::Mode;
 use nix::unistd::mkfifo;
 use rustc_hash::FxHashMap;
@@ -37,8 +40,10 @@ const METADATA_COLUMN: &str = "metadata";
 /// A [`Series`] lists the totals that samples with one metric and one set of tags count towards. It is cached, so that
 /// the same tags are not parsed again. The cache needs a maximum, because every request may have a different URL.
 const MOST_CACHED_SERIES: usize = 10_000;
-/// How much to read from the pipe at a time, in bytes. This is also the pipe's capacity.
+/// How much to read from the pipe at a time, in bytes. This is also the pipe's usual capacity.
 const BUFFER_SIZE: usize = 64 << 10;
+/// The most that Linux allows without privileges, in bytes.
+const LARGE_PIPE_SIZE: i32 = 1 << 20;
 /// k6 before 0.44 writes times in seconds since 1970, and later versions in nanoseconds. Today's times are below this
 /// number in seconds, and above it in nanoseconds.
 const LOWEST_TIMESTAMP_IN_NANOSECONDS: i64 = 100_000_000_000;
@@ -47,6 +52,8 @@ const LOWEST_TIMESTAMP_IN_NANOSECONDS: i64 = 100_000_000_000;
 pub struct Samples {
     /// The totals of all samples so far. The reader thread adds to them.
     metrics: Arc<Mutex<Metrics>>,
+    /// See [`Samples::time_of_latest`]. In nanoseconds since 1970.
+    latest_time: Arc<AtomicI64>,
     pipe: PathBuf,
     /// A write end that the agent holds until k6 has opened its own. A pipe without any writer reads as end of file.
     write_end: RefCell<Option<File>>,
@@ -72,8 +79,10 @@ impl Samples {
         let read_end = File::open(&pipe)?;
         let metrics = Arc::new(Mutex::new(metrics));
         let metrics_of_reader = metrics.clone();
+        let latest_time = Arc::new(AtomicI64::default());
+        let latest_time_of_reader = latest_time.clone();
         let reader = thread::spawn(move || {
-            if let Err(error) = read_all(read_end, &metrics_of_reader) {
+            if let Err(error) = read_all(read_end, &metrics_of_reader, &latest_time_of_reader) {
                 warn!("k6's metrics are incomplete: {error}");
             }
             // No more samples can arrive, so the last seconds of the timeline are now complete.
@@ -82,10 +91,25 @@ impl Samples {
         });
         Ok(Self {
             metrics,
+            latest_time,
             pipe,
             write_end: RefCell::new(Some(write_end)),
             reader: RefCell::new(Some(reader)),
         })
+    }
+
+    /// Whenever the pipe is full, k6's output has to wait until all busy VUs have had their turn, and falls behind. A
+    /// large pipe is not the default, because Linux limits the size of a user's pipes to 64 MB in total.
+    pub fn enlarge_pipe(&self) {
+        if let Some(write_end) = &*self.write_end.borrow() {
+            // The pipe still works if this is refused.
+            let _ = fcntl(write_end, FcntlArg::F_SETPIPE_SZ(LARGE_PIPE_SIZE));
+        }
+    }
+
+    /// When k6 measured the sample that arrived last, by this machine's clock.
+    pub fn time_of_latest(&self) -> DateTime<Utc> {
+        DateTime::from_timestamp_nanos(self.latest_time.load(Ordering::Relaxed))
     }
 
     pub fn pipe(&self) -> &Path {
@@ -153,7 +177,7 @@ impl Drop for Samples {
 }
 
 /// Adds up the samples until k6 closes the pipe.
-fn read_all(pipe: impl Read, metrics: &Mutex<Metrics>) -> io::Result<()> {
+fn read_all(pipe: impl Read, metrics: &Mutex<Metrics>, latest_time: &AtomicI64) -> io::Result<()> {
     let mut pipe = BufReader::with_capacity(BUFFER_SIZE, pipe);
     let mut line = Vec::new();
     // The first row is the header.
@@ -167,6 +191,7 @@ fn read_all(pipe: impl Read, metrics: &Mutex<Metrics>) -> io::Result<()> {
         let Some(row) = columns.split(&line) else {
             continue;
         };
+        latest_time.store(row.time.nanoseconds_since_1970, Ordering::Relaxed);
         metric_and_tags.clear();
         metric_and_tags.extend_from_slice(row.metric);
         metric_and_tags.push(b',');
@@ -324,7 +349,7 @@ mod tests {
             .expect("it is new")
             .over_time
             .set_start(1_000_000_000_000);
-        read_all(rows.as_bytes(), &metrics).expect("it is CSV");
+        read_all(rows.as_bytes(), &metrics, &AtomicI64::default()).expect("it is CSV");
         metrics.into_inner().expect("nobody has panicked")
     }
 
@@ -360,7 +385,8 @@ orders,10000000";
         let header = b"metric_name,timestamp,metric_value,group,extra_tags,metadata\n";
         bolero::check!().for_each(|rows: &[u8]| {
             let metrics = Mutex::new(Metrics::new([], false));
-            let _ = read_all([&header[..], rows].concat().as_slice(), &metrics);
+            let _ =
+                read_all([&header[..], rows].concat().as_slice(), &metrics, &AtomicI64::default());
         });
     }
 

@@ -4,6 +4,7 @@
 use std::future::pending;
 use std::time::Duration;
 
+use chrono::{DateTime, TimeDelta, Utc};
 use protocol::measurements;
 use tokio::time::sleep;
 
@@ -13,6 +14,9 @@ use crate::end::EndReason;
 
 /// How much longer than its own timeouts k6 may take, for example on a machine without a free CPU.
 const TOLERANCE: Duration = Duration::from_secs(30);
+const CHECK_SAMPLES_EVERY: Duration = Duration::from_secs(1);
+/// A k6 that keeps up delivers a sample at least every second, even if the script hangs.
+const MAX_AGE_OF_SAMPLE: TimeDelta = TimeDelta::seconds(3);
 /// How long the other runners are assumed to go on if the test has no known end.
 const TIME_LEFT_IF_UNKNOWN: Duration = Duration::from_secs(600);
 
@@ -35,7 +39,7 @@ impl Runner<'_> {
         if self.test.setup == Setup::K6 {
             limit += self.timeout_of("setupTimeout", DEFAULT_SETUP_TIMEOUT);
         }
-        sleep(limit).await;
+        self.sleep_except_while_catching_up(limit).await;
         EndReason::Hung(limit)
     }
 
@@ -46,8 +50,22 @@ impl Runner<'_> {
             return pending().await;
         }
         let limit = self.longest_summary() + TOLERANCE;
-        sleep(limit).await;
+        self.sleep_except_while_catching_up(limit).await;
         EndReason::Hung(limit)
+    }
+
+    /// Sleeps for `limit`, but does not count the time in which k6 is still delivering old samples. A k6 without spare
+    /// CPU falls behind with them, and needs longer to exit, the longer its test was.
+    pub(super) async fn sleep_except_while_catching_up(&self, limit: Duration) {
+        let mut left = limit;
+        while !left.is_zero() {
+            let step = left.min(CHECK_SAMPLES_EVERY);
+            let latest_before = self.samples.time_of_latest();
+            sleep(step).await;
+            if !is_catching_up(latest_before, self.samples.time_of_latest(), Utc::now()) {
+                left -= step;
+            }
+        }
     }
 
     /// The longest time that handleSummary() can take.
@@ -87,5 +105,31 @@ impl Runner<'_> {
             return default;
         };
         humantime::parse_duration(value_in_script).unwrap_or(default)
+    }
+}
+
+/// Whether k6 has delivered more samples, and they are old. The first two times are those of its latest sample.
+fn is_catching_up(latest_before: DateTime<Utc>, latest: DateTime<Utc>, now: DateTime<Utc>) -> bool {
+    latest != latest_before && now - latest > MAX_AGE_OF_SAMPLE
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_k6_that_delivers_old_samples_is_catching_up() {
+        let second = |second| DateTime::UNIX_EPOCH + TimeDelta::seconds(second);
+        for (k6, latest_before, latest, expected) in [
+            ("behind", 40, 42, true),
+            ("frozen", 40, 40, false),
+            ("stuck in the script", 98, 99, false),
+        ] {
+            assert_eq!(
+                is_catching_up(second(latest_before), second(latest), second(100)),
+                expected,
+                "{k6}"
+            );
+        }
     }
 }

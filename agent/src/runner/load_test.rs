@@ -8,7 +8,8 @@ use std::time::Duration;
 use program::{K6Command, StandardInput};
 use protocol::ScaledLoad;
 use protocol::measurements::{
-    Arrivals, MadeWith, first_iteration_due, has_arrival_rate, longest_load, planned_duration,
+    Arrivals, MadeWith, first_iteration_due, has_arrival_rate, longest_load, most_vus,
+    planned_duration,
 };
 use serde_json::Value;
 use tracing::{info, warn};
@@ -31,6 +32,8 @@ use crate::metrics::Metrics;
 /// For a longer test, k6 is told not to keep its samples. It keeps about 180 bytes per request for its summary and its
 /// thresholds, which can add up to gigabytes in an hour.
 const LONGEST_TEST_WITH_SAMPLES: Duration = Duration::from_secs(3600);
+/// With more VUs than this, k6 needs hundreds of megabytes, and its output to the agent can fall behind.
+const MANY_VUS: f64 = 100.0;
 /// If one of these is set, the user wants k6's own summary.
 const SUMMARY_SETTINGS: [&str; 2] = ["summary-export", "summary-mode"];
 /// A JavaScript module that wraps the user's script, and adds the runner's name to the files of its handleSummary().
@@ -338,13 +341,23 @@ impl LoadTest {
         }
     }
 
+    /// Whether this runner's k6 can have more than [`MANY_VUS`]. True if that is unknown.
+    fn has_many_vus(&self, options: &RunOptions) -> bool {
+        let share_of_load = Part::of_runner(options).map_or(1.0, Part::share);
+        most_vus(&self.script.options).is_none_or(|vus| vus as f64 * share_of_load > MANY_VUS)
+    }
+
     /// Creates the pipe for k6's samples, and begins to read from it.
-    pub fn receive_samples(&self) -> io::Result<Samples> {
+    pub fn receive_samples(&self, options: &RunOptions) -> io::Result<Samples> {
         // The marker's name is unique on this machine.
         let pipe = self.marker.with_added_extension("samples");
         let metrics_with_thresholds = selections(&self.script.options);
         let metrics = Metrics::new(metrics_with_thresholds, self.waits_after_load());
-        Samples::receive(pipe, metrics)
+        let samples = Samples::receive(pipe, metrics)?;
+        if self.has_many_vus(options) {
+            samples.enlarge_pipe();
+        }
+        Ok(samples)
     }
 
     /// Starts k6 with `--paused`, and with what the agent adds to the user's command.
@@ -392,7 +405,8 @@ impl LoadTest {
 
     fn k6_environment(&self, options: &RunOptions) -> Vec<(String, String)> {
         // These limit k6's memory and CPUs, which the runners on one machine share.
-        let runtime_variables = go_runtime::variables(options.runners_here());
+        let runtime_variables =
+            go_runtime::variables(options.runners_here(), self.has_many_vus(options));
         let mut variables = Vec::new();
         for (name, value) in self.variables.iter().cloned().chain(runtime_variables) {
             variables.push((name.to_owned(), value));

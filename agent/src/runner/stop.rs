@@ -38,10 +38,21 @@ impl Runner<'_> {
         tokio::select! {
             k6_exit = self.stop_gracefully(end, process, signals) => return k6_exit,
             () = self.wait_until(|messages| messages.kill) => {}
-            () = sleep(self.options.grace) => {}
+            () = self.wait_out_grace(end) => {}
         }
         self.k6.group.signal(Signal::SIGKILL);
         process.wait_for_end().await
+    }
+
+    async fn wait_out_grace(&self, end: &EndReason) {
+        match end {
+            // Kubernetes kills the pod soon after its signal, and the result has to be reported before that.
+            EndReason::Signal(_) => sleep(self.options.grace).await,
+            _ => {
+                self.sleep_except_while_catching_up(self.options.grace)
+                    .await
+            }
+        }
     }
 
     /// Ends this runner's load, and waits until that of the others is over, as far as `end` leaves time for it.

@@ -1,4 +1,4 @@
-//! The longest time that a script's test can take.
+//! The longest time that a script's test can take, and the most VUs that it can have.
 
 use std::time::Duration;
 
@@ -33,6 +33,35 @@ pub fn planned_duration(options: &Value) -> Option<Duration> {
         longest = longest.max(planned_end(&scenario)?);
     }
     Duration::try_from_secs_f64(longest).ok()
+}
+
+/// How many VUs all scenarios together can have at most. None if `options` is null.
+///
+/// `options`: a script's options, as k6 writes them to an archive.
+pub fn most_vus(options: &Value) -> Option<u64> {
+    Some(
+        scenarios(options)?
+            .iter()
+            .map(most_vus_of_scenario)
+            .fold(0, u64::saturating_add),
+    )
+}
+
+fn most_vus_of_scenario(scenario: &Value) -> u64 {
+    let mut counts = Vec::from_iter(
+        ["vus", "startVUs", "preAllocatedVUs", "maxVUs"].map(|name| &scenario[name]),
+    );
+    // The targets of an arrival rate are iterations.
+    if scenario["executor"] != "ramping-arrival-rate"
+        && let Some(stages) = scenario["stages"].as_array()
+    {
+        counts.extend(stages.iter().map(|stage| &stage["target"]));
+    }
+    counts
+        .into_iter()
+        .filter_map(Value::as_u64)
+        .max()
+        .unwrap_or(1)
 }
 
 /// When a scenario stops starting iterations, in seconds after the start of the test. None if it has no fixed duration.
@@ -134,6 +163,22 @@ mod tests {
         ] {
             let expected = expected.map(Duration::from_secs);
             assert_eq!(planned_duration(&options), expected, "{options}");
+        }
+    }
+
+    #[test]
+    fn the_vus_of_all_scenarios_add_up() {
+        let stages = json!([{"target": 900}, {"target": 0}]);
+        let rate = json!({"executor": "ramping-arrival-rate", "stages": stages, "preAllocatedVUs": 5, "maxVUs": 20});
+        let ramp = json!({"executor": "ramping-vus", "stages": stages});
+        for (options, expected) in [
+            (json!(null), None),
+            (json!({}), Some(1)),
+            (json!({"vus": 50, "duration": "1s"}), Some(50)),
+            (json!({"stages": stages}), Some(900)),
+            (json!({"scenarios": {"a": rate, "b": ramp}}), Some(920)),
+        ] {
+            assert_eq!(most_vus(&options), expected, "{options}");
         }
     }
 }
