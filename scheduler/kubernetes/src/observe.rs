@@ -1,7 +1,7 @@
 //! `--observe` and `--prometheus`: records what the target's pods do during a test.
 //!
 //! Tasks in the background watch the pods, and read their CPU and memory from metrics-server. Prometheus keeps its own
-//! history, so it is queried once, after the test. If any of this fails, the result gets a note, and the test goes on.
+//! history, so its answers are read after the test. If any of this fails, the result gets a note, and the test goes on.
 
 mod follow_pods;
 mod pod_metrics;
@@ -18,9 +18,10 @@ use std::time::Duration;
 use chrono::Utc;
 use futures_util::future::join_all;
 use kube::Client;
+use program::warn_once;
 use results::Recording;
 use tokio::task::JoinSet;
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, timeout};
 
 use crate::ObserveOptions;
 use follow_pods::PodFollower;
@@ -29,9 +30,11 @@ use prometheus::Prometheus;
 /// The kubelet measures a container every 10 to 20 s. After a measurement in the last 10 s of a test, the next one
 /// would include idle time after the test, so it is not worth waiting for.
 const SHORTEST_MEASUREMENT_SECONDS: i64 = 10;
-/// How long after its end a measurement may reach metrics-server: the default of its `--metric-resolution`, plus the
-/// time until this program asks again.
-const MEASUREMENT_ARRIVES_WITHIN: Duration = Duration::from_secs(20);
+/// How long to wait for the last measurement. With metrics-server's default of one a minute, it can take longer, and
+/// the result then says when the last one was taken.
+const MEASUREMENT_ARRIVES_WITHIN: Duration = Duration::from_secs(30);
+/// For trying all queries before the test, which the runners may be waiting for.
+const QUERIES_ARE_TRIED_WITHIN: Duration = Duration::from_secs(5);
 /// For all queries together. The result must be ready within a minute, because a runner waits no longer than that to
 /// call handleSummary().
 const PROMETHEUS_ANSWERS_WITHIN: Duration = Duration::from_secs(20);
@@ -45,8 +48,6 @@ pub struct ObservedCluster {
     pub name: Option<String>,
     /// The kubeconfig context. `None` for the current one.
     pub context: Option<String>,
-    /// The UIDs of the test's Jobs. Their pods are not part of the target, even if they are in its namespace.
-    pub job_uids: Vec<String>,
 }
 
 impl ObservedCluster {
@@ -87,7 +88,8 @@ pub struct Observation {
 }
 
 impl Observation {
-    pub fn start(options: &ObserveOptions, clusters: &[ObservedCluster]) -> Self {
+    /// Also warns of queries that Prometheus does not answer, because the user may prefer to restart a long test.
+    pub async fn start(options: &ObserveOptions, clusters: &[ObservedCluster]) -> Self {
         let recording = SharedRecording::default();
         recording.lock().began_at = Utc::now().timestamp();
         let mut tasks = JoinSet::new();
@@ -99,6 +101,12 @@ impl Observation {
             if let Some(service) = &options.prometheus {
                 prometheus.push(Prometheus::new(cluster, service, &options.queries, &recording));
             }
+        }
+        let tries = join_all(prometheus.iter().map(Prometheus::try_queries));
+        if timeout(QUERIES_ARE_TRIED_WITHIN, tries).await.is_err() {
+            warn_once(
+                "Prometheus is slow to answer, so the test starts without trying all queries",
+            );
         }
         Self { recording, prometheus, _tasks: Rc::new(tasks) }
     }

@@ -16,10 +16,10 @@ pub struct ObserveOptions {
     #[arg(long, value_name = "PODS", group = QUESTIONS)]
     pub observe: Vec<PodSelection>,
     /// The Prometheus server to use for the observed pods' CPU throttling and for each --query. SERVICE is
-    /// NAMESPACE/SERVICE:PORT, such as monitoring/prometheus:9090
+    /// NAMESPACE/[https:]NAME:PORT[/PATH], such as monitoring/prometheus:9090 or mimir/https:gateway:443/prometheus
     #[arg(long, value_name = "SERVICE", requires = QUESTIONS)]
     pub prometheus: Option<ServicePort>,
-    /// Chart this Prometheus query in the HTML report. Can be repeated
+    /// Chart this Prometheus query in the HTML report. A comment at its end is the title: 'sum(up) # Servers'. Can be repeated
     #[arg(long = "query", value_name = "PROMQL", requires = "prometheus", group = QUESTIONS)]
     pub queries: Vec<String>,
 }
@@ -66,33 +66,47 @@ impl Display for PodSelection {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ServicePort {
     pub namespace: String,
-    /// Such as `prometheus:9090`, which is how URLs of the API server and RBAC rules name the port.
+    /// Such as `prometheus:9090` or `https:mimir:443`, which is how URLs of the API server and RBAC rules name the port.
     pub service_and_port: String,
+    /// What comes before `/api/v1` in the server's URLs, such as `/prometheus`. Usually empty.
+    pub path: String,
 }
 
 impl FromStr for ServicePort {
     type Err = &'static str;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
-        const MISTAKE: &str = "write it like monitoring/prometheus:9090";
-        let (namespace, service_and_port) = text.split_once('/').ok_or(MISTAKE)?;
-        let (service, port) = service_and_port.split_once(':').ok_or(MISTAKE)?;
-        if ![namespace, service, port]
+        const MISTAKE: &str =
+            "write it like monitoring/prometheus:9090 or mimir/https:gateway:443/prometheus";
+        let mut segments = text.trim_end_matches('/').split('/');
+        let namespace = segments.next().ok_or(MISTAKE)?.to_owned();
+        let service_and_port = segments.next().ok_or(MISTAKE)?.to_owned();
+        let without_scheme = service_and_port
+            .strip_prefix("https:")
+            .unwrap_or(&service_and_port);
+        let (service, port) = without_scheme.split_once(':').ok_or(MISTAKE)?;
+        if ![&namespace, service, port]
             .into_iter()
             .all(is_kubernetes_name)
         {
             return Err(MISTAKE);
         }
-        Ok(Self {
-            namespace: namespace.to_owned(),
-            service_and_port: service_and_port.to_owned(),
-        })
+        let mut path = String::new();
+        for segment in segments {
+            // `..` would lead out of the Service, to other parts of the API server.
+            let is_allowed = |char: char| char.is_ascii_alphanumeric() || "-_:.".contains(char);
+            if segment.is_empty() || segment.starts_with('.') || !segment.chars().all(is_allowed) {
+                return Err(MISTAKE);
+            }
+            path += &format!("/{segment}");
+        }
+        Ok(Self { namespace, service_and_port, path })
     }
 }
 
 impl Display for ServicePort {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}/{}", self.namespace, self.service_and_port)
+        write!(f, "{}/{}{}", self.namespace, self.service_and_port, self.path)
     }
 }
 
@@ -125,7 +139,11 @@ mod tests {
 
     #[test]
     fn a_service_needs_its_namespace_and_its_port() {
-        for text in ["monitoring/prometheus:9090", "monitoring/prometheus-k8s:web"] {
+        for text in [
+            "monitoring/prometheus:9090",
+            "monitoring/prometheus-k8s:web",
+            "vm/https:vmselect:8481/select/0:0/prometheus",
+        ] {
             let service: ServicePort = text.parse().expect("it is valid");
             assert_eq!(service.to_string(), text);
         }

@@ -6,23 +6,29 @@ use maud::{Markup, html};
 const LABEL_GAP: f64 = 8.0;
 /// SVG positions a text by its baseline. Moving a label down by this much centres it on its grid line.
 const HALF_LETTER_HEIGHT: f64 = 4.0;
-/// How far the baseline of a label is below the plot area.
+/// The height of a row of labels below the plot area.
 const LABEL_ROW_HEIGHT: f64 = 18.0;
+/// An axis has at most this many steps from one label to the next, which still fit on a phone.
+const MAX_STEPS: u32 = 5;
 
-/// The edges of a chart's plot area. The labels are outside it. All lengths are in SVG units, which the browser scales
-/// to the page width.
+/// The top and the bottom of a chart's plot area, in pixels. Horizontal positions are percentages, so that a chart fills
+/// any page, and its texts keep their size. `report.css` leaves room for the labels on the left.
 #[derive(Debug, Clone, Copy)]
 pub struct Axes {
-    pub left: f64,
-    pub right: f64,
     pub top: f64,
     pub bottom: f64,
 }
 
+/// A horizontal position or a width for an SVG attribute. `whole`: the value at the right end of the axis.
+pub fn percent(value: f64, whole: f64) -> String {
+    format!("{:.2}%", 100.0 * value / whole)
+}
+
 impl Axes {
-    /// The position of a value on a horizontal axis that goes from 0 to `axis_end`.
-    pub fn x(&self, value: f64, axis_end: f64) -> f64 {
-        self.left + (self.right - self.left) * value / axis_end
+    /// The drawing. `rows_below`: how many rows of labels there are below the plot area.
+    pub fn svg(&self, rows_below: f64, content: Markup) -> Markup {
+        let height = self.bottom + rows_below * LABEL_ROW_HEIGHT + HALF_LETTER_HEIGHT;
+        html! { svg width="100%" height=(height) role="img" { (content) } }
     }
 
     /// The position of a value on a vertical axis that goes from 0 at the bottom to `axis_end` at the top.
@@ -33,30 +39,38 @@ impl Axes {
     /// A horizontal grid line, with its label on the left.
     pub fn line(&self, y: f64, label: &str) -> Markup {
         html! {
-            line.grid x1=(self.left) x2=(self.right) y1=(y) y2=(y) {}
-            text x=(self.left - LABEL_GAP) y=(y + HALF_LETTER_HEIGHT) text-anchor="end" { (label) }
+            line.grid x2="100%" y1=(y) y2=(y) {}
+            text x=(-LABEL_GAP) y=(y + HALF_LETTER_HEIGHT) text-anchor="end" { (label) }
         }
     }
 
     /// A label below the horizontal axis.
-    pub fn label_below(&self, x: f64, label: &str) -> Markup {
+    pub fn label_below(&self, x: &str, label: &str) -> Markup {
         html! {
             text x=(x) y=(self.bottom + LABEL_ROW_HEIGHT) text-anchor="middle" { (label) }
         }
     }
 
-    /// The centred title of the horizontal axis, such as `requests/s`.
-    pub fn title_below(&self, y: f64, title: &str) -> Markup {
+    /// The centred title of the horizontal axis, such as `requests/s`, in the second row of labels.
+    pub fn title_below(&self, title: &str) -> Markup {
         html! {
-            text x=(f64::midpoint(self.left, self.right)) y=(y) text-anchor="middle" { (title) }
+            text x="50%" y=(self.bottom + 2.0 * LABEL_ROW_HEIGHT) text-anchor="middle" { (title) }
         }
     }
+}
+
+/// The seconds at which a time axis has labels. They are round numbers on a clock.
+pub fn time_ticks(seconds: usize) -> impl Iterator<Item = usize> {
+    let shortest_step = seconds.div_ceil(MAX_STEPS as usize);
+    let round_steps = [1, 2, 5, 10, 15, 30, 60, 120, 300, 600, 900, 1800];
+    let round_step = round_steps.into_iter().find(|step| *step >= shortest_step);
+    let whole_hours = shortest_step.next_multiple_of(3600);
+    (0..=seconds).step_by(round_step.unwrap_or(whole_hours))
 }
 
 /// The values at which an axis has labels: 0, 5, 10, 15 and 20 if the axis ends at 23. The step from one label to the
 /// next is a round number, such as 0.1, 0.2, 0.5, 1, 2, 5 or 10.
 pub fn ticks(end: f64) -> Vec<f64> {
-    const MAX_STEPS: u32 = 6;
     // Start with the largest power of ten that divides the axis into at least 5 steps: 1 if the axis ends at 23.
     let fifth_of_axis = end / 5.0;
     let power_of_ten = 10f64.powf(fifth_of_axis.log10().floor());

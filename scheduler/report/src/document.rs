@@ -15,13 +15,22 @@ pub struct Document {
     pub verdict_kind: VerdictKind,
     /// Remarks on the result. Problems come first, then notes, and then lines without a symbol such as ✗.
     pub lines: Vec<Line>,
-    /// What `--observe` saw of the system under test: a line for each notable workload.
-    pub target: Vec<String>,
+    /// `None` without `--observe` and `--query`, or if they found nothing.
+    pub target: Option<Target>,
     /// Details such as the tested hosts and the k6 version.
     pub facts: Vec<Fact>,
     /// The body of the report, in order.
     pub parts: Vec<Part>,
 }
+
+/// What was observed of the system under test.
+pub struct Target {
+    /// What changed during the test.
+    pub lines: Vec<String>,
+    pub workloads: Table,
+}
+
+pub const TARGET_TITLE: &str = "At the same time in the target";
 
 /// The kind of verdict, which determines its colour and its symbol.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -66,6 +75,15 @@ pub struct Row {
     pub cells: Vec<String>,
     /// The page that the name links to.
     pub link: Option<String>,
+}
+
+/// How many of `all` rows or lines to show if there is room for `most`. "And 1 more" would take as much room as that one.
+pub fn shown_count(all: usize, most: usize) -> usize {
+    if most > 0 && all.saturating_sub(most) == 1 {
+        all
+    } else {
+        all.min(most)
+    }
 }
 
 impl VerdictKind {

@@ -2,8 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use program::units::{bytes_text, number_text};
+use program::units::number_text;
 use results::RunMetadata;
+
+use crate::values::memory_text;
 
 /// Something that the user should know about a test, such as `k6` with the text `v2.2.0`.
 pub struct Fact {
@@ -48,14 +50,14 @@ fn joined(texts: &BTreeSet<String>) -> String {
     list.join(", ")
 }
 
-/// Each runner's CPU and memory limits, such as `0.5 CPUs, 512 MB`.
+/// Each runner's CPU and memory limits, such as `0.5 CPUs, 512Mi`.
 fn limits(run_metadata: &RunMetadata) -> String {
     let mut limits = Vec::new();
     if let Some(millicores) = run_metadata.cpu_limit {
         limits.push(format!("{} CPUs", number_text(millicores as f64 / 1e3)));
     }
     if let Some(bytes) = run_metadata.memory_limit {
-        limits.push(bytes_text(bytes as f64));
+        limits.push(memory_text(bytes as f64));
     }
     limits.join(", ")
 }

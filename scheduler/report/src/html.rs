@@ -11,10 +11,9 @@ use maud::{Markup, html};
 
 pub use frame::{PAGE_RENEWED_EVERY, STYLES, STYLES_FILE, page};
 
-use crate::document::{Document, Part, Row, Table, VerdictKind};
+use crate::document::{Document, Part, Row, TARGET_TITLE, Table, VerdictKind};
 use crate::facts::Fact;
 use crate::key_metrics::KeyMetric;
-use crate::target_lines::TARGET_TITLE;
 
 pub fn render(document: &Document) -> String {
     let Document { name, verdict, verdict_kind, lines, target, facts, parts } = document;
@@ -25,11 +24,11 @@ pub fn render(document: &Document) -> String {
             @for line in lines { p data-mark=(line.mark) { (line.text) } }
             (draw_facts(facts))
         }
-        // `target` describes what `--observe` saw of the system under test.
-        @if !target.is_empty() {
+        @if let Some(target) = target {
             section {
                 h2 { (TARGET_TITLE) }
-                ul { @for line in target { li { (line) } } }
+                ul { @for line in &target.lines { li { (line) } } }
+                @if !target.workloads.rows.is_empty() { (draw_rows(&target.workloads)) }
             }
         }
         @for part in parts {
@@ -90,15 +89,21 @@ fn draw_table(table: &Table) -> Markup {
         @if !table.rows.is_empty() {
             section {
                 h2 { (table.title) }
-                table {
-                    // The first two columns are for the marks and the names.
-                    tr {
-                        th colspan="2" {}
-                        @for column in &table.columns { th { (column) } }
-                    }
-                    @for row in &table.rows { (draw_row(row)) }
-                }
+                (draw_rows(table))
             }
+        }
+    }
+}
+
+fn draw_rows(table: &Table) -> Markup {
+    html! {
+        table {
+            // The first two columns are for the marks and the names.
+            tr {
+                th colspan="2" {}
+                @for column in &table.columns { th { (column) } }
+            }
+            @for row in &table.rows { (draw_row(row)) }
         }
     }
 }

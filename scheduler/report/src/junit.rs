@@ -14,6 +14,7 @@ use crate::facts::{Fact, facts};
 use crate::findings::complete_problems;
 use crate::key_metrics::{KeyMetric, key_metrics};
 use crate::runners_line::runners_line_with_stage;
+use crate::target_lines::target_warning;
 use crate::values::{comparison_text, measured_text, missing_runners_text};
 use crate::verdict::old_result_text;
 
@@ -130,6 +131,20 @@ fn runners_cases(summary: &Summary) -> Vec<Case> {
             name: "no iteration threw an exception".to_owned(),
             status: if exceptions == 0 { passed() } else { warning() },
             text: format!("{exceptions} threw an exception"),
+        });
+    }
+    if let Some(target) = &summary.target
+        && !target.workloads.is_empty()
+    {
+        let text = target_warning(summary);
+        cases.push(Case {
+            name: "the target kept running".to_owned(),
+            status: if text.is_none() && target.are_all_events_known {
+                passed()
+            } else {
+                warning()
+            },
+            text: text.unwrap_or_else(|| target.notes.join("; ")),
         });
     }
     cases

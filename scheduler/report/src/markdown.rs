@@ -1,9 +1,8 @@
 //! A result as Markdown, for a job summary, a merge request comment or a chat. It is at most one screen long.
 
-use crate::document::{Document, Line, Part, Table};
+use crate::document::{Document, Line, Part, TARGET_TITLE, Table, shown_count};
 use crate::facts::Fact;
 use crate::key_metrics::KeyMetric;
-use crate::target_lines::TARGET_TITLE;
 
 /// The maximum number of table rows.
 const MOST_ROWS: usize = 12;
@@ -20,7 +19,10 @@ pub fn render(document: &Document) -> String {
             Part::Charts(_) => {}
         }
     }
-    text += &target_list(target);
+    if let Some(target) = target {
+        text += &target_list(&target.lines);
+        text += &short_table(&target.workloads);
+    }
     text += &short_lines(lines);
     text += &facts_line(facts);
     text
@@ -45,7 +47,7 @@ fn metrics_table(key_metrics: &[KeyMetric]) -> String {
 /// The first rows of a table. Empty if the table is only for the HTML report.
 fn short_table(table: &Table) -> String {
     // The Markdown is as short as the log, so it shows the same rows.
-    let shown = table.rows_in_log.min(MOST_ROWS).min(table.rows.len());
+    let shown = shown_count(table.rows.len(), table.rows_in_log.min(MOST_ROWS));
     if shown == 0 {
         return String::new();
     }
@@ -96,13 +98,14 @@ fn short_lines(lines: &[Line]) -> String {
     let mut text = String::new();
     for same_mark in lines.chunk_by(|one, other| one.mark == other.mark) {
         text += "\n";
-        for Line { mark, text: line } in same_mark.iter().take(MOST_LINES) {
+        let shown = shown_count(same_mark.len(), MOST_LINES);
+        for Line { mark, text: line } in &same_mark[..shown] {
             // A line without a mark is a paragraph instead of a list item.
             let bullet = if mark.is_empty() { String::new() } else { format!("- {mark} ") };
             text += &format!("{bullet}{}\n", escape(line));
         }
-        if same_mark.len() > MOST_LINES {
-            let more = same_mark.len() - MOST_LINES;
+        if same_mark.len() > shown {
+            let more = same_mark.len() - shown;
             text += &format!("- {} and {more} more\n", same_mark[0].mark);
         }
     }

@@ -2,7 +2,7 @@
 
 use results::{ExitReason, State, Summary};
 
-use crate::document::{Document, Line, Part, VerdictKind};
+use crate::document::{Document, Line, Part, Target, VerdictKind};
 use crate::facts::{Fact, facts};
 use crate::findings::{notes, problems};
 use crate::html::charts::all_charts;
@@ -10,6 +10,7 @@ use crate::key_metrics::key_metrics;
 use crate::marks::{FAILED, NOTE};
 use crate::runners_line::{runners_line, runners_line_with_stage};
 use crate::target_lines::target_lines;
+use crate::target_table::target_table;
 use crate::verdict::{verdict, warnings};
 use crate::{PAGE_RENEWED_EVERY, tables};
 
@@ -27,10 +28,17 @@ pub fn document(summary: &Summary) -> Document {
         verdict: verdict(summary),
         verdict_kind: verdict_kind(summary),
         lines: lines(summary),
-        target: target_lines(summary),
+        target: target(summary),
         facts: facts_with_start(summary),
         parts,
     }
+}
+
+fn target(summary: &Summary) -> Option<Target> {
+    let workloads = target_table(summary.target.as_ref()?);
+    let lines = target_lines(summary);
+    let is_empty = lines.is_empty() && workloads.rows.is_empty();
+    (!is_empty).then_some(Target { lines, workloads })
 }
 
 /// The kind of verdict, which determines its colour and its symbol.

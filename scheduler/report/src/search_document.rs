@@ -40,7 +40,7 @@ pub fn document(search: &Search, directory: &Path) -> Document {
         verdict_kind: verdict_kind(search),
         lines: lines(search),
         // There are no separate lines about the target, because each trial's row says what the target lacked.
-        target: Vec::new(),
+        target: None,
         facts: Vec::new(),
         parts: vec![
             Part::Metrics(key_metrics(search)),

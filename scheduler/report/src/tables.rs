@@ -11,8 +11,9 @@ use program::units::{duration_text, number_text};
 use protocol::{Kind, checks};
 use results::{Group, RunnerRow, Summary, Threshold};
 
-use crate::document::{Row, Table};
+use crate::document::{Row, Table, shown_count};
 use crate::marks::{FAILED, PASSED, difference_mark, threshold_mark};
+use crate::stretches::stretches_text;
 use crate::threshold_limits;
 use crate::values::{comparison_text, measured_text, missing_runners_text};
 
@@ -115,16 +116,15 @@ pub fn thresholds(summary: &Summary) -> Table {
     let mut thresholds = Vec::new();
     for threshold in &summary.thresholds {
         let timeline = &summary.merged_for(threshold).live_metrics.timeline;
-        // When the threshold was missed for the longest time, in seconds after the start.
         let missed = match threshold_limits::limit(threshold) {
-            Some(limit) => limit.longest_miss(timeline),
+            Some(limit) => limit.misses(timeline),
             // Only the latency and the failures of requests can be checked over time.
-            None => None,
+            None => Vec::new(),
         };
         thresholds.push((threshold, missed));
     }
     thresholds.sort_by_key(|(threshold, missed)| {
-        let missed_from = missed.as_ref().map_or(usize::MAX, |time| time.start);
+        let missed_from = missed.first().map_or(i64::MAX, |time| time.start);
         // `false` sorts before `true`, so failed thresholds come first.
         (!threshold.has_failed(), missed_from)
     });
@@ -142,7 +142,7 @@ pub fn thresholds(summary: &Summary) -> Table {
         if let Some(missing) = missing_runners_text(summary, &threshold.metric) {
             value += &format!(" ({missing})");
         }
-        let cells = vec![threshold.name(), value, missed_text(summary, threshold, missed)];
+        let cells = vec![threshold.name(), value, missed_text(summary, threshold, &missed)];
         rows.push(Row::new(threshold_mark(threshold.verdict), cells));
     }
     // If there are several scripts, each threshold is evaluated over the runners of one of them.
@@ -150,20 +150,14 @@ pub fn thresholds(summary: &Summary) -> Table {
     Table::new("Thresholds", &[heading, ""], rows).with_rows_in_log(usize::MAX)
 }
 
-/// When or where a threshold was missed, such as `missed from 20s to 34s`. Empty if there is nothing to add.
-fn missed_text(summary: &Summary, threshold: &Threshold, missed: Option<Range<usize>>) -> String {
+/// When or where a threshold was missed, such as `missed from 0:20 to 0:34`. Empty if there is nothing to add.
+fn missed_text(summary: &Summary, threshold: &Threshold, missed: &[Range<i64>]) -> String {
     // In these runners, k6 failed the threshold on that runner's samples alone.
     let failing = threshold.failing_runners;
     let merged = summary.merged_for(threshold);
     let runners = merged.runners;
-    if let Some(time) = missed {
-        let text = |seconds| duration_text(1e3 * seconds as f64);
-        let timeline = &merged.live_metrics.timeline;
-        // The last interval may extend beyond the end of the test.
-        let timeline_seconds = timeline.intervals.len() * timeline.step;
-        let is_until_end = time.end >= timeline_seconds;
-        let end = if is_until_end { "the end".to_owned() } else { text(time.end) };
-        format!("missed from {} to {end}", text(time.start))
+    if let Some(when) = stretches_text(missed, &merged.live_metrics.timeline) {
+        format!("missed {when}")
     } else if failing > 0 && failing < runners {
         format!("missed in {failing} of {runners} runners")
     } else {
@@ -215,7 +209,7 @@ fn runners(summary: &Summary) -> Table {
 
     let with_problem = runners.iter().filter(|runner| runner.has_problem).count();
     let all = runners.len();
-    runners.truncate(with_problem.max(SHOWN_RUNNERS));
+    runners.truncate(with_problem.max(shown_count(all, SHOWN_RUNNERS)));
     let mut title = if with_problem > 0 {
         "Runners, those with problems first, then the slowest".to_owned()
     } else {

@@ -11,37 +11,45 @@ pub fn target_fields(summary: &Summary, target: &TargetActivity) -> Value {
         let highest = query
             .series
             .first()
-            .and_then(|(_labels, series)| series.highest());
+            .and_then(|(_labels, series)| series.peak());
         queries.push(json!({"query": query.text, "highest": highest.map(|reading| reading.value)}));
     }
     json!({
         "lines": target_lines(summary),
-        "workloads": Vec::from_iter(target.workloads.iter().map(workload_fields)),
+        "workloads": Vec::from_iter(target.workloads_and_containers().map(workload_fields)),
         "queries": queries,
     })
 }
 
 fn workload_fields(workload: &Workload) -> Value {
     let mut at_cpu_limit = Vec::new();
-    for time in &workload.times_at_cpu_limit {
-        at_cpu_limit.push(json!({"from": time.from, "to": time.is_end_known.then_some(time.to)}));
+    let last_reading = workload.cpu.readings().map(|reading| reading.to).max();
+    for time in workload.cpu.times_at_limit() {
+        // If the readings stop there, it may have stayed at its limit.
+        let is_end_known = Some(time.end) < last_reading;
+        at_cpu_limit.push(json!({"from": time.start, "to": is_end_known.then_some(time.end)}));
     }
+    let counts = workload.pods.counts.iter();
+    let pods = counts.map(|count| json!({"second": count.second, "count": count.pods}));
     json!({
         "name": workload.name,
+        "pods": Vec::from_iter(pods),
+        "restarts": workload.restarts,
         "atCpuLimit": at_cpu_limit,
         "cpu": usage_fields(&workload.cpu),
         "memory": usage_fields(&workload.memory),
-        "throttled": workload.throttling.highest().map(|reading| reading.value),
+        "throttled": workload.throttling.peak().map(|reading| reading.value),
         "events": Vec::from_iter(workload.events.iter().map(event_fields)),
     })
 }
 
 /// `None` if nothing was measured.
 fn usage_fields(series: &Series) -> Option<Value> {
-    let highest = series.highest()?;
+    let highest = series.peak()?;
     Some(json!({
         "highest": highest.value,
-        "limit": highest.limit,
+        "limit": highest.allowance.limit,
+        "request": highest.allowance.request,
     }))
 }
 
@@ -55,7 +63,7 @@ fn event_fields(event: &Event) -> Value {
         EventKind::Removed => "removed",
     };
     let mut fields = json!({
-        "second": event.second,
+        "second": event.second.max(0),
         "kind": kind,
         "pod": event.pod,
         "recovered": event.recovered_second,

@@ -1,317 +1,267 @@
-//! Says in a few lines what the target did during the test, such as `cart: at its CPU limit of 100m from 0:21; p(95)
-//! passed 200ms at 0:25. Killed for memory and restarted at 1:01`.
-//!
-//! The lines only say what happened at the same time. They never name a cause, which these measurements cannot show.
+//! Says what changed in the target during the test, in the order in which it happened, such as `cart was killed for
+//! memory at 1:01`. The sentences never name a cause, which these measurements cannot show.
 
-use program::units::{clock_text, counted, duration_text, number_text};
+use program::units::{clock_text, counted, duration_text};
 use results::{
-    Event, EventKind, Query, Reading, SAME_MOMENT_SECONDS, Summary, TimeAtLimit, Workload,
+    AtLimit, Event, EventKind, Query, SAME_MOMENT_SECONDS, Series, Summary, TargetActivity,
+    Workload,
 };
 
-use crate::threshold_limits::{Limit, LimitedMetric, limit};
+use crate::document::shown_count;
+use crate::threshold_limits::limit;
+use crate::values::{cpu_text, memory_text, short_number_text};
 
-/// Comes before the lines.
-pub const TARGET_TITLE: &str = "At the same time in the target";
+/// How many changes get a line.
+const MOST_CHANGES: usize = 12;
+/// In place of a time, so that these sentences come after all others.
+const THROUGHOUT: i64 = i64::MAX - 1;
+const BEFORE_TEST: i64 = i64::MAX;
 
-/// How many workloads get a line.
-const MOST_WORKLOADS: usize = 8;
-/// How many separate times at the CPU limit a line lists.
-const MOST_TIMES: usize = 3;
-/// Some throttling is normal. Kubernetes' usual alert, CPUThrottlingHigh, begins at this share of the periods.
-const MUCH_THROTTLING: f64 = 0.25;
+struct Change {
+    second: i64,
+    text: String,
+    /// Whether the verdict mentions it, because the target did not stay up, or did not stay the same.
+    is_warning: bool,
+}
 
 /// Empty without `--observe` and `--query`.
 pub fn target_lines(summary: &Summary) -> Vec<String> {
     let Some(target) = &summary.target else {
         return Vec::new();
     };
-    // These two always get a line, because it also helps to know that nothing was near its limit. They differ if, for
-    // example, a busy application has no CPU limit, and its idle sidecar has one.
-    let always_shown = [target.busiest_in_cpu(), target.largest_in_cpu()];
-    let mut shown: Vec<&Workload> = Vec::new();
-    let others = target
-        .workloads
-        .iter()
-        .filter(|workload| stands_out(workload));
-    for workload in always_shown.into_iter().flatten().chain(others) {
-        if !shown.iter().any(|other| other.name == workload.name) {
-            shown.push(workload);
-        }
+    let mut changes = changes(target);
+    if changes.iter().any(|change| change.second != BEFORE_TEST) {
+        changes.extend(first_missed_threshold(summary));
     }
-    // Workloads in trouble come first. `false` is sorted before `true`, and the others keep their order.
-    shown.sort_by_key(|workload| !is_in_trouble(workload));
+    let all = changes.len();
+    // If there are too many, keep the warnings.
+    changes.sort_by_key(|change| (!change.is_warning, change.second));
+    changes.truncate(shown_count(all, MOST_CHANGES));
+    changes.sort_by_key(|change| change.second);
 
-    let mut lines = Vec::new();
-    for workload in shown.iter().take(MOST_WORKLOADS) {
-        lines.push(workload_line(summary, workload));
-    }
-    if shown.len() > MOST_WORKLOADS {
-        lines.push(format!("and {} more (summary.json lists all)", shown.len() - MOST_WORKLOADS));
-    }
-    let calm = target.workloads.len() - shown.len();
-    if calm > 0 {
-        lines.push(format!("nothing notable in {}", counted(calm, "other workload")));
+    let mut lines = Vec::from_iter(changes.into_iter().map(|change| change.text));
+    if lines.len() < all {
+        lines.push(format!("and {} more (summary.json has all events)", all - lines.len()));
     }
     lines.extend(target.queries.iter().filter_map(query_line));
+    lines.extend(resolution_line(target));
     lines
 }
 
-fn stands_out(workload: &Workload) -> bool {
-    let throttling = workload.throttling.highest();
-    is_in_trouble(workload)
-        || !workload.events.is_empty()
-        || workload.memory.count_pods_at_limit() > 0
-        || throttling.is_some_and(|highest| highest.value >= MUCH_THROTTLING)
+/// For the verdict: the first time that the target was restarted, evicted or redeployed.
+pub fn target_warning(summary: &Summary) -> Option<String> {
+    let mut warnings = changes(summary.target.as_ref()?);
+    warnings.retain(|change| change.is_warning);
+    let first = warnings.iter().min_by_key(|change| change.second)?;
+    match warnings.len() - 1 {
+        0 => Some(first.text.clone()),
+        more => Some(format!("{} ({} in the target)", first.text, counted(more, "more change"))),
+    }
 }
 
-/// Whether a container was at its CPU limit, or stopped.
-fn is_in_trouble(workload: &Workload) -> bool {
-    let has_stopped = workload
-        .events
-        .iter()
-        .any(|event| event.kind.is_stop_of_container());
-    has_stopped || workload.cpu.count_pods_at_limit() > 0
+/// Whether anything about this workload or its containers is worth a sentence.
+pub fn has_changed(workload: &Workload) -> bool {
+    let mut changes = workload.with_containers().flat_map(changes_of);
+    changes.any(|change| change.second != BEFORE_TEST)
 }
 
-fn workload_line(summary: &Summary, workload: &Workload) -> String {
-    let mut sentences = Vec::new();
-    sentences.extend(at_cpu_limit_text(summary, workload));
-    sentences.extend(near_memory_limit_text(workload));
-    sentences.extend(events_texts(&workload.events));
-    if workload.times_at_cpu_limit.is_empty() {
-        sentences.extend(below_cpu_limit_text(workload));
-    }
-    sentences.extend(throttling_text(workload));
-    for sentence in sentences.iter_mut().skip(1) {
-        // Each sentence begins with an ASCII letter or a digit.
-        sentence[..1].make_ascii_uppercase();
-    }
-    format!("{}: {}", workload.name, sentences.join(". "))
+fn changes(target: &TargetActivity) -> Vec<Change> {
+    target
+        .workloads_and_containers()
+        .flat_map(changes_of)
+        .collect()
 }
 
-/// `at its CPU limit of 100m from 0:21 to 0:52 (2 of 3 pods); p(95) passed 200ms at 0:25`. `None` if it never was.
-fn at_cpu_limit_text(summary: &Summary, workload: &Workload) -> Option<String> {
-    let Workload { cpu, times_at_cpu_limit: times, .. } = workload;
-    let pods = cpu.count_pods_between(times.first()?.from, times.last()?.to);
-    let cpu_limit = cpu_text(cpu.highest()?.limit?);
-    let mut text = format!("at its CPU limit of {cpu_limit} {}", times_text(times));
-    if pods > 1 {
-        text += &format!(" ({} of {pods} pods)", cpu.count_pods_at_limit());
+fn changes_of(workload: &Workload) -> Vec<Change> {
+    let mut changes = event_changes(workload);
+    changes.extend(pods_change(workload));
+    changes.extend(limit_change(&workload.cpu, "CPU", cpu_text));
+    changes.extend(limit_change(&workload.memory, "memory", memory_text));
+    let is_container = workload.pods.counts.is_empty();
+    if !is_container && let Some(idle) = workload.cpu.count_idle_pods() {
+        let text = format!("had {} while others were busy", counted(idle, "idle pod"));
+        changes.push(Change::new(THROUGHOUT, text));
     }
-    if let Some(missed) = first_threshold_missed_during(summary, times) {
-        text += &format!("; {missed}");
+    if let Some(restarts) = workload.earlier_restarts {
+        let text = format!("was already crash-looping before the test ({restarts} restarts)");
+        changes.push(Change::new(BEFORE_TEST, text));
     }
-    Some(text)
+    for change in &mut changes {
+        change.text = format!("{} {}", workload.name, change.text);
+    }
+    changes
 }
 
-/// `from 0:21 to 0:52 and from 1:30`
-fn times_text(times: &[TimeAtLimit]) -> String {
-    let mut texts = Vec::new();
-    for time in times.iter().take(MOST_TIMES) {
-        let from = clock_text(time.from);
-        texts.push(if time.is_end_known {
-            format!("from {from} to {}", clock_text(time.to))
+impl Change {
+    fn new(second: i64, text: String) -> Self {
+        Self { second, text, is_warning: false }
+    }
+}
+
+/// One change for each kind of event.
+fn event_changes(workload: &Workload) -> Vec<Change> {
+    let mut changes = Vec::new();
+    let (earlier, mut events): (Vec<&Event>, Vec<&Event>) =
+        workload.events.iter().partition(|event| event.second < 0);
+    if !earlier.is_empty() {
+        let text = format!("already had {} before the test", counted(earlier.len(), "unready pod"));
+        changes.push(Change::new(BEFORE_TEST, text));
+    }
+    // Scaling and redeploying have sentences of their own.
+    let explains_removals = pods_change(workload).is_some();
+    events.retain(|event| match event.kind {
+        EventKind::Added => false,
+        EventKind::Removed => !explains_removals,
+        _ => true,
+    });
+    events.sort_by_key(|event| event.kind);
+    for same_kind in events.chunk_by(|one, other| one.kind == other.kind) {
+        let first = same_kind[0];
+        let count = same_kind.len();
+        let text = if count == 1 {
+            event_text(first)
         } else {
-            format!("from {from}")
-        });
-    }
-    if times.len() > MOST_TIMES {
-        texts.push(counted(times.len() - MOST_TIMES, "more time"));
-    }
-    texts.join(" and ")
-}
-
-/// `p(95) passed 200ms at 0:25`. `None` if no threshold on latency or failures was missed during these times.
-fn first_threshold_missed_during(summary: &Summary, times: &[TimeAtLimit]) -> Option<String> {
-    let mut misses = Vec::new();
-    for limit in summary.thresholds.iter().filter_map(limit) {
-        let timeline = &summary.merged_for(limit.threshold).live_metrics.timeline;
-        let Some(missed) = limit.longest_miss(timeline) else {
-            continue;
+            let period = period_text(first.second, same_kind[count - 1].second);
+            format!("{} ({count} times) {period}", kind_text(first.kind))
         };
-        let missed_from = missed.start as i64;
-        let missed_to = missed.end as i64;
-        let overlaps = |time: &TimeAtLimit| missed_from < time.to && time.from < missed_to;
-        if times.iter().any(overlaps) {
-            misses.push((missed_from, limit));
-        }
+        let is_warning = first.kind.is_restart() || first.kind == EventKind::Evicted;
+        changes.push(Change { second: first.second, text, is_warning });
     }
-    let (second, limit) = misses.iter().min_by_key(|(second, _limit)| *second)?;
-    Some(format!("{} at {}", passed_text(limit), clock_text(*second)))
+    changes
 }
 
-/// `p(95) passed 200ms`, `p(95) of /orders in checkout passed 1s`, or `failed requests passed 1%`
-fn passed_text(limit: &Limit) -> String {
-    let statistic = &limit.threshold.statistic;
-    let (mut what, value) = match limit.metric {
-        LimitedMetric::Latency { request: None, .. } => {
-            (statistic.clone(), duration_text(limit.value()))
-        }
-        LimitedMetric::Latency { request: Some(name), .. } => {
-            (format!("{statistic} of {name}"), duration_text(limit.value()))
-        }
-        LimitedMetric::FailedShare => {
-            ("failed requests".to_owned(), format!("{}%", number_text(100.0 * limit.value())))
-        }
-    };
-    if let Some(script) = &limit.threshold.script {
-        what += &format!(" in {script}");
-    }
-    format!("{what} passed {value}")
-}
-
-/// `CPU at most 40% of its limit of 100m on average; short bursts may still have been throttled`
-fn below_cpu_limit_text(workload: &Workload) -> Option<String> {
-    let highest = workload.cpu.highest()?;
-    let Some(cpu_limit) = highest.limit else {
-        return Some(format!("CPU at most {} on average, with no limit", cpu_text(highest.value)));
-    };
-    let share = percent_text(highest.value / cpu_limit);
-    let mut text =
-        format!("CPU at most {share} of its limit of {} on average", cpu_text(cpu_limit));
-    // With `--prometheus`, the next sentence says whether it was throttled.
-    if workload.throttling.is_empty() {
-        text += "; short bursts may still have been throttled";
-    }
-    Some(text)
-}
-
-/// `throttled in up to 55% of its CPU periods`. `None` without `--prometheus`.
-fn throttling_text(workload: &Workload) -> Option<String> {
-    let highest = workload.throttling.highest()?;
-    if highest.value <= 0.0 {
-        return Some("never throttled".to_owned());
-    }
-    Some(format!("throttled in up to {} of its CPU periods", percent_text(highest.value)))
-}
-
-/// `memory at 96% of its limit of 64Mi at 0:52`. `None` if it stayed well below the limit.
-fn near_memory_limit_text(workload: &Workload) -> Option<String> {
-    let highest = workload
-        .memory
-        .highest()
-        .filter(|highest| highest.is_at_limit())?;
-    let Reading { value, limit, to: measured_at, .. } = *highest;
-    let limit = limit?;
-    let share = percent_text(value / limit);
-    Some(format!(
-        "memory at {share} of its limit of {} at {}",
-        memory_text(limit),
-        clock_text(measured_at)
-    ))
-}
-
-/// A sentence for each kind of event, in the order in which they first happened. `events`: sorted by time.
-fn events_texts(events: &[Event]) -> Vec<String> {
-    let mut kinds = Vec::new();
-    for event in events {
-        if !kinds.contains(&event.kind) {
-            kinds.push(event.kind);
-        }
-    }
-    let mut texts = Vec::new();
-    for kind in kinds {
-        let same = Vec::from_iter(events.iter().filter(|event| event.kind == kind));
-        texts.push(match same[..] {
-            [only] => event_text(only),
-            _ => repeated_event_text(&same),
-        });
-    }
-    texts
-}
-
-/// `killed for memory and restarted at 1:01`, or `pod added at 0:59, ready at 1:12`
+/// `was killed for memory at 1:01 and restarted at 1:20`
 pub fn event_text(event: &Event) -> String {
-    let what = kind_text(event.kind);
-    let at = clock_text(event.second);
-    let recovery = match event.kind {
-        EventKind::KilledForMemory | EventKind::Exited(_) => "restarted",
-        EventKind::NotReady => "ready again",
-        EventKind::Added => "ready",
-        EventKind::Evicted | EventKind::Removed => return format!("{what} at {at}"),
-    };
-    if event.kind == EventKind::NotReady && event.second == 0 {
-        let end = event
-            .recovered_second
-            .map_or("the end".to_owned(), clock_text);
-        return format!("not ready from the start to {end}");
-    }
-    let Some(recovered) = event.recovered_second else {
-        return format!("{what} at {at}, and not {recovery} by the end");
-    };
-    let is_at_once = recovered - event.second <= SAME_MOMENT_SECONDS;
-    if is_at_once && event.kind != EventKind::NotReady {
-        format!("{what} and {recovery} at {at}")
-    } else {
-        format!("{what} at {at}, {recovery} at {}", clock_text(recovered))
-    }
-}
-
-/// `killed for memory 3 times from 1:01 to 2:40`, or `3 pods added at 0:59`. `events`: of one kind, sorted by time.
-fn repeated_event_text(events: &[&Event]) -> String {
-    let count = events.len();
-    let first = events[0];
-    let last = events[count - 1];
-    let what = match first.kind {
-        EventKind::Added => format!("{} added", counted(count, "pod")),
-        EventKind::Removed => format!("{} removed", counted(count, "pod")),
-        EventKind::Evicted => format!("{} evicted", counted(count, "pod")),
-        EventKind::Exited(code) => format!("exited {count} times with code {code}"),
-        kind => format!("{} {count} times", kind_text(kind)),
-    };
-    if first.second == last.second {
-        format!("{what} at {}", clock_text(first.second))
-    } else {
-        format!("{what} from {} to {}", clock_text(first.second), clock_text(last.second))
+    let text = format!("{} at {}", kind_text(event.kind), clock_text(event.second));
+    match event.recovered_second {
+        Some(second) if event.kind == EventKind::NotReady => {
+            format!("{text}, until {}", clock_text(second))
+        }
+        Some(second) if event.kind.is_restart() && second > event.second + SAME_MOMENT_SECONDS => {
+            format!("{text} and restarted at {}", clock_text(second))
+        }
+        None if event.kind.is_restart() => format!("{text} and stayed down"),
+        _ => text,
     }
 }
 
 fn kind_text(kind: EventKind) -> String {
     match kind {
-        EventKind::KilledForMemory => "killed for memory".to_owned(),
+        EventKind::KilledForMemory => "was killed for memory".to_owned(),
         EventKind::Exited(code) => format!("exited with code {code}"),
-        EventKind::Evicted => "pod evicted".to_owned(),
-        EventKind::NotReady => "not ready".to_owned(),
-        EventKind::Added => "pod added".to_owned(),
-        EventKind::Removed => "pod removed".to_owned(),
+        EventKind::Evicted => "had a pod evicted".to_owned(),
+        EventKind::NotReady => "had an unready pod".to_owned(),
+        EventKind::Removed => "had a pod removed".to_owned(),
+        EventKind::Added => "had a pod added".to_owned(),
+    }
+}
+
+/// `was redeployed between 0:26 and 0:36`, or `scaled from 1 to 3 pods at 0:40`
+fn pods_change(workload: &Workload) -> Option<Change> {
+    if let Some(time) = &workload.pods.redeployed {
+        let text = format!("was redeployed {}", period_text(time.start, time.end));
+        return Some(Change { second: time.start, text, is_warning: true });
+    }
+    let counts = &workload.pods.counts;
+    let first_change = counts.get(1)?.second;
+    let period = period_text(first_change, counts.last()?.second);
+    let numbers = pod_numbers(workload).join(" to ");
+    Some(Change::new(first_change, format!("scaled from {numbers} pods {period}")))
+}
+
+/// The number of pods at the start, at its highest or lowest in between, and at the end, without repetitions.
+pub fn pod_numbers(workload: &Workload) -> Vec<String> {
+    let counts = Vec::from_iter(workload.pods.counts.iter().map(|count| count.pods));
+    let (Some(&first), Some(&last)) = (counts.first(), counts.last()) else {
+        return Vec::new();
+    };
+    let mut numbers = vec![first];
+    // The extra pods of a rolling update are not worth showing.
+    if workload.pods.redeployed.is_none() {
+        let highest = counts
+            .iter()
+            .filter(|count| **count > first.max(last))
+            .max();
+        let lowest = counts
+            .iter()
+            .filter(|count| **count < first.min(last))
+            .min();
+        numbers.extend(highest.or(lowest));
+    }
+    numbers.push(last);
+    numbers.dedup();
+    numbers.iter().map(usize::to_string).collect()
+}
+
+/// `reached its CPU limit of 100m by 0:37`
+fn limit_change(series: &Series, resource: &str, amount_text: fn(f64) -> String) -> Option<Change> {
+    Some(match series.at_limit()? {
+        AtLimit::Reached(reading) => {
+            let limit = amount_text(reading.allowance.limit?);
+            let text =
+                format!("reached its {resource} limit of {limit} by {}", clock_text(reading.to));
+            // It may have happened at any time since the previous reading.
+            Change::new(reading.from, text)
+        }
+        AtLimit::Already(reading) => {
+            let limit = amount_text(reading.allowance.limit?);
+            let text = format!("was already at its {resource} limit of {limit} before the test");
+            Change::new(BEFORE_TEST, text)
+        }
+    })
+}
+
+/// `p(95) exceeded 200ms at 0:25`, to compare the other times with.
+fn first_missed_threshold(summary: &Summary) -> Option<Change> {
+    let mut misses = Vec::new();
+    for limit in summary.thresholds.iter().filter_map(limit) {
+        let timeline = &summary.merged_for(limit.threshold).live_metrics.timeline;
+        if let Some(first) = limit.misses(timeline).first() {
+            let text = format!("{} at {}", limit.exceeded_text(), clock_text(first.start));
+            misses.push(Change::new(first.start, text));
+        }
+    }
+    misses.into_iter().min_by_key(|miss| miss.second)
+}
+
+fn period_text(first: i64, last: i64) -> String {
+    if first == last {
+        format!("at {}", clock_text(first))
+    } else {
+        format!("between {} and {}", clock_text(first), clock_text(last))
     }
 }
 
 /// `pg_stat_activity_count: highest value 98 at 0:45`. `None` if the query has no values.
 fn query_line(query: &Query) -> Option<String> {
     let (labels, highest_series) = query.series.first()?;
-    let highest = highest_series.highest()?;
-    let value = number_text(highest.value);
-    let mut line = format!("{}: highest value {value} at {}", query.text, clock_text(highest.to));
-    if query.series.len() > 1 {
+    let peak = highest_series.peak()?;
+    let value = short_number_text(peak.value);
+    let mut line = format!("{}: highest value {value} at {}", query.title(), clock_text(peak.to));
+    if !labels.is_empty() {
         line += &format!(" ({labels})");
     }
     Some(line)
 }
 
-fn percent_text(share: f64) -> String {
-    format!("{:.0}%", 100.0 * share)
-}
-
-/// `100m`, as in a manifest, or `2 cores`.
-fn cpu_text(cpus: f64) -> String {
-    if cpus == 1.0 {
-        "1 core".to_owned()
-    } else if cpus < 1.0 {
-        format!("{:.0}m", 1e3 * cpus)
-    } else {
-        format!("{} cores", number_text(cpus))
+/// `CPU and memory were measured about every 15s, last at 1:27`. `None` if they were not.
+fn resolution_line(target: &TargetActivity) -> Option<String> {
+    let readings = target
+        .workloads
+        .iter()
+        .flat_map(|workload| workload.cpu.readings());
+    let mut readings = Vec::from_iter(readings);
+    let last = clock_text(readings.iter().map(|reading| reading.to).max()?);
+    readings.sort_by_key(|reading| reading.to - reading.from);
+    let median = readings[readings.len() / 2];
+    let seconds = median.to - median.from;
+    let every = duration_text(1e3 * seconds as f64);
+    let mut line = format!("CPU and memory were measured about every {every}, last at {last}");
+    if target.window_seconds > 2 * seconds {
+        let window = duration_text(1e3 * target.window_seconds as f64);
+        line += &format!(". CPU may be an average over {window}");
     }
-}
-
-/// As in a manifest: `64Mi` or `2Gi`.
-fn memory_text(bytes: f64) -> String {
-    let mebibytes = bytes / (1024.0 * 1024.0);
-    if mebibytes < 1024.0 {
-        format!("{}Mi", number_text(mebibytes))
-    } else {
-        format!("{}Gi", number_text(mebibytes / 1024.0))
-    }
+    Some(line)
 }
 
 #[cfg(test)]

@@ -8,12 +8,11 @@ use program::units::number_text;
 use protocol::{Kind, checks};
 use results::Summary;
 
-use crate::document::{Document, Line, Part, Row, Table};
+use crate::document::{Document, Line, Part, Row, TARGET_TITLE, Table, Target, shown_count};
 use crate::facts::{Fact, short_facts};
 use crate::key_metrics::KeyMetric;
 use crate::run_document::document;
 use crate::tables;
-use crate::target_lines::TARGET_TITLE;
 
 /// The width of the column with the metric names, in characters.
 const NAME_WIDTH: usize = 23;
@@ -49,20 +48,26 @@ fn write_all(text: &mut String, summary: &Summary) -> fmt::Result {
             }
         }
     }
-    write_target(text, &document.target)?;
+    if let Some(target) = &document.target {
+        write_target(text, target)?;
+    }
     writeln!(text)?;
     write_end(text, summary, &document)
 }
 
 /// Writes what was observed of the system under test.
-fn write_target(text: &mut String, lines: &[String]) -> fmt::Result {
-    if !lines.is_empty() {
-        writeln!(text, "\n  █ {}\n", TARGET_TITLE.to_uppercase())?;
-    }
-    for line in lines {
+fn write_target(text: &mut String, target: &Target) -> fmt::Result {
+    writeln!(text, "\n  █ {}\n", TARGET_TITLE.to_uppercase())?;
+    for line in &target.lines {
         writeln!(text, "    {line}")?;
     }
-    Ok(())
+    if target.workloads.rows.is_empty() {
+        return Ok(());
+    }
+    if !target.lines.is_empty() {
+        writeln!(text)?;
+    }
+    write_rows(text, &target.workloads)
 }
 
 /// Writes what is known about the runners, then the verdict, because people read the end of a log first.
@@ -79,12 +84,13 @@ fn write_end(text: &mut String, summary: &Summary, document: &Document) -> fmt::
     }
     // Lines with the same mark are adjacent, so each chunk contains all problems or all notes.
     for same_mark in marked.chunk_by(|one, other| one.mark == other.mark) {
-        for Line { mark, text: line } in same_mark.iter().take(MOST_LINES_PER_MARK) {
+        let shown = shown_count(same_mark.len(), MOST_LINES_PER_MARK);
+        for Line { mark, text: line } in &same_mark[..shown] {
             writeln!(text, "  {mark} {line}")?;
         }
-        if same_mark.len() > MOST_LINES_PER_MARK {
+        if same_mark.len() > shown {
             let mark = same_mark[0].mark;
-            let more = same_mark.len() - MOST_LINES_PER_MARK;
+            let more = same_mark.len() - shown;
             writeln!(text, "  {mark} and {more} more (--output json shows all)")?;
         }
     }
@@ -105,10 +111,15 @@ fn write_hosts_and_versions(text: &mut String, summary: &Summary) -> fmt::Result
 
 /// Writes the first rows of a table, or nothing if there are none.
 fn write_table(text: &mut String, table: &Table) -> fmt::Result {
-    let shown = table.rows_in_log.min(table.rows.len());
-    if shown == 0 {
+    if table.rows_in_log == 0 || table.rows.is_empty() {
         return Ok(());
     }
+    writeln!(text, "\n  █ {}", table.title.to_uppercase())?;
+    write_rows(text, table)
+}
+
+fn write_rows(text: &mut String, table: &Table) -> fmt::Result {
+    let shown = shown_count(table.rows.len(), table.rows_in_log);
     // The first column, with the names, has no heading.
     let mut heading = Row::new("", vec![String::new()]);
     for column in &table.columns {
@@ -116,8 +127,6 @@ fn write_table(text: &mut String, table: &Table) -> fmt::Result {
     }
     let rows = &table.rows[..shown];
     let widths = column_widths(&heading, rows);
-
-    writeln!(text, "\n  █ {}", table.title.to_uppercase())?;
     write_row(text, &heading, &widths)?;
     for row in rows {
         write_row(text, row, &widths)?;

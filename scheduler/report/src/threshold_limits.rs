@@ -2,8 +2,11 @@
 
 use std::ops::Range;
 
+use program::units::{duration_text, number_text};
 use protocol::{Condition, Interval, LatencyHistogram, Timeline};
 use results::Threshold;
+
+use crate::stretches::stretches;
 
 /// A threshold on the latency or on the failures of requests.
 pub struct Limit<'a> {
@@ -55,44 +58,32 @@ impl Limit<'_> {
         self.condition.limit
     }
 
-    /// For each interval of the timeline, whether the threshold was missed. All false if it passed for the whole test.
-    pub fn missed(&self, timeline: &Timeline) -> Vec<bool> {
-        let mut missed = Vec::new();
-        for interval in &timeline.intervals {
-            let is_met = match self.metric.measured(interval) {
-                Some(value) => self.condition.holds(value),
-                // There were no such requests in this interval.
-                None => true,
-            };
-            // If a threshold passes for the whole test, an occasional slow second does not count.
-            missed.push(self.threshold.has_failed() && !is_met);
+    /// The times at which the threshold was missed, in seconds after the start.
+    pub fn misses(&self, timeline: &Timeline) -> Vec<Range<i64>> {
+        // If a threshold passes for the whole test, an occasional slow second does not count.
+        if !self.threshold.has_failed() {
+            return Vec::new();
         }
-        missed
+        stretches(timeline, |interval| {
+            Some(!self.condition.holds(self.metric.measured(interval)?))
+        })
     }
 
-    /// The longest uninterrupted time for which the threshold was missed, in seconds after the start.
-    pub fn longest_miss(&self, timeline: &Timeline) -> Option<Range<usize>> {
-        let mut longest = 0..0;
-        // The first interval of the current streak of misses.
-        let mut missed_since = 0;
-        for (index, is_missed) in self.missed(timeline).into_iter().enumerate() {
-            let next_index = index + 1;
-            if !is_missed {
-                missed_since = next_index;
-                continue;
+    /// `p(95) exceeded 200ms`, `checkout: p(95) of /orders exceeded 1s`, or `failed requests exceeded 1%`
+    pub fn exceeded_text(&self) -> String {
+        let statistic = &self.threshold.statistic;
+        let duration = duration_text(self.value());
+        self.threshold.with_script(&match self.metric {
+            LimitedMetric::Latency { request: None, .. } => {
+                format!("{statistic} exceeded {duration}")
             }
-            let current = missed_since..next_index;
-            if current.len() > longest.len() {
-                longest = current;
+            LimitedMetric::Latency { request: Some(name), .. } => {
+                format!("{statistic} of {name} exceeded {duration}")
             }
-        }
-        if longest.is_empty() {
-            return None;
-        }
-        let seconds_per_interval = timeline.step;
-        let start_second = longest.start * seconds_per_interval;
-        let end_second = longest.end * seconds_per_interval;
-        Some(start_second..end_second)
+            LimitedMetric::FailedShare => {
+                format!("failed requests exceeded {}%", number_text(100.0 * self.value()))
+            }
+        })
     }
 }
 
@@ -111,7 +102,7 @@ impl LimitedMetric<'_> {
                 }
                 latency_of_name.percentile(*percent)
             }
-            Self::FailedShare => Some(interval.failed_share()),
+            Self::FailedShare => (interval.requests > 0).then(|| interval.failed_share()),
         }
     }
 }
@@ -133,6 +124,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+    use crate::stretches::stretches_text;
 
     fn histogram(milliseconds: f64) -> LatencyHistogram {
         let mut histogram = LatencyHistogram::default();
@@ -182,7 +174,7 @@ mod tests {
         runner.report = Some(report.into());
         let summary = samples::summary(&samples::outcome(vec![runner]));
         let limit = limit(&summary.thresholds[0]).expect("it is about latency");
-        assert_eq!(limit.longest_miss(&summary.merged.live_metrics.timeline), None);
+        assert_eq!(limit.misses(&summary.merged.live_metrics.timeline), []);
     }
 
     #[test]
@@ -202,18 +194,19 @@ mod tests {
         let summary = samples::summary(&samples::outcome(vec![runner]));
         let mut missed = Vec::new();
         for threshold in &summary.thresholds {
-            let time = limit(threshold).and_then(|limit| limit.longest_miss(&timeline()));
-            missed.push((threshold.expression.as_str(), time));
+            let misses = limit(threshold).map(|limit| limit.misses(&timeline()));
+            let text = stretches_text(&misses.unwrap_or_default(), &timeline());
+            missed.push((threshold.expression.as_str(), text.unwrap_or_default()));
         }
         missed.sort_by_key(|(expression, _)| *expression);
         let expected = [
             // The charts do not show the highest latency.
-            ("max<500", None),
-            ("med<500", Some(4..8)),
-            ("p(95)<500", Some(4..8)),
-            ("p(95)<5000", None),
-            ("rate<0.01", Some(6..8)),
+            ("max<500", ""),
+            ("med<500", "from 0:00 to 0:02 and from 0:04 to the end"),
+            ("p(95)<500", "from 0:00 to 0:02 and from 0:04 to the end"),
+            ("p(95)<5000", ""),
+            ("rate<0.01", "from 0:06 to the end"),
         ];
-        assert_eq!(missed, expected);
+        assert_eq!(missed, expected.map(|(expression, text)| (expression, text.to_owned())));
     }
 }

@@ -1,6 +1,6 @@
 //! Measured values and their changes as text.
 
-use program::units::counted;
+use program::units::{counted, number_text};
 use protocol::RunnerName;
 use results::{Difference, Meaning, Summary, Threshold, ThresholdVerdict};
 
@@ -97,6 +97,56 @@ pub fn comparison_text(difference: &Difference) -> String {
         Meaning::Better => format!("{change}, better"),
         Meaning::Worse => format!("{change}, worse"),
         Meaning::Different => format!("{change}, unusual"),
+    }
+}
+
+/// As in a manifest: `100m`, or `1.5` for more than one core.
+pub fn cpu_text(cores: f64) -> String {
+    if 0.0 < cores && cores < 1.0 {
+        format!("{}m", rounded_text(1e3 * cores))
+    } else {
+        number_text(cores)
+    }
+}
+
+pub const MEBIBYTE: f64 = 1024.0 * 1024.0;
+pub const GIBIBYTE: f64 = 1024.0 * MEBIBYTE;
+
+/// As in a manifest: `64Mi` or `2Gi`.
+pub fn memory_text(bytes: f64) -> String {
+    if bytes < GIBIBYTE {
+        format!("{}Mi", rounded_text(bytes / MEBIBYTE))
+    } else {
+        format!("{}Gi", number_text(bytes / GIBIBYTE))
+    }
+}
+
+/// `0.25`, `2.5` or `43`
+fn rounded_text(value: f64) -> String {
+    let factor = match value {
+        ..1.0 => 100.0,
+        ..10.0 => 10.0,
+        _ => 1.0,
+    };
+    number_text((factor * value).round() / factor)
+}
+
+/// `98`, `1200` or `30.38M`
+pub fn short_number_text(value: f64) -> String {
+    for (size, suffix) in [(1e12, "T"), (1e9, "G"), (1e6, "M")] {
+        if value.abs() >= size {
+            return format!("{}{suffix}", number_text(value / size));
+        }
+    }
+    number_text(value)
+}
+
+/// For an axis of things that can only be counted. Empty for a fraction.
+pub fn whole_number_text(value: f64) -> String {
+    if value.fract() == 0.0 {
+        short_number_text(value)
+    } else {
+        String::new()
     }
 }
 

@@ -7,6 +7,8 @@ use results::{
     CompletedIterations, Difference, ExitReason, State, Summary, Threshold, ThresholdVerdict,
 };
 
+use crate::stretches::outage_text;
+use crate::target_lines::target_warning;
 use crate::values::{change_text, failed_share};
 
 /// The verdict cuts off a problem's text after this many characters. The list of problems shows the full text.
@@ -175,6 +177,8 @@ pub(crate) fn old_result_text(summary: &Summary) -> Option<String> {
 /// Problems that do not fail the run, but may make its result worthless, such as `6 of 6 checks failed`.
 pub fn warnings(summary: &Summary) -> Vec<String> {
     let mut warnings = Vec::from_iter(old_result_text(summary));
+    warnings.extend(target_warning(summary));
+    warnings.extend(outage_text(&summary.merged.live_metrics.timeline));
     // Warn if planned iterations are missing. If there are fewer than `--min-load` requires (`is_too_small`), the run
     // fails instead.
     if let Some(load) = summary.completed_iterations

@@ -30,8 +30,9 @@ mod start_spread;
 mod summary;
 mod target_activity;
 mod target_notes;
+mod target_pods;
+mod target_workload;
 mod thresholds;
-mod time_at_limit;
 mod unfinished;
 mod unit;
 mod unknown_types;
@@ -47,15 +48,15 @@ pub use merged_result::{MergedResult, TREND_STATISTICS};
 pub use output_directory::OutputDirectory;
 pub use reason::ExitReason;
 pub use recording::{
-    ContainerRecord, EventKind, Life, ObservedPods, PodEvent, PodRecord, QueryResult, Reading,
-    Recording,
+    Allowance, EventKind, ObservedPods, PodEvent, PodId, PodRecord, Reading, Recording, UsageRecord,
 };
 pub use result_options::{ResultOptions, parse_percent};
 pub use row::{MeasuredByRunner, RunnerRow};
 pub use run_metadata::{Pipeline, RunMetadata};
 pub use script_data::metrics_for_script;
-pub use series::Series;
+pub use series::{AtLimit, Series};
 pub use summary::{Context, StageProblem, State, Summary, judge, summarize_so_far};
-pub use target_activity::{Event, Query, SAME_MOMENT_SECONDS, TargetActivity, Workload};
+pub use target_activity::{Query, TargetActivity};
+pub use target_pods::{PodCount, PodHistory, SAME_MOMENT_SECONDS};
+pub use target_workload::{Event, Workload};
 pub use thresholds::{Threshold, ThresholdVerdict};
-pub use time_at_limit::TimeAtLimit;

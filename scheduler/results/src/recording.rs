@@ -1,6 +1,9 @@
 //! Everything that is known about the target. All times are in Unix time, because Kubernetes reports whole seconds.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+
+use crate::Query;
 
 #[derive(Default)]
 pub struct Recording {
@@ -8,8 +11,8 @@ pub struct Recording {
     pub began_at: i64,
     /// One for each `--observe` in each cluster.
     pub observed: Vec<ObservedPods>,
-    /// One for each `--query` in each cluster.
-    pub query_results: Vec<QueryResult>,
+    /// One for each `--query` in each cluster, after the test.
+    pub queries: Vec<Query>,
     /// What Prometheus did not answer, worded for the user.
     pub prometheus_problems: BTreeSet<String>,
 }
@@ -24,8 +27,8 @@ pub struct ObservedPods {
     pub namespace: String,
     /// The `kubectl` command that lists these pods.
     pub list_command: String,
-    /// By name. A pod stays here after it is deleted.
-    pub pods: BTreeMap<String, PodRecord>,
+    /// A pod stays here after it is deleted.
+    pub pods: BTreeMap<PodId, PodRecord>,
     /// Whether the first list of the pods has arrived.
     pub are_listed: bool,
     /// Why the pods cannot be watched at the moment, worded for the user.
@@ -34,25 +37,23 @@ pub struct ObservedPods {
     pub metrics_problem: Option<String>,
     /// The time up to which metrics-server's last response covered all of its pods. `None` if it had none.
     pub measured_until: Option<i64>,
+    /// Over how many seconds metrics-server says that it averaged its last CPU value.
+    pub window_seconds: i64,
 }
 
-/// Prometheus' answer to a `--query`.
-#[derive(Debug, Clone, PartialEq)]
-pub struct QueryResult {
-    /// With several clusters, the cluster's name comes first.
-    pub query: String,
-    /// The readings of each time series, by its labels, such as `pod=cart-0`.
-    pub series: BTreeMap<String, Vec<Reading>>,
-}
+/// A pod's name, and when it was created. A StatefulSet gives a new pod the name of the one that it replaces.
+pub type PodId = (String, i64);
 
 impl ObservedPods {
     pub fn no_pods_text(&self) -> String {
         format!("--observe found no pods in {}. To check: {}", self.name, self.list_command)
     }
 
-    /// The containers of all pods.
-    pub fn containers(&self) -> impl Iterator<Item = &ContainerRecord> {
-        self.pods.values().flat_map(|pod| pod.containers.values())
+    /// The newest pod with this name.
+    pub fn pod_named(&mut self, name: &str) -> Option<&mut PodRecord> {
+        let with_name = (name.to_owned(), i64::MIN)..=(name.to_owned(), i64::MAX);
+        let (_id, pod) = self.pods.range_mut(with_name).next_back()?;
+        Some(pod)
     }
 }
 
@@ -76,60 +77,58 @@ impl Recording {
 /// The history of one of the target's pods.
 #[derive(Debug, Default)]
 pub struct PodRecord {
-    /// By container name.
-    pub containers: BTreeMap<String, ContainerRecord>,
-    pub events: Vec<PodEvent>,
-    /// Changes when a StatefulSet replaces the pod with another one of the same name.
-    pub uid: Option<String>,
-    pub life: Life,
-}
-
-/// How far a pod has come.
-#[derive(Debug, Default, PartialEq, Eq)]
-pub enum Life {
-    #[default]
-    Starting,
-    /// The pod has been ready, or it existed before the observation began.
-    ShouldBeReady,
-    /// The pod has finished, or is being removed. It is normal that it becomes unready, and that its containers stop.
-    Ending,
-}
-
-#[derive(Debug, Default)]
-pub struct ContainerRecord {
-    /// The container's name in the result: `cart`, or `cart (istio-proxy)` for one of several containers.
+    /// The name of its Deployment, StatefulSet or the like.
     pub workload: String,
-    /// In CPUs.
-    pub cpu_limit: Option<f64>,
-    /// In bytes.
-    pub memory_limit: Option<f64>,
+    /// The hash of the pod template. Empty if the pod has none.
+    pub revision: String,
+    /// All containers together.
+    pub total: UsageRecord,
+    /// By container name. Empty if the pod has only one container.
+    pub containers: BTreeMap<String, UsageRecord>,
+    /// How often each container has been restarted since the pod was created.
+    pub restarts: BTreeMap<String, usize>,
+    pub events: Vec<PodEvent>,
+    /// Whether it has been ready, or existed before the observation began. A new pod is always unready at first.
+    pub should_be_ready: bool,
+}
+
+/// What a pod or a container used. CPU is in cores, and memory in bytes.
+#[derive(Debug, Default)]
+pub struct UsageRecord {
+    pub cpu_allowance: Allowance,
+    pub memory_allowance: Allowance,
     pub cpu: Vec<Reading>,
     pub memory: Vec<Reading>,
-    /// The share of the kernel's scheduling periods in which the container was throttled. Only Prometheus knows it.
+    /// The share of the kernel's scheduling periods in which it was throttled. Only Prometheus knows that.
     pub throttling: Vec<Reading>,
 }
 
-/// A value that was measured over some seconds.
-#[derive(Debug, Clone, Copy, PartialEq)]
+#[derive(Debug, Clone, Copy, Default, PartialEq)]
+pub struct Allowance {
+    pub request: Option<f64>,
+    pub limit: Option<f64>,
+}
+
+/// A value that was measured at the time `to`. It stands for the time since `from`, usually the previous reading.
+#[derive(Debug, Clone, Copy, Default, PartialEq)]
 pub struct Reading {
     pub from: i64,
     pub to: i64,
     pub value: f64,
-    /// The container's limit for the value at that time, if it had one.
-    pub limit: Option<f64>,
+    pub allowance: Allowance,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PodEvent {
     pub kind: EventKind,
-    /// The name in the result of the pod, or of the container that stopped.
-    pub workload: String,
+    /// The container that stopped. Empty for events of the whole pod.
+    pub container: String,
     pub at: i64,
     /// When the pod became ready, or when the stopped container was restarted. `None` if that has not happened.
     pub recovered_at: Option<i64>,
 }
 
-/// In the order in which the result lists them.
+/// The most serious kind comes first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum EventKind {
     KilledForMemory,
@@ -142,30 +141,43 @@ pub enum EventKind {
 }
 
 impl EventKind {
-    pub fn is_stop_of_container(self) -> bool {
+    pub fn is_restart(self) -> bool {
         matches!(self, Self::KilledForMemory | Self::Exited(_))
     }
 }
 
 impl PodRecord {
     /// Does nothing if the event is already known.
-    pub fn add_event(&mut self, kind: EventKind, workload: &str, at: i64) {
+    pub fn add_event(&mut self, kind: EventKind, container: &str, at: i64) {
         for event in &self.events {
-            if event.kind == kind && event.workload == workload && event.at == at {
+            if event.kind == kind && event.container == container && event.at == at {
                 return;
             }
         }
-        let workload = workload.to_owned();
+        let container = container.to_owned();
         self.events
-            .push(PodEvent { kind, workload, at, recovered_at: None });
+            .push(PodEvent { kind, container, at, recovered_at: None });
     }
 
-    /// Records a recovery in the earlier events that `applies` to, unless they have one already.
-    pub fn set_recovered(&mut self, recovered_at: i64, applies: impl Fn(&PodEvent) -> bool) {
+    /// Records a recovery in the earlier events of a container, or of the whole pod if `container` is empty.
+    pub fn set_recovered(&mut self, container: &str, at: i64) {
         for event in &mut self.events {
-            if applies(event) && event.at <= recovered_at && event.recovered_at.is_none() {
-                event.recovered_at = Some(recovered_at);
+            if event.container == container && event.at <= at {
+                event.recovered_at.get_or_insert(at);
             }
         }
+    }
+
+    /// From the pod's creation until it finished or was told to go.
+    pub fn lifetime(&self) -> Range<i64> {
+        let mut lifetime = i64::MIN..i64::MAX;
+        for event in &self.events {
+            match event.kind {
+                EventKind::Added => lifetime.start = event.at,
+                EventKind::Removed | EventKind::Evicted => lifetime.end = event.at,
+                _ => {}
+            }
+        }
+        lifetime
     }
 }

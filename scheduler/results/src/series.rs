@@ -1,4 +1,4 @@
-//! One quantity of the target over the time of a test, such as the CPU use of a container in each of its pods.
+//! One quantity of the target over the time of a test, such as the CPU use of each pod of a Deployment.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -8,120 +8,133 @@ use crate::Reading;
 /// From this share of its limit on, a container counts as being at the limit. CPU use is an average over some seconds,
 /// and a container that averages 90% is already throttled in about a quarter of the kernel's periods.
 const AT_LIMIT: f64 = 0.9;
+/// A pod counts as busy from this many cores on, or if it is at its limit.
+const BUSY_CORES: f64 = 0.1;
+/// A pod counts as idle while it uses less than this share of the highest reading of any pod.
+const IDLE_SHARE: f64 = 0.1;
+/// A pod that was idle for less time may only have been starting.
+const IDLE_SECONDS: i64 = 30;
 
-/// The times of its readings are seconds after the start of the test.
-#[derive(Debug, Default)]
+/// Times are in seconds after the start of the test.
+#[derive(Debug, Clone, Default)]
 pub struct Series {
-    by_pod: BTreeMap<String, Vec<Reading>>,
+    /// Each pod's readings during the test, and the last one before it.
+    pub by_pod: BTreeMap<String, Vec<Reading>>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq)]
+pub enum AtLimit {
+    /// A pod reached its limit during the test. This is the first reading that shows it.
+    Reached(Reading),
+    /// Only pods that were at their limit before the test were at it. This is a reading from then.
+    Already(Reading),
 }
 
 impl Reading {
-    /// `None` if there was no limit.
-    pub fn share_of_limit(&self) -> Option<f64> {
-        Some(self.value / self.limit?)
+    pub fn overlaps(&self, time: &Range<i64>) -> bool {
+        self.from < time.end && time.start < self.to
     }
 
-    pub fn is_at_limit(&self) -> bool {
-        self.share_of_limit().is_some_and(|share| share >= AT_LIMIT)
+    fn is_at_limit(&self) -> bool {
+        let limit = self.allowance.limit;
+        limit.is_some_and(|limit| self.value >= AT_LIMIT * limit)
     }
 
-    /// The value times the seconds for which it was measured.
-    fn total(&self) -> f64 {
-        self.value * (self.to - self.from) as f64
-    }
-
-    /// Orders readings by how close they are to their limit. Those without a limit come first, ordered by value.
-    fn rank(&self) -> Rank {
-        (self.share_of_limit(), self.value)
+    fn is_mostly_before_test(&self) -> bool {
+        self.from + self.to < 0
     }
 }
 
-pub type Rank = (Option<f64>, f64);
-
 impl Series {
-    /// Adds a pod's readings from the time of the test. Both are in Unix time.
+    /// Adds a pod's readings. Their times and `test` are in Unix time.
     pub fn add(&mut self, pod: &str, readings: &[Reading], test: &Range<i64>) {
-        let mut during_test = Vec::new();
-        for reading in readings {
-            if Self::is_during(reading, test) {
-                let from = reading.from.max(test.start) - test.start;
-                let to = reading.to.min(test.end) - test.start;
-                during_test.push(Reading { from, to, ..*reading });
-            }
-        }
-        if !during_test.is_empty() {
-            self.by_pod.insert(pod.to_owned(), during_test);
+        let last_before = readings.iter().rfind(|reading| reading.to <= test.start);
+        let during = readings.iter().filter(|reading| reading.overlaps(test));
+        for reading in last_before.into_iter().chain(during) {
+            let from = reading.from - test.start;
+            let to = reading.to.min(test.end) - test.start;
+            let of_pod = self.by_pod.entry(pod.to_owned()).or_default();
+            of_pod.push(Reading { from, to, ..*reading });
         }
     }
 
-    /// Whether a reading shows the test, although some of its time may be before or after it.
-    pub fn is_during(reading: &Reading, test: &Range<i64>) -> bool {
-        let seconds_within = reading.to.min(test.end) - reading.from.max(test.start);
-        let share_within = seconds_within as f64 / (reading.to - reading.from).max(1) as f64;
-        // Idle time outside the test lowers an average. A reading at the limit contains no such time.
-        let required_share = if reading.is_at_limit() { 0.5 } else { 0.8 };
-        share_within >= required_share
-    }
-
-    pub fn is_empty(&self) -> bool {
-        self.by_pod.is_empty()
-    }
-
-    /// The readings of all pods.
+    /// The readings of all pods during the test.
     pub fn readings(&self) -> impl Iterator<Item = &Reading> {
-        self.by_pod.values().flatten()
+        let all = self.by_pod.values().flatten();
+        all.filter(|reading| reading.to > 0)
     }
 
-    /// The reading that is closest to its limit, or the highest one if there is no limit.
-    pub fn highest(&self) -> Option<&Reading> {
+    pub fn peak(&self) -> Option<&Reading> {
         self.readings()
-            .reduce(|one, other| if other.rank() > one.rank() { other } else { one })
+            .reduce(|one, other| if other.value > one.value { other } else { one })
     }
 
-    pub fn highest_rank(&self) -> Option<Rank> {
-        self.highest().map(Reading::rank)
-    }
-
-    pub fn count_pods(&self) -> usize {
-        self.by_pod.len()
-    }
-
-    /// How many pods were at their limit at some time.
-    pub fn count_pods_at_limit(&self) -> usize {
-        let pods = self.by_pod.values();
-        pods.filter(|readings| readings.iter().any(Reading::is_at_limit))
-            .count()
-    }
-
-    /// How many pods have a reading for some of the time from `from` to `to`.
-    pub fn count_pods_between(&self, from: i64, to: i64) -> usize {
-        let overlaps = |reading: &Reading| reading.from < to && from < reading.to;
+    /// All readings of the pod that had the peak.
+    pub fn of_busiest_pod(&self) -> Option<&Vec<Reading>> {
+        let peak = self.peak()?;
         self.by_pod
             .values()
-            .filter(|readings| readings.iter().any(overlaps))
-            .count()
+            .find(|readings| readings.contains(peak))
     }
 
-    /// The pod with the most readings at its limit, or else the one that used the most over the whole test.
-    pub fn busiest_pod(&self) -> Option<&str> {
-        let mut busiest = None;
-        let mut highest_rank = (0, f64::NEG_INFINITY);
-        for (pod, readings) in &self.by_pod {
-            let at_limit = readings
-                .iter()
-                .filter(|reading| reading.is_at_limit())
-                .count();
-            let total: f64 = readings.iter().map(Reading::total).sum();
-            if (at_limit, total) > highest_rank {
-                busiest = Some(pod.as_str());
-                highest_rank = (at_limit, total);
+    /// `None` if no pod was at its limit.
+    pub fn at_limit(&self) -> Option<AtLimit> {
+        let mut already = None;
+        let mut reached = Vec::new();
+        for readings in self.by_pod.values() {
+            let (before, during) =
+                readings.split_at(readings.partition_point(Reading::is_mostly_before_test));
+            if let Some(last_before) = before.last()
+                && last_before.is_at_limit()
+                && during.first().is_none_or(Reading::is_at_limit)
+            {
+                already = Some(AtLimit::Already(*last_before));
+            } else {
+                reached.extend(during.iter().copied().find(Reading::is_at_limit));
             }
         }
-        busiest
+        let first = reached.into_iter().min_by_key(|reading| reading.to);
+        first.map(AtLimit::Reached).or(already)
     }
 
-    /// Empty if there is no such pod.
-    pub fn of_pod(&self, pod: &str) -> &[Reading] {
-        self.by_pod.get(pod).map_or(&[], Vec::as_slice)
+    /// The times that readings at the limit cover, in any pod.
+    pub fn times_at_limit(&self) -> Vec<Range<i64>> {
+        let mut readings = Vec::from_iter(self.readings());
+        readings.retain(|reading| reading.is_at_limit() && !reading.is_mostly_before_test());
+        readings.sort_by_key(|reading| reading.from);
+        let mut times: Vec<Range<i64>> = Vec::new();
+        for reading in readings {
+            match times.last_mut() {
+                Some(last) if reading.from <= last.end => last.end = last.end.max(reading.to),
+                _ => times.push(reading.from.max(0)..reading.to),
+            }
+        }
+        times
+    }
+
+    /// For CPU: how many pods stayed idle while the busiest one used more than half of its peak.
+    pub fn count_idle_pods(&self) -> Option<usize> {
+        let peak = self
+            .peak()
+            .filter(|peak| peak.value >= BUSY_CORES || peak.is_at_limit())?;
+        let is_busy = |reading: &&Reading| reading.value > peak.value / 2.0;
+        let busy_from = self.of_busiest_pod()?.iter().find(is_busy)?.from.max(0);
+        let busy_to = self.of_busiest_pod()?.iter().rfind(is_busy)?.to;
+        let mut idle = 0;
+        for readings in self.by_pod.values() {
+            let mut seconds = 0;
+            let mut highest: f64 = 0.0;
+            for reading in readings
+                .iter()
+                .filter(|reading| reading.overlaps(&(busy_from..busy_to)))
+            {
+                seconds += reading.to.min(busy_to) - reading.from.max(busy_from);
+                highest = highest.max(reading.value);
+            }
+            if seconds >= IDLE_SECONDS && highest < IDLE_SHARE * peak.value {
+                idle += 1;
+            }
+        }
+        (idle > 0).then_some(idle)
     }
 }

@@ -4,43 +4,57 @@ use std::ops::Range;
 
 use program::units::clock_text;
 
-use crate::{ObservedPods, Recording, Series};
+use crate::{ObservedPods, Recording};
 
 /// How far this machine's clock may be ahead of the runners' clocks without causing a note.
 const CLOCK_TOLERANCE_SECONDS: i64 = 10;
-/// metrics-server measures at least once a minute, so a longer time without any reading is worth a note.
+/// By default, metrics-server measures once a minute, so a much longer time without any reading is worth a note.
 const LONGEST_USUAL_GAP_SECONDS: i64 = 90;
 
 /// `test`: its start and its end, in Unix time.
 pub fn target_notes(recording: &Recording, test: &Range<i64>) -> Vec<String> {
     let mut notes = Vec::new();
     for observed in &recording.observed {
-        notes.extend(note(observed, test));
+        notes.extend(missing_pods_note(observed).or_else(|| missing_metrics_note(observed, test)));
     }
-    // `start --wait` can attach to a test that is already running.
-    let seconds_missed = recording.began_at.min(test.end) - test.start;
-    if seconds_missed > CLOCK_TOLERANCE_SECONDS && !recording.observed.is_empty() {
-        let began = clock_text(seconds_missed);
-        notes.push(format!(
-            "the target was not observed before {began}, so earlier events may be missing"
-        ));
-    }
+    notes.extend(late_start_note(recording, test));
     notes.extend(recording.prometheus_problems.iter().cloned());
     notes
 }
 
-/// Why something is unknown about these pods. `None` if nothing is missing.
-fn note(observed: &ObservedPods, test: &Range<i64>) -> Option<String> {
-    let name = &observed.name;
+/// Whether all selected pods were watched for the whole test, so that no restart can have gone unseen.
+pub fn are_all_events_known(recording: &Recording, test: &Range<i64>) -> bool {
+    let mut problems = recording.observed.iter().filter_map(missing_pods_note);
+    !recording.observed.is_empty()
+        && problems.next().is_none()
+        && late_start_note(recording, test).is_none()
+}
+
+/// `start --wait` can attach to a test that is already running.
+fn late_start_note(recording: &Recording, test: &Range<i64>) -> Option<String> {
+    let seconds_missed = recording.began_at.min(test.end) - test.start;
+    let is_late = seconds_missed > CLOCK_TOLERANCE_SECONDS || recording.began_at > test.end;
+    if !is_late || recording.observed.is_empty() {
+        return None;
+    }
+    let began = clock_text(seconds_missed);
+    Some(format!(
+        "the target was not observed before {began}, so earlier events may be missing"
+    ))
+}
+
+fn missing_pods_note(observed: &ObservedPods) -> Option<String> {
     if observed.watch_problem.is_some() {
-        return observed.watch_problem.clone();
+        observed.watch_problem.clone()
+    } else if !observed.are_listed {
+        Some(format!("the API server did not list the pods of {} in time", observed.name))
+    } else {
+        observed.pods.is_empty().then(|| observed.no_pods_text())
     }
-    if !observed.are_listed {
-        return Some(format!("the API server did not list the pods of {name} in time"));
-    }
-    if observed.pods.is_empty() {
-        return Some(observed.no_pods_text());
-    }
+}
+
+fn missing_metrics_note(observed: &ObservedPods, test: &Range<i64>) -> Option<String> {
+    let name = &observed.name;
     if observed.metrics_problem.is_some() {
         return observed.metrics_problem.clone();
     }
@@ -55,18 +69,18 @@ fn note(observed: &ObservedPods, test: &Range<i64>) -> Option<String> {
     }
     if gap == *test {
         return Some(format!(
-            "metrics-server did not measure {name} during the test. It measures only every 15 to 60 s, so it can miss \
-             short tests"
+            "metrics-server did not measure {name} during the test. By default, it measures only once a minute, so it \
+             can miss short tests"
         ));
     }
     None
 }
 
-/// The longest part of the test for which no container has a reading, in Unix time.
+/// The longest part of the test for which no pod has a reading, in Unix time.
 fn longest_gap(observed: &ObservedPods, test: &Range<i64>) -> Range<i64> {
     let mut covered = Vec::new();
-    for reading in observed.containers().flat_map(|container| &container.cpu) {
-        if Series::is_during(reading, test) {
+    for reading in observed.pods.values().flat_map(|pod| &pod.total.cpu) {
+        if reading.overlaps(test) {
             covered.push(reading.from..reading.to);
         }
     }

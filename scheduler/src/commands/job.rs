@@ -6,7 +6,6 @@ use std::rc::Rc;
 
 use coordinator::{Quorum, Run, STOPPED_BY_SIGNAL, StageOptions, Supervisor};
 use futures_util::future::join_all;
-use kube::ResourceExt;
 use kubernetes::jobs::{Jobs, Member};
 use kubernetes::observe::{Observation, ObservedCluster};
 use kubernetes::{JobAddress, ObserveOptions, WatchedJob, job_objects};
@@ -62,7 +61,7 @@ pub async fn start_jobs(mut start: JobStart, mut signals: Signals) -> Result<Run
     // The quorum decides when enough runners are ready to start.
     let quorum = Quorum::new(&start.options.stage, wanted_runners)?;
     let clusters = observed_clusters(&jobs).await?;
-    let target = Observation::start(&start.target, &clusters);
+    let target = Observation::start(&start.target, &clusters).await;
     let rules = Rules::of_jobs(&jobs, start.runners, &start.options);
     let mut run = Run::new(jobs, quorum, start.options.stage, signals);
     run.rules = Some(rules.to_json());
@@ -95,17 +94,14 @@ pub async fn start_jobs(mut start: JobStart, mut signals: Signals) -> Result<Run
 /// The clusters of these Jobs, each only once.
 async fn observed_clusters(jobs: &Jobs) -> Result<Vec<ObservedCluster>, Error> {
     let mut by_context = BTreeMap::new();
-    for Member { address, watched } in jobs.members() {
+    for Member { address, .. } in jobs.members() {
         let options = &address.cluster;
         let observed = ObservedCluster {
             client: kubernetes::client(options).await?,
             name: options.name.clone(),
             context: options.context.clone(),
-            job_uids: Vec::new(),
         };
-        // If an earlier Job is in the same cluster, add to its entry.
-        let entry = by_context.entry(&options.context).or_insert(observed);
-        entry.job_uids.extend(watched.job.uid());
+        by_context.insert(&options.context, observed);
     }
     Ok(by_context.into_values().collect())
 }

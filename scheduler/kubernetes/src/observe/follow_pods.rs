@@ -4,20 +4,20 @@ use std::time::Duration;
 
 use futures_util::StreamExt;
 use k8s_openapi::api::core::v1::Pod;
+use kube::Api;
 use kube::api::ListParams;
 use kube::core::Request;
 use kube::runtime::watcher::{Event, watcher};
-use kube::{Api, ResourceExt};
 use program::{warn_if_it_lasts, warn_once};
 use protocol::StoreError;
 use protocol::clean::clean_text;
 use protocol::store::kubernetes::{in_short, pause_after_watch_error, watch_config};
-use results::{ObservedPods, PodRecord};
+use results::ObservedPods;
 use tokio::time::{sleep, timeout};
 
 use super::ObservedCluster;
 use super::pod_metrics::PodMetricsList;
-use super::pod_record::{record_of_existing, update_record};
+use super::pod_record::record_pod;
 use crate::PodSelection;
 use crate::observe::SharedRecording;
 
@@ -25,6 +25,9 @@ use crate::observe::SharedRecording;
 const READ_METRICS_EVERY: Duration = Duration::from_secs(4);
 /// A watch that cannot start reports an error at least this often. One that works may be silent for much longer.
 const WATCH_FAILS_WITHIN: Duration = Duration::from_secs(15);
+
+/// Kubernetes gives this label to the pods of each Job.
+const JOB_LABEL: &str = "job-name";
 
 const METRICS_SERVER_MANIFEST: &str =
     "https://github.com/kubernetes-sigs/metrics-server/releases/latest/download/components.yaml";
@@ -95,15 +98,7 @@ impl PodFollower {
     fn record(&self, event: Event<Pod>) {
         self.change(|observed| match event {
             Event::InitApply(pod) | Event::Apply(pod) | Event::Delete(pod) => {
-                let is_in_first_list = !observed.are_listed;
-                let record = observed.pods.entry(pod.name_any()).or_insert_with(|| {
-                    if is_in_first_list {
-                        record_of_existing(&pod)
-                    } else {
-                        PodRecord::default()
-                    }
-                });
-                update_record(record, &pod);
+                record_pod(observed, &pod);
             }
             Event::InitDone => {
                 observed.are_listed = true;
@@ -181,13 +176,12 @@ impl PodFollower {
         self.cluster.no_permission_text(&option)
     }
 
-    /// Selects the user's pods, except the runners of this test.
+    /// Selects the user's pods. Those of Jobs, such as load tests and migrations, are left out unless the user names a Job.
     fn label_selector(&self) -> String {
-        let job_uids = self.cluster.job_uids.join(",");
-        let without_runners = format!("batch.kubernetes.io/controller-uid notin ({job_uids})");
         match &self.selection.labels {
-            Some(labels) => format!("{labels},{without_runners}"),
-            None => without_runners,
+            Some(labels) if labels.contains(JOB_LABEL) => labels.clone(),
+            Some(labels) => format!("{labels},!{JOB_LABEL}"),
+            None => format!("!{JOB_LABEL}"),
         }
     }
 

@@ -1,17 +1,18 @@
 //! The CPU and memory of pods, as metrics-server reports them in the API `metrics.k8s.io`.
 
 use std::collections::BTreeMap;
+use std::slice;
 use std::time::Duration;
 
 use chrono::{DateTime, Utc};
 use protocol::clean::clean_number;
-use results::{ObservedPods, Reading};
+use results::{ObservedPods, Reading, UsageRecord};
 use serde::Deserialize;
 
 use crate::parse_quantity;
 
-/// An average over a longer time says nothing about a load test.
-const LONGEST_WINDOW: Duration = Duration::from_secs(600);
+/// A longer window is not believed.
+const LONGEST_WINDOW: Duration = Duration::from_secs(3600);
 
 #[derive(Debug, Deserialize)]
 pub struct PodMetricsList {
@@ -54,25 +55,20 @@ impl PodMetricsList {
 
 impl PodMetrics {
     fn add_to(&self, observed: &mut ObservedPods) {
-        // If the watch has not delivered the pod yet, its limits are unknown. The next response repeats the measurement.
-        let Some(record) = observed.pods.get_mut(&self.metadata.name) else {
-            return;
-        };
         let Some(window_seconds) = self.window_seconds() else {
             return;
         };
+        observed.window_seconds = window_seconds;
+        // If the watch has not delivered the pod yet, its limits are unknown. The next response repeats the measurement.
+        let Some(pod) = observed.pod_named(&self.metadata.name) else {
+            return;
+        };
         let to = self.timestamp.timestamp();
-        let from = to - window_seconds;
+        let time = Reading { from: to - window_seconds, to, ..Reading::default() };
+        add_sums(&mut pod.total, &self.containers, time);
         for container in &self.containers {
-            let Some(record) = record.containers.get_mut(&container.name) else {
-                continue;
-            };
-            if let Some(value) = container.amount("cpu") {
-                add_if_new(&mut record.cpu, Reading { from, to, value, limit: record.cpu_limit });
-            }
-            if let Some(value) = container.amount("memory") {
-                let limit = record.memory_limit;
-                add_if_new(&mut record.memory, Reading { from, to, value, limit });
+            if let Some(record) = pod.containers.get_mut(&container.name) {
+                add_sums(record, slice::from_ref(container), time);
             }
         }
     }
@@ -83,12 +79,25 @@ impl PodMetrics {
     }
 }
 
-impl ContainerMetrics {
-    /// `name`: `cpu` or `memory`.
-    fn amount(&self, name: &str) -> Option<f64> {
-        let amount = parse_quantity(self.usage.get(name)?)?;
-        Some(clean_number(amount).max(0.0))
+/// Records what these containers used together. `time`: a reading without a value.
+fn add_sums(record: &mut UsageRecord, containers: &[ContainerMetrics], time: Reading) {
+    if let Some(value) = sum(containers, "cpu") {
+        add_if_new(&mut record.cpu, Reading { value, allowance: record.cpu_allowance, ..time });
     }
+    if let Some(value) = sum(containers, "memory") {
+        let allowance = record.memory_allowance;
+        add_if_new(&mut record.memory, Reading { value, allowance, ..time });
+    }
+}
+
+/// `resource`: `cpu` or `memory`. `None` if there is no container, or one has no value.
+fn sum(containers: &[ContainerMetrics], resource: &str) -> Option<f64> {
+    let mut sum = None;
+    for container in containers {
+        let amount = parse_quantity(container.usage.get(resource)?)?;
+        *sum.get_or_insert(0.0) += clean_number(amount).max(0.0);
+    }
+    sum
 }
 
 /// metrics-server repeats a measurement until it has a newer one.
@@ -97,8 +106,9 @@ fn add_if_new(readings: &mut Vec<Reading>, mut new: Reading) {
         if new.to <= last.to {
             return;
         }
-        // Timestamps are cut to whole seconds, so a window that follows the last one can seem a second off.
-        if new.from.abs_diff(last.to) <= 1 {
+        // prometheus-adapter always reports a window of minutes, however often it measures. And timestamps are cut to
+        // whole seconds, so a window that follows the last one can seem to begin a second late.
+        if new.from <= last.to + 1 {
             new.from = last.to;
         }
     }
@@ -113,15 +123,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_measurement_is_recorded_once_and_gaps_stay() {
+    fn each_measurement_is_recorded_once_at_its_own_time_and_gaps_stay() {
         let mut record = PodRecord::default();
-        record
-            .containers
-            .entry("app".to_owned())
-            .or_default()
-            .cpu_limit = Some(0.1);
+        record.total.cpu_allowance.limit = Some(0.1);
+        record.containers.entry("proxy".to_owned()).or_default();
         let mut observed = ObservedPods::default();
-        observed.pods.insert("cart".to_owned(), record);
+        observed.pods.insert(("cart".to_owned(), 0), record);
         for (end, window, cpu) in [
             (21, "15.2s", "45m"),
             (21, "15.2s", "45m"),
@@ -131,11 +138,13 @@ mod tests {
             (145, "9999999h", "1"),
             (160, "soon", "1"),
             (175, "15s", "much"),
+            // As prometheus-adapter reports it.
+            (190, "5m0s", "7m"),
         ] {
             let pod = |name| {
                 json!({
                     "metadata": {"name": name}, "timestamp": DateTime::from_timestamp_secs(end), "window": window,
-                    "containers": [{"name": "app", "usage": {"cpu": cpu}}, {"name": "unknown", "usage": {}}],
+                    "containers": [{"name": "app", "usage": {"cpu": cpu}}, {"name": "proxy", "usage": {"cpu": "1m"}}],
                 })
             };
             let list = json!({"items": [pod("cart"), pod("unknown")]});
@@ -143,11 +152,13 @@ mod tests {
             list.add_to(&mut observed);
             assert_eq!(observed.measured_until, Some(end));
         }
+        let cart = observed.pod_named("cart").expect("it is there");
         let mut found = Vec::new();
-        for reading in &observed.pods["cart"].containers["app"].cpu {
-            assert_eq!(reading.limit, Some(0.1));
+        for reading in &cart.total.cpu {
+            assert_eq!(reading.allowance.limit, Some(0.1));
             found.push((reading.from, reading.to, (1e3 * reading.value).round()));
         }
-        assert_eq!(found, [(6, 21, 45.0), (21, 37, 100.0), (70, 130, 3.0)]);
+        assert_eq!(found, [(6, 21, 46.0), (21, 37, 101.0), (70, 130, 4.0), (130, 190, 8.0)]);
+        assert_eq!(cart.containers["proxy"].cpu[0].value, 0.001);
     }
 }

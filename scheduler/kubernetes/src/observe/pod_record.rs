@@ -3,71 +3,107 @@
 //! Each time is one that Kubernetes wrote into the pod, in Unix time. So it is right even if the state arrives late, or
 //! if this machine's clock is wrong.
 
+use std::collections::BTreeMap;
+
 use k8s_openapi::api::core::v1::{
-    Container, ContainerStateTerminated, ContainerStatus, Pod, PodCondition, ResourceRequirements,
+    ContainerStateTerminated, ContainerStatus, Pod, PodCondition, ResourceRequirements,
 };
+use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use kube::ResourceExt;
 use protocol::clean::{clean_number, clean_text};
-use results::{EventKind, Life, PodRecord};
+use results::{Allowance, EventKind, ObservedPods, PodRecord, UsageRecord};
 
-use crate::job_objects::{container_statuses, disruption, has_finished};
+use crate::job_objects::{container_statuses, disruption, has_finished, termination};
 use crate::parse_quantity;
 
-/// For a pod that existed before the observation began. It is worth knowing if it is not ready.
-pub fn record_of_existing(pod: &Pod) -> PodRecord {
-    let life = if is_of_job(pod) { Life::Starting } else { Life::ShouldBeReady };
-    PodRecord { uid: pod.metadata.uid.clone(), life, ..PodRecord::default() }
-}
+/// The label with the hash of a pod's template: for Deployments, for StatefulSets and DaemonSets, and for Argo Rollouts.
+const REVISION_LABELS: [&str; 3] =
+    ["pod-template-hash", "controller-revision-hash", "rollouts-pod-template-hash"];
+/// In place of a container's name, for an event of the whole pod.
+const WHOLE_POD: &str = "";
 
 /// Adds what this state of the pod shows. Adding a state twice changes nothing.
-pub fn update_record(record: &mut PodRecord, pod: &Pod) {
-    if record.uid != pod.metadata.uid {
-        record.uid.clone_from(&pod.metadata.uid);
-        record.life = Life::Starting;
-    }
-    if record.life == Life::Ending {
+pub fn record_pod(observed: &mut ObservedPods, pod: &Pod) {
+    let created_at = unix_time(&pod.metadata.creation_timestamp).unwrap_or_default();
+    let id = (clean_text(&pod.name_any()), created_at);
+    let record = observed.pods.entry(id).or_default();
+    // It is normal that a pod that is ending becomes unready, and that its containers stop.
+    let is_ending = record.lifetime().end != i64::MAX;
+    if is_ending {
         return;
     }
-    let workload = workload_name(pod);
-    update_containers(record, pod, &workload);
-    if !is_of_job(pod)
-        && let Some(created_at) = unix_time(&pod.metadata.creation_timestamp)
-    {
-        record.add_event(EventKind::Added, &workload, created_at);
-    }
+    record.should_be_ready |= !observed.are_listed;
+    let revision = REVISION_LABELS
+        .iter()
+        .find_map(|label| pod.labels().get(*label));
+    record.revision = revision.cloned().unwrap_or_default();
+    record.workload = workload_name(pod, &record.revision);
+    record.add_event(EventKind::Added, WHOLE_POD, created_at);
+    update_allowances(record, pod);
     if let Some((kind, at)) = removal(pod) {
-        record.add_event(kind, &workload, at);
-        record.life = Life::Ending;
+        record.add_event(kind, WHOLE_POD, at);
         return;
     }
     for status in container_statuses(pod) {
         update_stops(record, status);
     }
     if has_finished(pod) {
-        record.life = Life::Ending;
+        let stops = container_statuses(pod).into_iter().filter_map(termination);
+        let finished_at = stops.filter_map(|stop| unix_time(&stop.finished_at)).max();
+        record.add_event(EventKind::Removed, WHOLE_POD, finished_at.unwrap_or(created_at));
         return;
     }
-    update_readiness(record, pod, &workload);
+    update_readiness(record, pod);
 }
 
-fn update_containers(record: &mut PodRecord, pod: &Pod, workload: &str) {
+fn update_allowances(record: &mut PodRecord, pod: &Pod) {
     let Some(spec) = &pod.spec else {
         return;
     };
-    // Sidecars, such as a service mesh's proxy, can be init containers.
+    // Sidecars, such as a service mesh's proxy, can be init containers that keep running.
     let init_containers = spec.init_containers.iter().flatten();
-    for container in spec.containers.iter().chain(init_containers) {
-        let entry = record.containers.entry(container.name.clone()).or_default();
-        entry.workload = container_name(workload, container, &spec.containers);
-        // A container without a limit of its own is still bound by the limit of the whole pod.
-        let limit_of = |name| limit(&container.resources, name).or(limit(&spec.resources, name));
-        entry.cpu_limit = limit_of("cpu");
-        entry.memory_limit = limit_of("memory");
+    let sidecars = init_containers.filter(|init| init.restart_policy.as_deref() == Some("Always"));
+    let containers = Vec::from_iter(spec.containers.iter().chain(sidecars));
+    let statuses = container_statuses(pod);
+    let of_pod = spec.resources.as_ref();
+    set_allowances(&mut record.total, &[of_pod]);
+    for container in &containers {
+        // During a resize, the spec says what is wanted, and the status says what is in force.
+        let status = statuses.iter().find(|status| status.name == container.name);
+        let in_force = status.and_then(|status| status.resources.as_ref());
+        let own = in_force.or(container.resources.as_ref());
+        if containers.len() == 1 {
+            set_allowances(&mut record.total, &[own, of_pod]);
+        } else {
+            let name = clean_text(&container.name);
+            set_allowances(record.containers.entry(name).or_default(), &[own]);
+        }
     }
 }
 
-fn update_readiness(record: &mut PodRecord, pod: &Pod, workload: &str) {
+/// `sources`: the first one that sets a value counts.
+fn set_allowances(record: &mut UsageRecord, sources: &[Option<&ResourceRequirements>]) {
+    record.cpu_allowance = allowance(sources, "cpu");
+    record.memory_allowance = allowance(sources, "memory");
+}
+
+fn allowance(sources: &[Option<&ResourceRequirements>], resource: &str) -> Allowance {
+    let mut allowance = Allowance::default();
+    for source in sources.iter().flatten() {
+        allowance.request = allowance.request.or(amount(&source.requests, resource));
+        allowance.limit = allowance.limit.or(amount(&source.limits, resource));
+    }
+    allowance
+}
+
+/// An amount of 0 means none, as in Kubernetes.
+fn amount(amounts: &Option<BTreeMap<String, Quantity>>, resource: &str) -> Option<f64> {
+    let amount = clean_number(parse_quantity(&amounts.as_ref()?.get(resource)?.0)?);
+    (amount > 0.0).then_some(amount)
+}
+
+fn update_readiness(record: &mut PodRecord, pod: &Pod) {
     let Some(ready) = condition(pod, "Ready") else {
         return;
     };
@@ -75,91 +111,63 @@ fn update_readiness(record: &mut PodRecord, pod: &Pod, workload: &str) {
         return;
     };
     if ready.status == "True" {
-        record.life = Life::ShouldBeReady;
-        record.set_recovered(since, |event| {
-            matches!(event.kind, EventKind::Added | EventKind::NotReady)
-        });
-    } else if record.life == Life::ShouldBeReady {
-        record.add_event(EventKind::NotReady, workload, since);
+        record.should_be_ready = true;
+        record.set_recovered(WHOLE_POD, since);
+    } else if record.should_be_ready {
+        record.add_event(EventKind::NotReady, WHOLE_POD, since);
     }
 }
 
 /// Adds when a container stopped, and when it was restarted.
 fn update_stops(record: &mut PodRecord, status: &ContainerStatus) {
-    let Some(container) = record.containers.get(&status.name) else {
-        return;
-    };
-    let workload = container.workload.clone();
+    let container = clean_text(&status.name);
     let now = status.state.clone().unwrap_or_default();
     // Kubernetes fills in `lastState` when it restarts a container.
     let before = status.last_state.clone().unwrap_or_default();
     if let Some(stopped) = &before.terminated {
-        add_stop(record, stopped, &workload);
+        add_stop(record, stopped, &container);
     }
-    // It is normal for an init container, or the container of a Job, to exit with 0.
+    // It is normal for an init container to exit with 0.
     if let Some(stopped) = &now.terminated
         && stopped.exit_code != 0
     {
-        add_stop(record, stopped, &workload);
+        add_stop(record, stopped, &container);
     }
-    if let Some(running) = &now.running {
-        set_restarted(record, &running.started_at, &workload);
+    if let Some(started_at) = now
+        .running
+        .and_then(|running| unix_time(&running.started_at))
+    {
+        record.set_recovered(&container, started_at);
     }
+    let restarts = usize::try_from(status.restart_count).unwrap_or_default();
+    record.restarts.insert(container, restarts);
 }
 
-fn set_restarted(record: &mut PodRecord, started_at: &Option<Time>, workload: &str) {
-    if let Some(started_at) = unix_time(started_at) {
-        record.set_recovered(started_at, |event| {
-            event.kind.is_stop_of_container() && event.workload == workload
-        });
-    }
-}
-
-fn add_stop(record: &mut PodRecord, stopped: &ContainerStateTerminated, workload: &str) {
+fn add_stop(record: &mut PodRecord, stopped: &ContainerStateTerminated, container: &str) {
     // A container that crashes at once is never seen running, but it was restarted after its previous stop. If it
     // stopped in the second in which it started, this stop would seem to be that previous one.
-    if stopped.started_at != stopped.finished_at {
-        set_restarted(record, &stopped.started_at, workload);
+    if stopped.started_at != stopped.finished_at
+        && let Some(started_at) = unix_time(&stopped.started_at)
+    {
+        record.set_recovered(container, started_at);
     }
     let kind = match stopped.reason.as_deref() {
         Some("OOMKilled") => EventKind::KilledForMemory,
         _ => EventKind::Exited(stopped.exit_code),
     };
     if let Some(at) = unix_time(&stopped.finished_at) {
-        record.add_event(kind, workload, at);
+        record.add_event(kind, container, at);
     }
 }
 
 /// The name of the pod's Deployment, StatefulSet, DaemonSet or Job, or else the pod's own name.
-fn workload_name(pod: &Pod) -> String {
+fn workload_name(pod: &Pod, revision: &str) -> String {
     let Some(owner) = pod.owner_references().first() else {
         return clean_text(&pod.name_any());
     };
-    // A Deployment's pods belong to a ReplicaSet named DEPLOYMENT-HASH, and have this hash as a label.
-    let mut name = owner.name.as_str();
-    if let Some(hash) = pod.labels().get("pod-template-hash") {
-        name = name.strip_suffix(&format!("-{hash}")).unwrap_or(name);
-    }
-    clean_text(name)
-}
-
-/// `cart` for the main container of the workload `cart`, and `cart (istio-proxy)` for any other one.
-///
-/// `regular`: the pod's containers without its init containers.
-fn container_name(workload: &str, container: &Container, regular: &[Container]) -> String {
-    let is_the_only_one = matches!(regular, [only] if only.name == container.name);
-    if is_the_only_one || container.name == workload {
-        workload.to_owned()
-    } else {
-        format!("{workload} ({})", clean_text(&container.name))
-    }
-}
-
-/// `name`: `cpu` or `memory`. A limit of 0 means none, as in Kubernetes.
-fn limit(resources: &Option<ResourceRequirements>, name: &str) -> Option<f64> {
-    let limits = resources.as_ref()?.limits.as_ref()?;
-    let amount = clean_number(parse_quantity(&limits.get(name)?.0)?);
-    (amount > 0.0).then_some(amount)
+    // A Deployment's pods belong to a ReplicaSet named DEPLOYMENT-REVISION.
+    let without_revision = owner.name.strip_suffix(&format!("-{revision}"));
+    clean_text(without_revision.unwrap_or(&owner.name))
 }
 
 /// Why and when the pod was told to go. `None` if it was not.
@@ -172,12 +180,6 @@ fn removal(pod: &Pod) -> Option<(EventKind, i64)> {
     let deadline = unix_time(&pod.metadata.deletion_timestamp)?;
     let grace_seconds = pod.metadata.deletion_grace_period_seconds.unwrap_or(0);
     Some((EventKind::Removed, deadline.saturating_sub(grace_seconds.max(0))))
-}
-
-/// The pods of Jobs come and go all the time, and often finish before they are ready.
-fn is_of_job(pod: &Pod) -> bool {
-    let mut owners = pod.owner_references().iter();
-    owners.any(|owner| owner.kind == "Job")
 }
 
 fn condition<'pod>(pod: &'pod Pod, name: &str) -> Option<&'pod PodCondition> {
@@ -212,13 +214,13 @@ mod tests {
             },
             "spec": {
                 "containers": [{"name": "app", "resources": {"limits": {"cpu": "100m"}}}],
-                "initContainers": [{"name": "proxy"}],
+                "initContainers": [{"name": "proxy", "restartPolicy": "Always"}],
                 "resources": {"limits": {"cpu": "2", "memory": "1Gi"}},
             },
             "status": {
                 "phase": "Running",
                 "conditions": [{"type": "Ready", "status": "True", "lastTransitionTime": time(3)}],
-                "containerStatuses": [{"name": "app", "state": {"running": {"startedAt": time(2)}}, "lastState": {}}],
+                "containerStatuses": [{"name": "app", "state": {"running": {"startedAt": time(2)}}, "lastState": {}, "resources": null}],
             },
         });
         for (pointer, value) in changes {
@@ -236,23 +238,35 @@ mod tests {
         json!({"terminated": {"reason": reason, "exitCode": code, "startedAt": time(at - 1), "finishedAt": time(at)}})
     }
 
+    fn first_record(pod: &Pod) -> PodRecord {
+        let mut observed = ObservedPods::default();
+        record_pod(&mut observed, pod);
+        observed.pods.into_values().next().expect("it was added")
+    }
+
     #[test]
-    fn containers_are_named_after_their_workload_and_have_their_limits() {
-        let mut record = PodRecord::default();
-        update_record(&mut record, &pod(&[]));
-        let mut found = Vec::new();
-        for container in record.containers.values() {
-            found.push((container.workload.as_str(), container.cpu_limit, container.memory_limit));
+    fn the_limit_in_force_counts_and_that_of_a_pod_covers_all_containers() {
+        let without_sidecar = ("/spec/initContainers/0/restartPolicy", Value::Null);
+        let resizing = ("/status/containerStatuses/0/resources", json!({"limits": {"cpu": "50m"}}));
+        // The CPU limit of the whole pod, and then that of each container.
+        for (changes, expected) in [
+            (vec![], vec![Some(2.0), Some(0.1), None]),
+            (vec![resizing], vec![Some(2.0), Some(0.05), None]),
+            (vec![without_sidecar], vec![Some(0.1)]),
+        ] {
+            let record = first_record(&pod(&changes));
+            let usages = [&record.total]
+                .into_iter()
+                .chain(record.containers.values());
+            assert_eq!(Vec::from_iter(usages.map(|usage| usage.cpu_allowance.limit)), expected);
+            assert_eq!(record.total.memory_allowance.limit, Some(1_073_741_824.0));
+            assert_eq!((record.workload.as_str(), record.revision.as_str()), ("cart", "5d9c7b"));
         }
-        let gibibyte = Some(1_073_741_824.0);
-        assert_eq!(found, [("cart", Some(0.1), gibibyte), ("cart (proxy)", Some(2.0), gibibyte)]);
     }
 
     #[test]
     fn a_pod_that_is_already_unready_has_an_event() {
-        let pod = pod(&[with_condition("Ready", "False", 5)]);
-        let mut record = record_of_existing(&pod);
-        update_record(&mut record, &pod);
+        let record = first_record(&pod(&[with_condition("Ready", "False", 5)]));
         assert_eq!((record.events[1].kind, record.events[1].at), (NotReady, 5));
     }
 
@@ -295,11 +309,6 @@ mod tests {
                 vec![added, (Exited(1), 9, Some(19)), (Exited(1), 20, None)],
             ),
             (
-                "a Job creates a pod",
-                vec![vec![("/metadata/ownerReferences/0/kind", json!("Job"))]],
-                vec![],
-            ),
-            (
                 "a deleted pod stops",
                 vec![
                     vec![],
@@ -318,7 +327,7 @@ mod tests {
                 vec![added, (Evicted, 7, None)],
             ),
             (
-                "the pod of a Job finishes",
+                "a pod finishes",
                 vec![
                     vec![],
                     vec![
@@ -328,29 +337,25 @@ mod tests {
                     ],
                     vec![deleted(40)],
                 ],
-                vec![added],
+                vec![added, (Removed, 8, None)],
             ),
             (
                 "a StatefulSet replaces a pod",
                 vec![
                     vec![],
                     vec![deleted(50)],
-                    vec![
-                        ("/metadata/uid", json!("3")),
-                        ("/metadata/creationTimestamp", time(22)),
-                        unready(22),
-                    ],
+                    vec![("/metadata/creationTimestamp", time(22)), unready(22)],
                 ],
                 vec![added, (Removed, 20, None), (Added, 22, None)],
             ),
         ] {
-            let mut record = PodRecord::default();
+            let mut observed = ObservedPods { are_listed: true, ..ObservedPods::default() };
             for changes in &states {
                 // A watch delivers each pod again whenever it has to list them.
-                update_record(&mut record, &pod(changes));
-                update_record(&mut record, &pod(changes));
+                record_pod(&mut observed, &pod(changes));
+                record_pod(&mut observed, &pod(changes));
             }
-            let events = record.events.iter();
+            let events = observed.pods.values().flat_map(|pod| &pod.events);
             let events =
                 Vec::from_iter(events.map(|event| (event.kind, event.at, event.recovered_at)));
             assert_eq!(events, expected, "{case}");

@@ -1,18 +1,19 @@
-//! Asks Prometheus about a finished test. The requests go through the API server's proxy for Services, so the user
+//! Asks Prometheus about a test. The requests go through the API server's proxy for Services, so the user
 //! needs nothing but a kubeconfig.
 
-use std::collections::BTreeMap;
 use std::ops::Range;
 
+use chrono::Utc;
 use http::{Request, StatusCode};
 use kube::client::Body;
+use program::warn_once;
 use protocol::clean::clean_text;
 use protocol::store::kubernetes::in_short;
-use results::{ObservedPods, QueryResult, Reading};
+use results::{ObservedPods, Query, Reading};
 use tokio::time::{Instant, timeout_at};
 
 use super::ObservedCluster;
-use super::prometheus_response::{Response, TimeSeries};
+use super::prometheus_response::{Response, TimeSeries, distinct_names};
 use super::throttling::{THROTTLED_PERIODS, add_throttling, throttling_query};
 use crate::ServicePort;
 use crate::observe::SharedRecording;
@@ -21,6 +22,9 @@ use crate::observe::SharedRecording;
 const MOST_VALUES: i64 = 240;
 /// Raw samples are read for this long before and after a test, to include the scrapes around its start and its end.
 const MARGIN_SECONDS: i64 = 60;
+
+/// The end of a sentence about Prometheus, such as `cannot be reached`.
+type Problem = String;
 
 /// In all of its methods, `test` is the start and the end of the test, in Unix time.
 #[derive(Clone)]
@@ -48,6 +52,20 @@ impl Prometheus {
         }
     }
 
+    /// Warns of each query that has no answer for the last minute.
+    pub async fn try_queries(&self) {
+        let now = Utc::now().timestamp();
+        // Any Prometheus answers the first one, so it shows whether this one can be reached.
+        for query in ["vector(1)"]
+            .into_iter()
+            .chain(self.queries.iter().map(String::as_str))
+        {
+            if let Err(problem) = self.query_range(query, &(now - 60..now)).await {
+                warn_once(self.sentence(&problem));
+            }
+        }
+    }
+
     /// Records the throttling of the observed pods in this cluster, and the answers to the user's queries.
     pub async fn record(&self, test: &Range<i64>, deadline: Instant) {
         if timeout_at(deadline, self.record_all(test)).await.is_err() {
@@ -61,7 +79,11 @@ impl Prometheus {
             self.record_throttling(position, test).await;
         }
         for query in &self.queries {
-            self.record_query(query, test).await;
+            let answer = self.query_range(query, test).await;
+            let answer = answer.inspect_err(|problem| self.record_problem(problem));
+            let text = self.cluster.qualify(&clean_text(query));
+            let result = Query::new(text, answer.unwrap_or_default(), test);
+            self.recording.lock().queries.push(result);
         }
     }
 
@@ -77,20 +99,26 @@ impl Prometheus {
             ("time", (test.end + MARGIN_SECONDS).to_string()),
         ];
         let subject = format!("{THROTTLED_PERIODS} in {namespace}");
-        let answer = self.ask(&self.url("query", &parameters), &subject).await;
-        add_throttling(&mut self.recording.lock().observed[position], &answer);
+        match self.ask(&self.url("query", &parameters), &subject).await {
+            Ok(answer) => add_throttling(&mut self.recording.lock().observed[position], &answer),
+            Err(problem) => self.record_problem(&problem),
+        }
     }
 
     /// `None` if the pods are in another cluster, or have no CPU limit that could throttle them.
     fn namespace_to_query(&self, observed: &ObservedPods) -> Option<String> {
-        let has_cpu_limit = observed
-            .containers()
-            .any(|container| container.cpu_limit.is_some());
+        let pods = observed.pods.values();
+        let mut usages = pods.flat_map(|pod| pod.containers.values().chain([&pod.total]));
+        let has_cpu_limit = usages.any(|usage| usage.cpu_allowance.limit.is_some());
         let is_in_this_cluster = observed.cluster == self.cluster.name;
         (is_in_this_cluster && has_cpu_limit).then(|| observed.namespace.clone())
     }
 
-    async fn record_query(&self, query: &str, test: &Range<i64>) {
+    async fn query_range(
+        &self,
+        query: &str,
+        test: &Range<i64>,
+    ) -> Result<Vec<(String, Vec<Reading>)>, Problem> {
         let step = 1 + (test.end - test.start) / MOST_VALUES;
         // The value at a time is shown for the step before it.
         let first_time = test.start + step;
@@ -100,44 +128,47 @@ impl Prometheus {
             ("end", test.end.max(first_time).to_string()),
             ("step", step.to_string()),
         ];
-        let mut readings_by_series = BTreeMap::new();
-        for series in self.ask(&self.url("query_range", &parameters), query).await {
+        let answer = self
+            .ask(&self.url("query_range", &parameters), query)
+            .await?;
+        let mut result = Vec::new();
+        for (series, name) in answer.iter().zip(distinct_names(&answer)) {
             let mut readings = Vec::new();
-            for (time, value) in series.samples() {
-                readings.push(Reading { from: time - step, to: time, value, limit: None });
+            for (to, value) in series.samples() {
+                readings.push(Reading { from: to - step, to, value, ..Reading::default() });
             }
-            readings_by_series.insert(series.name(), readings);
+            result.push((name, readings));
         }
-        let query = self.cluster.qualify(&clean_text(query));
-        let result = QueryResult { query, series: readings_by_series };
-        self.recording.lock().query_results.push(result);
+        Ok(result)
     }
 
-    /// If there is no data, records why, and returns an empty list. `subject`: what to call the query then.
-    async fn ask(&self, url: &str, subject: &str) -> Vec<TimeSeries> {
-        let problem = match self.get(url).await {
-            Ok((_status, Response { data: Some(data), .. })) => {
-                if !data.result.is_empty() {
-                    return data.result;
-                }
-                format!("has no data for {subject}")
-            }
-            Ok((status, failure)) => self.refusal_text(status, failure, subject),
-            Err(error) => format!("cannot be reached: {}", in_short(&error)),
+    /// `subject`: what to call the query if there is a problem.
+    async fn ask(&self, url: &str, subject: &str) -> Result<Vec<TimeSeries>, Problem> {
+        let answer = match self.get(url).await {
+            Ok((_status, Response { data: Some(data), .. })) => data.result,
+            Ok((status, failure)) => return Err(self.refusal_text(status, failure, subject)),
+            Err(error) => return Err(format!("cannot be reached: {}", in_short(&error))),
         };
-        self.record_problem(&problem);
-        Vec::new()
+        if answer.is_empty() {
+            Err(format!("has no data for {subject}"))
+        } else if answer.iter().all(|series| series.samples().is_empty()) {
+            Err(format!("has no numbers for {subject}, only values such as NaN or histograms"))
+        } else {
+            Ok(answer)
+        }
     }
 
-    /// `problem`: the end of a sentence about Prometheus, such as `cannot be reached`.
     fn record_problem(&self, problem: &str) {
-        let name = self.cluster.qualify(&self.service.to_string());
-        let sentence = clean_text(&format!("Prometheus {name} {problem}"));
+        let sentence = self.sentence(problem);
         self.recording.lock().prometheus_problems.insert(sentence);
     }
 
-    /// The end of a sentence about Prometheus, such as `rejected the query …`.
-    fn refusal_text(&self, status: StatusCode, failure: Response, subject: &str) -> String {
+    fn sentence(&self, problem: &str) -> String {
+        let name = self.cluster.qualify(&self.service.to_string());
+        clean_text(&format!("Prometheus {name} {problem}"))
+    }
+
+    fn refusal_text(&self, status: StatusCode, failure: Response, subject: &str) -> Problem {
         let error = failure
             .error
             .unwrap_or(format!("unexpected response ({status})"));
@@ -169,11 +200,11 @@ impl Prometheus {
 
     /// `endpoint`: of Prometheus' API, such as `query_range`.
     fn url(&self, endpoint: &str, parameters: &[(&str, String)]) -> String {
-        let ServicePort { namespace, service_and_port } = &self.service;
+        let ServicePort { namespace, service_and_port, path } = &self.service;
         let mut encoder = form_urlencoded::Serializer::new(String::new());
         let parameters = encoder.extend_pairs(parameters).finish();
         format!(
-            "/api/v1/namespaces/{namespace}/services/{service_and_port}/proxy/api/v1/{endpoint}?{parameters}"
+            "/api/v1/namespaces/{namespace}/services/{service_and_port}/proxy{path}/api/v1/{endpoint}?{parameters}"
         )
     }
 }

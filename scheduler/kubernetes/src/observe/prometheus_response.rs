@@ -1,6 +1,6 @@
 //! The responses of Prometheus' HTTP API.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use chrono::DateTime;
 use protocol::clean::{clean_number, clean_text};
@@ -8,6 +8,9 @@ use serde::Deserialize;
 
 /// The label that contains the name of a metric.
 pub const METRIC_NAME: &str = "__name__";
+
+/// Most names in Kubernetes are at most this long. Longer values are IDs or paths.
+const LONGEST_READABLE_VALUE: usize = 63;
 
 pub type Labels = BTreeMap<String, String>;
 
@@ -35,16 +38,42 @@ pub struct TimeSeries {
     values: Vec<(f64, String)>,
 }
 
+/// A name for each time series, such as `pod=cart-0`, from the shortest labels that tell them apart.
+pub fn distinct_names(all: &[TimeSeries]) -> Vec<String> {
+    let mut longest_values = BTreeMap::new();
+    for (label, value) in all.iter().flat_map(|series| &series.labels) {
+        let longest = longest_values.entry(label.as_str()).or_insert(0);
+        *longest = value.len().max(*longest);
+    }
+    let mut shortest_first = Vec::from_iter(longest_values);
+    shortest_first.sort_by_key(|(_label, length)| *length);
+
+    let mut chosen = Vec::new();
+    let mut distinct = 1;
+    for (label, length) in shortest_first {
+        if length > LONGEST_READABLE_VALUE && !chosen.is_empty() {
+            break;
+        }
+        chosen.push(label);
+        let names = BTreeSet::from_iter(all.iter().map(|series| series.name(&chosen)));
+        if names.len() > distinct {
+            distinct = names.len();
+        } else {
+            chosen.pop();
+        }
+    }
+    all.iter().map(|series| series.name(&chosen)).collect()
+}
+
 impl TimeSeries {
-    /// Such as `up, job=db`.
-    pub fn name(&self) -> String {
+    fn name(&self, labels: &[&str]) -> String {
         let mut parts = Vec::new();
-        for (label, value) in &self.labels {
-            parts.push(if label == METRIC_NAME {
-                value.clone()
-            } else {
-                format!("{label}={value}")
-            });
+        for label in labels {
+            match self.labels.get(*label) {
+                Some(value) if *label == METRIC_NAME => parts.push(value.clone()),
+                Some(value) => parts.push(format!("{label}={value}")),
+                None => {}
+            }
         }
         clean_text(&parts.join(", "))
     }
@@ -84,7 +113,22 @@ mod tests {
         ]);
         let series = json!({"metric": {"__name__": "up", "job": "a\nb\u{1b}"}, "values": values});
         let series: TimeSeries = serde_json::from_value(series).expect("it is a time series");
-        assert_eq!(series.name(), "up, job=a b");
+        assert_eq!(series.name(&[METRIC_NAME, "job"]), "up, job=a b");
         assert_eq!(series.samples(), [(101, 0.5), (105, -2.0)].into());
+    }
+
+    #[test]
+    fn names_have_only_the_short_labels_that_differ() {
+        let mut all = Vec::new();
+        for (number, pod) in ["cart-0", "db-0", "db-0"].into_iter().enumerate() {
+            let id = number.to_string().repeat(64);
+            let labels =
+                json!({"job": "a", "pod": pod, "image": format!("registry/{pod}"), "id": id});
+            all.push(
+                serde_json::from_value(json!({"metric": labels})).expect("it is a time series"),
+            );
+        }
+        assert_eq!(distinct_names(&all), ["pod=cart-0", "pod=db-0", "pod=db-0"]);
+        assert_eq!(distinct_names(&all[..1]), [""]);
     }
 }

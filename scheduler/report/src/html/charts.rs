@@ -8,9 +8,10 @@ use program::units::{duration_text, number_text};
 use protocol::{FEW_NAMES, Interval, Timeline};
 use results::{MergedResult, State, Summary, TargetActivity};
 
-use super::line_chart::{BLUE, COLOURS, Chart, LimitLine, Line, Mark, RED, YELLOW};
-use super::target_charts::{marks, query_charts, usage_chart};
+use super::line_chart::{BLUE, COLOURS, Chart, GREY, LimitLine, Line, Mark, RED, YELLOW};
+use super::target_charts::{marks, target_charts};
 use crate::threshold_limits::{LimitedMetric, is_named, limit};
+use crate::values::whole_number_text;
 
 /// The last interval still counts as complete if the test ended at most this share of an interval too early.
 const INTERVAL_TOLERANCE: f64 = 0.1;
@@ -36,29 +37,24 @@ pub fn all_charts(summary: &Summary) -> Markup {
                 "There are no metrics over time: k6 generated no load, or the runners' tminus-agent is older than 0.5."
             }
         }
-        (waits_for_cpu(summary))
     }
 }
 
+/// The charts are below each other and have the same time axis, so that it is easy to see what happened first.
 fn charts_over_time(summary: &Summary, timeline: &Timeline) -> Markup {
     let no_target = TargetActivity::default();
     let target = summary.target.as_ref().unwrap_or(&no_target);
-    let target_event_marks = marks(target);
-    let latency = latency_chart(summary, timeline, target_event_marks);
-    let by_script = charts_by_script(summary, timeline.step);
-    let by_request = latency_by_request(summary, timeline);
-    let load = html! { (requests(timeline)) (vus(timeline)) };
     html! {
-        @if let Some(usage) = usage_chart(target, timeline) {
-            // Charts normally fill the page row by row. A column keeps the target's usage right below the latency.
-            div.column { (latency) (usage) }
-            div.column { (load) }
-            (by_script) (by_request)
-        } @else {
-            (latency) (by_script) (by_request) (load)
+        section.charts {
+            (latency_chart(summary, timeline, marks(target)))
+            (requests(timeline, marks(target)))
+            (target_charts(target, timeline))
+            (charts_by_script(summary, timeline))
+            (latency_by_request(summary, timeline))
+            (vus(timeline))
+            (iterations(timeline))
+            (waits_for_cpu(summary, timeline))
         }
-        (iterations(timeline))
-        (query_charts(target, timeline))
     }
 }
 
@@ -112,19 +108,16 @@ fn latency_chart(summary: &Summary, timeline: &Timeline, marks: Vec<Mark>) -> Ma
         Placement::WithoutLine
     });
     let title = "Latency over time";
-    let chart = Chart {
-        limits,
-        marks,
-        ..Chart::new(title, timeline.step, lines, duration_text)
-    };
+    let chart = Chart { limits, marks, ..Chart::new(title, timeline, lines, duration_text) };
     chart.draw()
 }
 
 /// Shows each script's latency and requests, if there are several scripts.
 ///
-/// `seconds_per_value`: the interval length of the whole test's timeline. All scripts' timelines are converted to it,
-/// because a script that ran for less time can have shorter intervals.
-fn charts_by_script(summary: &Summary, seconds_per_value: usize) -> Markup {
+/// All scripts' timelines are converted to the interval length of `whole_test`, because a script that ran for less time
+/// can have shorter intervals.
+fn charts_by_script(summary: &Summary, whole_test: &Timeline) -> Markup {
+    let seconds_per_value = whole_test.step;
     let mut latency_lines = Vec::new();
     let mut request_lines = Vec::new();
     let mut limits_of_scripts = Vec::new();
@@ -147,10 +140,10 @@ fn charts_by_script(summary: &Summary, seconds_per_value: usize) -> Markup {
     let title = "95th percentile by script";
     let latency = Chart {
         limits: limits_of_scripts,
-        ..Chart::new(title, seconds_per_value, latency_lines, duration_text)
+        ..Chart::new(title, whole_test, latency_lines, duration_text)
     };
     let title = "Finished requests per second by script";
-    let requests = Chart::new(title, seconds_per_value, request_lines, number_text);
+    let requests = Chart::new(title, whole_test, request_lines, number_text);
     html! { (latency.draw()) (requests.draw()) }
 }
 
@@ -180,7 +173,7 @@ fn latency_by_request(summary: &Summary, timeline: &Timeline) -> Markup {
         }
     });
     let title = "95th percentile by request";
-    let chart = Chart { limits, ..Chart::new(title, timeline.step, lines, duration_text) };
+    let chart = Chart { limits, ..Chart::new(title, timeline, lines, duration_text) };
     chart.draw()
 }
 
@@ -202,34 +195,34 @@ fn limit_lines(
         };
         let colour = match placement(limit.metric) {
             Placement::Elsewhere => continue,
-            Placement::WithLine(colour) => Some(colour),
-            Placement::WithoutLine => None,
+            Placement::WithLine(colour) => colour,
+            Placement::WithoutLine => GREY,
         };
         lines.push(LimitLine {
             name: threshold.with_script(&threshold.expression),
             colour,
             value: limit.value(),
             // The chart shades the intervals in which the threshold was missed.
-            missed: limit.missed(timeline),
+            missed: limit.misses(timeline),
         });
     }
     lines
 }
 
-fn requests(timeline: &Timeline) -> Markup {
+fn requests(timeline: &Timeline, marks: Vec<Mark>) -> Markup {
     let seconds = timeline.step as f64;
     let lines = vec![
-        line("all", BLUE, timeline, |interval| Some(interval.requests as f64 / seconds)),
         line("failed", RED, timeline, |interval| Some(interval.failed as f64 / seconds)),
+        line("all", BLUE, timeline, |interval| Some(interval.requests as f64 / seconds)),
     ];
     let title = "Finished requests per second";
-    Chart::new(title, timeline.step, lines, number_text).draw()
+    Chart { marks, ..Chart::new(title, timeline, lines, number_text) }.draw()
 }
 
 fn vus(timeline: &Timeline) -> Markup {
     let lines = vec![line("VUs", BLUE, timeline, |interval| Some(interval.vus as f64))];
     let title = "Active VUs, which can rise when responses slow down";
-    Chart::new(title, timeline.step, lines, number_text).draw()
+    Chart::new(title, timeline, lines, whole_number_text).draw()
 }
 
 /// Shows when the runners ran fewer iterations than the script plans. Draws nothing if they ran all.
@@ -244,16 +237,15 @@ fn iterations(timeline: &Timeline) -> Markup {
     let planned =
         |interval: &Interval| Some((interval.iterations + interval.dropped) as f64 / seconds);
     let lines = vec![
-        line("planned", RED, timeline, planned),
         line("completed", BLUE, timeline, completed),
+        line("planned", RED, timeline, planned),
     ];
     let title = "Iterations per second: some were dropped, because no VU was free";
-    Chart::new(title, timeline.step, lines, number_text).draw()
+    Chart::new(title, timeline, lines, number_text).draw()
 }
 
 /// Shows runners that had to wait for a CPU, because their latencies may be too high.
-fn waits_for_cpu(summary: &Summary) -> Markup {
-    let seconds_per_value = summary.merged.live_metrics.timeline.step;
+fn waits_for_cpu(summary: &Summary, timeline: &Timeline) -> Markup {
     let mut lines = Vec::new();
     for runner in &summary.runners {
         if let Some(measured) = &runner.measured
@@ -269,7 +261,7 @@ fn waits_for_cpu(summary: &Summary) -> Markup {
     }
     let title = "Share of the time that runners had to wait for a CPU";
     // `draw` draws nothing if there are no lines, which means that no runner was short of CPU time.
-    Chart::new(title, seconds_per_value, lines, percent_text).draw()
+    Chart::new(title, timeline, lines, percent_text).draw()
 }
 
 fn percent_text(percent: f64) -> String {

@@ -1,40 +1,40 @@
 //! Draws a line chart of metrics over time, as SVG.
 
 use std::collections::BTreeSet;
+use std::ops::Range;
 
 use maud::{Markup, html};
-use program::units::number_text;
+use program::units::clock_text;
+use protocol::Timeline;
 
-use crate::axes::{Axes, ticks};
+use crate::axes::{Axes, percent, ticks, time_ticks};
 
-const WIDTH: f64 = 520.0;
-const HEIGHT: f64 = 260.0;
-/// The edges of the plot area within the drawing.
-const AXES: Axes = Axes { left: 60.0, right: 500.0, top: 14.0, bottom: 220.0 };
+const AXES: Axes = Axes { top: 18.0, bottom: 140.0 };
 
 /// A threshold is drawn if it is at most this many times as high as the highest value. A higher one would flatten all
 /// lines.
 const MAX_THRESHOLD_TO_PEAK_RATIO: f64 = 2.5;
 
-/// How many colours there are for the lines of a chart: the classes `.c0` to `.c5` in report.css. No chart has more
-/// lines.
+/// How many colours there are for the lines of a chart: the classes `.c0` to `.c5` in report.css. Any further lines
+/// are grey.
 pub const COLOURS: usize = 6;
 // The colours that charts choose by name. For example, `BLUE` is the class `.c0`.
 pub const BLUE: usize = 0;
-pub const GREEN: usize = 1;
 pub const YELLOW: usize = 2;
-pub const PURPLE: usize = 3;
 pub const RED: usize = 5;
+pub const GREY: usize = 6;
 
 pub struct Chart {
     pub title: String,
     /// How many seconds each value of a line covers.
     pub seconds_per_value: usize,
+    /// How many values the time axis has room for.
+    pub number_of_values: usize,
     pub lines: Vec<Line>,
     /// The lines for thresholds.
     pub limits: Vec<LimitLine>,
     pub marks: Vec<Mark>,
-    /// Formats a value for the axis.
+    /// Formats a value for the axis. If the text is empty, the axis has no grid line there.
     pub label: fn(f64) -> String,
 }
 
@@ -50,11 +50,11 @@ pub struct Line {
 pub struct LimitLine {
     /// Such as `p(95)<500`.
     pub name: String,
-    /// The colour of the metric's line. None if the chart has no line for this percentile.
-    pub colour: Option<usize>,
+    /// The colour of the metric's line, or `GREY` if the chart has none for it.
+    pub colour: usize,
     pub value: f64,
-    /// For each interval on the time axis, whether the metric violated the threshold in it.
-    pub missed: Vec<bool>,
+    /// The seconds in which the metric violated the threshold.
+    pub missed: Vec<Range<i64>>,
 }
 
 /// A vertical line at the time of an event, such as a restart of the target.
@@ -64,7 +64,7 @@ pub struct Mark {
     /// The character at the top of the line.
     pub symbol: &'static str,
     /// What the symbol means, for the legend.
-    pub name: &'static str,
+    pub name: String,
     /// The class in report.css that sets the colour.
     pub class: &'static str,
     /// What the browser shows when the mouse is over the mark.
@@ -80,17 +80,17 @@ struct Scale {
 }
 
 impl Chart {
-    /// A chart without thresholds and marks.
+    /// A chart without thresholds and marks. `timeline` sets the time axis, which all charts of a page share.
     pub fn new(
         title: &str,
-        seconds_per_value: usize,
+        timeline: &Timeline,
         lines: Vec<Line>,
         label: fn(f64) -> String,
     ) -> Self {
-        let title = title.to_owned();
         Self {
-            title,
-            seconds_per_value,
+            title: title.to_owned(),
+            seconds_per_value: timeline.step,
+            number_of_values: timeline.intervals.len(),
             lines,
             limits: Vec::new(),
             marks: Vec::new(),
@@ -101,10 +101,8 @@ impl Chart {
     /// Draws nothing if all values are 0 or there are none.
     pub fn draw(&self) -> Markup {
         let mut peak: f64 = 0.0;
-        let mut number_of_values = 0;
         for line in &self.lines {
-            number_of_values = number_of_values.max(line.values.len());
-            for value in line.values.iter().flatten() {
+            for value in line.values.iter().take(self.number_of_values).flatten() {
                 peak = peak.max(*value);
             }
         }
@@ -125,119 +123,103 @@ impl Chart {
                 limits_above_chart.push(limit);
             }
         }
-        let seconds = (number_of_values * self.seconds_per_value) as f64;
-        let scale = Scale { seconds, peak };
+        let seconds = self.number_of_values * self.seconds_per_value;
+        let scale = Scale { seconds: seconds as f64, peak };
+        // Later elements of the drawing cover earlier ones.
+        let content = html! {
+            @for missed in self.limits.iter().flat_map(|limit| &limit.missed) {
+                (scale.column("missed", missed.start as f64..missed.end as f64, html! {}))
+            }
+            @for value in ticks(peak) {
+                @let label = (self.label)(value);
+                @if !label.is_empty() { (AXES.line(scale.y(value), &label)) }
+            }
+            @for second in time_ticks(seconds) {
+                (AXES.label_below(&scale.x(second as f64), &clock_text(second as i64)))
+            }
+            // A path cannot have percentages. This inner drawing is one unit wide per value, and is stretched instead.
+            svg viewBox={ "0 0 " (self.number_of_values) " " (AXES.bottom) } height=(AXES.bottom) preserveAspectRatio="none" {
+                // The first line is the most important one, so it is on top.
+                @for line in self.lines.iter().rev() { path.{ "c" (line.colour) } d=(self.path(line, &scale)) {} }
+            }
+            @for limit in drawn_limits { (draw_limit(limit, &scale)) }
+            (self.values_on_hover(&scale))
+            @for mark in &self.marks { (draw_mark(mark, &scale)) }
+        };
         html! {
-            section.chart {
+            figure {
                 h2 {
-                    (self.title)
-                    @for line in &self.lines {
-                        small {
-                            // A spot in the line's colour, set by a class such as `c0`.
-                            i.{ "c" (line.colour) } {}
-                            (line.name)
-                        }
-                    }
+                    (self.title) " "
+                    (self.legend_of_lines())
                     (legend_of_marks(&self.marks))
                     @for limit in &limits_above_chart { small { "↑ " (limit.name) " is above this chart" } }
                 }
-                svg viewBox=(format!("0 0 {WIDTH} {HEIGHT}")) role="img" {
-                    // Later elements of the drawing cover earlier ones.
-                    @for index in 0..number_of_values {
-                        // Shade the times at which a threshold was violated.
-                        @if self.is_missed(index) {
-                            @let no_title = html! {};
-                            (self.column("missed", index, &scale, no_title))
-                        }
-                    }
-                    @for value in ticks(peak) {
-                        // A horizontal grid line, with its label.
-                        @let label = (self.label)(value);
-                        (AXES.line(scale.y(value), &label))
-                    }
-                    (time_axis(&scale))
-                    @for limit in drawn_limits { (draw_limit(limit, &scale)) }
-                    @for line in &self.lines {
-                        path.{ "c" (line.colour) } d=(self.path(line, &scale)) {}
-                    }
-                    @for index in 0..number_of_values { (self.values_on_hover(index, &scale)) }
-                    @for mark in &self.marks { (draw_mark(mark, &scale)) }
-                }
+                (AXES.svg(1.0, content))
             }
         }
     }
 
-    /// The path of a line in SVG syntax: `M` moves to a point without drawing, `L` draws a line to a point, and `H`
-    /// draws a horizontal line. Each value is a flat step across its interval.
+    fn legend_of_lines(&self) -> Markup {
+        let mut entries = Vec::from_iter(self.lines.iter().map(|line| (line.colour, &line.name)));
+        entries.dedup();
+        entries.retain(|(_colour, name)| !name.is_empty());
+        html! {
+            // `i` is a spot in the line's colour, set by a class such as `c0`.
+            @for (colour, name) in entries { small { i.{ "c" (colour) } {} (name) } }
+        }
+    }
+
+    /// The path of a line in SVG syntax: `M` moves to a point without drawing, `V` draws a vertical line, and `H` a
+    /// horizontal one. Each value is a flat step across its interval.
     fn path(&self, line: &Line, scale: &Scale) -> String {
+        let values = &line.values[..line.values.len().min(self.number_of_values)];
         let mut path = String::new();
         let mut is_after_gap = true;
-        for (index, value) in line.values.iter().enumerate() {
-            let Some(value) = value else {
-                is_after_gap = true;
-                continue;
-            };
-            let (left, right) = self.x_range(index, scale);
-            let y = scale.y(*value);
-            let command = if is_after_gap { 'M' } else { 'L' };
-            path += &format!("{command}{left:.1},{y:.1}H{right:.1}");
-            is_after_gap = false;
+        let mut x = 0;
+        for same in values.chunk_by(|one, other| one == other) {
+            if let Some(value) = same[0] {
+                let command = if is_after_gap { format!("M{x},") } else { "V".to_owned() };
+                path += &format!("{command}{:.1}H{}", scale.y(value), x + same.len());
+            }
+            is_after_gap = same[0].is_none();
+            x += same.len();
         }
         path
     }
 
-    /// The left and right ends of the time that a value covers.
-    fn x_range(&self, index: usize, scale: &Scale) -> (f64, f64) {
-        let from = index * self.seconds_per_value;
-        let to = from + self.seconds_per_value;
-        (scale.x(from as f64), scale.x(to as f64))
-    }
-
-    /// Whether any threshold was missed at the time of a value.
-    fn is_missed(&self, index: usize) -> bool {
-        let mut limits = self.limits.iter();
-        limits.any(|limit| limit.missed.get(index) == Some(&true))
-    }
-
-    /// A rectangle of the chart's full height that covers the time of one value. `class`: its class in report.css.
-    fn column(&self, class: &str, index: usize, scale: &Scale, content: Markup) -> Markup {
-        let (left, right) = self.x_range(index, scale);
-        let Axes { top, bottom, .. } = AXES;
-        html! {
-            rect.(class) x=(left) y=(top) width=(right - left) height=(bottom - top) { (content) }
+    /// Invisible columns. When the mouse is over one, the browser shows its title: the time and each line's value.
+    fn values_on_hover(&self, scale: &Scale) -> Markup {
+        let texts = Vec::from_iter((0..self.number_of_values).map(|index| self.values_text(index)));
+        let mut columns = Vec::new();
+        let mut from = 0;
+        for same in texts.chunk_by(|one, other| one == other) {
+            let to = from + same.len() * self.seconds_per_value;
+            let title = html! { title { (clock_text(from as i64)) " to " (clock_text(to as i64)) (same[0]) } };
+            columns.push(scale.column("hover", from as f64..to as f64, title));
+            from = to;
         }
+        html! { @for column in columns { (column) } }
     }
 
-    /// An invisible column for the time of one value. When the mouse is over it, the browser shows its title, which
-    /// contains the time and each line's value.
-    fn values_on_hover(&self, index: usize, scale: &Scale) -> Markup {
-        let time = scale.time((index * self.seconds_per_value) as f64);
-        let title = html! {
-            title {
-                (time)
-                @for line in &self.lines {
-                    @if let Some(Some(value)) = line.values.get(index) {
-                        "\n" (line.name) ": " ((self.label)(*value))
-                    }
-                }
+    fn values_text(&self, index: usize) -> String {
+        let mut text = String::new();
+        for line in self.lines.iter().take(COLOURS) {
+            if let Some(Some(value)) = line.values.get(index) {
+                let name = if line.name.is_empty() { "value" } else { &line.name };
+                text += &format!("\n{name}: {}", (self.label)(*value));
             }
-        };
-        self.column("hover", index, scale, title)
+        }
+        text
     }
 }
 
 /// A dashed line, with its name above its right end.
 fn draw_limit(limit: &LimitLine, scale: &Scale) -> Markup {
     let y = scale.y(limit.value);
-    let colour = match limit.colour {
-        Some(number) => format!("c{number}"),
-        // report.css gives this class a muted colour.
-        None => "other".to_owned(),
-    };
     html! {
-        g.limit.(colour) {
-            line x1=(AXES.left) x2=(AXES.right) y1=(y) y2=(y) {}
-            text x=(AXES.right) y=(y - 4.0) text-anchor="end" { (limit.name) }
+        g.limit.{ "c" (limit.colour) } {
+            line x2="100%" y1=(y) y2=(y) {}
+            text x="100%" y=(y - 4.0) text-anchor="end" { (limit.name) }
         }
     }
 }
@@ -258,7 +240,7 @@ fn draw_mark(mark: &Mark, scale: &Scale) -> Markup {
 fn legend_of_marks(marks: &[Mark]) -> Markup {
     let mut symbols = BTreeSet::new();
     for mark in marks {
-        symbols.insert((mark.name, mark.symbol, mark.class));
+        symbols.insert((&mark.name, mark.symbol, mark.class));
     }
     html! {
         @for (name, symbol, class) in symbols { small { b.(class) { (symbol) } " " (name) } }
@@ -266,8 +248,8 @@ fn legend_of_marks(marks: &[Mark]) -> Markup {
 }
 
 impl Scale {
-    fn x(&self, seconds: f64) -> f64 {
-        AXES.x(seconds, self.seconds)
+    fn x(&self, seconds: f64) -> String {
+        percent(seconds, self.seconds)
     }
 
     fn y(&self, value: f64) -> f64 {
@@ -275,31 +257,10 @@ impl Scale {
         AXES.y(value.max(0.0), self.peak)
     }
 
-    /// The time unit that suits the length of the test: its length in seconds, and its name.
-    fn unit(&self) -> (f64, &'static str) {
-        if self.seconds < 5.0 * 60.0 {
-            (1.0, "s")
-        } else if self.seconds < 5.0 * 3600.0 {
-            (60.0, "min")
-        } else {
-            (3600.0, "h")
-        }
-    }
-
-    /// A time as text, such as `4 min`.
-    fn time(&self, seconds: f64) -> String {
-        let (seconds_per_unit, name) = self.unit();
-        format!("{} {name}", number_text(seconds / seconds_per_unit))
-    }
-}
-
-fn time_axis(scale: &Scale) -> Markup {
-    let (seconds_per_unit, _) = scale.unit();
-    html! {
-        @for tick in ticks(scale.seconds / seconds_per_unit) {
-            @let seconds = tick * seconds_per_unit;
-            (AXES.label_below(scale.x(seconds), &scale.time(seconds)))
-        }
-        (AXES.title_below(HEIGHT - 4.0, "after the start"))
+    /// A rectangle of the chart's full height that covers these seconds. `class`: its class in report.css.
+    fn column(&self, class: &str, seconds: Range<f64>, content: Markup) -> Markup {
+        let width = self.x(seconds.end.min(self.seconds) - seconds.start);
+        let Axes { top, bottom } = AXES;
+        html! { rect.(class) x=(self.x(seconds.start)) y=(top) width=(width) height=(bottom - top) { (content) } }
     }
 }

@@ -3,13 +3,11 @@
 use maud::{Markup, html};
 use results::history::{Level, RunStatus};
 
-use crate::axes::{Axes, ticks};
+use crate::axes::{Axes, percent, ticks};
 
-const WIDTH: f64 = 1080.0;
-const HEIGHT: f64 = 240.0;
-const AXES: Axes = Axes { left: 80.0, right: 1060.0, top: 14.0, bottom: 210.0 };
+const AXES: Axes = Axes { top: 14.0, bottom: 210.0 };
 /// How many dates are shown below the chart at most.
-const MAX_DATES: usize = 6;
+const MAX_DATES: usize = 4;
 
 /// The chart is cut off at this multiple of the highest usual value, so that one outlier does not flatten the rest.
 const CUTOFF_FACTOR: f64 = 1.5;
@@ -32,29 +30,26 @@ pub fn draw(points: &[Point], levels: &[Level], label: impl Fn(f64) -> String) -
     let cutoff = cutoff(points, levels);
     let scale = Scale { run_count: points.len(), axis_end: HEADROOM_FACTOR * cutoff };
     let runs_per_date_label = points.len().div_ceil(MAX_DATES).max(1);
-    html! {
-        svg viewBox=(format!("0 0 {WIDTH} {HEIGHT}")) role="img" {
-            // The horizontal grid lines, with their labels.
-            @for value in ticks(scale.axis_end) {
-                (AXES.line(scale.y(value), &label(value)))
-            }
-            @for level in levels { (draw_level(level, &scale)) }
-            @for (index, point) in points.iter().enumerate() {
-                @let x = scale.middle_of_column(index);
-                @let y = scale.y(point.value.min(cutoff));
-                circle.(css_class(point.run_status)) cx=(x) cy=(y) r="4" {
-                    title { (point.date) ": " (label(point.value)) (tooltip_suffix(point.run_status)) }
-                }
-                // An outlier is drawn at the cutoff, with its real value to the right of it.
-                @if point.value > cutoff {
-                    text x=(x + 8.0) y=(y + 4.0) { "↑ " (label(point.value)) }
-                }
-                @if index % runs_per_date_label == 0 {
-                    text x=(x) y=(HEIGHT - 8.0) text-anchor="middle" { (point.date) }
-                }
-            }
+    let content = html! {
+        // The horizontal grid lines, with their labels.
+        @for value in ticks(scale.axis_end) {
+            (AXES.line(scale.y(value), &label(value)))
         }
-    }
+        @for level in levels { (draw_level(level, &scale)) }
+        @for (index, point) in points.iter().enumerate() {
+            @let x = scale.middle_of_column(index);
+            @let y = scale.y(point.value.min(cutoff));
+            circle.(css_class(point.run_status)) cx=(x) cy=(y) r="4" {
+                title { (point.date) ": " (label(point.value)) (tooltip_suffix(point.run_status)) }
+            }
+            // An outlier is drawn at the cutoff, with its real value to the right of it.
+            @if point.value > cutoff {
+                text x=(x) dx="8" y=(y + 4.0) { "↑ " (label(point.value)) }
+            }
+            @if index % runs_per_date_label == 0 { (AXES.label_below(&x, &point.date)) }
+        }
+    };
+    AXES.svg(1.0, content)
 }
 
 /// The highest value that is drawn to scale.
@@ -76,12 +71,13 @@ fn cutoff(points: &[Point], levels: &[Level]) -> f64 {
 fn draw_level(level: &Level, scale: &Scale) -> Markup {
     let left = scale.left_of_column(level.runs.start);
     let right = scale.left_of_column(level.runs.end);
+    let width = scale.left_of_column(level.runs.len());
     let top = scale.y(level.usual.end);
     let bottom = scale.y(level.usual.start);
     let middle = scale.y(level.median);
     let follows_another_level = level.runs.start > 0;
     html! {
-        rect.usual x=(left) y=(top) width=(right - left) height=(bottom - top) {}
+        rect.usual x=(left) y=(top) width=(width) height=(bottom - top) {}
         line.level x1=(left) x2=(right) y1=(middle) y2=(middle) {}
         @if follows_another_level {
             line.change x1=(left) x2=(left) y1=(AXES.top) y2=(AXES.bottom) {}
@@ -113,12 +109,12 @@ struct Scale {
 }
 
 impl Scale {
-    fn left_of_column(&self, index: usize) -> f64 {
-        AXES.x(index as f64, self.run_count as f64)
+    fn left_of_column(&self, index: usize) -> String {
+        percent(index as f64, self.run_count as f64)
     }
 
-    fn middle_of_column(&self, index: usize) -> f64 {
-        AXES.x(index as f64 + 0.5, self.run_count as f64)
+    fn middle_of_column(&self, index: usize) -> String {
+        percent(index as f64 + 0.5, self.run_count as f64)
     }
 
     fn y(&self, value: f64) -> f64 {

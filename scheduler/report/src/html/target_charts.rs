@@ -1,135 +1,183 @@
-//! The charts of what the target did during the test. They have the same time axis as the latency.
+//! The charts of what the target did during the test.
 
 use maud::{Markup, html};
-use program::units::number_text;
 use protocol::Timeline;
-use results::{EventKind, Reading, TargetActivity, Workload};
+use results::{EventKind, Reading, Series, TargetActivity, Workload};
 
-use super::line_chart::{BLUE, COLOURS, Chart, GREEN, LimitLine, Line, Mark, PURPLE};
+use super::line_chart::{COLOURS, Chart, GREY, LimitLine, Line, Mark};
 use crate::target_lines::event_text;
+use crate::target_table::most_notable_first;
+use crate::values::{
+    GIBIBYTE, MEBIBYTE, cpu_text, memory_text, short_number_text, whole_number_text,
+};
 
-/// More marks would cover each other.
+/// How many workloads have charts. The table lists all of them.
+const MOST_WORKLOADS: usize = 3;
+/// More lines or marks in one chart would cover each other.
+const MOST_LINES: usize = 50;
 const MOST_MARKS: usize = 100;
 
-/// The CPU and memory of the busiest containers. `None` if these are unknown, or have no limits.
-pub fn usage_chart(target: &TargetActivity, timeline: &Timeline) -> Option<Markup> {
-    let mut lines = Vec::new();
-    // Each line shows a single pod. The highest value of all pods would hide that the busiest one's data is missing.
-    if let Some(workload) = target.busiest_in_cpu()
-        && let Some(pod) = workload.cpu.busiest_pod()
-    {
-        let cpu = per_interval(workload.cpu.of_pod(pod), timeline, percent_of_limit);
-        lines.push(Line { name: legend("CPU", workload, pod), colour: BLUE, values: cpu });
-        let throttling =
-            per_interval(workload.throttling.of_pod(pod), timeline, percent_of_periods);
-        lines.push(Line { name: "throttled".to_owned(), colour: PURPLE, values: throttling });
-    }
-    if let Some(workload) = target.busiest_in_memory()
-        && let Some(pod) = workload
-            .pod_killed_for_memory()
-            .or(workload.memory.busiest_pod())
-    {
-        let memory = per_interval(workload.memory.of_pod(pod), timeline, percent_of_limit);
-        lines.push(Line { name: legend("memory", workload, pod), colour: GREEN, values: memory });
-    }
-    lines.retain(|line| line.values.iter().any(Option::is_some));
-    if lines.is_empty() {
-        return None;
-    }
-    let limit = LimitLine {
-        name: "limit".to_owned(),
-        colour: None,
-        value: 100.0,
-        missed: Vec::new(),
-    };
-    let title = "The target, in % of its limits";
-    let label = |percent: f64| format!("{percent:.0}%");
-    let chart = Chart {
-        limits: vec![limit],
-        marks: marks(target),
-        ..Chart::new(title, timeline.step, lines, label)
-    };
-    Some(chart.draw())
-}
-
-/// A chart for each `--query`, with the time series that have the highest values.
-pub fn query_charts(target: &TargetActivity, timeline: &Timeline) -> Markup {
+/// The CPU and memory of the most notable workloads, their numbers of pods, and each `--query`.
+pub fn target_charts(target: &TargetActivity, timeline: &Timeline) -> Markup {
     let mut charts = Vec::new();
-    for query in &target.queries {
-        let mut lines = Vec::new();
-        for (colour, (labels, series)) in query.series.iter().take(COLOURS).enumerate() {
-            let name = if labels.is_empty() { "value" } else { labels };
-            let values = per_interval(series.readings(), timeline, |reading| Some(reading.value));
-            lines.push(Line { name: name.to_owned(), colour, values });
-        }
-        let mut title = query.text.clone();
-        if query.series.len() > COLOURS {
-            title += &format!(" (the highest {COLOURS} of {})", query.series.len());
-        }
-        charts.push(Chart::new(&title, timeline.step, lines, number_text).draw());
-    }
-    html! { @for chart in charts { (chart) } }
-}
-
-/// A mark for each event of the target. If there are too many, those for restarts are kept first.
-pub fn marks(target: &TargetActivity) -> Vec<Mark> {
-    let mut events = Vec::from_iter(
-        target
-            .workloads
-            .iter()
-            .flat_map(|workload| &workload.events),
-    );
-    events.sort_by_key(|event| (event.kind, event.second));
-    let mut marks = Vec::new();
-    for event in events.into_iter().take(MOST_MARKS) {
-        let (symbol, name, class) = match event.kind {
-            EventKind::KilledForMemory | EventKind::Exited(_) => ("✕", "restart", "bad"),
-            EventKind::NotReady => ("!", "not ready", "unsure"),
-            EventKind::Added => ("+", "pod added", "other"),
-            EventKind::Evicted | EventKind::Removed => ("−", "pod removed", "other"),
-        };
-        let text = format!("{}: {}", event.pod, event_text(event));
-        marks.push(Mark { second: event.second as f64, symbol, name, class, text });
-    }
-    marks
-}
-
-/// `CPU of cart`, or `CPU of cart, in cart-5d9c7b-x7k2p` if the workload has several pods.
-fn legend(resource: &str, workload: &Workload, pod: &str) -> String {
-    let mut legend = format!("{resource} of {}", workload.name);
-    if workload.cpu.count_pods() > 1 {
-        legend += &format!(", in {pod}");
-    }
-    legend
-}
-
-fn percent_of_limit(reading: &Reading) -> Option<f64> {
-    Some(100.0 * reading.share_of_limit()?)
-}
-
-fn percent_of_periods(throttling: &Reading) -> Option<f64> {
-    Some(100.0 * throttling.value)
-}
-
-/// The highest value in each interval of the timeline. `None` for an interval without a reading.
-///
-/// `value_of`: what to take from a reading. `None` leaves the reading out.
-fn per_interval<'a>(
-    readings: impl IntoIterator<Item = &'a Reading>,
-    timeline: &Timeline,
-    value_of: fn(&Reading) -> Option<f64>,
-) -> Vec<Option<f64>> {
-    let mut highest = vec![None; timeline.intervals.len()];
-    for reading in readings {
-        let value = value_of(reading);
-        let first = reading.from as usize / timeline.step;
-        let after_last = (reading.to as usize).div_ceil(timeline.step);
-        for so_far in highest.iter_mut().take(after_last).skip(first) {
-            // Any value is higher than `None`.
-            if value > *so_far {
-                *so_far = value;
+    let mut pod_lines = Vec::new();
+    for (colour, workload) in charted(target).enumerate() {
+        for part in workload
+            .with_containers()
+            .filter(|part| has_own_charts(part, workload))
+        {
+            for chart in usage_charts(part, timeline) {
+                charts.push(Chart { marks: marks_of(workload), ..chart });
             }
         }
+        let pods_at = |index: usize| {
+            let second = (index * timeline.step) as i64;
+            let count = workload
+                .pods
+                .counts
+                .iter()
+                .rfind(|count| count.second <= second)?;
+            Some(count.pods as f64)
+        };
+        let values = (0..timeline.intervals.len()).map(pods_at).collect();
+        pod_lines.push(Line { name: workload.name.clone(), colour, values });
     }
-    highest
+    charts.push(Chart::new("Pods", timeline, pod_lines, whole_number_text));
+    for query in &target.queries {
+        let series = query
+            .series
+            .iter()
+            .flat_map(|(_labels, series)| &series.by_pod);
+        let lines = lines(series, timeline, 1.0);
+        charts.push(Chart::new(query.title(), timeline, lines, short_number_text));
+    }
+    html! { @for chart in charts { (chart.draw()) } }
+}
+
+/// A mark for each event of the charted workloads.
+pub fn marks(target: &TargetActivity) -> Vec<Mark> {
+    charted(target).flat_map(marks_of).collect()
+}
+
+fn charted(target: &TargetActivity) -> impl Iterator<Item = &Workload> {
+    most_notable_first(target).into_iter().take(MOST_WORKLOADS)
+}
+
+/// One of several containers has charts only if it reached a limit, which the sum of them would hide.
+fn has_own_charts(part: &Workload, workload: &Workload) -> bool {
+    part.name == workload.name || part.cpu.at_limit().is_some() || part.memory.at_limit().is_some()
+}
+
+fn usage_charts(workload: &Workload, timeline: &Timeline) -> [Chart; 3] {
+    let Workload { name, cpu, memory, throttling, .. } = workload;
+    let chart = |title: &str, series: &Series, unit: f64, label| {
+        let mut pods = Vec::from_iter(&series.by_pod);
+        pods.sort_by(|(_, one), (_, other)| highest(other).total_cmp(&highest(one)));
+        let lines = lines(pods.into_iter(), timeline, unit);
+        let limits = allowance_lines(series, unit, label);
+        Chart {
+            limits,
+            ..Chart::new(&format!("{title} of {name}"), timeline, lines, label)
+        }
+    };
+    let memory = &held_until_next_reading(memory);
+    // An axis has its labels at round numbers, so the values must be in the labels' unit.
+    let memory_chart = if memory.peak().is_some_and(|peak| peak.value > GIBIBYTE) {
+        chart("Memory", memory, GIBIBYTE, |amount| memory_text(amount * GIBIBYTE))
+    } else {
+        chart("Memory", memory, MEBIBYTE, |amount| memory_text(amount * MEBIBYTE))
+    };
+    [
+        chart("CPU", cpu, 1.0, cpu_text),
+        chart("Throttled periods", throttling, 0.01, |percent| {
+            format!("{}%", short_number_text(percent))
+        }),
+        memory_chart,
+    ]
+}
+
+/// Memory is not an average over the time before a reading, so its line changes only at the time of the reading.
+fn held_until_next_reading(memory: &Series) -> Series {
+    let mut held = memory.clone();
+    for readings in held.by_pod.values_mut() {
+        for index in 0..readings.len() {
+            let at = readings[index].to;
+            let next = readings.get(index + 1).filter(|next| next.from == at);
+            readings[index].to = next.map_or(at, |next| next.to - 1);
+            readings[index].from = at - 1;
+        }
+    }
+    held
+}
+
+fn highest(readings: &[Reading]) -> f64 {
+    readings
+        .iter()
+        .map(|reading| reading.value)
+        .fold(0.0, f64::max)
+}
+
+/// A line for each name with its readings. Only the first few get a colour and a name. `unit`: divides the values.
+fn lines<'a>(
+    all: impl Iterator<Item = (&'a String, &'a Vec<Reading>)>,
+    timeline: &Timeline,
+    unit: f64,
+) -> Vec<Line> {
+    let mut lines = Vec::new();
+    for (number, (name, readings)) in all.take(MOST_LINES).enumerate() {
+        // The highest value in each interval. An interval without a reading stays a gap.
+        let mut values = vec![None; timeline.intervals.len()];
+        for reading in readings {
+            let first = reading.from.max(0) as usize / timeline.step;
+            let after_last = (reading.to.max(0) as usize).div_ceil(timeline.step);
+            for value in values.iter_mut().take(after_last).skip(first) {
+                *value = Some(f64::max(reading.value / unit, value.unwrap_or(f64::MIN)));
+            }
+        }
+        let (name, colour) = if number < COLOURS {
+            (name.as_str(), number)
+        } else {
+            ("others", GREY)
+        };
+        lines.push(Line { name: name.to_owned(), colour, values });
+    }
+    lines
+}
+
+/// A line for each limit that the pods had, or else for each request.
+fn allowance_lines(series: &Series, unit: f64, label: fn(f64) -> String) -> Vec<LimitLine> {
+    let mut lines: Vec<LimitLine> = Vec::new();
+    for Reading { allowance, .. } in series.readings() {
+        let kind = if allowance.limit.is_some() { "limit" } else { "request" };
+        if let Some(amount) = allowance.limit.or(allowance.request)
+            && lines.iter().all(|line| line.value != amount / unit)
+        {
+            let value = amount / unit;
+            let name = format!("{kind} {}", label(value));
+            lines.push(LimitLine { name, colour: GREY, value, missed: Vec::new() });
+        }
+    }
+    lines
+}
+
+fn marks_of(workload: &Workload) -> Vec<Mark> {
+    let mut marks = Vec::new();
+    for part in workload.with_containers() {
+        let mut events = Vec::from_iter(part.events.iter().filter(|event| event.second >= 0));
+        // If there are too many, keep the most serious ones.
+        events.sort_by_key(|event| event.kind);
+        for event in events.into_iter().take(MOST_MARKS) {
+            let (symbol, meaning, class) = match event.kind {
+                EventKind::KilledForMemory => ("✕", "killed", "bad"),
+                EventKind::Exited(_) => ("✕", "exited", "bad"),
+                EventKind::NotReady => ("!", "not ready", "unsure"),
+                EventKind::Added => ("+", "pod added", "other"),
+                EventKind::Evicted | EventKind::Removed => ("−", "pod removed", "other"),
+            };
+            let name = format!("{}: {meaning}", part.name);
+            let text = format!("{} {} ({})", part.name, event_text(event), event.pod);
+            marks.push(Mark { second: event.second as f64, symbol, name, class, text });
+        }
+    }
+    marks
 }

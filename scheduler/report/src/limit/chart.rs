@@ -4,16 +4,13 @@
 use maud::{Markup, html};
 
 use super::answer_text::{Mark, amount_text};
-use crate::axes::{Axes, ticks};
+use crate::axes::{Axes, percent, ticks};
 
-const WIDTH: f64 = 1080.0;
-const HEIGHT: f64 = 280.0;
-/// The edges of the plot area within the drawing.
-const AXES: Axes = Axes { left: 70.0, right: 1050.0, top: 14.0, bottom: 236.0 };
+const AXES: Axes = Axes { top: 14.0, bottom: 236.0 };
 /// The horizontal axis is this many times as long as needed, to leave some room to the right of the last point.
 const MARGIN_FACTOR: f64 = 1.05;
-/// The shaded area between two loads is at least this wide, so that it remains visible.
-const MIN_GAP_WIDTH: f64 = 2.0;
+/// The shaded area between two loads is at least this share of the axis, so that it remains visible.
+const MIN_GAP_SHARE: f64 = 0.005;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Scale {
@@ -62,7 +59,7 @@ impl Chart {
         }
         let grid_heights = self.grid_heights(max_height);
         let load_axis_end = MARGIN_FACTOR * max_load;
-        let x = |load: f64| AXES.x(load, load_axis_end);
+        let x = |load: f64| percent(load, load_axis_end);
         let y = |height: f64| self.y(height, &grid_heights, max_height);
         html! {
             section {
@@ -72,11 +69,10 @@ impl Chart {
                     (legend_entry(Mark::Bad, "fails"))
                     (legend_entry(Mark::Unsure, "inconclusive"))
                 }
-                svg viewBox=(format!("0 0 {WIDTH} {HEIGHT}")) role="img" {
+                (AXES.svg(2.0, html! {
                     @if let Some((sustained_load, failed_load)) = self.gap {
-                        @let left = x(sustained_load);
-                        @let width = f64::max(x(failed_load) - left, MIN_GAP_WIDTH);
-                        rect x=(left) y=(AXES.top) width=(width) height=(AXES.bottom - AXES.top)
+                        @let width = f64::max(failed_load - sustained_load, MIN_GAP_SHARE * load_axis_end);
+                        rect x=(x(sustained_load)) y=(AXES.top) width=(x(width)) height=(AXES.bottom - AXES.top)
                             fill="currentColor" fill-opacity="0.08" {
                             title { "The limit is here." }
                         }
@@ -88,10 +84,9 @@ impl Chart {
                     }
                     // The labels of the horizontal axis, at round numbers.
                     @for load in ticks(load_axis_end) {
-                        (AXES.label_below(x(load), &amount_text(load)))
+                        (AXES.label_below(&x(load), &amount_text(load)))
                     }
-                    @let baseline_of_title = HEIGHT - 6.0;
-                    (AXES.title_below(baseline_of_title, self.unit))
+                    (AXES.title_below(self.unit))
                     @for point in &self.points {
                         // The brackets make maud omit `href` if there is no link.
                         a href=[&point.link] {
@@ -101,7 +96,7 @@ impl Chart {
                             }
                         }
                     }
-                }
+                }))
             }
         }
     }

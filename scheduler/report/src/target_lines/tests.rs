@@ -3,217 +3,291 @@
 use std::ops::Range;
 
 use protocol::{Interval, LatencyHistogram};
-use results::EventKind::{Added, Exited, KilledForMemory, NotReady, Removed};
-use results::{ObservedPods, PodEvent, PodRecord, QueryResult, Recording, TargetActivity, samples};
+use results::EventKind::{Added, Evicted, Exited, KilledForMemory, NotReady, Removed};
+use results::{
+    Allowance, ObservedPods, PodEvent, PodRecord, Reading, Recording, UsageRecord, samples,
+};
 use serde_json::json;
 
 use super::*;
+use crate::document::VerdictKind;
 use crate::run_document::document;
-use crate::{html, markdown, text};
+use crate::target_table::target_table;
+use crate::values::MEBIBYTE;
+use crate::{html, junit, markdown, text};
 
 const TEST: Range<i64> = 0..90;
+/// In place of a value: there is no reading.
+const GAP: i32 = -1;
 
-/// A pod with a CPU limit of 100m, and a reading for each 15 s from second 6 on. `None` is a missing reading.
-fn pod(
-    workload: &str,
-    millicores: &[Option<u32>],
-    events: &[(EventKind, i64, Option<i64>)],
-) -> PodRecord {
-    let mut pod = PodRecord::default();
-    let container = pod.containers.entry("app".to_owned()).or_default();
-    container.workload = workload.to_owned();
-    for (from, used) in (6..).step_by(15).zip(millicores) {
-        if let Some(used) = used {
-            let value = f64::from(*used) / 1e3;
-            container
+/// A CPU limit of 100m, and a reading for each 15 s. The first one ends 9 s before the test.
+fn usage(millicores: &[i32]) -> UsageRecord {
+    let mut usage = UsageRecord::default();
+    let allowance = Allowance { request: None, limit: Some(0.1) };
+    for (from, &used) in (-24..).step_by(15).zip(millicores) {
+        if used != GAP {
+            let value = f64::from(used) / 1e3;
+            usage
                 .cpu
-                .push(Reading { from, to: from + 15, value, limit: Some(0.1) });
+                .push(Reading { from, to: from + 15, value, allowance });
         }
     }
+    usage
+}
+
+/// A pod of `cart`. An event has its time, and the time of the recovery.
+fn pod(millicores: &[i32], events: &[(EventKind, i64, Option<i64>)]) -> PodRecord {
+    let workload = "cart".to_owned();
+    let mut pod = PodRecord { workload, total: usage(millicores), ..PodRecord::default() };
     for &(kind, at, recovered_at) in events {
+        let container = if kind.is_restart() { "app" } else { "" }.to_owned();
         pod.events
-            .push(PodEvent { kind, workload: workload.to_owned(), at, recovered_at });
+            .push(PodEvent { kind, container, at, recovered_at });
     }
     pod
+}
+
+fn restarted(restarts: usize, pod: PodRecord) -> PodRecord {
+    PodRecord { restarts: [("app".to_owned(), restarts)].into(), ..pod }
 }
 
 fn recording(pods: Vec<PodRecord>) -> Recording {
     let mut observed =
         ObservedPods { name: "shop".to_owned(), are_listed: true, ..ObservedPods::default() };
     for (number, pod) in pods.into_iter().enumerate() {
-        observed.pods.insert(format!("pod-{number}"), pod);
+        observed.pods.insert((format!("pod-{number}"), 0), pod);
     }
     Recording { observed: vec![observed], ..Recording::default() }
 }
 
-/// A test whose threshold `p(95)<200` was missed from second 25 to second 59.
-fn summary(recording: &Recording) -> Summary {
+/// A test whose latency was 900ms from second 25 to second 59.
+fn summary(recording: &Recording, threshold: &str) -> Summary {
     let trend = json!({
-        "count": 3, "avg": 900, "min": 900, "max": 900, "distribution": vec![900; 5], "thresholds": {"p(95)<200": true},
+        "count": 3, "avg": 900, "min": 900, "max": 900, "distribution": vec![900; 5], "thresholds": {threshold: false},
     });
-    let runner = samples::finished("a", 99, json!({"http_req_duration": trend}));
+    let runner = samples::finished("a", 0, json!({"http_req_duration": trend}));
     let mut summary = samples::summary(&samples::outcome(vec![runner]));
+    let intervals = &mut summary.merged.live_metrics.timeline.intervals;
     for second in TEST {
         let milliseconds = if (25..60).contains(&second) { 900.0 } else { 5.0 };
         let mut latency = LatencyHistogram::default();
         latency.count_in(LatencyHistogram::bucket_of(milliseconds));
-        let interval = Interval { requests: 1, latency, ..Interval::default() };
-        summary
-            .merged
-            .live_metrics
-            .timeline
-            .intervals
-            .push(interval);
+        intervals.push(Interval { requests: 1, latency, ..Interval::default() });
     }
     summary.merged.load_seconds = TEST.end as f64;
     summary.target = Some(TargetActivity::new(recording, &TEST));
     summary
 }
 
+fn passed(pods: Vec<PodRecord>) -> Summary {
+    summary(&recording(pods), "p(95)<999")
+}
+
 #[test]
-fn the_lines_say_what_was_measured_and_no_more() {
-    let calm = [Some(40)];
-    let overloaded = [Some(2), Some(100), Some(101), None, Some(3)];
+fn the_lines_are_in_the_order_of_the_events() {
     let killed = [(KilledForMemory, 61, Some(62)), (NotReady, 62, Some(65))];
+    let cart = pod(&[1, 2, 60, 100, 101], &killed);
+    let db = PodRecord { workload: "db".to_owned(), ..pod(&[100, 100, 100], &[]) };
+    let expected = [
+        "cart reached its CPU limit of 100m by 0:36",
+        "p(95) exceeded 200ms at 0:25",
+        "cart was killed for memory at 1:01",
+        "db was already at its CPU limit of 100m before the test",
+        "CPU and memory were measured about every 15s, last at 0:51",
+    ];
+    assert_eq!(target_lines(&summary(&recording(vec![cart, db]), "p(95)<200")), expected);
+}
+
+#[test]
+fn only_changes_get_a_sentence_and_only_some_make_the_verdict_amber() {
+    let new = |at| PodRecord { revision: "2".to_owned(), ..pod(&[], &[(Added, at, None)]) };
+    let removed = |at| pod(&[], &[(Removed, at, None)]);
+    let added = |at| pod(&[], &[(Added, at, None)]);
+    let crashes = [
+        (Exited(1), -5, Some(15)),
+        (NotReady, -5, Some(15)),
+        (Exited(1), 17, Some(57)),
+        (Exited(1), 59, None),
+    ];
+    let mut with_sidecar = pod(&[100; 4], &[]);
+    with_sidecar.total.cpu.clear();
+    with_sidecar
+        .containers
+        .insert("logger".to_owned(), usage(&[100; 4]));
+    // A sentence with `!` is also in the verdict.
     for (pods, expected) in [
         (
-            vec![pod("cart", &overloaded, &killed), pod("db", &calm, &[])],
-            vec![
-                "cart: at its CPU limit of 100m from 0:21; p(95) passed 200ms at 0:25. Killed for memory and restarted at 1:01",
-                "nothing notable in 1 other workload",
-            ],
+            vec![pod(&[5, 40, 89], &[(Added, -60, None), (Removed, 99, None)]), removed(-1)],
+            "",
+        ),
+        // An earlier test had overloaded it.
+        (vec![pod(&[100, 95, 5, 100], &[])], "cart reached its CPU limit of 100m by 0:36"),
+        (
+            vec![with_sidecar],
+            "cart (logger) was already at its CPU limit of 100m before the test",
         ),
         (
-            // The threshold was missed only later.
-            vec![pod("cart", &[Some(95), Some(1)], &[]), pod("cart", &calm, &[])],
-            vec!["cart: at its CPU limit of 100m from 0:06 to 0:21 (1 of 2 pods)"],
+            vec![pod(&[0, 0, 100, 100], &[]), added(40), added(41)],
+            "cart reached its CPU limit of 100m by 0:21; cart scaled from 1 to 3 pods at 0:41",
         ),
         (
-            vec![pod("cart", &[Some(1), Some(100), None, Some(100), Some(100)], &[])],
-            vec![
-                "cart: at its CPU limit of 100m from 0:21 and from 0:51; p(95) passed 200ms at 0:25",
-            ],
+            vec![pod(&[], &[]), pod(&[], &[(Added, 9, None), (Removed, 70, None)])],
+            "cart scaled from 1 to 2 to 1 pods between 0:09 and 1:10",
         ),
         (
-            vec![
-                pod("cart", &[], &[(KilledForMemory, -7, None), (NotReady, -7, None)]),
-                pod("db", &[], &[(NotReady, -3, Some(6)), (NotReady, -9, Some(-5))]),
-                pod("web", &[], &[(NotReady, -9, None), (Removed, -5, None)]),
-            ],
-            vec![
-                "cart: not ready from the start to the end",
-                "db: not ready from the start to 0:06",
-            ],
+            vec![pod(&[0, 0, 200, 200], &[]), pod(&[1; 4], &[]), pod(&[0, 0, 30, 30], &[])],
+            "cart reached its CPU limit of 100m by 0:21; cart had 1 idle pod while others were busy",
+        ),
+        (vec![removed(20), added(21)], "cart had a pod removed at 0:20"),
+        (
+            vec![removed(31), removed(36), new(26), new(31)],
+            "!cart was redeployed between 0:26 and 0:36",
+        ),
+        (vec![removed(20), new(30)], "!cart was redeployed at 0:30"),
+        (
+            vec![pod(&[], &[(Evicted, 7, None)]), added(7)],
+            "!cart had a pod evicted at 0:07",
         ),
         (
-            // These events were before the test and after it.
-            vec![
-                pod("cart", &[Some(9)], &[(Added, -60, None), (Removed, 99, None)]),
-                pod("db", &calm, &[]),
-            ],
-            vec![
-                "db: CPU at most 40% of its limit of 100m on average; short bursts may still have been throttled",
-                "nothing notable in 1 other workload",
-            ],
+            vec![pod(&[], &[(NotReady, 39, Some(41))])],
+            "cart had an unready pod at 0:39, until 0:41",
         ),
         (
-            vec![
-                pod("cart", &[], &[(Added, 59, Some(72)), (NotReady, 39, Some(40))]),
-                pod(
-                    "db",
-                    &[],
-                    &[(Exited(1), 5, Some(6)), (Exited(1), 70, None), (KilledForMemory, 80, None)],
-                ),
-                pod("web", &[], &[(Added, 30, None)]),
-                pod("web", &[], &[(Added, 30, None), (Removed, 88, None)]),
-            ],
-            vec![
-                "db: exited 2 times with code 1 from 0:05 to 1:10. Killed for memory at 1:20, and not restarted by the end",
-                "cart: not ready at 0:39, ready again at 0:40. Pod added at 0:59, ready at 1:12",
-                "web: 2 pods added at 0:30. Pod removed at 1:28",
-            ],
+            vec![pod(&[], &[(NotReady, -9, Some(-5)), (NotReady, -3, Some(6))])],
+            "cart already had 1 unready pod before the test",
+        ),
+        (
+            vec![restarted(4, pod(&[], &crashes))],
+            "cart was already crash-looping before the test (2 restarts)",
+        ),
+        (
+            vec![restarted(1, pod(&[], &crashes[2..]))],
+            "!cart exited with code 1 (2 times) between 0:17 and 0:59",
+        ),
+        (
+            // It had been up for a long time.
+            vec![restarted(
+                9,
+                pod(&[], &[(Exited(1), -70, Some(-60)), (KilledForMemory, 9, Some(20))]),
+            )],
+            "!cart was killed for memory at 0:09 and restarted at 0:20",
         ),
     ] {
-        assert_eq!(target_lines(&summary(&recording(pods))), expected);
+        let summary = passed(pods);
+        let mut lines = target_lines(&summary);
+        lines.retain(|line| line.starts_with("cart"));
+        assert_eq!(lines.join("; "), expected.trim_start_matches('!'));
+        let document = document(&summary);
+        let warning = document
+            .verdict
+            .split_once(", but ")
+            .map(|(_, warning)| warning);
+        assert_eq!(warning, expected.strip_prefix('!'));
+        assert_eq!(document.verdict_kind == VerdictKind::Doubtful, warning.is_some());
+        let junit = junit::render(&summary).expect("it is valid");
+        assert_eq!(junit.contains("<skipped message=\"cart"), warning.is_some(), "{junit}");
     }
 }
 
 #[test]
-fn memory_throttling_and_missing_limits_are_shown() {
-    let reading = |value, limit| vec![Reading { from: 6, to: 21, value, limit }];
-    let mebibyte = 1024.0 * 1024.0;
-    let mut cart = pod("cart", &[Some(40)], &[]);
-    cart.containers
-        .get_mut("app")
-        .expect("it is there")
-        .throttling = reading(0.55, None);
-    let mut db = pod("db", &[], &[]);
-    let container = db.containers.get_mut("app").expect("it is there");
-    container.cpu = reading(1.5, None);
-    container.memory = reading(62.0 * mebibyte, Some(64.0 * mebibyte));
-    let expected = [
-        "cart: CPU at most 40% of its limit of 100m on average. Throttled in up to 55% of its CPU periods",
-        "db: memory at 97% of its limit of 64Mi at 0:21. CPU at most 1.5 cores on average, with no limit",
-    ];
-    assert_eq!(target_lines(&summary(&recording(vec![cart, db]))), expected);
-}
-
-#[test]
-fn a_test_without_metrics_gets_a_note() {
-    let without = TargetActivity::new(&recording(vec![pod("cart", &[], &[])]), &TEST);
-    assert!(without.notes[0].starts_with("metrics-server did not measure shop"));
-    let with = TargetActivity::new(&recording(vec![pod("cart", &[Some(1)], &[])]), &TEST);
-    assert!(with.notes.is_empty());
-    let in_part = TargetActivity::new(&recording(vec![pod("cart", &[Some(1)], &[])]), &(-480..30));
-    assert!(
-        in_part.notes[0].starts_with("the CPU and memory of shop are unknown from 0:00 to 8:06")
-    );
-}
-
-#[test]
-fn an_observation_that_began_late_gets_a_note() {
-    let late = Recording { began_at: 20, ..recording(vec![pod("cart", &[Some(1)], &[])]) };
-    let notes = TargetActivity::new(&late, &TEST).notes;
+fn a_workload_without_limits_has_a_row_and_charts() {
+    let reading = |to, value, request| Reading {
+        from: to - 60,
+        to,
+        value,
+        allowance: Allowance { request, limit: None },
+    };
+    let mut cart = pod(&[], &[(Exited(1), 80, None)]);
+    cart.total.cpu = vec![reading(55, 0.138, Some(0.02))];
+    cart.total.memory =
+        vec![reading(-5, 2.0 * MEBIBYTE, None), reading(55, 2048.0 * MEBIBYTE, None)];
+    let summary = passed(vec![cart, pod(&[], &[(Added, 9, None)])]);
+    let table = target_table(summary.target.as_ref().expect("it was observed"));
     assert_eq!(
-        notes,
-        ["the target was not observed before 0:20, so earlier events may be missing"]
+        table.rows[0].cells,
+        ["cart", "1 → 2", "138m (690% of request)", "2Mi → 2Gi", "1"]
     );
+    let page = html::render(&document(&summary));
+    for text in [
+        "CPU of cart",
+        "request 20m",
+        "Memory of cart",
+        ">Pods",
+        "cart: exited",
+        "about every 1m0s",
+    ] {
+        assert!(page.contains(text), "{text}: {page}");
+    }
 }
 
 #[test]
-fn no_line_is_drawn_through_missing_data() {
-    let cart = pod("cart", &[Some(45), Some(100), None, Some(3)], &[]);
-    // Its readings must not fill the gap.
-    let idle = pod("cart", &[Some(1); 4], &[]);
-    let page = html::render(&document(&summary(&recording(vec![idle, cart]))));
-    let (_, chart) = page.split_once("CPU of cart").expect("it is in the legend");
-    let (_, path) = chart
-        .split_once(r#"<path class="c0" d=""#)
-        .expect("it has a line");
-    let (path, _) = path.split_once('"').expect("the line has an end");
-    // `M` moves the pen without drawing: to the first reading, and across the gap.
-    assert_eq!(path.matches('M').count(), 2, "{path}");
+fn what_was_not_observed_gets_a_note() {
+    let measured = || recording(vec![pod(&[1, 1], &[])]);
+    for (recording, test, note, are_all_events_known) in [
+        (measured(), TEST, "", true),
+        (
+            recording(vec![pod(&[], &[])]),
+            TEST,
+            "metrics-server did not measure shop",
+            true,
+        ),
+        (
+            measured(),
+            -480..30,
+            "the CPU and memory of shop are unknown from 0:00 to 7:36",
+            false,
+        ),
+        (
+            Recording { began_at: 20, ..measured() },
+            TEST,
+            "the target was not observed before 0:20",
+            false,
+        ),
+        (recording(Vec::new()), TEST, "--observe found no pods in shop", false),
+    ] {
+        let target = TargetActivity::new(&recording, &test);
+        let notes = target.notes.join("; ");
+        assert!(notes.starts_with(note) && notes.is_empty() == note.is_empty(), "{notes}");
+        assert_eq!(target.are_all_events_known, are_all_events_known, "{notes}");
+    }
+}
+
+#[test]
+fn each_pod_has_a_line_and_none_is_drawn_through_missing_data() {
+    let page = html::render(&document(&passed(vec![
+        pod(&[1; 6], &[]),
+        pod(&[0, 0, 45, 100, GAP, 3], &[]),
+    ])));
+    let (_, chart) = page.split_once("CPU of cart").expect("it has a chart");
+    // `M` moves the pen without drawing: to the first reading, and across a gap.
+    for (class, moves) in [("c0", 2), ("c1", 1)] {
+        let start = format!(r#"<path class="{class}" d=""#);
+        let (_, path) = chart.split_once(&start).expect("it has a line");
+        let (path, _) = path.split_once('"').expect("the line has an end");
+        assert_eq!(path.matches('M').count(), moves, "{path}");
+    }
 }
 
 #[test]
 fn a_large_target_and_a_hostile_query_stay_short_and_harmless() {
     let mut pods = Vec::new();
     for number in 0..1000 {
-        pods.push(pod(&format!("app-{number}"), &[Some(100)], &[(KilledForMemory, 9, None)]));
+        let workload = format!("app-{number}");
+        pods.push(PodRecord { workload, ..pod(&[9, 9], &[(KilledForMemory, 9, None)]) });
     }
     let mut recording = recording(pods);
     let readings = vec![
-        Reading { from: 0, to: 1, value: -1e100, limit: None },
-        Reading { from: 1, to: 2, value: 1e100, limit: None },
+        Reading { from: 0, to: 1, value: -1e100, ..Reading::default() },
+        Reading { from: 1, to: 2, value: 1e100, ..Reading::default() },
     ];
-    let series = [("<script>".to_owned(), readings)].into();
+    let series = [("<script>".to_owned(), readings)];
     recording
-        .query_results
-        .push(QueryResult { query: "# <script>".to_owned(), series });
-    let summary = summary(&recording);
-    assert!(text::render(&summary).contains("and 992 more"));
+        .queries
+        .push(Query::new("up # > <script>".to_owned(), series.into(), &TEST));
+    let summary = summary(&recording, "p(95)<999");
+    assert!(text::render(&summary).contains("and 988 more"));
     let page = html::render(&document(&summary));
     assert!(!page.contains("<script") && page.len() < 200_000, "{}", page.len());
     let markdown = markdown::render(&document(&summary));
-    assert!(markdown.contains("\n- &#35; &lt;script>"), "{markdown}");
+    assert!(markdown.contains("\n- &#62; &lt;script>"), "{markdown}");
 }

@@ -119,18 +119,14 @@ impl Measurements {
 
 fn target_shortages(target: &TargetActivity) -> Vec<TargetShortage> {
     let mut shortages = Vec::new();
-    for workload in &target.workloads {
-        if !workload.times_at_cpu_limit.is_empty() {
+    for workload in target.workloads_and_containers() {
+        if !workload.cpu.times_at_limit().is_empty() {
             shortages.push(TargetShortage::AtCpuLimit(workload.name.clone()));
         }
-        if workload.was_killed_for_memory() {
+        if workload.has_event(EventKind::KilledForMemory) {
             shortages.push(TargetShortage::KilledForMemory(workload.name.clone()));
         }
-        if workload
-            .events
-            .iter()
-            .any(|event| event.kind == EventKind::NotReady)
-        {
+        if workload.has_event(EventKind::NotReady) {
             shortages.push(TargetShortage::NotReady(workload.name.clone()));
         }
     }

@@ -71,9 +71,19 @@ fn an_overloaded_target_is_named_with_the_seconds(pipeline: &NamedTempFile) {
     let results = TempDir::new().expect("there is room");
     let mut command = run(pipeline, "overload.js", results.path());
     command.args(["--observe", "shop", "--prometheus", Monitoring::PROMETHEUS]);
-    command.args(["--query", "count(up)", "--query", "sum(", "--query", "no_such_metric"]);
+    command.args([
+        "--query",
+        "count(up) # Servers",
+        "--query",
+        "sum(",
+        "--query",
+        "no_such_metric",
+    ]);
+    command.args(["--query", "up / 0"]);
     let output = Process::start(&mut command).ends_with(99);
     eprintln!("{output}");
+    let (before_start, _) = output.split_once("starts at").expect("the test started");
+    assert!(before_start.contains("rejected the query sum("), "{output}");
 
     let read = |name: &str| {
         fs::read_to_string(results.path().join("main").join(name)).expect("it is there")
@@ -83,8 +93,7 @@ fn an_overloaded_target_is_named_with_the_seconds(pipeline: &NamedTempFile) {
     assert_eq!(cart["name"], "cart");
     let second = |value: &Value| value.as_i64().unwrap_or_else(|| panic!("{cart}"));
 
-    // The heavy load takes from 15 s to 90 s. The estimate is mostly right to a few seconds, but on a busy machine it is
-    // only certain to be within one of the kubelet's measurements.
+    // The heavy load takes from 15 s to 90 s. The first reading at the limit can begin one measurement later.
     let at_limit_from = second(&cart["atCpuLimit"][0]["from"]);
     assert!((1..=45).contains(&at_limit_from), "{cart}");
     assert!(cart["throttled"].as_f64().is_some_and(|share| share > 0.5), "{cart}");
@@ -106,19 +115,19 @@ fn an_overloaded_target_is_named_with_the_seconds(pipeline: &NamedTempFile) {
     let page = read("report.html");
     for shown in [&output, &page, &read("summary.md"), &read("summary.json")] {
         for text in [
-            &format!("cart: at its CPU limit of 100m from 0:{at_limit_from:02}"),
-            "; p(95) passed 200ms at 0:",
-            "Killed for memory",
-            &format!(" at 1:{:02}", killed - 60),
-            "Throttled in up to ",
-            " highest value 1 at 0:",
+            "cart reached its CPU limit of 100m by ",
+            "p(95) exceeded 200ms at 0:",
+            &format!("cart was killed for memory at 1:{:02}", killed - 60),
+            "throttled",
+            "Servers: highest value 1 at 0:",
+            "has no numbers for up / 0",
             "rejected the query sum(",
             "has no data for no_such_metric",
         ] {
             assert!(shown.contains(text), "{text}: {shown}");
         }
     }
-    for text in ["CPU of cart", "memory of cart", r#"<g class="mark bad">"#] {
+    for text in ["CPU of cart", "Memory of cart", r#"<g class="mark bad">"#] {
         assert!(page.contains(text), "{text}: {page}");
     }
 }
