@@ -5,11 +5,13 @@ pub mod api;
 pub mod archive;
 pub mod arguments;
 mod config;
+mod errors_in_log;
 pub mod flags;
 pub mod go_runtime;
 mod k6_terminal;
 pub mod known_metrics;
 mod log;
+mod log_entry;
 pub mod named_files;
 pub mod results;
 pub mod samples;
@@ -28,14 +30,15 @@ use std::{fs, io};
 use nix::sys::signal::{Signal, kill, killpg};
 use nix::unistd::{Pid, getpgid};
 use program::{K6Command, signals};
-use protocol::exit;
+use protocol::{LoggedErrors, exit};
 use tokio::net::TcpSocket;
 use tokio::process::{Child, Command};
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
 
 pub use api::Api;
-use log::{LoggedErrors, StdoutReader};
+use errors_in_log::ErrorsInLog;
+use log::StdoutReader;
 
 use crate::clock::ResumedAt;
 use named_files::value_with_name;
@@ -55,7 +58,7 @@ pub struct Process {
     /// Keeps other programs from taking the port of k6's API, see [`reserve_port`]. None if the user chose the port.
     _api_port: Option<TcpSocket>,
     /// The task that copies k6's output to the agent's output, and returns the errors that it found there.
-    output_task: JoinHandle<LoggedErrors>,
+    output_task: JoinHandle<ErrorsInLog>,
     /// How k6 exited. None while it runs.
     exit: Option<K6Exit>,
 }
@@ -104,7 +107,7 @@ fn has_open(process: Pid, file: &Path) -> bool {
 }
 
 /// How k6 exited.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Default)]
 pub struct K6Exit {
     /// The exit code, or 128 + n if signal n killed k6, as in a shell.
     pub code: u8,
@@ -114,8 +117,10 @@ pub struct K6Exit {
     pub ended_by_threshold: bool,
     /// Whether k6's log says that the script called `exec.test.fail()`.
     pub is_marked_as_failed: bool,
-    /// How many iterations threw an exception, as far as k6's log shows it.
-    pub exceptions: u64,
+    /// How many iterations threw an exception, as far as k6's log shows it. None if k6's output did not end.
+    pub exceptions: Option<u64>,
+    /// The most frequent errors in k6's log. Their times are in seconds since 1970, by this machine's clock.
+    pub logged_errors: LoggedErrors,
 }
 
 /// How to start k6.
@@ -246,26 +251,11 @@ impl Process {
         }
         let status = self.child.wait().await.expect("k6 is a child process");
         self.group.signal(Signal::SIGKILL);
-        let logged = match timeout(OUTPUT_ENDS_WITHIN, &mut self.output_task).await {
-            Ok(Ok(logged)) => logged,
-            // Another process keeps the output open, or the task failed, so k6's errors are unknown.
-            _ => LoggedErrors::default(),
-        };
         let code = exit::code_of(status);
-        // If k6 failed without logging an error, its other output may say why. That does not apply if it was killed.
-        let has_failed_by_itself = code != 0 && code != exit::SIGKILLED;
-        let errors = if logged.errors.is_empty() && has_failed_by_itself {
-            logged.other_lines
-        } else {
-            logged.errors
-        };
-        let k6_exit = K6Exit {
-            code,
-            errors: errors.join("\n"),
-            // Check the exit code too, because the script itself could have logged k6's message about abortOnFail.
-            ended_by_threshold: logged.mentions_abort_on_fail && code == exit::THRESHOLDS,
-            is_marked_as_failed: logged.mentions_test_fail,
-            exceptions: logged.exceptions,
+        let k6_exit = match timeout(OUTPUT_ENDS_WITHIN, &mut self.output_task).await {
+            Ok(Ok(errors_in_log)) => errors_in_log.into_exit(code),
+            // Another process keeps the output open, or the task failed, so k6's errors are unknown.
+            _ => K6Exit { code, ..K6Exit::default() },
         };
         self.exit = Some(k6_exit.clone());
         k6_exit

@@ -19,6 +19,7 @@ pub use over_time::OverTime;
 pub use selection::{Selection, Tags};
 
 use crate::health::{MissingConnections, shortage_of_error};
+use crate::url_text::without_ids;
 
 /// The one submetric that k6's summary shows even if no threshold uses it.
 const EXPECTED_RESPONSES: &str = "http_req_duration{expected_response:true}";
@@ -347,6 +348,7 @@ impl Metrics {
             requests: std::mem::take(&mut self.requests).into_iter().collect(),
             failures: std::mem::take(&mut self.failures).into_iter().collect(),
             remarks,
+            ..LiveMetrics::default()
         }
     }
 }
@@ -400,7 +402,7 @@ fn position_of<T>(entries: &[(String, T)], name: &str) -> Option<usize> {
 
 /// The method and the name of a request, such as `GET /orders`.
 fn request_name(tags: &impl Tags) -> String {
-    let name = format!("{} {}", tags.get("method"), tags.get("name"));
+    let name = format!("{} {}", tags.get("method"), without_ids(tags.get("name")));
     // The script's option `systemTags` can omit the method or the name, so a space may be left over.
     name.trim().chars().take(MAX_NAME_LENGTH).collect()
 }

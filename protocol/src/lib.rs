@@ -14,10 +14,12 @@
 mod added_threshold;
 pub mod clean;
 mod condition;
+pub mod error_message;
 pub mod exit;
 mod latency_histogram;
 mod live_metrics;
 mod load_part;
+mod logged_errors;
 pub mod measurements;
 mod names;
 mod plan;
@@ -33,6 +35,9 @@ pub use exit::ExitMeaning;
 pub use latency_histogram::LatencyHistogram;
 pub use live_metrics::{LiveMetrics, OTHERS};
 pub use load_part::LoadPart;
+pub use logged_errors::{
+    ErrorCounter, ErrorSource, LoggedError, LoggedErrors, MOST_ERRORS_OF_RUNNER,
+};
 pub use measurements::{Check, Kind, Metric, RunnerResult, checks, keep_worst_checks, percent_of};
 pub use names::{RunnerName, StageName};
 pub use plan::{LatePolicy, MAX_OFFSET, Offsets, Plan, SharedSetup};

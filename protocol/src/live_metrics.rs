@@ -6,7 +6,7 @@ use std::mem;
 
 use serde::{Deserialize, Serialize};
 
-use crate::{FEW_NAMES, Interval, Timeline};
+use crate::{FEW_NAMES, Interval, LoggedErrors, Timeline};
 
 /// How many request names, and how many failure reasons, are kept for all runners together. Each runner reports at most
 /// 100, but these may all differ between runners, for example if the URLs contain IDs.
@@ -23,6 +23,8 @@ pub struct LiveMetrics {
     pub requests: BTreeMap<String, Interval>,
     /// How many requests failed for each reason, such as `GET /orders: status 503`.
     pub failures: BTreeMap<String, u64>,
+    /// The errors in k6's log. Empty in results up to version 0.6.0.
+    pub errors: LoggedErrors,
     /// Warnings about the runner, which `tminus` prints after its name, such as `was short of memory: raise its limit`.
     /// [`Shortage`](crate::Shortage) parses them. Version 0.4.0 also warns here about incomplete metrics.
     #[serde(rename = "lacked")]
@@ -35,8 +37,10 @@ impl LiveMetrics {
         // `remarks` stays empty, because each remark is about a single runner.
         let mut all = Self::default();
         let mut timelines = Vec::new();
+        let mut errors = Vec::new();
         for runner in runners {
             timelines.push(&runner.timeline);
+            errors.push(&runner.errors);
             for (name, totals) in &runner.requests {
                 let sum = all.requests.entry(name.clone()).or_default();
                 sum.add_other_runner(totals);
@@ -49,6 +53,7 @@ impl LiveMetrics {
         merge_rare_entries(&mut all.requests);
         merge_rare_entries(&mut all.failures);
         all.timeline = Timeline::of_all(&timelines);
+        all.errors = LoggedErrors::of_all(errors);
         if all.requests.len() > FEW_NAMES {
             // Drop the latencies by name, because they may be incomplete: a runner stops recording them as soon as it
             // has seen more than `FEW_NAMES` request names.

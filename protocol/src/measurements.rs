@@ -105,6 +105,13 @@ impl RunnerResult {
             .is_some_and(|unknown| unknown.metrics.iter().any(|name| name == metric))
     }
 
+    /// Whether the result contains any of the errors that k6 logged.
+    pub fn lists_errors(&self) -> bool {
+        self.live
+            .as_ref()
+            .is_some_and(|live| !live.errors.is_empty())
+    }
+
     /// The resources that the runner was short of, such as CPU time. A shortage can inflate the measured latencies.
     pub fn shortages(&self) -> Vec<Shortage> {
         let mut shortages = Vec::new();

@@ -139,6 +139,9 @@ fn result() -> Value {
             "timeline": {"step": 1, "moments": [interval(), interval()]},
             "requests": {"GET /": interval(), HARMFUL_TEXT: interval()},
             "failures": {"GET /: status 503": 1},
+            "errors": {"others": 2, "mostFrequent": [
+                {"source": "exception", "message": HARMFUL_TEXT, "place": HARMFUL_TEXT, "count": 3, "firstAt": 1.5},
+            ]},
             "lacked": ["was short of memory"],
         },
         "left_out": HARMFUL_TEXT,

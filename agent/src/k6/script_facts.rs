@@ -21,7 +21,7 @@ use tracing::warn;
 
 use super::added_thresholds::add_thresholds;
 use super::archive::{Archive, MAIN_MODULE, METADATA};
-use super::log::logged_message;
+use super::log_entry::logged_message;
 use crate::agent_options::Variables;
 
 /// The variable that decides whether a script can read k6's environment variables. By default, it can in `k6 run`, and

@@ -14,7 +14,7 @@ use tokio::process::Command;
 use tokio::time::timeout;
 
 use super::archive::{Archive, command_for_module, literal};
-use super::log::logged_message;
+use super::log_entry::logged_message;
 use crate::agent_options::Variables;
 
 /// The JavaScript module that k6 runs in place of the script. It calls the script's handleSummary(), and prints the

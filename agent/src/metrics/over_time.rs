@@ -31,6 +31,12 @@ impl OverTime {
         self.start = Some(milliseconds_since_1970);
     }
 
+    /// How long after the start time this time is, in seconds. Negative if it is earlier. 0 without a start time.
+    pub fn seconds_after_start(&self, milliseconds_since_1970: i64) -> f64 {
+        let start = self.start.unwrap_or(milliseconds_since_1970);
+        (milliseconds_since_1970 - start) as f64 / 1e3
+    }
+
     /// The totals of the second that contains this time. None if the start time is unknown, or if this time is before
     /// it, as for the samples of setup().
     pub fn second_of(&mut self, milliseconds_since_1970: i64) -> Option<&mut Interval> {

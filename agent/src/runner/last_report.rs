@@ -128,7 +128,14 @@ impl Runner<'_> {
             .as_str()
             .map(str::to_owned);
         if self.can_count_exceptions() {
-            result.exceptions = Some(k6_exit.exceptions);
+            result.exceptions = k6_exit.exceptions;
+        }
+        if let Some(live) = &mut result.live {
+            live.errors = k6_exit.logged_errors.clone();
+            let over_time = &self.samples.metrics().over_time;
+            for error in &mut live.errors.most_frequent {
+                error.first_at = over_time.seconds_after_start((1e3 * error.first_at) as i64);
+            }
         }
         if self.has_unknown_thresholds.get() {
             // The agent could not read the script's thresholds, so pass on the reason.

@@ -110,6 +110,7 @@ impl LiveMetrics {
         }
         clean_map(&mut self.requests, Interval::clean);
         clean_map(&mut self.failures, |count| *count = clean_count(*count));
+        self.errors.clean();
         self.remarks.truncate(MOST_REMARKS);
         clean_texts(&mut self.remarks);
     }
@@ -211,6 +212,9 @@ impl RunnerResult {
             sum += map_memory(&live.requests, Interval::memory)
                 + map_memory(&live.failures, no_heap_memory)
                 + texts_memory(&live.remarks);
+            for error in &live.errors.most_frequent {
+                sum += size_of_val(error) + STRING_OVERHEAD + error.message.len();
+            }
             for interval in &live.timeline.intervals {
                 sum += size_of::<Interval>() + interval.memory();
             }

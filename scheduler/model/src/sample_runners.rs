@@ -72,6 +72,7 @@ pub fn not_started(name: &str, exit_code: u8, reason: &str) -> Runner {
 pub fn finished(name: &str, exit_code: u8, metrics: Value) -> Runner {
     let result = RunnerResult {
         metrics: serde_json::from_value(metrics).expect("they are metrics"),
+        exceptions: Some(0),
         ..RunnerResult::default()
     };
     let mut report = last_report(name, exit_code);

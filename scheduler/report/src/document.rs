@@ -75,6 +75,8 @@ pub struct Row {
     pub cells: Vec<String>,
     /// The page that the name links to.
     pub link: Option<String>,
+    /// Replaces the name in the Markdown summary, which people post to chats, if the name may contain secrets.
+    pub public_name: Option<String>,
 }
 
 /// How many of `all` rows or lines to show if there is room for `most`. "And 1 more" would take as much room as that one.
@@ -115,6 +117,6 @@ impl Table {
 
 impl Row {
     pub fn new(mark: &'static str, cells: Vec<String>) -> Self {
-        Self { mark, cells, link: None }
+        Self { mark, cells, link: None, public_name: None }
     }
 }

@@ -2,6 +2,8 @@
 
 use results::{Finding, StageProblem, Summary, lines_of};
 
+use crate::errors::uncounted_note;
+
 /// The problems, as lines for people to read. An error of the whole stage is omitted if the runners' problems already
 /// explain it.
 pub fn problems(summary: &Summary) -> Vec<String> {
@@ -35,7 +37,9 @@ pub(crate) fn complete_problems(summary: &Summary) -> Vec<String> {
 
 /// Remarks that do not fail the run.
 pub fn notes(summary: &Summary) -> Vec<String> {
-    lines_of(&summary.findings, |finding| !finding.is_problem())
+    let mut notes = lines_of(&summary.findings, |finding| !finding.is_problem());
+    notes.extend(uncounted_note(summary));
+    notes
 }
 
 /// Returns a text such as `main did not start: the Job was deleted`. Once a start time was set, the test may have

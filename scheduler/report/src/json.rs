@@ -106,6 +106,7 @@ fn tminus_fields(summary: &Summary) -> Value {
         "load": summary.completed_iterations,
         "figures": metric_texts,
         "iterationsThatThrew": summary.iterations_that_threw,
+        "errors": summary.merged.live_metrics.errors,
         // These numbers are also in `overTime`, but programs written for version 0.2 look for them here.
         "requests": {"step": timeline.step, "counts": requests_per_interval},
         "overTime": over_time(timeline),

@@ -10,6 +10,7 @@ use protocol::checks;
 use quick_junit::{NonSuccessKind, Report, SerializeError, TestCase, TestCaseStatus, TestSuite};
 use results::{Summary, ThresholdVerdict};
 
+use crate::errors;
 use crate::facts::{Fact, facts};
 use crate::findings::complete_problems;
 use crate::key_metrics::{KeyMetric, key_metrics};
@@ -126,12 +127,8 @@ fn runners_cases(summary: &Summary) -> Vec<Case> {
             text: format!("{} of {} planned iterations", load.made, load.planned),
         });
     }
-    if let Some(exceptions) = summary.iterations_that_threw {
-        cases.push(Case {
-            name: "no iteration threw an exception".to_owned(),
-            status: if exceptions == 0 { passed() } else { warning() },
-            text: format!("{exceptions} threw an exception"),
-        });
+    if summary.complete_results() > 0 {
+        cases.push(exceptions_case(summary));
     }
     if let Some(target) = &summary.target
         && !target.workloads.is_empty()
@@ -147,7 +144,23 @@ fn runners_cases(summary: &Summary) -> Vec<Case> {
             text: text.unwrap_or_else(|| target.notes.join("; ")),
         });
     }
+    cases.extend(errors_case(summary));
     cases
+}
+
+fn exceptions_case(summary: &Summary) -> Case {
+    let name = "no iteration threw an exception".to_owned();
+    match errors::exceptions_text(summary) {
+        Some(text) => Case { name, status: warning(), text },
+        None => Case { name, status: passed(), text: "0 threw an exception".to_owned() },
+    }
+}
+
+/// The test that lists the errors in k6's log. None if there are none, because then the log may not have been read.
+fn errors_case(summary: &Summary) -> Option<Case> {
+    let lines = errors::lines(summary);
+    let name = "no error was logged".to_owned();
+    (!lines.is_empty()).then(|| Case { name, status: warning(), text: lines.join("\n") })
 }
 
 /// The test that fails if any runner, or the stage as a whole, had a problem.

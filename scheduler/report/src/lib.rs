@@ -19,6 +19,7 @@ mod search_document;
 
 // The building blocks of that content.
 mod axes;
+mod errors;
 mod facts;
 pub mod findings;
 mod key_metrics;

@@ -1,5 +1,7 @@
 //! A result as Markdown, for a job summary, a merge request comment or a chat. It is at most one screen long.
 
+use protocol::error_message::without_body;
+
 use crate::document::{Document, Line, Part, TARGET_TITLE, Table, shown_count};
 use crate::facts::Fact;
 use crate::key_metrics::KeyMetric;
@@ -11,7 +13,9 @@ const MOST_LINES: usize = 3;
 
 pub fn render(document: &Document) -> String {
     let Document { name, verdict, verdict_kind, lines, target, facts, parts } = document;
-    let mut text = format!("### {} {}: {}\n", verdict_kind.symbol(), escape(name), escape(verdict));
+    // The verdict and the problems may quote an exception, and with it a response that contains a token.
+    let verdict = escape(&without_body(verdict));
+    let mut text = format!("### {} {}: {verdict}\n", verdict_kind.symbol(), escape(name));
     for part in parts {
         match part {
             Part::Metrics(key_metrics) => text += &metrics_table(key_metrics),
@@ -61,7 +65,8 @@ fn short_table(table: &Table) -> String {
     text += &format!("\n{alignment}\n");
     for row in &table.rows[..shown] {
         text += &format!("| {} |", row.mark);
-        for cell in &row.cells {
+        let name = row.public_name.as_ref().or(row.cells.first());
+        for cell in name.into_iter().chain(row.cells.iter().skip(1)) {
             text += &format!(" {} |", escape(cell));
         }
         text += "\n";
@@ -102,7 +107,7 @@ fn short_lines(lines: &[Line]) -> String {
         for Line { mark, text: line } in &same_mark[..shown] {
             // A line without a mark is a paragraph instead of a list item.
             let bullet = if mark.is_empty() { String::new() } else { format!("- {mark} ") };
-            text += &format!("{bullet}{}\n", escape(line));
+            text += &format!("{bullet}{}\n", escape(&without_body(line)));
         }
         if same_mark.len() > shown {
             let more = same_mark.len() - shown;

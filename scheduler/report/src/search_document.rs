@@ -131,7 +131,7 @@ fn table_of_trials(search: &Search, directory: &Path) -> Table {
             trial.measured.p95.map(duration_text).unwrap_or_default(),
         ];
         let mark = trial_mark(trial).symbol();
-        rows.push(Row { mark, cells, link: page_of_trial(trial, directory) });
+        rows.push(Row { link: page_of_trial(trial, directory), ..Row::new(mark, cells) });
     }
     // The first cell of each row is its name, which comes before these columns.
     let columns =

@@ -14,8 +14,8 @@ use results::{Group, RunnerRow, Summary, Threshold};
 use crate::document::{Row, Table, shown_count};
 use crate::marks::{FAILED, PASSED, difference_mark, threshold_mark};
 use crate::stretches::stretches_text;
-use crate::threshold_limits;
 use crate::values::{comparison_text, measured_text, missing_runners_text};
+use crate::{errors, threshold_limits};
 
 /// How many runners are shown. Those with a problem are always shown, even if there are more.
 const SHOWN_RUNNERS: usize = 20;
@@ -34,6 +34,7 @@ pub fn all_others(summary: &Summary) -> Vec<Table> {
         groups("Clusters", &summary.clusters),
         requests(summary),
         failures(summary),
+        errors::table(summary),
         comparison(summary),
         checks_table(summary),
         runners(summary),

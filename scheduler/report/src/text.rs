@@ -12,7 +12,7 @@ use crate::document::{Document, Line, Part, Row, TARGET_TITLE, Table, Target, sh
 use crate::facts::{Fact, short_facts};
 use crate::key_metrics::KeyMetric;
 use crate::run_document::document;
-use crate::tables;
+use crate::{errors, tables};
 
 /// The width of the column with the metric names, in characters.
 const NAME_WIDTH: usize = 23;
@@ -36,7 +36,8 @@ fn write_all(text: &mut String, summary: &Summary) -> fmt::Result {
     // The document is the content that the log shares with the Markdown summary and the HTML report.
     let document = document(summary);
     if summary.shows_k6 {
-        // k6 printed its own summary, as with a single local runner. It lacks only the comparison with earlier runs.
+        // k6 printed its own summary, as with a single local runner. It lacks only these tables.
+        write_table(text, &errors::table(summary))?;
         write_table(text, &tables::comparison(summary))?;
     } else if summary.has_results() {
         for part in &document.parts {

@@ -7,6 +7,7 @@ use results::{
     CompletedIterations, Difference, ExitReason, State, Summary, Threshold, ThresholdVerdict,
 };
 
+use crate::errors::exceptions_text;
 use crate::stretches::outage_text;
 use crate::target_lines::target_warning;
 use crate::values::{change_text, failed_share};
@@ -187,12 +188,7 @@ pub fn warnings(summary: &Summary) -> Vec<String> {
     {
         warnings.push(load_text(load));
     }
-    if let Some(exceptions) = summary.iterations_that_threw
-        && exceptions > 0
-    {
-        let all = summary.merged.text("iterations", "count");
-        warnings.push(format!("{exceptions} of {all} iterations threw an exception"));
-    }
+    warnings.extend(exceptions_text(summary));
     // If checks have a threshold, it decides how many of them may fail.
     if !summary.has_threshold_on("checks")
         && let Some(text) = failed_checks_text(summary)

@@ -326,9 +326,9 @@ fn assess_end(
     if let Status::Ended(end) = &runner.status
         && end.meaning() == ExitMeaning::Passed
         && let Some(errors) = &end.reason
+        && !result.as_ref().is_ok_and(RunnerResult::lists_errors)
     {
-        // For a runner that passed, `end.reason` contains the errors that k6 logged, such as exceptions in iterations.
-        // They may explain a strange result.
+        // Agents up to 0.6.0 report only the last error that k6 logged, as the reason of a runner that passed.
         let text = format!("k6 logged errors: {errors}");
         return Some(Finding::about(&runner.name, ExitReason::Passed, text));
     }

@@ -68,6 +68,8 @@ pub struct MeasuredByRunner {
     pub planned_iterations: Option<f64>,
     /// The metrics with thresholds that this runner could not report.
     pub missing_metrics: Vec<String>,
+    /// Whether the runner could count the exceptions in its iterations.
+    pub has_counted_exceptions: bool,
 }
 
 impl MeasuredByRunner {
@@ -79,6 +81,7 @@ impl MeasuredByRunner {
             cpu_use: result.cpu_use,
             planned_iterations: result.planned.map(|planned| planned.iterations),
             missing_metrics: result.missing_metrics.clone(),
+            has_counted_exceptions: result.exceptions.is_some(),
             ..Self::default()
         };
         // Use the first of these metrics that has samples, so a test with both kinds of requests shows HTTP.

@@ -150,12 +150,12 @@ const CASES: [Case; 46] = [
         107,
         "exit code 107: Error: no such shop at",
     ),
-    case("message-with-a-colour", &[], 0, "k6 logged errors: Error: no stock left at"),
+    case("message-with-a-colour", &[], 0, "Error: no stock left  "),
     case(
         "summary-into-a-missing-directory",
         &[],
         0,
-        "open missing/report.runner-1.txt: no such file or directory",
+        "open missing/report.….txt: no such file or directory",
     ),
     case(
         "missing-file-in-a-function",

@@ -152,6 +152,16 @@ const CASES: &[Case] = &[
         code: 0,
         says: &["✓ passed, but 6 of 8 iterations threw an exception\n"],
     },
+    Case {
+        script: "throws",
+        options: TWO_RUNNERS,
+        variables: &[("K6_LOG_OUTPUT", "none")],
+        code: 0,
+        says: &[
+            "! 2 runners could not count ",
+            "✓ passed, but exceptions could not be counted\n",
+        ],
+    },
     // 20 orders in 2 s of setup(), and some 10 in 2 s of load.
     Case {
         script: "orders-in-setup",
@@ -274,4 +284,39 @@ fn programs_read_how_much_of_the_load_was_made() {
     let message = format!(r#"<skipped message="{} of 400 planned iterations"/>"#, load["made"]);
     let message = message.replace(".0 ", " ");
     assert!(test.contains(&message), "{junit}");
+}
+
+#[test]
+fn a_failed_test_says_in_each_format_what_went_wrong_and_when() {
+    let case = Case {
+        script: "goes-wrong",
+        options: TWO_RUNNERS,
+        variables: &[],
+        code: 99,
+        says: &[],
+    };
+    let directory = TempDir::new().expect("there is room");
+    let target = target();
+    let mut run = start(&case, &target, directory.path());
+    assert_eq!(run.code(), case.code, "{}", run.output());
+    let read = |file: &str| fs::read_to_string(directory.path().join("out").join(file));
+    let [page, markdown, junit, json] = ["report.html", "summary.md", "junit.xml", "summary.json"]
+        .map(|file| read(file).expect("it is written"));
+
+    for text in [&run.output(), &page, &markdown, &junit, &json] {
+        for error in ["order … refused with status 500", "user … has no cart", "goes-wrong.js:15"]
+        {
+            assert!(text.contains(error), "{error}: {text}");
+        }
+        assert!(!text.contains("secret-of-url"), "{text}");
+    }
+    assert!(!markdown.contains("secret-of-body"), "{markdown}");
+
+    let summary: Value = serde_json::from_str(&json).expect("it is JSON");
+    let errors = &summary["tminus"]["errors"]["mostFrequent"];
+    assert!(errors[2].is_null(), "a failed threshold is no error: {errors}");
+    let (logged, thrown) = (&errors[0], &errors[1]);
+    assert_eq!([&logged["count"], &thrown["count"]], [8, 4], "{errors}");
+    assert!(thrown["firstAt"].as_f64() >= Some(0.9), "{errors}");
+    assert!(logged["firstAt"].as_f64() <= thrown["firstAt"].as_f64(), "{errors}");
 }

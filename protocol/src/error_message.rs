@@ -1,0 +1,131 @@
+//! Compares error messages without their numbers and IDs, and shortens them.
+
+use std::iter;
+
+/// Replaces what is left out of a message.
+const GAP: &str = "…";
+/// Only this many characters of a message decide which error it is. The rest is often a response's body.
+const LONGEST_PATTERN: usize = 160;
+/// A shorter ID is not taken for a token.
+const SHORTEST_TOKEN: usize = 16;
+/// How the body of a response begins: as JSON, as an object that k6 has formatted, as HTML, or as XML.
+const BEGINNINGS_OF_BODIES: [&str; 6] = ["{\"", "{ ", "<!DOCTYPE", "<!doctype", "<html", "<?xml"];
+
+/// What is the same in all messages of one error: `order … failed` for `order 12 failed`.
+pub fn pattern(message: &str) -> String {
+    let without_ids = words(message).map(|word| if is_id(word) { GAP } else { word });
+    without_ids
+        .flat_map(str::chars)
+        .take(LONGEST_PATTERN)
+        .collect()
+}
+
+/// What two messages with the same [`pattern`] have in common. It keeps the numbers that are the same in both.
+pub fn common_text(one: &str, other: &str) -> String {
+    let mut common = String::new();
+    let mut words_of_one = words(one);
+    let mut words_of_other = words(other);
+    loop {
+        match (words_of_one.next(), words_of_other.next()) {
+            (None, None) => return common,
+            (Some(word), Some(other_word)) if word == other_word => common += word,
+            (Some(word), Some(other_word)) if is_id(word) && is_id(other_word) => common += GAP,
+            // The messages differ after the end of their pattern.
+            _ => return common + GAP,
+        }
+    }
+}
+
+/// The text with at most `most_chars` characters. If it had more, the last one is `…`.
+pub fn shortened(text: &str, most_chars: usize) -> String {
+    if text.chars().count() <= most_chars {
+        return text.to_owned();
+    }
+    text.chars().take(most_chars - 1).collect::<String>() + GAP
+}
+
+/// The text up to where it seems to quote the body of a response.
+pub fn without_body(text: &str) -> String {
+    let positions = BEGINNINGS_OF_BODIES
+        .iter()
+        .filter_map(|beginning| text.find(beginning));
+    match positions.min() {
+        Some(position) => format!("{}{GAP}", &text[..position]),
+        None => text.to_owned(),
+    }
+}
+
+/// The message without the IDs that are long enough to be tokens.
+pub fn without_tokens(message: &str) -> String {
+    let may_be_token = |word: &str| is_id(word) && word.len() >= SHORTEST_TOKEN;
+    words(message)
+        .map(|word| if may_be_token(word) { GAP } else { word })
+        .collect()
+}
+
+/// Splits a text into words such as `12.5ms` or `4f-a1`, and the single characters between them.
+fn words(text: &str) -> impl Iterator<Item = &str> {
+    let mut rest = text;
+    iter::from_fn(move || {
+        let first = rest.chars().next()?;
+        let length = length_of_first_word(rest).max(first.len_utf8());
+        let (word, after_word) = rest.split_at(length);
+        rest = after_word;
+        Some(word)
+    })
+}
+
+/// 0 if the text begins with something else. Words are ASCII, because some languages have no spaces around numbers.
+fn length_of_first_word(text: &str) -> usize {
+    let bytes = text.as_bytes();
+    for (position, byte) in bytes.iter().enumerate() {
+        let precedes_digit = bytes.get(position + 1).is_some_and(u8::is_ascii_digit);
+        let is_decimal_point = *byte == b'.' && precedes_digit;
+        if !(byte.is_ascii_alphanumeric() || b"-_".contains(byte) || is_decimal_point) {
+            return position;
+        }
+    }
+    bytes.len()
+}
+
+/// Whether a word is a number or an ID, or already replaces one.
+fn is_id(word: &str) -> bool {
+    word == GAP || word.contains(|char: char| char.is_ascii_digit())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn messages_are_the_same_if_only_their_numbers_and_ids_differ() {
+        let long = "a ".repeat(LONGEST_PATTERN);
+        for (one, other, common) in [
+            ("order 7: status 500", "order 1234: status 500", Some("order …: status 500")),
+            ("took 12ms, user_3", "took 0.5ms, user_14", Some("took …, …")),
+            ("no cart 9b1deb4d-bbad-4bad", "no cart …", Some("no cart …")),
+            ("注文12は失敗", "注文345は失敗", Some("注文…は失敗")),
+            (&format!("{long}b"), &format!("{long}c d"), Some(&*format!("{long}…"))),
+            ("注文12は失敗", "注文12は成功", None),
+            ("order 7 refused", "order 7 lost", None),
+        ] {
+            assert_eq!(pattern(one) == pattern(other), common.is_some(), "{one}");
+            if let Some(common) = common {
+                assert_eq!(common_text(one, other), common);
+            }
+        }
+    }
+
+    #[test]
+    fn bodies_and_tokens_are_left_out() {
+        for (message, expected) in [
+            (r#"status 401: {"token":"abc"}"#, "status 401: …"),
+            ("no cart { token: \"abc\" }", "no cart …"),
+            ("502 <html><body>", "502 …"),
+            ("order 12: Bearer eyJhbGciOiJIUzI1NiJ9 expired", "order 12: Bearer … expired"),
+            ("orders{page:cart} ${}", "orders{page:cart} ${}"),
+        ] {
+            assert_eq!(without_tokens(&without_body(message)), expected);
+        }
+    }
+}

@@ -1,0 +1,112 @@
+//! What went wrong in the script: its exceptions, and the other errors in k6's log.
+
+use program::units::{clock_text, counted};
+use protocol::error_message::{shortened, without_body, without_tokens};
+use protocol::{ErrorSource, LoggedError, OTHERS};
+use results::Summary;
+
+use crate::document::{Row, Table};
+use crate::marks::{FAILED, NOTE};
+
+/// How many errors the log and the Markdown summary show.
+const ERRORS_IN_LOG: usize = 5;
+/// How many characters of a message the Markdown summary shows.
+const LONGEST_PUBLIC_MESSAGE: usize = 80;
+
+/// The most frequent errors come first.
+pub fn table(summary: &Summary) -> Table {
+    let errors = &summary.merged.live_metrics.errors;
+    let mut rows = Vec::new();
+    for error in &errors.most_frequent {
+        let mark = if error.source == ErrorSource::Exception { FAILED } else { NOTE };
+        let cells = vec![
+            error.message.clone(),
+            error.count.to_string(),
+            first_time_text(error.first_at),
+            place_text(error).to_owned(),
+        ];
+        let without_secrets = without_tokens(&without_body(&error.message));
+        let public_name = Some(shortened(&without_secrets, LONGEST_PUBLIC_MESSAGE));
+        rows.push(Row { public_name, ..Row::new(mark, cells) });
+    }
+    if errors.others > 0 {
+        let cells =
+            vec![OTHERS.to_owned(), errors.others.to_string(), String::new(), String::new()];
+        rows.push(Row::new("", cells));
+    }
+    Table::new("Errors", &["times", "first at", "where"], rows).with_rows_in_log(ERRORS_IN_LOG)
+}
+
+/// A line for each error, such as `Error: no cart (6 times, first at 0:21, orders.js:12)`.
+pub fn lines(summary: &Summary) -> Vec<String> {
+    let mut lines = Vec::new();
+    for error in &summary.merged.live_metrics.errors.most_frequent {
+        let times = counted(error.count as usize, "time");
+        let first = first_time_text(error.first_at);
+        lines.push(format!("{} ({times}, first at {first}, {})", error.message, place_text(error)));
+    }
+    lines
+}
+
+/// When something first happened: `0:21`, or `setup` if that was before the start time.
+pub fn first_time_text(seconds_after_start: f64) -> String {
+    if seconds_after_start < 0.0 {
+        "setup".to_owned()
+    } else {
+        clock_text(seconds_after_start as i64)
+    }
+}
+
+/// The place in the script, or else who logged the error.
+fn place_text(error: &LoggedError) -> &str {
+    let source = match error.source {
+        ErrorSource::Exception => "exception",
+        ErrorSource::Console => "console.error",
+        ErrorSource::K6 => "k6",
+    };
+    error.place.as_deref().unwrap_or(source)
+}
+
+/// Returns a text such as `6 of 8 iterations threw an exception`. None if it is known that none did.
+pub fn exceptions_text(summary: &Summary) -> Option<String> {
+    let exceptions = summary.iterations_that_threw.unwrap_or_default();
+    let are_all_counted = runners_without_count(summary) == 0;
+    if exceptions == 0 {
+        return (!are_all_counted).then(|| "exceptions could not be counted".to_owned());
+    }
+    let at_least = if are_all_counted { "" } else { "at least " };
+    let all = summary.merged.text("iterations", "count");
+    Some(format!("{at_least}{exceptions} of {all} iterations threw an exception"))
+}
+
+/// Says what it takes to count exceptions, if any runner could not.
+pub fn uncounted_note(summary: &Summary) -> Option<String> {
+    let runners = runners_without_count(summary);
+    if runners == 0 {
+        return None;
+    }
+    Some(format!(
+        "{} could not count exceptions and errors: that needs k6's --log-output stderr or stdout, a --log-format other \
+         than raw, and tminus-agent 0.4 or later",
+        counted(runners, "runner")
+    ))
+}
+
+/// How many runners reported a result without the number of exceptions.
+fn runners_without_count(summary: &Summary) -> usize {
+    let mut count = 0;
+    for row in &summary.runners {
+        // The result says anyway what a runner without a complete result lacks.
+        let is_unfinished = summary
+            .unfinished
+            .iter()
+            .any(|runner| runner.name == row.runner);
+        if let Some(measured) = &row.measured
+            && !measured.has_counted_exceptions
+            && !is_unfinished
+        {
+            count += 1;
+        }
+    }
+    count
+}
