@@ -6,7 +6,6 @@
 mod agent_options;
 mod clock;
 mod end;
-mod find_k6;
 mod health;
 mod in_place_of_k6;
 mod k6;
@@ -22,14 +21,15 @@ use std::ffi::OsString;
 use std::os::unix::process::CommandExt;
 use std::{process, thread};
 
+use program::find_k6::{is_other_command_of_k6, k6_command};
+use program::posing::mistake_with_container;
 use program::{Output, Signals};
 use protocol::Store;
 use protocol::store::directory;
 
 use agent_options::{Cli, Command, OPTIONS_WITHOUT_EFFECT, RunOptions};
 use end::{EndReason, end_without_k6};
-use find_k6::{is_other_command_of_k6, k6_command};
-use in_place_of_k6::{container_program_of_k6, start_with_agent_as_k6};
+use in_place_of_k6::start_with_agent_as_k6;
 use show_clock::show_clock;
 
 // k6 is started so that the kernel kills it when its parent thread ends. Only the main thread lives as long as the
@@ -78,6 +78,12 @@ async fn run(mut options: RunOptions) -> u8 {
     let link_directory = options.directory_for_links();
     // If the program is not named k6, this may run it with `run --help` to find out whether it is k6.
     let Some(command) = k6_command(&command_line, &link_directory).await else {
+        // The link would be in the store's directory. If that cannot be written, say so instead of blaming the command.
+        if options.is_local()
+            && let Err(reason) = open_store(&options)
+        {
+            return end_without_k6(&reason, &options);
+        }
         // The command is not k6, but may start it, as `npm run load` does. Run it with the agent on the `PATH` under
         // the name `k6`. The command replaces this process, so this call returns only if that fails.
         let error = start_with_agent_as_k6(&command_line, &link_directory);
@@ -108,11 +114,7 @@ fn mistake_in_command(command_line: &[OsString]) -> Option<String> {
         return Some("add the k6 command: tminus-agent -- k6 run script.js".to_owned());
     }
     // The only other mistake is to start k6 through a program such as `docker`.
-    let program = container_program_of_k6(command_line)?.display();
-    Some(format!(
-        "{program} would start k6 in a container, where tminus cannot reach it: install k6 on this machine, or copy \
-         it out of the image with `{program} cp $({program} create grafana/k6):/usr/bin/k6 .`, and start that copy"
-    ))
+    mistake_with_container(command_line)
 }
 
 /// Returns what is wrong with the options, and how to correct it.

@@ -135,7 +135,7 @@ fn without_quotes(word: &str) -> String {
 
 /// Whether a program's name looks like k6: `/usr/bin/k6`, `my-k6` or `k6-v2`. A script such as `/run-k6.sh` is not k6,
 /// but may start it.
-fn is_named_like_k6(program: &str) -> bool {
+pub(crate) fn is_named_like_k6(program: &str) -> bool {
     let name = file_name(program);
     name.contains("k6") && !name.ends_with(".sh")
 }

@@ -8,7 +8,10 @@ use std::env;
 use std::ffi::OsString;
 
 pub use added_flags::{ADDED_FLAGS, add_flags_of_variable};
-pub use paths::{Piece, WRITING_FLAGS, pieces, rewrite_path_in_value};
+pub use paths::{
+    Piece, WRITING_FLAGS, WRITING_SETTINGS_WITHOUT_FLAG, path_of_runner, pieces,
+    rewrite_path_in_value,
+};
 
 pub use words::first_argument;
 use words::{Flag, Words};
@@ -16,10 +19,6 @@ use words::{Flag, Words};
 /// The flags of `k6 run` that `k6 archive` does not know, or that would change its output, separated by spaces.
 pub const FLAGS_NOT_FOR_ARCHIVE: &str =
     "address console-output features linger log-output no-usage-report out paused";
-
-/// The agent intercepts k6 by putting itself on the PATH as `k6`. A k6 that is started by its path bypasses that, so
-/// the agent makes it fail with this message. `tminus` looks for the message in the runner's log.
-pub const NEEDS_PLAIN_NAME: &str = "tminus needs k6 to be started as `k6`, without a path";
 
 /// What the command does.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -2,10 +2,12 @@
 //! command line. Nothing here knows about runners or their results.
 
 mod command_line;
+pub mod find_k6;
 pub mod guessed_k6;
 pub mod k6_command;
 mod log_commands;
 mod logging;
+pub mod posing;
 pub mod progress_line;
 pub mod signals;
 mod standard_input;

@@ -79,8 +79,9 @@ pub fn end_with_parent(command: &mut Command, signal: Signal) {
     set_parent_death_signal(command, signal);
 }
 
+/// Makes the kernel send `signal` to the command's process if this one dies.
 #[cfg(target_os = "linux")]
-fn set_parent_death_signal(command: &mut Command, signal: Signal) {
+pub fn set_parent_death_signal(command: &mut Command, signal: Signal) {
     // SAFETY: the closure runs in the child before its program starts, where only async-signal-safe functions may be
     // called. prctl is one, and the closure allocates nothing.
     unsafe { command.pre_exec(move || Ok(nix::sys::prctl::set_pdeathsig(signal)?)) };
@@ -89,4 +90,4 @@ fn set_parent_death_signal(command: &mut Command, signal: Signal) {
 /// Only Linux has such a signal. Other systems do not need it, because tminus only runs k6 briefly there, to read a
 /// script.
 #[cfg(not(target_os = "linux"))]
-fn set_parent_death_signal(_command: &mut Command, _signal: Signal) {}
+pub fn set_parent_death_signal(_command: &mut Command, _signal: Signal) {}

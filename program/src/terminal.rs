@@ -16,7 +16,12 @@ use crate::without_commands;
 
 /// Writes a text to standard output unchanged. For text that may quote runners, use [`print_text`].
 pub fn print(text: &str) {
-    if let Err(error) = io::stdout().write_all(text.as_bytes()) {
+    let mut stdout = io::stdout();
+    // Without the flush, a last line without a line break would wait, and standard error could overtake it.
+    if let Err(error) = stdout
+        .write_all(text.as_bytes())
+        .and_then(|()| stdout.flush())
+    {
         warn!("standard output cannot be written: {error}");
     }
 }

@@ -17,8 +17,8 @@ use protocol::{StageName, store};
 
 pub use given_options::StoredOptions;
 pub use limit_options::LimitOptions;
-pub use local_options::{LocalOptions, LocalScript};
-pub use script_position::{hint_for_flags_of_k6, is_script, with_script_before_baseline};
+pub use local_options::{InCommand, LocalOptions, LocalScript, name_of_test};
+pub use script_position::{hint_for_flags_of_k6, with_script_before_baseline};
 pub use setup_options::{Destination, SetupOptions};
 pub use test_options::TestOptions;
 
@@ -51,7 +51,7 @@ pub enum Command {
     Run(Box<RunOptions>),
     /// Runs a load test on this machine, with one or more runners
     #[command(mut_args = only_common_in_short_help)]
-    Local(LocalOptions),
+    Local(Box<LocalOptions>),
     /// Waits for the runners of an existing Job, and starts them together
     #[command(mut_args = only_common_in_short_help)]
     Start(StartOptions),

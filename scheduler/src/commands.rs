@@ -14,7 +14,7 @@ mod start;
 mod status;
 
 pub use abort::abort;
-pub use local::local;
+pub use local::{K6Call, local};
 pub use run::run;
 pub use setup::setup;
 pub use start::start;

@@ -16,12 +16,14 @@ use std::process::ExitCode;
 use std::{env, io};
 
 use clap::CommandFactory;
+use model::Error;
 use program::terminal;
 use results::ExitReason;
 
 use cli::{
     Cli, Command, OPTIONS_WITHOUT_EFFECT, hint_for_flags_of_k6, with_script_before_baseline,
 };
+use commands::K6Call;
 
 const NAME: &str = "tminus";
 /// The name of this program up to 0.4. It still works.
@@ -32,8 +34,18 @@ const OLD_NAME: &str = "tminus-scheduler";
 // takes the thread that spawned them as the parent.
 #[tokio::main(flavor = "current_thread")]
 pub async fn main() -> ExitCode {
+    // The command of a `tminus local` starts this program as `k6`. Its test then has the options of that `tminus local`.
+    // SAFETY: no other thread runs yet.
+    let k6_call = match unsafe { K6Call::intercept() } {
+        Ok(k6_call) => k6_call,
+        Err(error) => return exit_code(Err(error)),
+    };
+    let words = match &k6_call {
+        Some(k6_call) => k6_call.arguments_of_tminus(),
+        None => env::args_os().collect(),
+    };
     // `--baseline` takes any number of files, so clap would take a script after it for one of them.
-    let arguments = with_script_before_baseline(env::args_os());
+    let arguments = with_script_before_baseline(words.into_iter());
     let subcommand = arguments.get(1);
     // After `run` or `local`, an unknown option is usually a k6 flag. The hint says where to put those.
     let hint_for_unknown_option = subcommand.and_then(hint_for_flags_of_k6);
@@ -43,7 +55,10 @@ pub async fn main() -> ExitCode {
     let command_result = match cli.command {
         Command::Start(options) => commands::start(options).await,
         Command::Run(options) => commands::run(*options).await,
-        Command::Local(options) => commands::local(options).await,
+        Command::Local(options) => match k6_call {
+            Some(k6_call) => k6_call.run(*options).await,
+            None => commands::local(*options).await,
+        },
         Command::Status(options) => commands::status(&options.backend, &options.stages).await,
         Command::Completion { shell } => {
             clap_complete::generate(
@@ -57,6 +72,11 @@ pub async fn main() -> ExitCode {
         Command::Setup(options) => commands::setup(&options).await,
         Command::Abort(options) => commands::abort(&options.backend, &options.why).await,
     };
+    exit_code(command_result)
+}
+
+/// Prints the error if there is one.
+fn exit_code(command_result: Result<ExitReason, Error>) -> ExitCode {
     let reason = match command_result {
         Ok(reason) => reason,
         Err(error) => {

@@ -5,6 +5,7 @@
 
 mod job_control;
 mod local_agent;
+mod runner_files;
 mod runner_logs;
 mod start_agents;
 
@@ -19,13 +20,15 @@ use protocol::store::directory;
 use protocol::{Message, Published, RunMessage, RunnerName, StageName, Store};
 use tempfile::TempDir;
 
-pub use local_agent::agent_program;
+pub use local_agent::{agent_program, child_processes};
+pub use start_agents::{check_before_start, create_shared_directory};
 
 use coordinator::{Backend, Messages, Publishing, Snapshot};
 use model::{Error, Runner, RunnerEnd, Script, Status, Waiting, check};
 use program::{progress_line, terminal};
 
 use local_agent::Agent;
+use runner_files::RunnerFile;
 use runner_logs::NewLines;
 
 /// A run whose runners are all on this machine.
@@ -45,6 +48,8 @@ pub struct Machine {
     shows_all_k6_output: bool,
     /// The format of the run's result on standard output.
     result_format: Output,
+    /// The files that the user asked k6 for, and that each runner writes under a name of its own.
+    runner_files: Vec<RunnerFile>,
     /// The shared directory if `tminus local` created it. It is removed when this value is dropped.
     temporary_directory: Option<TempDir>,
 }
@@ -62,6 +67,7 @@ impl Machine {
             log_directory: PathBuf::new(),
             shows_all_k6_output: false,
             result_format: Output::Text,
+            runner_files: Vec::new(),
             temporary_directory: None,
         })
     }
@@ -149,6 +155,19 @@ impl Machine {
             }
         }
     }
+
+    /// Shows what follows the last line break in the output of a single runner's k6, which must have exited.
+    fn show_unfinished_line(&mut self) {
+        if self.shows_all_k6_output
+            && let [only_agent] = &mut self.agents[..]
+        {
+            let line = only_agent.output.take_unfinished_line();
+            show_k6_stdout(&line, self.result_format);
+            if !line.is_empty() {
+                terminal::print_error_line("");
+            }
+        }
+    }
 }
 
 /// Shows what k6 wrote to its standard output.
@@ -188,14 +207,16 @@ impl Backend for Machine {
         scripts
     }
 
-    /// Shows k6's last output. Returns a text that names the logs with output that the terminal has not shown.
+    /// Shows k6's last output, and joins its files. Returns a text that names the logs with output that the terminal
+    /// has not shown.
     fn finish_output(&mut self) -> Option<String> {
         // Pass no start time, so that k6's last messages are shown like those before the test: once for each script.
         self.show_output(&Published::default());
-        if self.shows_all_k6_output
-            && let [only_agent] = &mut self.agents[..]
-        {
-            show_k6_stdout(&only_agent.output.take_unfinished_line(), self.result_format);
+        self.show_unfinished_line();
+        let started = self.agents.iter().filter(|agent| agent.has_started);
+        let runners = Vec::from_iter(started.map(|agent| &*agent.runner));
+        for file in &self.runner_files {
+            file.join_or_name(&runners);
         }
         let mut unshown_logs = Vec::new();
         for agent in &self.agents {
@@ -234,6 +255,10 @@ impl Backend for Machine {
         let reports = self.store.reports(stage)?;
         let published = self.messages.of_stage(stage);
         self.show_output(&published);
+        if reports.iter().any(|report| report.exit_code.is_some()) {
+            // Keep k6's output in one piece: lines about the result come next.
+            self.show_unfinished_line();
+        }
 
         let mut runners = Vec::new();
         for agent in &self.agents {
@@ -255,8 +280,14 @@ impl Backend for Machine {
             runners.push(Runner::new(&name, Some(Arc::new(report)), process_status));
         }
         for runner in &mut runners {
-            let agent = self.agents.iter().find(|agent| agent.runner == runner.name);
-            runner.script = agent.and_then(|agent| agent.script.clone());
+            if let Some(agent) = self
+                .agents
+                .iter_mut()
+                .find(|agent| agent.runner == runner.name)
+            {
+                runner.script.clone_from(&agent.script);
+                agent.has_started = runner.reported_start().is_some();
+            }
         }
         // Within each script, shorter names come first, so that runner-9 is before runner-10.
         runners.sort_by_cached_key(|runner| {

@@ -10,6 +10,7 @@ use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 
 use program::{K6Command, StandardInput, unnamed_file};
+use reqwest::Url;
 use serde_json::{Value, json};
 use tar::EntryType;
 use tempfile::TempPath;
@@ -44,6 +45,16 @@ impl Archive {
         Ok(Self { file, script_url, directory: directory.to_owned(), link_to_input })
     }
 
+    /// Undoes that `k6 archive` replaces the user's name in `/home/NAME`, so that errors name files that exist. k6
+    /// replaces the name again whenever it looks for a file in an archive, so it still finds them.
+    ///
+    /// `script`: its absolute path.
+    pub fn restore_user_name(&mut self, script: &Path) {
+        if let Some(url) = url_with_user_name(&self.script_url, script) {
+            self.script_url = url;
+        }
+    }
+
     /// The path that makes k6 read an archive from its standard input.
     ///
     /// It is not `-`, because k6 v1.2 and v1.3 recognize an archive only by a name that ends in `.tar`. It is a link
@@ -70,7 +81,8 @@ impl Archive {
         // An earlier call may have read the file to its end.
         original.rewind()?;
         let empty_file = BufWriter::new(unnamed_file(&self.directory)?);
-        let copy = copy_with_module(BufReader::new(original), &module, empty_file)?;
+        let copy =
+            copy_with_module(BufReader::new(original), &module, &self.script_url, empty_file)?;
         StandardInput::from_file(copy.into_inner()?)
     }
 }
@@ -101,6 +113,21 @@ pub fn command_for_module(
     command.with_action(action, added_flags, &left_out_flags.join(" "), keep_value)
 }
 
+/// `file:///home/ann/a.js` for `file:///home/nobody/a.js`. None if the script is not in a home directory, or is itself
+/// an archive.
+fn url_with_user_name(url: &str, script: &Path) -> Option<String> {
+    let below_home = url.strip_prefix("file:///home/nobody/")?;
+    let user = script.strip_prefix("/home").ok()?.iter().next()?;
+    if script
+        .extension()
+        .is_some_and(|extension| extension == "tar")
+    {
+        return None;
+    }
+    let home = Url::from_directory_path(Path::new("/home").join(user)).ok()?;
+    Some(format!("{home}{below_home}"))
+}
+
 /// Quotes a text as a JavaScript string literal.
 pub fn literal(text: &str) -> String {
     json!(text).to_string()
@@ -110,7 +137,12 @@ pub fn literal(text: &str) -> String {
 ///
 /// In the original, the entry `data` holds the script, and a later entry under the script's own path is a link to it.
 /// In the copy, `data` holds the module, and the later entry holds the script.
-fn copy_with_module<W: Write>(original: impl Read, module: &str, copy: W) -> io::Result<W> {
+fn copy_with_module<W: Write>(
+    original: impl Read,
+    module: &str,
+    script_url: &str,
+    copy: W,
+) -> io::Result<W> {
     let mut original = tar::Archive::new(original);
     let mut copy = tar::Builder::new(copy);
     let mut script = Vec::new();
@@ -121,7 +153,7 @@ fn copy_with_module<W: Write>(original: impl Read, module: &str, copy: W) -> io:
             EntryType::Regular => {
                 if name == Path::new(METADATA) {
                     let mut metadata: Value = serde_json::from_reader(entry)?;
-                    point_to_agent_module(&mut metadata);
+                    point_to_agent_module(&mut metadata, script_url);
                     append(&mut copy, &name, &serde_json::to_vec(&metadata)?)?;
                 } else if name == Path::new(MAIN_MODULE) {
                     // Save the script for the link that follows.
@@ -144,8 +176,7 @@ fn copy_with_module<W: Write>(original: impl Read, module: &str, copy: W) -> io:
 
 /// Changes `filename`, which k6 treats as the URL of the code in `data`, from the script to the agent's module. The
 /// directory stays the same, because the script opens files relative to it.
-fn point_to_agent_module(metadata: &mut Value) {
-    let script_url = metadata["filename"].as_str().unwrap_or_default();
+fn point_to_agent_module(metadata: &mut Value, script_url: &str) {
     let (directory, _script_name) = script_url.rsplit_once('/').unwrap_or_default();
     metadata["filename"] = format!("{directory}/{AGENT_MODULE}").into();
 }

@@ -2,16 +2,14 @@
 //! runner's name: `rows.runner-1.csv` for `rows.csv`.
 
 use std::env;
-use std::path::{Path, PathBuf};
 
-use program::k6_command::{WRITING_FLAGS, rewrite_path_in_value, variable_for_flag};
+use program::k6_command::{
+    WRITING_FLAGS, WRITING_SETTINGS_WITHOUT_FLAG, path_of_runner, rewrite_path_in_value,
+    variable_for_flag,
+};
 
 /// `tminus local` sets this environment variable to the runner's name if it starts several runners.
 const NAME_IN_FILES: &str = "TMINUS_NAME_IN_FILES";
-/// [`WRITING_FLAGS`] lists the k6 flags that name a file to write. These settings name one too, but exist only as
-/// environment variables, such as `K6_WEB_DASHBOARD_EXPORT`.
-const WRITING_SETTINGS_WITHOUT_FLAG: [&str; 3] =
-    ["web-dashboard-export", "web-dashboard-record", "web-dashboard-report"];
 
 /// The name to add to file names. None if they stay unchanged.
 pub fn name_in_files() -> Option<String> {
@@ -41,7 +39,7 @@ fn dashboard_port_setting(value: &str) -> Option<&str> {
 
 /// Adds the runner's name to the file names in a flag's value. None if the value stays unchanged.
 fn with_named_files(flag: &str, value: &str, runner: &str) -> Option<String> {
-    let changed = rewrite_path_in_value(flag, value, |path| with_name(path, runner))?;
+    let changed = rewrite_path_in_value(flag, value, |path| path_of_runner(path, runner))?;
     Some(changed.to_string_lossy().into_owned())
 }
 
@@ -62,40 +60,9 @@ pub fn variables_with_name(runner: &str) -> Vec<(String, String)> {
     variables
 }
 
-/// `results/rows.runner-1.csv` for `results/rows.csv`. None if the path already contains the runner's name, or if it
-/// leads to standard output or a device.
-fn with_name(path: &Path, runner: &str) -> Option<PathBuf> {
-    let is_not_a_file =
-        path == Path::new("-") || path.as_os_str().is_empty() || path.starts_with("/dev");
-    let has_name_already = path.to_string_lossy().contains(runner);
-    if is_not_a_file || has_name_already {
-        return None;
-    }
-    // Replace the extension with the runner's name, then append the original extension again.
-    let with_runner = path.with_extension(runner);
-    Some(match path.extension() {
-        Some(extension) => with_runner.with_added_extension(extension),
-        None => with_runner,
-    })
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn the_file_of_a_runner_has_its_name() {
-        for (path, name) in [
-            ("rows.csv", Some("rows.runner-1.csv")),
-            ("../results/rows.csv", Some("../results/rows.runner-1.csv")),
-            ("/tmp/rows", Some("/tmp/rows.runner-1")),
-            ("rows.runner-1.csv", None),
-            ("/dev/stderr", None),
-            ("-", None),
-        ] {
-            assert_eq!(with_name(Path::new(path), "runner-1"), name.map(PathBuf::from), "{path}");
-        }
-    }
 
     #[test]
     fn each_dashboard_has_a_port_of_its_own() {

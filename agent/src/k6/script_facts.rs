@@ -7,7 +7,7 @@ use std::env;
 use std::ffi::OsString;
 use std::fs::File;
 use std::io::{self, Read, Seek, Write};
-use std::path::Path;
+use std::path::{Path, absolute};
 use std::process::{ChildStdout, Command, Stdio};
 
 use anyhow::bail;
@@ -94,6 +94,11 @@ pub fn read(
 ) -> Script {
     match pack_and_read(k6, variables, standard_input, directory) {
         Ok(mut script) => {
+            if let Some(archive) = &mut script.archive
+                && let Some(Ok(path)) = k6.script().map(absolute)
+            {
+                archive.restore_user_name(&path);
+            }
             if k6.switch("no-thresholds") == Some(true) {
                 // The user wants k6 to ignore the script's thresholds.
                 script.options["thresholds"] = Value::Null;

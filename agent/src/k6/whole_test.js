@@ -1,6 +1,6 @@
 // After a load test with several runners, k6 runs this module in one of them. It calls the script's handleSummary()
 // with the metrics of all runners. The agent first replaces the strings SCRIPT, SETUP_DATA, IS_ON_TERMINAL,
-// METRICS_OF_ALL and PATHS_IN_ORDER with their values.
+// WRITES_FILES, SUMMARY_EXPORT, METRICS_OF_ALL and PATHS_IN_ORDER with their values.
 
 import crypto from 'k6/crypto';
 import encoding from 'k6/encoding';
@@ -11,6 +11,11 @@ const metricsOfAll = JSON.parse('METRICS_OF_ALL');
 // The paths of groups and checks, in the order in which the script reached them in this runner.
 const pathsInOrder = 'PATHS_IN_ORDER';
 
+// On the user's machine, k6 writes the files of the whole test where plain k6 would.
+const writesFiles = 'WRITES_FILES';
+const summaryExport = 'SUMMARY_EXPORT';
+const filesToWrite = {};
+
 // k6 also passes this to handleSummary().
 export const setup = () => 'SETUP_DATA';
 
@@ -18,6 +23,9 @@ export const setup = () => 'SETUP_DATA';
 export default function () {}
 
 export function handleSummary(data) {
+  if (summaryExport !== null && isFile(summaryExport)) {
+    filesToWrite[summaryExport] = JSON.stringify(exportOf(dataOfAll(data)), null, 4);
+  }
   if (script.handleSummary === undefined) {
     return answer({ files: {} });
   }
@@ -45,6 +53,30 @@ function dataOfAll(data) {
     state: Object.assign({}, data.state, { testRunDurationMs, isStdOutTTY: 'IS_ON_TERMINAL' }),
   });
 }
+
+// The content of the file for --summary-export.
+function exportOf(data) {
+  if (data.results !== undefined) {
+    return data;
+  }
+  const metrics = {};
+  for (const [name, { type, values, thresholds }] of Object.entries(data.metrics)) {
+    const { rate, ...others } = values;
+    metrics[name] = type === 'rate' ? { ...others, value: rate } : { ...values };
+    if (thresholds !== undefined) {
+      // Here, `true` means that a threshold has failed.
+      metrics[name].thresholds = Object.fromEntries(Object.entries(thresholds).map(([text, { ok }]) => [text, !ok]));
+    }
+  }
+  return { root_group: exportedGroup(data.root_group), metrics, setup_data: data.setup_data };
+}
+
+function exportedGroup(group) {
+  const byName = (items) => Object.fromEntries(items.map((item) => [item.name, item]));
+  return { ...group, groups: byName(group.groups.map(exportedGroup)), checks: byName(group.checks) };
+}
+
+const isFile = (path) => path !== 'stdout' && path !== 'stderr' && !path.startsWith('/dev/');
 
 function metricsInNewForm(metrics) {
   const inNewForm = [];
@@ -107,6 +139,9 @@ function inOrder(itemsByName) {
 function answerWithFiles(files) {
   const contents = {};
   for (const [path, content] of Object.entries(files || {})) {
+    if (writesFiles && isFile(path) && path !== summaryExport) {
+      filesToWrite[path] = content;
+    }
     if (content instanceof ArrayBuffer) {
       contents[path] = { base64: encoding.b64encode(content) };
     } else if (ArrayBuffer.isView(content)) {
@@ -127,5 +162,5 @@ function answerWithError(error) {
 
 // The agent reads this from k6's standard output.
 function answer(summary) {
-  return { stdout: JSON.stringify(summary) };
+  return { ...filesToWrite, stdout: JSON.stringify(summary) };
 }

@@ -65,6 +65,10 @@ pub struct WholeTest<'a> {
     pub setup_data: &'a str,
     /// Whether the summary will be shown on a terminal. The script gets this as `data.state.isStdOutTTY`.
     pub is_on_terminal: bool,
+    /// Whether k6 also writes the files, at the paths that the user named.
+    pub writes_files: bool,
+    /// The path of `--summary-export`, if k6 should write that file.
+    pub summary_export: Option<String>,
 }
 
 /// Returns what the script's handleSummary() returns for the metrics of all runners.
@@ -85,6 +89,8 @@ pub async fn summarize(
     // last, because it may happen to contain another placeholder.
     let placeholders = [
         ("'IS_ON_TERMINAL'", test.is_on_terminal.to_string()),
+        ("'WRITES_FILES'", test.writes_files.to_string()),
+        ("'SUMMARY_EXPORT'", json!(test.summary_export).to_string()),
         ("'PATHS_IN_ORDER'", json!(test.paths_in_order).to_string()),
         ("'METRICS_OF_ALL'", literal(test.metrics_of_all)),
         // This becomes the body of an arrow function, where an object needs parentheses.

@@ -13,6 +13,7 @@ use tracing::{info, warn};
 use super::Runner;
 use crate::k6::K6Exit;
 use crate::k6::arguments::{Part, with_variables};
+use crate::k6::named_files::name_in_files;
 use crate::k6::whole_test::{self, WholeTest};
 
 /// How long to wait for the other runners' work after the test, such as teardown(). Without this timeout, the Job would
@@ -31,13 +32,28 @@ const SUMMARY_ERROR_MARKS: [&str; 2] =
 
 impl Runner<'_> {
     /// Whether this runner should call handleSummary() for the whole test: the scheduler chose it, and the script has
-    /// such a function. Call this after k6 exits.
+    /// such a function or the user wants `--summary-export`. Call this after k6 exits.
     pub(super) fn is_chosen_for_summary(&self) -> bool {
         let is_chosen = match &self.messages.borrow().plan {
             Some(plan) => plan.is_chosen_for_summary(&self.options.runner),
             None => false,
         };
-        is_chosen && self.test.script.has_handle_summary
+        is_chosen && (self.test.script.has_handle_summary || self.summary_export().is_some())
+    }
+
+    /// Whether to write the summary's files for the whole test at the paths that the user named. These are free if each
+    /// runner adds its name to its own files, unless several scripts compete for them.
+    fn writes_files_of_whole_test(&self) -> bool {
+        let k6 = &self.test.command;
+        let is_summary_off = k6.switch("no-summary") == Some(true)
+            || k6.setting("summary-mode").as_deref() == Some("disabled");
+        name_in_files().is_some() && self.options.script.is_none() && !is_summary_off
+    }
+
+    /// Where to write `--summary-export` for the whole test.
+    fn summary_export(&self) -> Option<String> {
+        let path = self.test.command.setting("summary-export")?;
+        (self.writes_files_of_whole_test() && !path.is_empty()).then_some(path)
     }
 
     /// A runner with a part of the load may lack metrics that the script's summary reads, or even have no iterations.
@@ -111,6 +127,8 @@ impl Runner<'_> {
             paths_in_order: self.samples.metrics().groups.paths_in_order(),
             setup_data: &setup_data,
             is_on_terminal: self.options.is_on_terminal(),
+            writes_files: self.writes_files_of_whole_test(),
+            summary_export: self.summary_export(),
         };
         let mut variables = self.options.variables();
         for (name, value) in &mut variables {

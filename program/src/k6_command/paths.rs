@@ -1,10 +1,14 @@
 //! The paths in the values of k6's flags, as in `--out csv=rows.csv`.
 
 use std::ffi::OsString;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 /// Flags that name a file to write.
 pub const WRITING_FLAGS: [&str; 4] = ["console-output", "log-output", "out", "summary-export"];
+/// [`WRITING_FLAGS`] lists the k6 flags that name a file to write. These settings name one too, but exist only as
+/// environment variables, such as `K6_WEB_DASHBOARD_EXPORT`.
+pub const WRITING_SETTINGS_WITHOUT_FLAG: [&str; 3] =
+    ["web-dashboard-export", "web-dashboard-record", "web-dashboard-report"];
 /// The flags whose whole value is a path, as in `--config k6.json`. The `web-dashboard-` entries are not real flags:
 /// they stand for environment variables such as K6_WEB_DASHBOARD_EXPORT.
 const PATH_ONLY_FLAGS: [&str; 6] = [
@@ -113,11 +117,46 @@ fn strip_path_prefix(text: &str) -> Option<&str> {
         .find_map(|prefix| text.strip_prefix(prefix))
 }
 
+/// `results/rows.runner-1.csv` for `results/rows.csv`. None if the path already contains the runner's name, or if it
+/// leads to standard output or a device.
+pub fn path_of_runner(path: &Path, runner: &str) -> Option<PathBuf> {
+    let is_not_a_file =
+        path == Path::new("-") || path.as_os_str().is_empty() || path.starts_with("/dev");
+    let has_name_already = path.to_string_lossy().contains(runner);
+    if is_not_a_file || has_name_already {
+        return None;
+    }
+    // Replace the extension with the runner's name, then append the original extension again.
+    let with_runner = path.with_extension(runner);
+    Some(match path.extension() {
+        Some(extension) => with_runner.with_added_extension(extension),
+        None => with_runner,
+    })
+}
+
 #[cfg(test)]
 mod tests {
     use std::ffi::OsStr;
 
     use super::*;
+
+    #[test]
+    fn the_file_of_a_runner_has_its_name() {
+        for (path, name) in [
+            ("rows.csv", Some("rows.runner-1.csv")),
+            ("../results/rows.csv", Some("../results/rows.runner-1.csv")),
+            ("/tmp/rows", Some("/tmp/rows.runner-1")),
+            ("rows.runner-1.csv", None),
+            ("/dev/stderr", None),
+            ("-", None),
+        ] {
+            assert_eq!(
+                path_of_runner(Path::new(path), "runner-1"),
+                name.map(PathBuf::from),
+                "{path}"
+            );
+        }
+    }
 
     #[test]
     fn only_a_path_is_rewritten_in_a_value() {

@@ -36,6 +36,8 @@ mod verdict;
 
 // The directory with the files of a result.
 mod result_files;
+// The result of a command that starts k6, such as `make load`.
+pub mod command_result;
 // What the script's handleSummary() returns.
 mod script_files;
 
@@ -49,6 +51,7 @@ use tracing::warn;
 pub use html::PAGE_RENEWED_EVERY;
 pub use result_files::{HTML_REPORT_FILE, remove_old, write_live, write_trial};
 pub use script_files::show_script_summary;
+pub use verdict::verdict;
 
 /// Writes the files of a result. Does nothing without a `directory` (`--results`).
 pub fn write_result(summary: &Summary, directory: Option<&OutputDirectory>) {

@@ -16,9 +16,9 @@ use crate::run_document::document;
 use crate::{json, junit, markdown, script_files};
 
 pub const HTML_REPORT_FILE: &str = "report.html";
-const JUNIT: &str = "junit.xml";
-const JSON: &str = "summary.json";
-const MARKDOWN: &str = "summary.md";
+pub const JUNIT: &str = "junit.xml";
+pub const JSON: &str = "summary.json";
+pub const MARKDOWN: &str = "summary.md";
 /// The page of `--history`, which has its own directory.
 const HISTORY: &str = "history.html";
 
@@ -47,8 +47,19 @@ pub fn write_files(
     junit: String,
     json: &Value,
 ) -> Result<()> {
+    write_rendered(directory, &html::render(document), markdown::render(document), junit, json)
+}
+
+/// Like [`write_files`], for an HTML report and Markdown that are already rendered.
+pub fn write_rendered(
+    directory: &OutputDirectory,
+    page: &str,
+    markdown: String,
+    junit: String,
+    json: &Value,
+) -> Result<()> {
     let small_files = [
-        (MARKDOWN, markdown::render(document)),
+        (MARKDOWN, markdown),
         (JUNIT, junit),
         (JSON, serde_json::to_string_pretty(json)?),
     ];
@@ -58,7 +69,7 @@ pub fn write_files(
         remove_page(directory);
         small_files_written = write_each(directory, &small_files);
     }
-    let page_written = write_page(&html::render(document), directory);
+    let page_written = write_page(page, directory);
     if page_written.is_err() {
         // Otherwise, the old report would remain, and show the test as still running.
         remove_page(directory);

@@ -75,6 +75,10 @@ fn print_to_stream(stream: &str, content: &Content, output: Output) {
     } else {
         progress_line::write_error_text(text.as_bytes());
     }
+    if !text.is_empty() && !text.ends_with('\n') {
+        // Begin a new line for what follows. A program that reads standard output gets only the script's text.
+        print_error_line("");
+    }
 }
 
 /// Writes a file into a directory. Returns its path.

@@ -40,6 +40,11 @@ impl Baseline {
         }
     }
 
+    /// Whether this is a result of the test with this name.
+    pub fn is_of_test(&self, name: &str) -> bool {
+        self.summary["tminus"]["subject"] == name
+    }
+
     /// None if the earlier run lacks the metric, or this statistic of it.
     pub(super) fn value(&self, metric: &str, statistic: &str) -> Option<f64> {
         let fields = &self.summary["metrics"][metric];

@@ -128,6 +128,13 @@ impl OutputDirectory {
         Ok(())
     }
 
+    /// Moves a file or a subdirectory to another directory, where it replaces anything of that name.
+    pub fn move_to(&self, name: &str, other: &Self) -> io::Result<()> {
+        other.remove(name)?;
+        renameat(self.open(IfMissing::Fail)?, name, other.open(IfMissing::Create)?, name)?;
+        Ok(())
+    }
+
     /// Opens this directory without following any link below the root.
     fn open(&self, if_missing: IfMissing) -> io::Result<OwnedFd> {
         if if_missing == IfMissing::Create {

@@ -42,6 +42,9 @@ pub struct ResultOptions {
     /// Exit with 99 if the runners together complete less than this percentage of the planned iterations
     #[arg(long, value_name = "PERCENT", value_parser = parse_share)]
     pub min_load: Option<f64>,
+    /// Whether the user's command takes standard output for that of k6, and may pass it on to a program.
+    #[arg(skip)]
+    pub is_output_of_k6: bool,
 }
 
 impl ResultOptions {

@@ -1,5 +1,6 @@
 //! The options of `tminus local`.
 
+use std::env;
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
@@ -21,8 +22,8 @@ pub struct LocalOptions {
     /// Number of runners for each script, or one number per script: search=2,checkout=6
     #[arg(value_name = "N", long, default_value = "1")]
     pub runners: RunnerCounts,
-    /// Set an environment variable for the script
-    #[arg(short, long, value_name = "NAME=VALUE", value_parser = parse_variable)]
+    /// Set an environment variable for the script. Without a value, it has the one that it has here
+    #[arg(short, long, value_name = "NAME[=VALUE]", value_parser = parse_variable)]
     pub env: Vec<(String, String)>,
     /// Share the script's load between the runners, instead of having each one generate the full load
     #[arg(long)]
@@ -46,6 +47,17 @@ pub struct LocalOptions {
     pub test: TestOptions,
     #[command(flatten)]
     pub limit: LimitOptions,
+    /// Set if the test is a `k6 run` in the user's command.
+    #[arg(skip)]
+    pub in_command: Option<InCommand>,
+}
+
+/// What a `k6 run` in the user's command needs besides its words.
+#[derive(Debug, Clone)]
+pub struct InCommand {
+    pub test_name: String,
+    /// Where the command has started k6.
+    pub working_directory: PathBuf,
 }
 
 /// One of the commands that start k6, and its runners.
@@ -82,6 +94,12 @@ impl LocalOptions {
             });
         }
         Ok(scripts)
+    }
+
+    /// The command after `--`. None if the user named a script instead.
+    pub fn users_command(&self) -> Option<&[OsString]> {
+        let has_script = !self.scripts.is_empty() || is_script(self.command.first()?);
+        if has_script { None } else { Some(&self.command) }
     }
 
     /// What to run if the user gave one script, or a command instead.
@@ -145,9 +163,26 @@ fn k6_run(flags: &[OsString], script: &OsString) -> Vec<OsString> {
     words
 }
 
+/// The script's name without its directory, or the last word of a command such as `npm run load`.
+pub fn name_of_test(command: &[OsString]) -> String {
+    let script = command.iter().find(|word| is_script(word));
+    let Some(word) = script.or(command.last()) else {
+        return String::new();
+    };
+    let file_name = Path::new(word).file_name().unwrap_or_default();
+    file_name.to_string_lossy().into_owned()
+}
+
+/// Reads `NAME=VALUE`, or `NAME` for a variable of this process.
 fn parse_variable(text: &str) -> Result<(String, String), &'static str> {
     match text.split_once('=') {
-        Some((name, value)) if !name.is_empty() => Ok((name.to_owned(), value.to_owned())),
-        _ => Err("write it like TARGET=http://localhost:8080"),
+        Some(("", _value)) => Err("write it like TARGET=http://localhost:8080"),
+        Some((name, value)) => Ok((name.to_owned(), value.to_owned())),
+        None => match env::var(text) {
+            Ok(value) => Ok((text.to_owned(), value)),
+            Err(_) => {
+                Err("it is not set here: export it, or write it like TARGET=http://localhost:8080")
+            }
+        },
     }
 }

@@ -1,5 +1,14 @@
 //! `local`: starts several runners on this machine.
+//!
+//! A command such as `npm run load` runs once (`command_once.rs`). It finds tminus under the name `k6`, so each of its
+//! `k6 run` is another tminus process, which runs one test (`k6_call.rs`).
 
+mod command_directory;
+mod command_once;
+mod k6_call;
+mod per_runner_command;
+
+use std::ffi::OsString;
 use std::io::ErrorKind;
 use std::path::PathBuf;
 use std::{env, fs};
@@ -9,36 +18,77 @@ use coordinator::{Quorum, Run, STOPPED_WITHIN};
 use kubernetes::observe::Observation;
 use model::{Error, Status, on_file};
 use program::Signals;
+use program::find_k6::k6_command;
+use program::posing::mistake_with_container;
 use program::terminal::print_error_line;
 use program::units::counted;
 use protocol::{Published, StageName};
-use results::{ExitReason, OutputDirectory, ResultOptions};
+use results::{ExitReason, Finding, OutputDirectory, ResultOptions};
 use tokio::time::sleep;
 
 use super::find_limit::{SearchOptions, find_limit};
 use super::stages::{RunEnd, start_stages};
 use crate::cli::LocalOptions;
-use crate::machine::Machine;
+use crate::machine::{Machine, check_before_start};
+use command_directory::CommandDirectory;
+use command_once::run_command_once;
+pub use k6_call::K6Call;
+use per_runner_command::mentioned_runner_variable;
 
 pub async fn local(mut options: LocalOptions) -> Result<ExitReason, Error> {
-    let path = match &options.dir {
-        Some(path) => path.clone(),
-        None => new_directory(),
-    };
+    // Reject an invalid `--min-runners` before creating anything.
+    Quorum::new(&options.test.stage, runner_count(&options)?)?;
+    let directory = prepare_directories(&mut options);
+    if let Some(command) = options.users_command() {
+        check_before_start(&options, &directory)?;
+        let shared = CommandDirectory::create(&directory.path())?;
+        if is_k6_itself(command, &shared).await {
+            // Each runner starts it.
+        } else if let Some(variable) = mentioned_runner_variable(command) {
+            print_error_line(format_args!(
+                "each runner runs the whole command, because it mentions {variable}"
+            ));
+        } else {
+            return run_command_once(&options, shared).await;
+        }
+    }
+    Ok(run_test(options, &directory).await?.reason)
+}
+
+/// Decides where the logs and the results go, and stores that in the options. Returns the directory for the logs.
+fn prepare_directories(options: &mut LocalOptions) -> OutputDirectory {
+    let path = options.dir.get_or_insert_with(new_directory).clone();
     let directory = options.test.result.output_directory(path);
     // Without `--results`, the result is written next to the logs.
     options.test.result.results.get_or_insert(directory.clone());
-    let runner_count = options.scripts()?.iter().map(|script| script.runners).sum();
+    directory
+}
+
+fn runner_count(options: &LocalOptions) -> Result<usize, Error> {
+    Ok(options.scripts()?.iter().map(|script| script.runners).sum())
+}
+
+/// Whether a command is a `k6 run`, and not a program that starts one.
+async fn is_k6_itself(command: &[OsString], shared: &CommandDirectory) -> bool {
+    // The agents reject this one, with the reason.
+    let is_k6_in_container = mistake_with_container(command).is_some();
+    is_k6_in_container || k6_command(command, &shared.links()).await.is_some()
+}
+
+/// Runs one test from the start of its runners to its result. `directory` gets their logs.
+async fn run_test(options: LocalOptions, directory: &OutputDirectory) -> Result<RunEnd, Error> {
+    let runner_count = runner_count(&options)?;
     if let Some(precision) = options.limit.find_limit {
-        print_log_directory(runner_count, &directory);
-        return search(options, precision, &directory).await;
+        print_log_directory(runner_count, directory);
+        let reason = search(options, precision, directory).await?;
+        return Ok(RunEnd { reason, results: Vec::new() });
     }
-    let run = start_runners(&options, &directory)?;
+    let run = start_runners(&options, directory)?;
     // A single runner's output goes to the terminal, so the user does not need its log.
     if runner_count > 1 {
-        print_log_directory(runner_count, &directory);
+        print_log_directory(runner_count, directory);
     }
-    Ok(follow_to_end(run, &options.test.result).await.reason)
+    Ok(follow_to_end(run, &options.test.result).await)
 }
 
 /// `--find-limit`: runs the test repeatedly. `directory` gets a subdirectory for each run's logs.
@@ -90,10 +140,7 @@ fn start_runners(
     directory: &OutputDirectory,
 ) -> Result<Run<Machine>, Error> {
     let scripts = options.scripts()?;
-    let runner_count = scripts.iter().map(|script| script.runners).sum();
-    // The quorum is how many runners must be ready. Create it first, so that an invalid `--min-runners` is rejected
-    // before any runner starts.
-    let quorum = Quorum::new(&options.test.stage, runner_count)?;
+    let quorum = Quorum::new(&options.test.stage, runner_count(options)?)?;
     let signals = Signals::listen();
     let absolute_directory = directory.absolute().map_err(on_file(directory.path()))?;
     let path_for_messages = directory.path();
@@ -124,12 +171,22 @@ async fn follow_to_end(mut run: Run<Machine>, options: &ResultOptions) -> RunEnd
     // Show what the agents logged last. `show_output` hides the log once the start time has passed, so pass none.
     let without_start_time = Published::default();
     run.backend.show_output(&without_start_time);
-    // A command such as `npm run load` can still fail after its k6 has passed.
+    // A command that runs in each runner can still fail after its k6 has passed.
     if end.reason == ExitReason::Passed
         && let Some((runner, failure)) = run.backend.failure_after_k6(&run.outcome.runners)
     {
         print_error_line(format_args!("error: {runner}: {failure}"));
         end.reason = ExitReason::Runner(failure.code);
+        // The files must not say that the test has passed.
+        if let Some(summary) = end.results.last_mut()
+            && !run.is_trial()
+        {
+            summary.reason = end.reason;
+            summary
+                .findings
+                .push(Finding::about(&runner, end.reason, failure.to_string()));
+            report::write_result(summary, options.results.as_ref());
+        }
     }
     end
 }

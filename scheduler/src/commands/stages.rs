@@ -8,7 +8,7 @@ use kubernetes::observe::Observation;
 use model::{Error, Outcome, Results, Runner, on_file};
 use program::terminal::print_error_line;
 use program::warn_once;
-use protocol::{RunMessage, StageName};
+use protocol::{RunMessage, ScriptSummary, StageName};
 use results::history::{History, LoadToCompare};
 use results::{
     Assessment, Context, ExitReason, Finding, OutputDirectory, Pipeline, ResultOptions, Summary,
@@ -158,7 +158,8 @@ async fn start_stage(
     if summary.has_results() && !is_in_history {
         report::keep_in_history(&mut history, || report::json::render(&summary));
     }
-    call_handle_summaries(run, options, &summary, directory.as_ref()).await;
+    let has_script_printed =
+        call_handle_summaries(run, options, &summary, directory.as_ref()).await;
     // Runners on this machine have logs of what k6 and the script printed. The terminal may show only part of it.
     if let Some(logs) = run.backend.finish_output() {
         print_error_line(format_args!("full output of k6 and the script: {logs}"));
@@ -168,7 +169,12 @@ async fn start_stage(
             "this test had already finished. A new one needs a new Job, or with --store a new --run",
         );
     }
-    report::print_result(&summary, options.output);
+    // As in `k6 run a.js | jq`, nothing may follow the summary that k6 or the script has printed.
+    if options.is_output_of_k6 && (summary.shows_k6 || has_script_printed) {
+        print_error_line(report::text::render(&summary).trim_end());
+    } else {
+        report::print_result(&summary, options.output);
+    }
     summary
 }
 
@@ -219,13 +225,14 @@ async fn add_target_activity(
 }
 
 /// Asks a runner to call the script's handleSummary() with the merged metrics, and shows what it returns. If there are
-/// several scripts, each one gets the metrics of its own runners.
+/// several scripts, each one gets the metrics of its own runners. Returns whether one had a text for standard output.
 async fn call_handle_summaries(
     run: &mut Run<impl Backend>,
     options: &ResultOptions,
     summary: &Summary,
     directory: Option<&OutputDirectory>,
-) {
+) -> bool {
+    let mut has_printed = false;
     let mut results = Vec::new();
     for script in &summary.scripts {
         results.push((Some(script.name.as_str()), &script.merged));
@@ -239,8 +246,11 @@ async fn call_handle_summaries(
         // This returns `None` if no runner is waiting to call handleSummary() for this script.
         if let Some(returned) = run.call_handle_summary(script, metrics).await {
             report::show_script_summary(&returned, script, options.output, directory);
+            has_printed |=
+                matches!(&returned, ScriptSummary::Files(files) if files.contains_key("stdout"));
         }
     }
+    has_printed
 }
 
 /// Evaluates a finished stage, including against options such as `--baseline`.

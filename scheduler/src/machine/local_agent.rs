@@ -1,6 +1,6 @@
 //! An agent that `tminus local` started as a child process.
 //!
-//! Each runner has one agent, which runs the user's command: `k6 run`, or one that starts k6, such as `npm run load`.
+//! Each runner has one agent, which runs `k6 run`, or a command that starts k6 and has to run in each runner.
 //! For the latter, the agent puts itself on the PATH under the name `k6`, so that it can control the real k6.
 
 use std::path::PathBuf;
@@ -10,13 +10,15 @@ use chrono::Utc;
 use model::{RunnerEnd, Status, Waiting};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
-use program::k6_command::NEEDS_PLAIN_NAME;
+use program::posing::K6_IS_OUT_OF_REACH;
 use protocol::{RunnerName, exit};
 use tokio::process::Child;
 
 use super::runner_logs::RunnerOutput;
 
 const PROGRAM: &str = "tminus-agent";
+/// The part of [`K6_IS_OUT_OF_REACH`] that agents of all versions have.
+const NEEDS_PLAIN_NAME: &str = "tminus needs k6 to be started as `k6`";
 
 pub struct Agent {
     pub runner: RunnerName,
@@ -31,6 +33,8 @@ pub struct Agent {
     pub log_has_unshown_text: bool,
     /// The file that the agent writes its reason for exiting to.
     pub termination_log: PathBuf,
+    /// Whether the runner has reported that its test began.
+    pub has_started: bool,
     /// `None` until `check_for_exit` finds that the process has exited.
     pub end: Option<RunnerEnd>,
 }
@@ -77,8 +81,8 @@ impl Agent {
         // An agent runs only one test. If the command starts k6 again, the agent refuses with this message.
         let was_second_test_refused = termination_log.contains(exit::DOES_NOT_REPEAT);
         if was_second_test_refused {
-            let reason = "the command starts k6 more than once, and only its first test ran: run `tminus local` once for \
-                          each test";
+            let reason = "the command starts k6 more than once, but a command that runs in each runner can have only \
+                          one test: run `tminus local` once for each test";
             end.code = exit::INCOMPLETE;
             end.reason = Some(reason.to_owned());
         } else if end.code != 0 {
@@ -121,7 +125,7 @@ impl Agent {
         // If the command bypasses the agent by starting k6 with a path, the agent makes k6 fail with this message.
         // Search the whole log, because the command may have logged its own failure afterwards.
         if log.contains(NEEDS_PLAIN_NAME) {
-            return format!("{NEEDS_PLAIN_NAME}. Write `k6`, and add its directory to the PATH");
+            return K6_IS_OUT_OF_REACH.to_owned();
         }
         match log.lines().rfind(|line| !line.trim().is_empty()) {
             Some(line) => line.trim().to_owned(),
@@ -142,7 +146,7 @@ pub fn signal_with_children(process: Pid, signal: Signal) {
 }
 
 /// A process's children that are still running.
-fn child_processes(process: Pid) -> Vec<Pid> {
+pub fn child_processes(process: Pid) -> Vec<Pid> {
     let mut children = Vec::new();
     // Each thread lists the children it started. The process may exit at any moment, and the lists with it.
     let Ok(threads) = fs::read_dir(format!("/proc/{process}/task")) else {

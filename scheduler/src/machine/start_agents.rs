@@ -18,8 +18,9 @@ use tokio::process::Command;
 
 use super::Machine;
 use super::local_agent::{Agent, agent_program};
+use super::runner_files::runner_files;
 use super::runner_logs::RunnerOutput;
-use crate::cli::{LocalOptions, LocalScript, is_script};
+use crate::cli::{LocalOptions, LocalScript, name_of_test};
 
 /// The run's ID, which is the name of its subdirectory in the directory that the agents share. It can be constant,
 /// because each `tminus local` creates its own shared directory.
@@ -36,17 +37,7 @@ impl Machine {
         log_directory: &OutputDirectory,
         displayed_log_path: PathBuf,
     ) -> Result<Self, Error> {
-        let found_path = agent_program(options.agent.as_ref());
-        let agent_path = absolute(&found_path).map_err(on_file(&found_path))?;
-        // If there is no such file, report that before creating anything.
-        fs::metadata(&agent_path).map_err(agent_error(&agent_path))?;
-
-        // If the results cannot be written, the user should know that before the test.
-        check_writable(log_directory, "--dir")?;
-        if let Some(results) = &options.test.result.results {
-            check_writable(results, "--results")?;
-        }
-
+        let agent_path = check_before_start(options, log_directory)?;
         let shared_directory = create_shared_directory(&log_directory.path())?;
         let mut machine = Self::open(shared_directory.path(), RUN_ID)?;
         let names: Vec<String> = scripts
@@ -54,10 +45,19 @@ impl Machine {
             .map(|script| name_of_test(&script.command))
             .collect();
         machine.test_name = names.join(", ");
+        let mut directory_of_k6 = Path::new("");
+        if let Some(in_command) = &options.in_command {
+            machine.test_name.clone_from(&in_command.test_name);
+            directory_of_k6 = &in_command.working_directory;
+        }
         machine.log_directory = displayed_log_path;
         let total_runners = scripts.iter().map(|script| script.runners).sum();
         let is_search = options.limit.find_limit.is_some();
         machine.shows_all_k6_output = total_runners == 1 && !is_search;
+        if total_runners > 1 {
+            // All scripts have the same flags.
+            machine.runner_files = runner_files(&scripts[0].command, directory_of_k6);
+        }
         machine.result_format = options.test.result.output;
         for script in scripts {
             let launcher = Launcher {
@@ -79,11 +79,29 @@ impl Machine {
     }
 }
 
+/// Fails if there is no agent, or no place for the logs or the results. Returns the agent's absolute path.
+pub fn check_before_start(
+    options: &LocalOptions,
+    log_directory: &OutputDirectory,
+) -> Result<PathBuf, Error> {
+    let found_path = agent_program(options.agent.as_ref());
+    let agent_path = absolute(&found_path).map_err(on_file(&found_path))?;
+    // If there is no such file, report that before creating anything.
+    fs::metadata(&agent_path).map_err(agent_error(&agent_path))?;
+
+    // If the results cannot be written, the user should know that before the test.
+    check_writable(log_directory, "--dir")?;
+    if let Some(results) = &options.test.result.results {
+        check_writable(results, "--results")?;
+    }
+    Ok(agent_path)
+}
+
 /// Creates the directory through which `tminus` and the agents communicate.
 ///
 /// It goes into the system's temporary directory, because the agents need hard links and named pipes, which the user's
 /// file system may not support. If that fails, it goes into `fallback`.
-fn create_shared_directory(fallback: &Path) -> Result<TempDir, Error> {
+pub fn create_shared_directory(fallback: &Path) -> Result<TempDir, Error> {
     let directory = TempDir::with_prefix("tminus-")
         .or_else(|_no_such_directory| TempDir::with_prefix_in(".run-", fallback))
         .map_err(on_file(fallback))?;
@@ -122,16 +140,6 @@ fn check_writable(directory: &OutputDirectory, option: &str) -> Result<(), Error
         return Err(Error::Usage(mistake));
     }
     Ok(())
-}
-
-/// The script's name without its directory, or the last word of a command such as `npm run load`.
-fn name_of_test(command: &[OsString]) -> String {
-    let script = command.iter().find(|word| is_script(word));
-    let Some(word) = script.or(command.last()) else {
-        return String::new();
-    };
-    let file_name = Path::new(word).file_name().unwrap_or_default();
-    file_name.to_string_lossy().into_owned()
 }
 
 /// Starts the agents of one script. The fields are the same for all of them.
@@ -179,6 +187,9 @@ impl Launcher<'_> {
             .stdin(script_or_empty_input)
             .stdout(streams.stdout)
             .stderr(streams.stderr);
+        if let Some(in_command) = &self.options.in_command {
+            command.current_dir(&in_command.working_directory);
+        }
         // If this process is killed, the kernel sends the agent a SIGTERM. The call also gives the agent its own
         // process group, so that Ctrl-C reaches only this process, which then aborts the run gracefully.
         signals::end_with_parent(command.as_std_mut(), Signal::SIGTERM);
@@ -191,6 +202,7 @@ impl Launcher<'_> {
             output,
             log_has_unshown_text: false,
             termination_log,
+            has_started: false,
             end: None,
         })
     }
@@ -211,6 +223,10 @@ impl Launcher<'_> {
             .args(["--run", RUN_ID, "--stage", protocol::MAIN, "--runner", runner])
             .args(["--runners", &runners.to_string(), "--index", &index.to_string()])
             .args(["--setup", &self.options.setup])
+            // The agent sets these only for k6, but a command that runs in each runner needs them too.
+            .env("TMINUS_RUNNER", runner.to_string())
+            .env("TMINUS_INDEX", index.to_string())
+            .env("TMINUS_RUNNERS", runners.to_string())
             // All runners share this machine's clock, so no NTP server is needed.
             .args(["--ntp", "none"])
             // k6 and its agent share standard error. JSON lets `RunnerOutput` tell the agent's lines from k6's.

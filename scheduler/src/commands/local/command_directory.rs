@@ -1,0 +1,159 @@
+//! The directory through which `tminus local` and the `k6 run` calls in the user's command know of each other. They
+//! need no environment variables for that, because the command may remove those.
+//!
+//! | | |
+//! |---|---|
+//! | `bin/k6` | a link to tminus |
+//! | `invocation.json` | how `tminus local` was started. It holds a lock on this file for as long as tests may run |
+//! | `test-N.json` | a test, and later its verdict. The test holds a lock on this file while it runs |
+//!
+//! The kernel releases a lock when its process dies, so neither side can be left waiting.
+
+use std::ffi::OsString;
+use std::fs::{self, File};
+use std::io::{self, ErrorKind};
+use std::os::unix::fs::{FileExt, OpenOptionsExt};
+use std::path::{Path, PathBuf};
+
+use model::Error;
+use serde::{Deserialize, Serialize};
+use tempfile::TempDir;
+
+use crate::machine::create_shared_directory;
+
+const LINKS: &str = "bin";
+const INVOCATION: &str = "invocation.json";
+
+pub struct CommandDirectory {
+    pub path: PathBuf,
+    /// Removes the directory in the end. Only the process that created it has this.
+    _temporary: Option<TempDir>,
+}
+
+/// What a test needs to know about the `tminus local` that it belongs to.
+#[derive(Serialize, Deserialize)]
+pub struct Invocation {
+    pub arguments: Vec<OsString>,
+    /// The relative paths in the arguments start here.
+    pub working_directory: OsString,
+    /// The options that are set by `TMINUS_…` variables, and the variables of `-e`.
+    pub variables: Vec<(OsString, OsString)>,
+    /// The variable `PATH`.
+    pub search_path: OsString,
+    /// `--dir`, or the directory that was created instead.
+    pub log_directory: OsString,
+}
+
+#[derive(Default, Serialize, Deserialize)]
+pub struct TestRecord {
+    pub process: u32,
+    pub script: String,
+    /// None while the test runs, or if its process was killed.
+    pub end: Option<TestEnd>,
+}
+
+#[derive(Serialize, Deserialize)]
+pub struct TestEnd {
+    pub exit_code: u8,
+    pub verdict: String,
+}
+
+/// A test that this process runs. It counts as running until this value is dropped.
+pub struct RunningTest {
+    /// Starts at 1.
+    pub number: usize,
+    file: File,
+}
+
+impl CommandDirectory {
+    /// `fallback`: where to create it if the system has no temporary directory.
+    pub fn create(fallback: &Path) -> Result<Self, Error> {
+        let temporary = create_shared_directory(fallback)?;
+        Ok(Self { path: temporary.path().to_owned(), _temporary: Some(temporary) })
+    }
+
+    /// The directory that contains this `bin/k6`.
+    pub fn of_link(link: &Path) -> Option<Self> {
+        let path = link.parent()?.parent()?.to_owned();
+        Some(Self { path, _temporary: None })
+    }
+
+    pub fn links(&self) -> PathBuf {
+        self.path.join(LINKS)
+    }
+
+    /// Lets tests run until the returned file is closed.
+    pub fn allow_tests(&self, invocation: &Invocation) -> io::Result<File> {
+        // Others must not read it, because variables may be secret.
+        let file = File::options()
+            .write(true)
+            .create_new(true)
+            .mode(0o600)
+            .open(self.path.join(INVOCATION))?;
+        serde_json::to_writer(&file, invocation)?;
+        file.lock()?;
+        Ok(file)
+    }
+
+    /// False once `tminus local` was stopped or killed.
+    pub fn allows_tests(&self) -> bool {
+        is_locked(&self.path.join(INVOCATION))
+    }
+
+    pub fn invocation(&self) -> io::Result<Invocation> {
+        Ok(serde_json::from_slice(&fs::read(self.path.join(INVOCATION))?)?)
+    }
+
+    /// Takes the next free number. Tests may begin at the same time, as with `make -j`.
+    pub fn begin_test(&self) -> io::Result<RunningTest> {
+        let mut number = 1;
+        loop {
+            match File::create_new(self.file_of_test(number)) {
+                Ok(file) => {
+                    file.lock()?;
+                    return Ok(RunningTest { number, file });
+                }
+                Err(error) if error.kind() == ErrorKind::AlreadyExists => number += 1,
+                Err(error) => return Err(error),
+            }
+        }
+    }
+
+    /// All tests that have begun, in that order.
+    pub fn tests(&self) -> Vec<TestRecord> {
+        self.files_of_tests()
+            .map(|file| read_record(&file))
+            .collect()
+    }
+
+    pub fn running_tests(&self) -> Vec<TestRecord> {
+        let locked_files = self.files_of_tests().filter(|file| is_locked(file));
+        locked_files.map(|file| read_record(&file)).collect()
+    }
+
+    fn files_of_tests(&self) -> impl Iterator<Item = PathBuf> {
+        (1..)
+            .map(|number| self.file_of_test(number))
+            .take_while(|file| file.exists())
+    }
+
+    fn file_of_test(&self, number: usize) -> PathBuf {
+        self.path.join(format!("test-{number}.json"))
+    }
+}
+
+impl RunningTest {
+    /// Replaces the previous record, which is always shorter.
+    pub fn write(&self, record: &TestRecord) -> io::Result<()> {
+        self.file.write_all_at(&serde_json::to_vec(record)?, 0)
+    }
+}
+
+/// The record is empty if the test has not written it yet.
+fn read_record(file: &Path) -> TestRecord {
+    serde_json::from_slice(&fs::read(file).unwrap_or_default()).unwrap_or_default()
+}
+
+fn is_locked(path: &Path) -> bool {
+    File::open(path).is_ok_and(|file| file.try_lock_shared().is_err())
+}

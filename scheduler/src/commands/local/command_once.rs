@@ -1,0 +1,210 @@
+//! Runs the user's command once, such as `make load`. It gets this process's standard streams and its terminal.
+
+use std::env;
+use std::ffi::OsString;
+use std::fs::{self, File};
+use std::io::{self, ErrorKind};
+use std::time::Duration;
+
+use model::{Error, on_file};
+use nix::sys::signal::{Signal, kill};
+use nix::unistd::Pid;
+use program::posing::{K6_IS_OUT_OF_REACH, pose_as_k6_in};
+use program::{Output, Signals, signals};
+use protocol::exit;
+use report::command_result::{self, CommandResult, TestOfCommand};
+use results::ExitReason;
+use tokio::process::{Child, Command};
+use tokio::time::sleep;
+
+use super::command_directory::{CommandDirectory, Invocation, TestEnd, TestRecord};
+use crate::cli::{LocalOptions, name_of_test};
+use crate::machine::child_processes;
+
+/// How often to look whether the tests that outlive the command have ended.
+const POLL_EVERY: Duration = Duration::from_millis(100);
+
+/// How the command ended.
+enum CommandEnd {
+    Exited(u8),
+    /// This process got a signal, and passed it on.
+    Stopped(Signal),
+    CannotRun(io::Error),
+}
+
+/// Runs the command, and shows the result of its tests. tminus exits with the command's exit code.
+pub async fn run_command_once(
+    options: &LocalOptions,
+    shared: CommandDirectory,
+) -> Result<ExitReason, Error> {
+    let invocation = invocation(options).map_err(on_file("the working directory"))?;
+    let permission = shared
+        .allow_tests(&invocation)
+        .map_err(on_file(&shared.path))?;
+    let mut command = Command::new(&options.command[0]);
+    command
+        .args(&options.command[1..])
+        .envs(options.env.iter().cloned());
+    pose_as_k6_in(command.as_std_mut(), &shared.links()).map_err(on_file(shared.links()))?;
+    signals::set_parent_death_signal(command.as_std_mut(), Signal::SIGTERM);
+    let output = options.test.result.output;
+    if output == Output::Json {
+        // Standard output must contain only the JSON result.
+        command.stdout(io::stderr());
+    }
+
+    let signals = Signals::listen();
+    let end = match command.spawn() {
+        Ok(process) => follow(process, &shared, permission, signals).await,
+        Err(error) => CommandEnd::CannotRun(error),
+    };
+
+    let result = result_of(&options.command, end, shared.tests());
+    let results = options
+        .test
+        .result
+        .results
+        .as_ref()
+        .expect("`local` has set it");
+    command_result::show(&result, results, output);
+    Ok(match result.exit_code {
+        0 => ExitReason::Passed,
+        code => ExitReason::Runner(code),
+    })
+}
+
+fn invocation(options: &LocalOptions) -> io::Result<Invocation> {
+    let sets_option = |name: &OsString| name.as_encoded_bytes().starts_with(b"TMINUS_");
+    let mut variables = Vec::from_iter(env::vars_os().filter(|(name, _value)| sets_option(name)));
+    for (name, value) in &options.env {
+        variables.push((name.into(), value.into()));
+    }
+    Ok(Invocation {
+        arguments: env::args_os().collect(),
+        working_directory: env::current_dir()?.into(),
+        variables,
+        search_path: env::var_os("PATH").unwrap_or_default(),
+        log_directory: options.dir.clone().expect("`local` has set it").into(),
+    })
+}
+
+/// Waits for the command and for all its tests, and passes signals on to them.
+///
+/// `permission`: closing this file stops the tests.
+async fn follow(
+    mut process: Child,
+    shared: &CommandDirectory,
+    permission: File,
+    mut signals: Signals,
+) -> CommandEnd {
+    let mut permission = Some(permission);
+    let mut stopped_by = None;
+    loop {
+        let signal = tokio::select! {
+            biased;
+            signal = signals.next() => signal,
+            code = wait_for_command_and_tests(&mut process, shared) => {
+                return stopped_by.map_or(CommandEnd::Exited(code), CommandEnd::Stopped);
+            }
+        };
+        if !is_from_keyboard(signal) {
+            let tests = Vec::from_iter(
+                shared
+                    .running_tests()
+                    .iter()
+                    .filter_map(|test| pid(test.process)),
+            );
+            if let Some(command) = process.id().and_then(pid) {
+                signal_all_but_tests(command, signal, &tests);
+            }
+            // A test takes a second signal as the order to kill its runners. The first one may have reached it already,
+            // with its whole process group, so it is stopped through `permission` instead.
+            if stopped_by.is_some() {
+                for test in tests {
+                    let _ = kill(test, signal);
+                }
+            }
+        }
+        drop(permission.take());
+        stopped_by = Some(signal);
+    }
+}
+
+/// Returns the command's exit code.
+async fn wait_for_command_and_tests(process: &mut Child, shared: &CommandDirectory) -> u8 {
+    let status = process.wait().await.expect("it is a child process");
+    // A test may run in the background, or still be stopping after a signal has killed its shell.
+    while !shared.running_tests().is_empty() {
+        sleep(POLL_EVERY).await;
+    }
+    exit::code_of(status)
+}
+
+/// None for 0, which stands for an unknown process, and with which `kill` would signal a whole group.
+fn pid(id: u32) -> Option<Pid> {
+    (id > 0).then(|| Pid::from_raw(id.cast_signed()))
+}
+
+/// Sends a signal to a process and its descendants, except for the tests and their runners.
+fn signal_all_but_tests(process: Pid, signal: Signal, tests: &[Pid]) {
+    if tests.contains(&process) {
+        return;
+    }
+    // List the children first, because a process that the signal kills no longer lists them.
+    let children = child_processes(process);
+    // An error means that it has already exited.
+    let _ = kill(process, signal);
+    for child in children {
+        signal_all_but_tests(child, signal, tests);
+    }
+}
+
+/// Whether a signal seems to be from a key such as Ctrl-C. The terminal has then sent it to the command too.
+fn is_from_keyboard(signal: Signal) -> bool {
+    // After the program's name come its state, parent, group, session, terminal, and the terminal's foreground group.
+    let stat = fs::read_to_string("/proc/self/stat").unwrap_or_default();
+    let (_name, rest) = stat.rsplit_once(')').unwrap_or_default();
+    let fields = Vec::from_iter(rest.split_whitespace());
+    let is_in_foreground =
+        matches!(fields[..], [_, _, group, _, _, foreground, ..] if group == foreground);
+    is_in_foreground && matches!(signal, Signal::SIGINT | Signal::SIGQUIT)
+}
+
+fn result_of(command: &[OsString], end: CommandEnd, records: Vec<TestRecord>) -> CommandResult {
+    let (exit_code, problem) = match end {
+        CommandEnd::CannotRun(error) => {
+            let code = if error.kind() == ErrorKind::NotFound {
+                exit::NOT_FOUND
+            } else {
+                exit::CANNOT_RUN
+            };
+            (code, Some(format!("{}: {error}", command[0].display())))
+        }
+        CommandEnd::Stopped(signal) => (exit::ABORTED, Some(format!("stopped by {signal}"))),
+        CommandEnd::Exited(code) if !records.is_empty() => (code, None),
+        // A run without a test must not pass.
+        CommandEnd::Exited(0) => {
+            let problem = format!(
+                "the command ended without starting `k6`. If it did start one: {K6_IS_OUT_OF_REACH}"
+            );
+            (exit::USAGE, Some(problem))
+        }
+        // k6 exits with this code if it was started past tminus.
+        CommandEnd::Exited(exit::WRONG_CONFIGURATION) => {
+            (exit::WRONG_CONFIGURATION, Some(K6_IS_OUT_OF_REACH.to_owned()))
+        }
+        CommandEnd::Exited(code) => {
+            (code, Some("the command failed before its first test".to_owned()))
+        }
+    };
+    let mut tests = Vec::new();
+    for TestRecord { script, end, .. } in records {
+        let killed = || TestEnd {
+            exit_code: exit::SIGKILLED,
+            verdict: "was killed, and has no result".to_owned(),
+        };
+        let TestEnd { exit_code, verdict } = end.unwrap_or_else(killed);
+        tests.push(TestOfCommand { script, exit_code, verdict });
+    }
+    CommandResult { name: name_of_test(command), exit_code, problem, tests }
+}

@@ -1,0 +1,216 @@
+//! What tminus does when the user's command starts it as `k6`. It runs one test, and returns as k6 would: when the
+//! test is over, with the exit code of its result.
+
+use std::convert::Infallible;
+use std::env;
+use std::ffi::OsString;
+use std::future::pending;
+use std::io::{self, ErrorKind};
+use std::os::unix::process::CommandExt;
+use std::path::PathBuf;
+use std::process::{self, Command};
+use std::time::Duration;
+
+use model::{Error, on_file};
+use nix::sys::signal::{Signal, raise};
+use program::find_k6::is_other_command_of_k6;
+use program::posing::{self, find_real_program, mistake_with_container, program_posed_as};
+use program::terminal::print_error_line;
+use program::{Output, Signals};
+use protocol::exit;
+use report::command_result::directory_of_test;
+use results::{ExitReason, OutputDirectory};
+use tokio::time::sleep;
+
+use super::command_directory::{CommandDirectory, Invocation, TestEnd, TestRecord};
+use super::{prepare_directories, run_test};
+use crate::cli::{InCommand, LocalOptions, name_of_test};
+use crate::commands::stages::RunEnd;
+
+/// How often to look whether `tminus local` was stopped.
+const POLL_EVERY: Duration = Duration::from_millis(250);
+
+/// A `k6 run` in the user's command.
+pub struct K6Call {
+    /// Such as `k6 run script.js`.
+    words: Vec<OsString>,
+    /// Where the command has started k6.
+    working_directory: PathBuf,
+    shared: CommandDirectory,
+    invocation: Invocation,
+}
+
+impl K6Call {
+    /// Returns the call if this program was started as `k6 run`. The process is then in the working directory of
+    /// `tminus local`, and has its variables. For any other call, such as `k6 version`, the real program replaces this
+    /// process. None if this program was started under its own name.
+    ///
+    /// # Safety
+    /// No other thread may be running, because this changes the environment.
+    pub unsafe fn intercept() -> Result<Option<Self>, Error> {
+        let mut words = Vec::from_iter(env::args_os());
+        let link = posing::path_of_link().unwrap_or_default();
+        let (Some(name), Some(shared)) =
+            (program_posed_as(&words), CommandDirectory::of_link(&link))
+        else {
+            return Ok(None);
+        };
+        posing::exit_if_probed();
+        let invocation = shared.invocation().map_err(on_file(&shared.path))?;
+        // SAFETY: the caller guarantees it.
+        unsafe { uncover_real_program(&name, &shared, &invocation) };
+        words[0] = name.as_str().into();
+        if let Some(mistake) = mistake_with_container(&words[..]).filter(|_| name != "k6") {
+            return Err(Error::Usage(mistake));
+        }
+        if name != "k6" || is_other_command_of_k6(&words) {
+            let error = Command::new(&name).args(&words[1..]).exec();
+            exit_as_shell_would(&name, &error);
+        }
+
+        for (name, value) in &invocation.variables {
+            // What the command has set itself stays.
+            if env::var_os(name).is_none() {
+                // SAFETY: the caller guarantees it.
+                unsafe { env::set_var(name, value) };
+            }
+        }
+        let working_directory = env::current_dir().map_err(on_file("the working directory"))?;
+        env::set_current_dir(&invocation.working_directory)
+            .map_err(on_file(&invocation.working_directory))?;
+        Ok(Some(Self { words, working_directory, shared, invocation }))
+    }
+
+    /// The command line of the `tminus local` that runs the user's command.
+    pub fn arguments_of_tminus(&self) -> Vec<OsString> {
+        self.invocation.arguments.clone()
+    }
+
+    /// Runs the test. `options`: those of [`Self::arguments_of_tminus`].
+    pub async fn run(self, mut options: LocalOptions) -> Result<ExitReason, Error> {
+        if !self.shared.allows_tests() {
+            return Err(Error::Aborted("tminus was stopped".to_owned()));
+        }
+        let test = self
+            .shared
+            .begin_test()
+            .map_err(on_file(&self.shared.path))?;
+        let mut record =
+            TestRecord { process: process::id(), script: name_of_test(&self.words), end: None };
+        test.write(&record).map_err(on_file(&self.shared.path))?;
+
+        let directory = self.adapt_options(&mut options, test.number);
+        if let Some(results) = &options.test.result.results {
+            // If the test cannot start, an earlier run's result must not pass for its own.
+            report::remove_old(results).map_err(on_file(results.path()))?;
+        }
+        let end = tokio::select! {
+            end = run_test(options, &directory) => end,
+            never = stop_with_tminus_local(&self.shared) => match never {},
+        };
+        record.end = Some(end_of_test(&end));
+        test.write(&record).map_err(on_file(&self.shared.path))?;
+        Ok(end?.reason)
+    }
+
+    /// Turns the options for the whole command into those for its test with this number. Returns the directory for
+    /// the test's logs.
+    fn adapt_options(&self, options: &mut LocalOptions, number: usize) -> OutputDirectory {
+        // `--history` finds earlier runs by name, so the first test has the name that it would have as the only one.
+        let mut test_name = name_of_test(&options.command);
+        if number > 1 {
+            test_name += &format!(", test {number}, {}", name_of_test(&self.words));
+            options.test.stage.at = None;
+        }
+        let baselines = &mut options.test.result.baselines;
+        if number > 1
+            || baselines
+                .iter()
+                .any(|baseline| baseline.is_of_test(&test_name))
+        {
+            baselines.retain(|baseline| baseline.is_of_test(&test_name));
+        }
+        options.in_command =
+            Some(InCommand { test_name, working_directory: self.working_directory.clone() });
+        options.command.clone_from(&self.words);
+        // They are in the environment, where the command may have changed them.
+        options.env.clear();
+        // `tminus local` prints the JSON in the end.
+        options.test.result.output = Output::Text;
+        options.test.result.is_output_of_k6 = true;
+
+        options.dir = Some(self.invocation.log_directory.clone().into());
+        let directory = prepare_directories(options);
+        if let Some(results) = &mut options.test.result.results {
+            *results = directory_of_test(results, number);
+        }
+        directory_of_test(&directory, number)
+    }
+}
+
+/// Changes the environment so that `name` starts the real program, instead of this one.
+///
+/// # Safety
+/// No other thread may be running.
+unsafe fn uncover_real_program(name: &str, shared: &CommandDirectory, invocation: &Invocation) {
+    let path = env::var_os("PATH").unwrap_or_default();
+    let mut directories = Vec::from_iter(env::split_paths(&path));
+    directories
+        .retain(|directory| *directory != shared.links() && !directory.as_os_str().is_empty());
+    if find_real_program(name).is_none() {
+        // The command has looked `k6` up, and then removed the `PATH`.
+        directories.extend(env::split_paths(&invocation.search_path));
+    }
+    let path = env::join_paths(directories).expect("they come from a PATH");
+    // SAFETY: the caller guarantees it.
+    unsafe {
+        env::set_var("PATH", path);
+        posing::remove_guard();
+    }
+}
+
+fn exit_as_shell_would(program: &str, error: &io::Error) -> ! {
+    print_error_line(format_args!("error: {program}: {error}"));
+    let code = if error.kind() == ErrorKind::NotFound {
+        exit::NOT_FOUND
+    } else {
+        exit::CANNOT_RUN
+    };
+    process::exit(code.into())
+}
+
+/// Stops the test when `tminus local` is stopped or killed.
+async fn stop_with_tminus_local(shared: &CommandDirectory) -> Infallible {
+    let mut signals = Signals::listen();
+    let tminus_local_stops = async {
+        while shared.allows_tests() {
+            sleep(POLL_EVERY).await;
+        }
+        // The same signal may be on its way to this process, and a second one would kill the runners.
+        sleep(POLL_EVERY).await;
+    };
+    tokio::select! {
+        biased;
+        // The test has got it too.
+        _signal = signals.next() => {}
+        () = tminus_local_stops => {
+            let _ = raise(Signal::SIGTERM);
+        }
+    }
+    pending().await
+}
+
+fn end_of_test(end: &Result<RunEnd, Error>) -> TestEnd {
+    let exit_code = match end {
+        Ok(end) => end.reason.exit_code(),
+        Err(error) => ExitReason::of_error(error).exit_code(),
+    };
+    let verdict = match end.as_ref().map(|end| end.results.last()) {
+        Ok(Some(summary)) => report::verdict(summary),
+        // `--find-limit` has printed its own answer.
+        Ok(None) if exit_code == 0 => "passed".to_owned(),
+        Ok(None) => format!("failed with exit code {exit_code}"),
+        Err(error) => format!("failed with exit code {exit_code}: {error}"),
+    };
+    TestEnd { exit_code, verdict }
+}

@@ -1,0 +1,124 @@
+//! The files that each runner's k6 writes for itself, such as `samples.runner-2.json` for `--out json=samples.json`.
+//! After the test, they are joined at the path that the user named, if their format allows it.
+
+use std::ffi::OsString;
+use std::fs::File;
+use std::io::{self, BufRead, BufReader};
+use std::path::{Path, PathBuf};
+
+use program::guessed_k6::read_command;
+use program::k6_command::{
+    Piece, WRITING_FLAGS, WRITING_SETTINGS_WITHOUT_FLAG, path_of_runner, pieces,
+};
+use program::terminal::print_error_line;
+use tracing::warn;
+
+pub struct RunnerFile {
+    /// The path that the user named.
+    path: PathBuf,
+    format: Format,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq)]
+enum Format {
+    /// One JSON object per line. It may be compressed, because joined gzip files are valid too.
+    JsonLines,
+    /// Begins with a line that names the columns.
+    Csv,
+    /// Cannot be joined.
+    Other,
+}
+
+/// The files that a k6 command names in its flags, or in variables such as `K6_OUT`.
+///
+/// `directory`: where k6 runs.
+pub fn runner_files(command: &[OsString], directory: &Path) -> Vec<RunnerFile> {
+    let k6 = read_command(command.to_vec());
+    let mut files = Vec::new();
+    for setting in WRITING_FLAGS
+        .into_iter()
+        .chain(WRITING_SETTINGS_WITHOUT_FLAG)
+    {
+        let mut values = Vec::from_iter(k6.values(setting).into_iter().map(str::to_owned));
+        if values.is_empty() {
+            values.extend(k6.setting(setting));
+        }
+        for value in values {
+            let mut format = Format::Other;
+            for piece in pieces(setting, &value) {
+                match piece {
+                    Piece::Other(text) if text.starts_with("json=") => format = Format::JsonLines,
+                    Piece::Other(text) if text.starts_with("csv=") => format = Format::Csv,
+                    Piece::Other(text) if text.starts_with("web-dashboard") => {
+                        format = Format::Other
+                    }
+                    Piece::Other(_) => {}
+                    // `-` is standard output.
+                    Piece::Path("" | "-") => {}
+                    Piece::Path(path) => {
+                        let is_compressed_csv = format == Format::Csv && path.ends_with(".gz");
+                        let format = if is_compressed_csv { Format::Other } else { format };
+                        files.push(RunnerFile { path: directory.join(path), format });
+                    }
+                }
+            }
+        }
+    }
+    files
+}
+
+impl RunnerFile {
+    /// Joins the files of these runners if that is possible, and says where they are.
+    pub fn join_or_name(&self, runners: &[&str]) {
+        let own_paths = runners
+            .iter()
+            .filter_map(|runner| path_of_runner(&self.path, runner));
+        let parts = Vec::from_iter(own_paths.filter(|path| path.is_file()));
+        let Some(first) = parts.first() else {
+            return;
+        };
+        let (path, first) = (self.path.display(), first.display());
+        if self.format == Format::Other {
+            print_error_line(format_args!("each runner has written its own file, such as {first}"));
+        } else if let Err(error) = self.join(&parts) {
+            warn!("the runners' files, such as {first}, cannot be joined in {path}: {error}");
+        } else {
+            print_error_line(format_args!("the samples of all runners: {path}"));
+        }
+    }
+
+    fn join(&self, parts: &[PathBuf]) -> io::Result<()> {
+        let mut joined = File::create(&self.path)?;
+        let mut written = 0;
+        for part in parts {
+            let mut part = BufReader::new(File::open(part)?);
+            let has_header_already = self.format == Format::Csv && written > 0;
+            if has_header_already {
+                part.skip_until(b'\n')?;
+            }
+            written += io::copy(&mut part, &mut joined)?;
+        }
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_samples_are_joined() {
+        for (flag, expected) in [
+            ("--out=json=a.json.gz", Some(Format::JsonLines)),
+            ("--out=csv=saveInterval=1s,fileName=a.csv", Some(Format::Csv)),
+            ("--out=csv=a.csv.gz", Some(Format::Other)),
+            ("--out=web-dashboard=export=a.html", Some(Format::Other)),
+            ("--console-output=a.log", Some(Format::Other)),
+            ("--out=json=-", None),
+        ] {
+            let files =
+                runner_files(&["k6", "run", flag, "a.js"].map(OsString::from), Path::new("load"));
+            assert_eq!(files.first().map(|file| file.format), expected, "{flag}");
+        }
+    }
+}
