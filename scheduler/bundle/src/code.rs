@@ -13,10 +13,10 @@ use program::K6Command;
 
 use crate::code_path::PathFinder;
 use crate::directory_of;
+use crate::env_names::variables_of;
 use crate::module::{Module, is_proto};
 use crate::paths_in_code::{CodePath, matching_files};
 use crate::project::Project;
-use crate::value::Value;
 
 /// A script whose code is searched for files.
 pub struct ScriptCode<'a> {
@@ -26,6 +26,17 @@ pub struct ScriptCode<'a> {
     /// The variables that the user passes to the script with `-e`. Such a variable can be a path, as in
     /// `open(__ENV.USERS)`, or part of a path, as in `${__ENV.COUNTRY}.json`.
     variables: HashMap<String, String>,
+}
+
+#[derive(Default)]
+pub struct CodeFacts {
+    /// The k6 extensions that the script imports, such as `k6/x/faker`.
+    pub extensions: BTreeSet<String>,
+    pub imports_urls: bool,
+    /// The environment variables that the script may read.
+    pub variables: BTreeSet<String>,
+    /// Why k6 will probably not be able to load the script.
+    pub mistake: Option<String>,
 }
 
 /// Which of the paths in the code to look up.
@@ -78,21 +89,28 @@ impl<'a> ScriptCode<'a> {
         Ok(self.files_opened_by(&modules, WantedPaths::WithUnknownPart))
     }
 
-    /// The k6 extensions that the script imports, such as `k6/x/faker`.
+    /// What the code shows about the script besides its files.
     ///
     /// `files`: the script and the files that it opens.
-    pub fn extensions(&self, files: &BTreeSet<PathBuf>) -> Result<BTreeSet<String>, Error> {
-        let mut extensions = BTreeSet::new();
-        for module in self.read_modules(files)? {
-            for value in module.used_paths {
-                if let Value::Text(path) = value
-                    && path.starts_with("k6/x/")
-                {
-                    extensions.insert(path);
+    pub fn facts(&self, files: &BTreeSet<PathBuf>) -> Result<CodeFacts, Error> {
+        let modules = self.read_modules(files)?;
+        let env_names = Vec::from_iter(modules.iter().map(|module| &module.env_names));
+        let mut facts = CodeFacts { variables: variables_of(&env_names), ..CodeFacts::default() };
+        for module in &modules {
+            if module.has_syntax_error {
+                facts.mistake = Some("its code has a syntax error".to_owned());
+            }
+            for import in &module.imports {
+                if import.starts_with("k6/x/") {
+                    facts.extensions.insert(import.clone());
+                }
+                facts.imports_urls |= import.starts_with("https://");
+                if import.starts_with('.') && !module.directory.join(import).is_file() {
+                    facts.mistake = Some(format!("it imports {import:?}, which does not exist"));
                 }
             }
         }
-        Ok(extensions)
+        Ok(facts)
     }
 
     /// The files that these modules import and open.
@@ -206,6 +224,7 @@ mod tests {
             ("shop/load/data/fr.json", ""),
             ("shop/load/data/fr/users.csv", ""),
             ("shop/load/.env", ""),
+            ("shop/load/k6", ""),
             (
                 "shop/load/lib/read.ts",
                 "export const read = (path: string) => open(path); open('./local.csv');",
@@ -257,6 +276,8 @@ mod tests {
             ("open('../shared/users.csv')", "shop/shared/users.csv"),
             ("open('.env')", "shop/load/.env"),
             ("open('data')", ""),
+            ("import 'k6'; require('k6'); await import('k6')", ""),
+            ("open('k6')", "shop/load/k6"),
             (
                 "import { read } from './lib/read.ts'; read('../shared/users.csv')",
                 "shop/load/lib/local.csv shop/load/lib/read.ts shop/shared/users.csv",
@@ -299,6 +320,25 @@ mod tests {
                 names.push(name.display().to_string());
             }
             assert_eq!(names.join(" "), expected, "{code}");
+        }
+    }
+
+    #[test]
+    fn the_variables_that_the_code_reads_are_known() {
+        let directory = create_files();
+        let script = directory.path().join("shop/load/main.js");
+        for (code, expected) in [
+            ("get(__ENV.A, __ENV['B'], other.C, 'D'); // __ENV.E", "A B"),
+            ("const { A, B: b = __ENV.C } = __ENV; log('D')", "A B C"),
+            ("const env = __ENV; env.A; const { B } = env", "A B"),
+            ("const read = (name) => __ENV[name]; read('A')", "A"),
+        ] {
+            fs::write(&script, code).expect("there is room");
+            let k6 = read_command(vec!["k6".into()]);
+            let project = Project::of_script(&script, &[]);
+            let facts = ScriptCode::new(&script, &project, &k6).facts(&[script.clone()].into());
+            let variables = facts.expect("it can be read").variables;
+            assert_eq!(Vec::from_iter(variables).join(" "), expected, "{code}");
         }
     }
 

@@ -2,6 +2,7 @@
 
 mod code;
 mod code_path;
+mod env_names;
 mod flag_files;
 mod module;
 mod needed_files;
@@ -12,5 +13,5 @@ mod secret;
 mod value;
 
 pub use flag_files::rewrite_paths;
-pub use needed_files::{BundleOptions, find_files};
+pub use needed_files::{Bundle, BundleOptions, find_files};
 pub use paths_in_code::{absolute_without_dots, directory_of};

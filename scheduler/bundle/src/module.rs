@@ -15,6 +15,7 @@ use oxc_semantic::SemanticBuilder;
 use oxc_span::SourceType;
 
 use crate::directory_of;
+use crate::env_names::EnvNames;
 use crate::value::{Names, Value};
 
 /// A file with code, and what the code shows about the files that it opens.
@@ -24,6 +25,12 @@ pub struct Module {
     pub directory: PathBuf,
     /// The paths of the files that the code imports or opens.
     pub used_paths: Vec<Value>,
+    /// The modules that the code always imports, as it names them: `k6/http` or `./shop.js`.
+    pub imports: Vec<String>,
+    /// The environment variables that the code may read.
+    pub env_names: EnvNames,
+    /// Whether the code cannot be parsed.
+    pub has_syntax_error: bool,
     /// The directories where a gRPC client looks for `.proto` files.
     pub proto_directories: Vec<Value>,
     /// What each name in the code can stand for: the values that a variable or field gets, or what a function returns.
@@ -43,11 +50,17 @@ impl Module {
     /// k6 reports the mistake when it runs the script.
     pub fn new(file: &Path, language: SourceType, code: &str) -> Self {
         let allocator = Allocator::default();
-        let program = Parser::new(&allocator, code, language).parse().program;
+        let parsed = Parser::new(&allocator, code, language).parse();
+        let program = parsed.program;
         // The semantic analysis finds out which declaration each use of a variable refers to.
         let semantic = SemanticBuilder::new().build(&program).semantic;
         let names = Names { scoping: semantic.scoping(), file: &file.to_string_lossy() };
-        let module = Self { directory: directory_of(file).to_owned(), ..Self::default() };
+        let module = Self {
+            directory: directory_of(file).to_owned(),
+            env_names: EnvNames::of(&program),
+            has_syntax_error: parsed.panicked,
+            ..Self::default()
+        };
         let mut reader = ModuleReader { names, module };
         reader.visit_program(&program);
         reader.module
@@ -75,6 +88,19 @@ pub fn has_code(file: &Path) -> bool {
 
 pub fn is_proto(file: &Path) -> bool {
     file.extension().unwrap_or_default() == "proto"
+}
+
+/// Whether a module is part of k6. It is then never a file, even if there is one of that name, such as the binary `k6`.
+fn is_built_in(module: &str) -> bool {
+    module == "k6" || module.starts_with("k6/")
+}
+
+fn names_built_in(module: &Value) -> bool {
+    match module {
+        Value::Text(text) => is_built_in(text),
+        Value::OneOf(values) => values.iter().all(names_built_in),
+        Value::Named(_) | Value::Joined(_) => false,
+    }
 }
 
 /// Walks through a module's code, and fills in `module`.
@@ -152,7 +178,10 @@ impl ModuleReader<'_> {
 
     fn add_import(&mut self, path: &StringLiteral) {
         let text = path.value.to_string();
-        self.module.used_paths.push(Value::Text(text));
+        if !is_built_in(&text) {
+            self.module.used_paths.push(Value::Text(text.clone()));
+        }
+        self.module.imports.push(text);
     }
 
     fn values_of(&self, arguments: &[Argument]) -> Vec<Value> {
@@ -169,6 +198,7 @@ impl ModuleReader<'_> {
             return;
         };
         match function {
+            "require" if names_built_in(first) => {}
             "open" | "require" | "loadProtoset" => self.module.used_paths.push(first.clone()),
             // `client.load(['protos'], 'shop.proto')` opens `protos/shop.proto`.
             "load" => {
@@ -248,7 +278,9 @@ impl<'a> Visit<'a> for ModuleReader<'_> {
     /// `await import('./read.js')`
     fn visit_import_expression(&mut self, import: &ImportExpression<'a>) {
         let path = self.names.value_of(&import.source);
-        self.module.used_paths.push(path);
+        if !names_built_in(&path) {
+            self.module.used_paths.push(path);
+        }
     }
 
     /// `new Users('users.csv')`. This counts as a call of every method named `constructor`, whatever its class.

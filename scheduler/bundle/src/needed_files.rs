@@ -11,6 +11,7 @@ use tracing::info;
 
 use crate::code::ScriptCode;
 use crate::flag_files::paths_of_flags;
+use crate::packed_by_k6::NotListed;
 use crate::project::{Project, real_path};
 use crate::{absolute_without_dots, packed_by_k6};
 
@@ -31,8 +32,17 @@ pub struct BundleOptions {
     pub verbose: bool,
 }
 
-/// Returns the absolute paths of the script, of all files that it needs, and of those in k6 flags such as `--config`.
-/// Fails if one of them must not be copied to the cluster.
+/// What a script needs from this machine.
+pub struct Bundle {
+    /// The absolute paths of the script, of all files that it needs, and of those in k6 flags such as `--config`.
+    pub files: BTreeSet<PathBuf>,
+    /// The environment variables that the script may read.
+    pub variables: BTreeSet<String>,
+    /// Why the runners will probably not be able to load the script.
+    pub load_problem: Option<String>,
+}
+
+/// Finds what a script needs. Fails if one of its files must not be copied to the cluster.
 ///
 /// - `k6`: the command that runs the script.
 /// - `runners`: the number of runners. The script can read it, and may choose its files by it.
@@ -43,7 +53,7 @@ pub async fn find_files(
     runners: usize,
     options: &BundleOptions,
     kubeconfig_files: &[PathBuf],
-) -> Result<BTreeSet<PathBuf>, Error> {
+) -> Result<Bundle, Error> {
     let script = absolute_without_dots(script)?;
     let mut files_named_by_user = BTreeSet::new();
     for path in paths_of_flags(k6) {
@@ -62,7 +72,10 @@ pub async fn find_files(
 
     let code = ScriptCode::new(&script, &project, k6);
     // `k6 archive` runs the script's init code, which shows the files that it opens, by relative or absolute paths.
-    let mut files = match packed_by_k6::read_files(k6, &script, runners).await {
+    let listed_by_k6 = packed_by_k6::read_files(k6, &script, runners).await;
+    let is_accepted_by_k6 = listed_by_k6.is_ok();
+    let is_rejected_by_k6 = matches!(listed_by_k6, Err(NotListed::Rejected(_)));
+    let mut files = match listed_by_k6 {
         Ok(read_by_k6) => {
             for file in &read_by_k6.absolute {
                 // This file is not sent, but check it anyway. A malicious script could read a secret from it, and leak
@@ -88,9 +101,15 @@ pub async fn find_files(
             with_large_stack(|| code.opened_files())?
         }
     };
+    let facts = with_large_stack(|| code.facts(&files))?;
     if !options.no_extensions {
-        let extensions = with_large_stack(|| code.extensions(&files))?;
-        warn_of_extensions(&extensions);
+        warn_of_extensions(&facts.extensions);
+    }
+    // On this machine, k6 may not download anything, so it rejects such a script even if it is right.
+    let needs_downloads = facts.imports_urls || !facts.extensions.is_empty();
+    let mut load_problem = facts.mistake.filter(|_| !is_accepted_by_k6);
+    if load_problem.is_none() && is_rejected_by_k6 && !needs_downloads {
+        load_problem = Some("k6 rejects it here, with only the variables of -e".to_owned());
     }
     files.extend(files_named_by_user);
 
@@ -108,7 +127,7 @@ pub async fn find_files(
             outside_project.join(", ")
         ));
     }
-    Ok(files)
+    Ok(Bundle { files, variables: facts.variables, load_problem })
 }
 
 /// Warns of the extensions that k6 downloads from the internet in each pod, because they are third-party code.

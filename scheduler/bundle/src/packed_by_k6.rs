@@ -7,7 +7,7 @@
 use std::collections::BTreeSet;
 use std::fs::File;
 use std::path::{Path, PathBuf};
-use std::process::Stdio;
+use std::process::{ExitStatus, Stdio};
 use std::time::Duration;
 use std::{env, io};
 
@@ -36,19 +36,33 @@ pub struct ReadFiles {
     pub absolute: BTreeSet<PathBuf>,
 }
 
+/// Why k6 did not list the files.
+#[derive(Debug, thiserror::Error)]
+pub enum NotListed {
+    /// k6 could not load the script. Its message is not kept, because a script could put a secret file into it.
+    #[error("k6 archive: {0}")]
+    Rejected(ExitStatus),
+    #[error(transparent)]
+    Other(#[from] io::Error),
+}
+
 /// Runs the init code of the script, and returns the files that it reads.
 ///
 /// `k6`: the command that runs the script. `runners`: the number of runners, which the script can read.
-pub async fn read_files(k6: &K6Command, script: &Path, runners: usize) -> io::Result<ReadFiles> {
+pub async fn read_files(
+    k6: &K6Command,
+    script: &Path,
+    runners: usize,
+) -> Result<ReadFiles, NotListed> {
     let directory = tempfile::tempdir()?;
     let archive = directory.path().join("archive.tar");
     let mut command = archive_command(k6, script, runners, &archive);
     let Ok(exit_result) = timeout(ARCHIVE_TIMEOUT, command.status()).await else {
-        return Err(io::ErrorKind::TimedOut.into());
+        return Err(io::Error::from(io::ErrorKind::TimedOut).into());
     };
     let status = exit_result?;
     if !status.success() {
-        return Err(io::Error::other(format!("k6 archive: {status}")));
+        return Err(NotListed::Rejected(status));
     }
 
     let mut files = ReadFiles::default();
@@ -71,7 +85,7 @@ pub async fn read_files(k6: &K6Command, script: &Path, runners: usize) -> io::Re
     }
     // The script is missing if it is itself an archive: its files then keep the paths of the machine that created it.
     if !files.relative.contains(script) {
-        return Err(io::Error::other("k6 archive did not report the script's path"));
+        return Err(io::Error::other("k6 archive did not report the script's path").into());
     }
     Ok(files)
 }

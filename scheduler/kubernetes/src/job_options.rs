@@ -43,8 +43,8 @@ pub struct JobOptions {
     /// Print the manifest instead of running it. You can edit it, and run it with -f
     #[arg(long)]
     pub dry_run: bool,
-    /// Set an environment variable for the script
-    #[arg(short, long, value_name = "NAME=VALUE")]
+    /// Set an environment variable for the script. Without a value, it has the one that it has here
+    #[arg(short, long, value_name = "NAME[=VALUE]")]
     pub env: Vec<String>,
     /// The k6 image [default: from the manifest, or grafana/k6:2.2.0]
     #[arg(long, help_heading = PODS)]

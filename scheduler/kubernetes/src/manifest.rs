@@ -32,10 +32,13 @@ mod stage_containers;
 mod test_run;
 mod token;
 mod upload;
+mod variables;
 
+use std::fs;
 use std::path::PathBuf;
 
 use k8s_openapi::api::batch::v1::Job;
+use program::units::bytes_text;
 use protocol::StageName;
 use rand::distr::{Alphanumeric, SampleString};
 use serde_json::{Value, json};
@@ -60,6 +63,8 @@ pub struct Manifest {
     /// The files that the pods get from this machine: the user's script, then the files that it needs. Empty if the
     /// user provides a manifest.
     script_files: Vec<ScriptFile>,
+    /// The environment variables of this process that the script or k6 would read, and that `-e` does not set.
+    variables_set_here: Vec<String>,
 }
 
 /// A file on this machine that the pods get.
@@ -87,6 +92,7 @@ impl Manifest {
             if let Some(changes) = &options.pod {
                 manifest.change_pods(changes);
             }
+            manifest.warn_of_variables_left_here();
         }
         set_runners(&mut manifests, options)?;
         for manifest in &mut manifests {
@@ -116,6 +122,19 @@ impl Manifest {
             Some((_script, others)) => others,
             None => &[],
         }
+    }
+
+    /// The largest of the script's files, for a message about their size: `users.csv (3 MB), main.js (2 kB)`.
+    fn largest_files(&self) -> String {
+        let mut sizes = Vec::new();
+        for file in &self.script_files {
+            let size = fs::metadata(&file.path).map_or(0, |metadata| metadata.len());
+            sizes.push((size, &file.relative_path));
+        }
+        sizes.sort();
+        let largest = sizes.iter().rev().take(3);
+        let texts = largest.map(|(size, path)| format!("{path} ({})", bytes_text(*size as f64)));
+        Vec::from_iter(texts).join(", ")
     }
 
     /// The resource limits in a Job that was created for a script, such as `cpu=2,memory=2Gi`.

@@ -28,6 +28,15 @@ pub async fn run(options: RunOptions) -> Result<ExitReason, Error> {
     if options.job.dry_run {
         let mut yaml = Vec::new();
         for manifest in &manifests {
+            if options.job.bundle.verbose {
+                let files = manifest.files_beside_script();
+                print_error_line(format_args!(
+                    "the Job {} gets its script{}",
+                    manifest.name(),
+                    describe_files(files)
+                ));
+                list_files(files);
+            }
             yaml.push(manifest.to_yaml()?);
         }
         print(&yaml.join("---\n"));
@@ -352,14 +361,18 @@ impl JobInCluster {
             "{cluster}created the Job {job} with {number_of_runners} in the namespace {namespace}{files_text}"
         ));
         if verbose {
-            let working_directory = env::current_dir().unwrap_or_default();
-            for file in files {
-                let relative_path = file.path.strip_prefix(&working_directory);
-                let path = relative_path.unwrap_or(&file.path);
-                print_error_line(format_args!("  {}", path.display()));
-            }
+            list_files(files);
         }
         Ok(())
+    }
+}
+
+fn list_files(files: &[ScriptFile]) {
+    let working_directory = env::current_dir().unwrap_or_default();
+    for file in files {
+        let relative_path = file.path.strip_prefix(&working_directory);
+        let path = relative_path.unwrap_or(&file.path);
+        print_error_line(format_args!("  {}", path.display()));
     }
 }
 

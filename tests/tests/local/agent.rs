@@ -31,6 +31,21 @@ fn it_takes_the_place_of_k6() {
         let output = Process::start(command.arg("--").args(words)).ends_with(code);
         assert!(output.contains(says), "{words:?} says {output}");
     }
+
+    // Nobody can create a directory below a file, not even root.
+    let store = format!("{load}/store");
+    for words in [&[k6, "run", load][..], &["sh", "-c", "k6 run a.js"]] {
+        let mut command = Command::new(program("tminus-agent"));
+        command.args([
+            "--run=r",
+            "--runner=a",
+            "--ntp=none",
+            &format!("--store=dir:{store}"),
+            "--",
+        ]);
+        let output = Process::start(command.args(words)).ends_with(69);
+        assert!(output.contains(&store), "{words:?} says {output}");
+    }
 }
 
 #[test]

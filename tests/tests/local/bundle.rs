@@ -43,6 +43,38 @@ fn a_script_takes_along_what_it_reads_and_nothing_that_it_mentions() {
     }
 }
 
+#[test]
+fn a_dry_run_says_what_the_runners_will_lack() {
+    let with_k6 = directory_with_k6();
+    let directory = tempfile::tempdir().expect("there is room");
+    fs::write(directory.path().join("prices.js"), "").expect("there is room");
+    let reads_orders = "import './prices.js'; __ENV.ORDERS";
+    for (code, options, says, does_not_say) in [
+        (reads_orders, "-v", "\n  prices.js\n", "not be able to load"),
+        (reads_orders, "", "-e K6_VUS -e ORDERS", "UNUSED"),
+        (reads_orders, "-e ORDERS -e K6_VUS", "--env=ORDERS=10", "do not get"),
+        (reads_orders, "-e K6_VUS", "name: K6_VUS", "-e K6_VUS"),
+        ("import './missing.js'", "", "\"./missing.js\", which does not exist", "rejects"),
+        ("const = 1", "", "syntax error", "rejects"),
+        ("throw Error(__ENV.ORDERS)", "", "not be able to load", "syntax error"),
+    ] {
+        let script = format!("{code}; export default () => {{}}");
+        fs::write(directory.path().join("main.js"), script).expect("there is room");
+        let mut command = Command::new(program("tminus"));
+        command
+            .args(["run", "main.js", "--dry-run"])
+            .args(options.split_whitespace())
+            .envs([("ORDERS", "10"), ("K6_VUS", "2"), ("UNUSED", "1")])
+            .env("PATH", with_k6.path())
+            .current_dir(&directory);
+        let output = Process::start(&mut command).ends_with(0);
+        assert!(
+            output.contains(says) && !output.contains(does_not_say),
+            "{code} {options}: {output}"
+        );
+    }
+}
+
 /// Its CSV file is opened by a module of k6, and not by the usual `open()`.
 #[test]
 fn the_example_with_test_data_takes_its_file_along() {

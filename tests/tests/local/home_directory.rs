@@ -119,29 +119,31 @@ fn a_test_runs_where_people_have_it_and_however_they_start_it() {
         ("-- ./pinned-k6 run shop.js", "unknown flag: --no-usage-report"),
     ] {
         let line = format!("rm -rf out *.txt; tminus local --runners 2 --dir out {command}");
-        let output = home.run(&line).ends_with(99);
+        // make has an exit code of its own for a step that fails.
+        let output = home
+            .run(&line)
+            .ends_with(if command.contains("make") { 2 } else { 99 });
         assert!(output.contains(says), "{command}: {output}");
         let is_known = says.starts_with("count");
         if is_known {
             assert_eq!(home.orders("orders.runner-1.txt"), "5", "{command}: {output}");
+            assert_eq!(home.orders("orders.txt"), "10", "{command}: {output}");
             assert_eq!(home.orders("out/handleSummary/orders.txt"), "10", "{command}: {output}");
         }
     }
 }
 
 #[test]
-fn a_test_ends_with_the_command_that_starts_it() {
+fn an_error_names_the_script_where_it_is() {
     let home = Home::new();
-    for (after_k6, code, says) in [
-        ("exit 3", 3, "failed after k6 had finished"),
-        ("k6 run shop.js; true", 78, "starts k6 more than once"),
-        ("sleep 1; touch sent", 0, "passed"),
-    ] {
-        let line = format!("tminus local --dir out -- sh -c 'k6 run shop.js; {after_k6}'");
-        let output = home.run(&line).ends_with(code);
-        assert!(output.contains(says), "{after_k6}: {output}");
-    }
-    assert!(home.directory.path().join("sent").exists());
+    home.write(
+        "throws.js",
+        "import './shop.js'; export default () => { throw Error('sold out') }",
+    );
+    let output = home
+        .run("tminus local --runners 2 --dir out throws.js; cat out/runner-1.log")
+        .ends_with(0);
+    assert!(output.contains("/throws.js:1") && !output.contains("/home/nobody"), "{output}");
 }
 
 #[test]
@@ -153,6 +155,10 @@ fn a_k6_that_the_agent_cannot_reach_makes_no_load() {
     for (command, says) in [
         ("true".to_owned(), "ended without starting `k6`"),
         (format!("sh -c '{} run shop.js'", pinned.display()), "without a path"),
+        (
+            format!("sh -c 'PATH={} k6 run shop.js'", home.programs.path().display()),
+            "at the end of the PATH",
+        ),
         ("docker run grafana/k6 run /shop.js".to_owned(), "install k6 on this machine"),
         (
             "sh -c 'docker run grafana/k6 run /shop.js'".to_owned(),

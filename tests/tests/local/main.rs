@@ -4,6 +4,7 @@ mod added_thresholds;
 mod agent;
 mod bundle;
 mod clock;
+mod command_once;
 mod commands;
 mod connects_like_kubectl;
 mod endings;

@@ -10,6 +10,7 @@ use super::lists::{append, insert};
 use super::prepare::override_variable;
 use super::resources::change_resources;
 use super::stage_containers::find_stages;
+use super::variables::{env_flags, passed_options_of_k6};
 use crate::job_objects::PodContainer;
 use crate::{JobOptions, job_objects};
 
@@ -39,11 +40,8 @@ impl Manifest {
             if !options.requests.is_empty() || !options.limits.is_empty() {
                 change_resources(&mut container["resources"], options);
             }
-            let mut flags = Vec::new();
             // The values of `-e` become flags for k6, not environment variables of the container.
-            for variable in &options.env {
-                flags.push(format!("--env={variable}"));
-            }
+            let mut flags = env_flags(options);
             // Flags such as `--duration` are for the main test. Warm-ups, which run in init containers, have their own.
             if !stage.container.is_init {
                 flags.extend_from_slice(&options.k6);
@@ -56,7 +54,7 @@ impl Manifest {
 
 /// The options that the agent or k6 reads from its environment.
 fn variables_from_options(options: &JobOptions) -> Vec<Value> {
-    let mut variables = Vec::new();
+    let mut variables = passed_options_of_k6(options);
     if options.split {
         variables.push(json!({"name": "TMINUS_SPLIT", "value": "true"}));
     }

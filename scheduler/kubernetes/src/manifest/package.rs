@@ -60,7 +60,7 @@ impl Package {
         let archive = compressed.map_err(on_file("the package"))?;
 
         if archive.len() > MAX_PARTS * PART_SIZE {
-            return Err(too_large_error(agents, archive.len()));
+            return Err(too_large_error(agents, manifest, archive.len()));
         }
         let sha256 = sha256_in_hex(&archive);
         Ok(Self { name: new_name(manifest.name()), archive, sha256 })
@@ -83,7 +83,7 @@ impl Package {
 }
 
 /// The error for an archive that is too large. It blames an agent if one is a debug build, and otherwise the script.
-fn too_large_error(agents: &[Agent], archive_size: usize) -> Error {
+fn too_large_error(agents: &[Agent], manifest: &Manifest, archive_size: usize) -> Error {
     for agent in agents {
         if agent.content.len() > LARGEST_RELEASE_AGENT {
             return Error::Usage(format!(
@@ -96,9 +96,10 @@ fn too_large_error(agents: &[Agent], archive_size: usize) -> Error {
     }
     Error::Usage(format!(
         "the script's files take up {} MB when compressed, but only {} MB are allowed: put large ones into \
-        an image (--image) or a volume",
+        an image (--image) or a volume. The largest: {}",
         archive_size / 1_000_000,
-        MAX_PARTS * PART_SIZE / 1_000_000
+        MAX_PARTS * PART_SIZE / 1_000_000,
+        manifest.largest_files()
     ))
 }
 

@@ -58,8 +58,9 @@ impl Manifest {
         }
         let error_message = format!(
             "the script and its files take up {} kB, but a ConfigMap can hold only 1 MB: put large files into an \
-            image",
-            size / 1000
+            image. The largest: {}",
+            size / 1000,
+            self.largest_files()
         );
         check(size <= LARGEST_CONFIG_MAP, error_message)?;
 

@@ -4,15 +4,17 @@ use std::collections::BTreeSet;
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
-use bundle::{absolute_without_dots, directory_of, find_files, rewrite_paths};
+use bundle::{Bundle, absolute_without_dots, directory_of, find_files, rewrite_paths};
 use model::{Error, script_names};
 use program::guessed_k6::read_command;
+use program::warn_once;
 use serde_json::{Value, json};
 
 use super::agent_in_pods::FILES_DIRECTORY;
 use super::mistaken_file::refuse_manifest;
 use super::overrides::escape;
 use super::printed::DIRECTORY_OF_CONFIG_MAP;
+use super::variables::{env_flags, variables_set_here};
 use super::{Manifest, ScriptFile, resources};
 use crate::JobOptions;
 use crate::kubeconfig::files_with_access;
@@ -58,13 +60,21 @@ async fn make_manifest(
     refuse_manifest(script)?;
     // Build k6's command with this machine's paths first. They are replaced with the pod's paths below.
     let mut words: Vec<OsString> = vec!["k6".into(), "run".into(), script.into()];
-    for variable in &options.env {
-        words.push(format!("--env={variable}").into());
-    }
+    words.extend(env_flags(options).into_iter().map(OsString::from));
     words.extend(options.k6.iter().map(OsString::from));
     let k6 = read_command(words);
 
-    let files = find_files(script, &k6, runners, &options.bundle, &files_with_access()).await?;
+    let Bundle { files, variables, load_problem } =
+        find_files(script, &k6, runners, &options.bundle, &files_with_access()).await?;
+    // In a real run, the runners soon report k6's own error.
+    if options.dry_run
+        && let Some(problem) = load_problem
+    {
+        let script = script.display();
+        warn_once(format!(
+            "the runners will probably not be able to load {script}, because {problem}: try `k6 inspect {script}`"
+        ));
+    }
     let script_files = place_in_one_directory(&absolute_without_dots(script)?, files);
     // `--dry-run` prints a manifest with the files in a ConfigMap. A real run unpacks them together with the agent.
     let directory_in_pod = if options.dry_run {
@@ -86,6 +96,7 @@ async fn make_manifest(
         // `set_runners` fills this in later.
         runners_in_clusters: Vec::new(),
         script_files,
+        variables_set_here: variables_set_here(&variables, &k6),
     })
 }
 

@@ -1,0 +1,82 @@
+//! Finds the environment variables that a module reads through k6's `__ENV`.
+
+use std::collections::BTreeSet;
+
+use oxc_ast::ast::*;
+use oxc_ast_visit::{Visit, walk};
+
+const ENVIRONMENT: &str = "__ENV";
+
+/// The names in a module's code that may be those of environment variables.
+#[derive(Default)]
+pub struct EnvNames {
+    /// From `__ENV.TARGET`, `__ENV['TARGET']` and `const { TARGET } = __ENV`.
+    certain: BTreeSet<String>,
+    /// Whether `__ENV` is used in another way, as in `__ENV[name]` or `const env = __ENV`.
+    has_other_use: bool,
+    /// All strings and names of fields. With such a use in any module, each of them may be a variable.
+    possible: BTreeSet<String>,
+}
+
+impl EnvNames {
+    pub fn of(program: &Program) -> Self {
+        let mut names = Self::default();
+        names.visit_program(program);
+        names
+    }
+}
+
+/// The variables that a script with these modules may read.
+pub fn variables_of(modules: &[&EnvNames]) -> BTreeSet<String> {
+    let has_other_use = modules.iter().any(|names| names.has_other_use);
+    let mut variables = BTreeSet::new();
+    for names in modules {
+        variables.extend(names.certain.iter().cloned());
+        if has_other_use {
+            variables.extend(names.possible.iter().cloned());
+        }
+    }
+    variables
+}
+
+impl<'a> Visit<'a> for EnvNames {
+    fn visit_member_expression(&mut self, field: &MemberExpression<'a>) {
+        let name = field.static_property_name().map(str::to_owned);
+        if name.is_some() && field.object().is_specific_id(ENVIRONMENT) {
+            self.certain.extend(name);
+            return;
+        }
+        self.possible.extend(name);
+        walk::walk_member_expression(self, field);
+    }
+
+    fn visit_variable_declarator(&mut self, variable: &VariableDeclarator<'a>) {
+        if let BindingPattern::ObjectPattern(object) = &variable.id {
+            let names = object
+                .properties
+                .iter()
+                .filter_map(|field| field.key.static_name());
+            let names = names.map(String::from);
+            if variable
+                .init
+                .as_ref()
+                .is_some_and(|value| value.is_specific_id(ENVIRONMENT))
+            {
+                self.certain.extend(names);
+                // Default values may read more variables.
+                self.visit_binding_pattern(&variable.id);
+                return;
+            }
+            self.possible.extend(names);
+        }
+        walk::walk_variable_declarator(self, variable);
+    }
+
+    fn visit_identifier_reference(&mut self, reference: &IdentifierReference<'a>) {
+        self.has_other_use |= reference.name == ENVIRONMENT;
+    }
+
+    fn visit_string_literal(&mut self, text: &StringLiteral<'a>) {
+        self.possible.insert(text.value.to_string());
+    }
+}

@@ -1,0 +1,226 @@
+//! `tminus local -- COMMAND` runs the command once, and each `k6 run` in it looks like one k6.
+
+use std::collections::BTreeSet;
+use std::fs::{self, Permissions};
+use std::os::unix::fs::PermissionsExt;
+use std::os::unix::process::CommandExt;
+use std::process::Command;
+
+use nix::sys::signal::{Signal, killpg};
+use serde_json::Value;
+use tminus_tests::{Local, Process, until};
+
+/// It makes 6 orders. With `LIMIT=5`, its threshold holds for a part of them, but not for all.
+const ORDERS: &str = "
+import { check } from 'k6';
+import { Counter } from 'k6/metrics';
+const orders = new Counter('orders');
+export const options = { vus: 3, iterations: 6, thresholds: { orders: [`count<${__ENV.LIMIT || 7}`] } };
+export default function () { orders.add(1); check(1, { paid: () => true }); }
+";
+const WITH_REPORT: &str = "
+export { default, options } from './orders.js';
+export function handleSummary(data) {
+  const orders = data.metrics.orders.values.count;
+  return { stdout: `orders:\n${orders}`, 'report.txt': `${orders} orders` };
+}
+";
+const ENDLESS: &str = "
+import http from 'k6/http';
+import { sleep } from 'k6';
+export const options = { vus: 1, duration: '5m' };
+export default function () { http.get(`${__ENV.TARGET}/load/a`); sleep(0.1); }
+";
+const MAKEFILE: &str = "
+load:
+\tmkdir build && cp *.js build/ && echo built >>steps
+\tk6 version >/dev/null
+\tcd build && k6 run -q with-report.js >printed.txt && echo first >>../steps
+\tk6 run -q --summary-export summary.json --out csv=rows.csv -e LIMIT=$(MOST) build/orders.js
+\tgrep -q '\"count\": 6' summary.json && echo checked >>steps
+";
+
+fn project() -> Local {
+    let local = Local::default();
+    for (name, content) in [
+        ("orders.js", ORDERS),
+        ("with-report.js", WITH_REPORT),
+        ("endless.js", ENDLESS),
+        ("Makefile", MAKEFILE),
+    ] {
+        fs::write(local.directory.path().join(name), content).expect("there is room");
+    }
+    local
+}
+
+fn shell(local: &Local, options: &str, line: &str) -> Command {
+    let mut command = local.command(&[], options);
+    command.args(["--", "sh", "-c", line]);
+    command
+}
+
+/// Empty if there is no such file.
+fn read(local: &Local, file: &str) -> String {
+    fs::read_to_string(local.directory.path().join(file)).unwrap_or_default()
+}
+
+fn json(local: &Local, file: &str) -> Value {
+    serde_json::from_str(&read(local, file)).unwrap_or_default()
+}
+
+/// The names of the files in the project, without those of tminus and of single runners.
+fn files(local: &Local) -> BTreeSet<String> {
+    let mut names = BTreeSet::new();
+    for directory in [".", "build"] {
+        for file in fs::read_dir(local.directory.path().join(directory)).expect("it is there") {
+            names
+                .insert(format!("{directory}/{}", file.expect("it is ours").file_name().display()));
+        }
+    }
+    names.retain(|name| name != "./out" && !name.contains(".runner-"));
+    names
+}
+
+#[test]
+fn a_makefile_does_the_same_as_with_plain_k6() {
+    for (limit, code, steps) in [("7", 0, "built\nfirst\nchecked\n"), ("5", 2, "built\nfirst\n")] {
+        let (plain, ours) = (project(), project());
+        let make = format!("make MOST={limit} load");
+        let mut plain_shell = Command::new("sh");
+        plain_shell.args(["-c", &format!("PATH=$PWD/bin:$PATH {make}")]);
+        let mut plain_run = Process::start(plain_shell.current_dir(&plain.directory));
+        let output =
+            Process::start(&mut shell(&ours, "--runners 3 --split", &make)).ends_with(code);
+        plain_run.ends_with(code);
+
+        assert_eq!(files(&ours), files(&plain), "{output}");
+        assert_eq!(read(&ours, "steps"), steps, "{output}");
+        for file in ["steps", "build/report.txt", "build/printed.txt"] {
+            assert_eq!(read(&ours, file), read(&plain, file), "{file}: {output}");
+        }
+        let (summary, of_k6) = (json(&ours, "summary.json"), json(&plain, "summary.json"));
+        for part in [
+            "/root_group",
+            "/metrics/checks",
+            "/metrics/orders/count",
+            "/metrics/orders/thresholds",
+        ] {
+            assert!(of_k6.pointer(part).is_some(), "{part}: {of_k6}");
+            assert_eq!(summary.pointer(part), of_k6.pointer(part), "{part}: {output}");
+        }
+        for row in ["metric_name,", "\norders,"] {
+            let count = |local| read(local, "rows.csv").matches(row).count();
+            assert_eq!(count(&ours), count(&plain), "{row}: {output}");
+        }
+
+        assert_eq!(json(&ours, "out/summary.json")["tminus"]["exitCode"], code);
+        for test in ["test-1", "test-2"] {
+            assert_eq!(
+                json(&ours, &format!("out/{test}/summary.json"))["metrics"]["orders"]["count"],
+                6
+            );
+        }
+        let junit = read(&ours, "out/junit.xml");
+        assert!(junit.contains("test-2.main.thresholds"), "{junit}");
+        assert_eq!(junit.contains("<failure"), code != 0, "{junit}");
+        let last_lines = Vec::from_iter(output.lines().rev().take(3)).join("\n");
+        assert!(
+            last_lines.contains("with-report.js") && last_lines.contains("orders.js"),
+            "{output}"
+        );
+    }
+}
+
+#[test]
+fn the_exit_code_and_the_files_are_those_of_the_command() {
+    let mut runs = Vec::new();
+    for (line, code, says) in [
+        ("k6 run -e LIMIT=7 orders.js && echo released", 99, "count of orders is 12"),
+        ("k6 run orders.js; exit 3", 3, "1 of 1 test failed"),
+        (
+            "k6 run -e LIMIT=13 orders.js; exit 3",
+            3,
+            "the command failed, but none of its tests",
+        ),
+        ("k6 run orders.js || true", 0, "the command ignored"),
+        (
+            "env -i LIMIT=13 K6_NO_USAGE_REPORT=true $(command -v k6) run - <orders.js",
+            0,
+            "passed",
+        ),
+        ("k6 run orders.js; exit $((TMINUS_INDEX * 3))", 99, "count of orders is 12"),
+        (
+            "LIMIT=13 k6 run orders.js; exit $((TMINUS_INDEX * 3))",
+            3,
+            "failed after k6 had finished",
+        ),
+    ] {
+        let local = project();
+        let run = Process::start(&mut shell(&local, "--runners 2", line));
+        runs.push((line, code, says, local, run));
+    }
+    for (line, code, says, local, mut run) in runs {
+        let output = run.ends_with(code);
+        assert!(!output.contains("released"), "{output}");
+        assert_eq!(
+            output.contains("runs the whole command"),
+            line.contains("TMINUS_INDEX"),
+            "{output}"
+        );
+        let summary = json(&local, "out/summary.json");
+        assert_eq!(summary["tminus"]["exitCode"], code, "{line}");
+        assert_eq!(summary["metrics"]["orders"]["count"], 12, "{line}");
+        let markdown = read(&local, "out/summary.md");
+        assert!(
+            markdown
+                .lines()
+                .next()
+                .is_some_and(|verdict| verdict.contains(says)),
+            "{markdown}"
+        );
+        assert!(read(&local, "out/report.html").contains(says), "{line}");
+        assert!(code == 0 || read(&local, "out/junit.xml").contains("<failure"), "{line}");
+    }
+}
+
+#[test]
+fn a_signal_stops_the_test_once_and_ends_the_command() {
+    for (signal, is_for_group, code) in [
+        (Signal::SIGTERM, false, 76),
+        (Signal::SIGTERM, true, 76),
+        (Signal::SIGKILL, false, 137),
+    ] {
+        let local = project();
+        let mut command = shell(&local, "--runners 2", "k6 run endless.js; touch released");
+        let mut run = Process::start(command.process_group(0));
+        until("the load", || (!local.target.is_idle()).then_some(()));
+        if is_for_group {
+            killpg(run.id(), signal).expect("it is ours");
+        } else {
+            run.signal(signal);
+        }
+        let output = run.ends_with(code);
+        let summary =
+            until("the result", || Some(json(&local, "out/summary.json")).filter(Value::is_object));
+        assert_eq!(summary["tminus"]["exitCode"], 76, "{output}");
+        assert_eq!(
+            summary["tminus"]["unfinished"],
+            Value::Array(Vec::new()),
+            "no runner was killed"
+        );
+        assert!(!local.directory.path().join("released").exists(), "{output}");
+    }
+}
+
+#[test]
+fn a_k6_that_crashes_at_once_is_still_k6() {
+    let local = project();
+    let path = local.directory.path().join("my-k6");
+    let crash = "#!/bin/sh\nprintf 'panic: no license\\n\\nmain.main()\\n' >&2\nexit 2\n";
+    fs::write(&path, crash).expect("there is room");
+    fs::set_permissions(&path, Permissions::from_mode(0o755)).expect("it is ours");
+    let mut command = local.command(&[], "");
+    Process::start(command.args(["--", "./my-k6", "run", "orders.js"])).ends_with(2);
+    let markdown = read(&local, "out/summary.md");
+    assert!(markdown.contains("panic: no license"), "{markdown}");
+}
