@@ -48,7 +48,11 @@ pub async fn k6_command(words: &[OsString], directory: &Path) -> Option<K6Comman
         Some(help) if help.status.success() => false,
         // A broken k6 has no help. It must still count as k6, so that the agent reports why it fails.
         Some(help) if CRASH_MARKS.iter().any(|mark| contains(&help.stderr, mark)) => true,
-        _failed_or_too_late => is_named_like_k6(&program) && is_binary(&program),
+        // A script with a name such as `run-k6` may be a wrapper that rejects `--help`.
+        _failed_or_too_late => {
+            Path::new(&*program).ends_with("k6")
+                || (is_named_like_k6(&program) && is_binary(&program))
+        }
     };
     is_k6.then(|| K6Command::with_program(words.to_vec(), program_position))
 }

@@ -173,6 +173,14 @@ pub fn name_of_test(command: &[OsString]) -> String {
     file_name.to_string_lossy().into_owned()
 }
 
+/// Like [`name_of_test`], but `sh` for `sh -c LINE`.
+pub fn name_of_command(command: &[OsString]) -> String {
+    let has_line = command
+        .iter()
+        .any(|word| word.as_encoded_bytes().contains(&b' '));
+    name_of_test(if has_line { &command[..1] } else { command })
+}
+
 /// Reads `NAME=VALUE`, or `NAME` for a variable of this process.
 fn parse_variable(text: &str) -> Result<(String, String), &'static str> {
     match text.split_once('=') {

@@ -5,6 +5,7 @@
 
 mod command_directory;
 mod command_once;
+mod command_signals;
 mod k6_call;
 mod per_runner_command;
 

@@ -142,7 +142,7 @@ fn a_warning_about_the_shape_of_the_test_is_shown_once() {
 
 #[test]
 fn files_are_where_the_script_wants_them() {
-    for (runners, names) in [(1, &[""][..]), (2, &[".runner-1", ".runner-2"])] {
+    for (runners, names) in [(1, &[""][..]), (2, &[".runner-1", ".runner-2", ""])] {
         let directory = Directory::new();
         let ours = directory.run(runners, &[], &["-e", "REPORT=none"], "prints.js");
         for (place, file) in [("", "above"), ("reports", "beside"), ("absolute", "absolute")] {

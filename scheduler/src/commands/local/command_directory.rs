@@ -46,7 +46,7 @@ pub struct Invocation {
 
 #[derive(Default, Serialize, Deserialize)]
 pub struct TestRecord {
-    pub process: u32,
+    pub process: Option<u32>,
     pub script: String,
     /// None while the test runs, or if its process was killed.
     pub end: Option<TestEnd>,

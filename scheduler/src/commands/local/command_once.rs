@@ -2,13 +2,13 @@
 
 use std::env;
 use std::ffi::OsString;
-use std::fs::{self, File};
+use std::fs::File;
 use std::io::{self, ErrorKind};
+use std::pin::pin;
 use std::time::Duration;
 
 use model::{Error, on_file};
-use nix::sys::signal::{Signal, kill};
-use nix::unistd::Pid;
+use nix::sys::signal::Signal;
 use program::posing::{K6_IS_OUT_OF_REACH, pose_as_k6_in};
 use program::{Output, Signals, signals};
 use protocol::exit;
@@ -18,8 +18,8 @@ use tokio::process::{Child, Command};
 use tokio::time::sleep;
 
 use super::command_directory::{CommandDirectory, Invocation, TestEnd, TestRecord};
-use crate::cli::{LocalOptions, name_of_test};
-use crate::machine::child_processes;
+use super::command_signals::{pass_on, pause_after_tests};
+use crate::cli::{LocalOptions, name_of_command};
 
 /// How often to look whether the tests that outlive the command have ended.
 const POLL_EVERY: Duration = Duration::from_millis(100);
@@ -99,32 +99,18 @@ async fn follow(
 ) -> CommandEnd {
     let mut permission = Some(permission);
     let mut stopped_by = None;
+    let mut ctrl_z = pin!(pause_after_tests(shared));
     loop {
         let signal = tokio::select! {
             biased;
             signal = signals.next() => signal,
+            never = &mut ctrl_z => match never {},
             code = wait_for_command_and_tests(&mut process, shared) => {
                 return stopped_by.map_or(CommandEnd::Exited(code), CommandEnd::Stopped);
             }
         };
-        if !is_from_keyboard(signal) {
-            let tests = Vec::from_iter(
-                shared
-                    .running_tests()
-                    .iter()
-                    .filter_map(|test| pid(test.process)),
-            );
-            if let Some(command) = process.id().and_then(pid) {
-                signal_all_but_tests(command, signal, &tests);
-            }
-            // A test takes a second signal as the order to kill its runners. The first one may have reached it already,
-            // with its whole process group, so it is stopped through `permission` instead.
-            if stopped_by.is_some() {
-                for test in tests {
-                    let _ = kill(test, signal);
-                }
-            }
-        }
+        let is_first = stopped_by.is_none();
+        pass_on(signal, is_first, process.id(), shared);
         drop(permission.take());
         stopped_by = Some(signal);
     }
@@ -138,36 +124,6 @@ async fn wait_for_command_and_tests(process: &mut Child, shared: &CommandDirecto
         sleep(POLL_EVERY).await;
     }
     exit::code_of(status)
-}
-
-/// None for 0, which stands for an unknown process, and with which `kill` would signal a whole group.
-fn pid(id: u32) -> Option<Pid> {
-    (id > 0).then(|| Pid::from_raw(id.cast_signed()))
-}
-
-/// Sends a signal to a process and its descendants, except for the tests and their runners.
-fn signal_all_but_tests(process: Pid, signal: Signal, tests: &[Pid]) {
-    if tests.contains(&process) {
-        return;
-    }
-    // List the children first, because a process that the signal kills no longer lists them.
-    let children = child_processes(process);
-    // An error means that it has already exited.
-    let _ = kill(process, signal);
-    for child in children {
-        signal_all_but_tests(child, signal, tests);
-    }
-}
-
-/// Whether a signal seems to be from a key such as Ctrl-C. The terminal has then sent it to the command too.
-fn is_from_keyboard(signal: Signal) -> bool {
-    // After the program's name come its state, parent, group, session, terminal, and the terminal's foreground group.
-    let stat = fs::read_to_string("/proc/self/stat").unwrap_or_default();
-    let (_name, rest) = stat.rsplit_once(')').unwrap_or_default();
-    let fields = Vec::from_iter(rest.split_whitespace());
-    let is_in_foreground =
-        matches!(fields[..], [_, _, group, _, _, foreground, ..] if group == foreground);
-    is_in_foreground && matches!(signal, Signal::SIGINT | Signal::SIGQUIT)
 }
 
 fn result_of(command: &[OsString], end: CommandEnd, records: Vec<TestRecord>) -> CommandResult {
@@ -206,5 +162,5 @@ fn result_of(command: &[OsString], end: CommandEnd, records: Vec<TestRecord>) ->
         let TestEnd { exit_code, verdict } = end.unwrap_or_else(killed);
         tests.push(TestOfCommand { script, exit_code, verdict });
     }
-    CommandResult { name: name_of_test(command), exit_code, problem, tests }
+    CommandResult { name: name_of_command(command), exit_code, problem, tests }
 }

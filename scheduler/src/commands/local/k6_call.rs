@@ -24,7 +24,7 @@ use tokio::time::sleep;
 
 use super::command_directory::{CommandDirectory, Invocation, TestEnd, TestRecord};
 use super::{prepare_directories, run_test};
-use crate::cli::{InCommand, LocalOptions, name_of_test};
+use crate::cli::{InCommand, LocalOptions, name_of_command, name_of_test};
 use crate::commands::stages::RunEnd;
 
 /// How often to look whether `tminus local` was stopped.
@@ -95,8 +95,11 @@ impl K6Call {
             .shared
             .begin_test()
             .map_err(on_file(&self.shared.path))?;
-        let mut record =
-            TestRecord { process: process::id(), script: name_of_test(&self.words), end: None };
+        let mut record = TestRecord {
+            process: Some(process::id()),
+            script: name_of_test(&self.words),
+            end: None,
+        };
         test.write(&record).map_err(on_file(&self.shared.path))?;
 
         let directory = self.adapt_options(&mut options, test.number);
@@ -119,7 +122,8 @@ impl K6Call {
         // `--history` finds earlier runs by name, so the first test has the name that it would have as the only one.
         let mut test_name = name_of_test(&options.command);
         if number > 1 {
-            test_name += &format!(", test {number}, {}", name_of_test(&self.words));
+            let command = name_of_command(&options.command);
+            test_name = format!("{command}, test {number}, {}", name_of_test(&self.words));
             options.test.stage.at = None;
         }
         let baselines = &mut options.test.result.baselines;
