@@ -54,7 +54,7 @@ pub enum Command {
     Local(Box<LocalOptions>),
     /// Waits for the runners of an existing Job, and starts them together
     #[command(mut_args = only_common_in_short_help)]
-    Start(StartOptions),
+    Start(Box<StartOptions>),
     /// Shows the status of each runner
     Status(StatusOptions),
     /// Aborts a run: every runner stops k6

@@ -53,7 +53,7 @@ pub async fn main() -> ExitCode {
     // Log only warnings, unless the environment variable TMINUS_LOG sets another level.
     program::log("warn", program::Output::Text);
     let command_result = match cli.command {
-        Command::Start(options) => commands::start(options).await,
+        Command::Start(options) => commands::start(*options).await,
         Command::Run(options) => commands::run(*options).await,
         Command::Local(options) => match k6_call {
             Some(k6_call) => k6_call.run(*options).await,

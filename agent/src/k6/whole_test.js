@@ -23,8 +23,9 @@ export const setup = () => 'SETUP_DATA';
 export default function () {}
 
 export function handleSummary(data) {
-  if (summaryExport !== null && isFile(summaryExport)) {
-    filesToWrite[summaryExport] = JSON.stringify(exportOf(dataOfAll(data)), null, 4);
+  if (summaryExport !== null) {
+    const path = summaryExport === '/dev/stdout' ? 'stdout' : summaryExport;
+    filesToWrite[path] = JSON.stringify(exportOf(dataOfAll(data)), null, 4);
   }
   if (script.handleSummary === undefined) {
     return answer({ files: {} });
@@ -162,5 +163,9 @@ function answerWithError(error) {
 
 // The agent reads this from k6's standard output.
 function answer(summary) {
+  if (filesToWrite.stdout !== undefined && summary.files !== undefined) {
+    // tminus prints the export.
+    summary.files.stdout = { text: filesToWrite.stdout };
+  }
   return { ...filesToWrite, stdout: JSON.stringify(summary) };
 }

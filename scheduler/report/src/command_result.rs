@@ -236,7 +236,7 @@ impl CommandResult {
             verdict: self.verdict(),
             verdict_kind: self.verdict_kind(),
             lines: Vec::new(),
-            target: Vec::new(),
+            target: None,
             facts: Vec::new(),
             parts: vec![Part::Table(Table::new("Tests", &["verdict"], rows))],
         }
