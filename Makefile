@@ -57,6 +57,11 @@ test: ## Runs the unit tests, and both programs with the real k6 and chronyd; wi
 test-unit: ## Runs only the unit tests, which need nothing but Rust
 	$(CARGO_TEST) --lib --bins
 
+.PHONY: test-generated
+test-generated: ## Holds the results of random load tests against what the target saw: TMINUS_ROUNDS=200, TMINUS_SEED=…
+	cargo build $(LOCKED) --workspace --bins --tests
+	TMINUS_ROUNDS=$(or $(TMINUS_ROUNDS),200) $(CARGO_TEST) --test local generated_loads
+
 .PHONY: test-compatibility
 test-compatibility: ## Runs today's programs with released ones, built from the git history; only some: RELEASES="0.2.0 0.6.0"
 	@echo "testing with the releases $(RELEASES)"

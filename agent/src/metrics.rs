@@ -7,15 +7,19 @@ mod distribution;
 mod first_load;
 mod groups;
 mod over_time;
+mod scenario_counts;
 mod selection;
 
+use protocol::measurements::PlannedScenario;
 use protocol::{FEW_NAMES, Interval, LatencyHistogram, LiveMetrics, OTHERS, Shortage};
 
-use distribution::Distribution;
+pub use distribution::Distribution;
 pub use first_load::FirstLoad;
 use first_load::LoadSample;
 use groups::Groups;
 pub use over_time::OverTime;
+pub use scenario_counts::TestTime;
+use scenario_counts::{ScenarioCounts, Source};
 pub use selection::{Selection, Tags};
 
 use crate::health::{MissingConnections, shortage_of_error};
@@ -36,8 +40,9 @@ pub struct Metrics {
     submetrics: Vec<Selection>,
     /// The script's groups, with the results of their checks.
     pub groups: Groups,
-    /// The totals for each request name, such as `GET /orders`. Here, an `Interval` spans the whole test.
-    requests: Vec<(String, Interval)>,
+    pub scenarios: ScenarioCounts,
+    /// The totals for each request name, such as `GET /orders`.
+    requests: Vec<(String, RequestTotals)>,
     /// How many requests failed for each reason, such as `GET /orders: status 503`.
     failures: Vec<(String, u64)>,
     /// Counts the requests that failed because the runner itself could not open a connection.
@@ -53,13 +58,20 @@ pub struct Metrics {
     waits_after_load: bool,
 }
 
+/// The requests with one name.
+#[derive(Default)]
+struct RequestTotals {
+    /// This interval spans the whole test.
+    counts: Interval,
+    durations: Distribution,
+}
+
 /// A metric's numbers. Which of them are used depends on the metric's type.
 #[derive(Debug, Clone)]
 pub struct MetricTotals {
     /// The metric or submetric that these numbers belong to.
     pub selection: Selection,
     pub count: u64,
-    pub sum: f64,
     pub last: f64,
     pub min: f64,
     pub max: f64,
@@ -74,6 +86,7 @@ pub struct Series {
     /// Positions in [`Metrics::metrics`]: first the metric itself, then its submetrics that match the tags.
     metric_positions: Vec<usize>,
     counted_as: CountedAs,
+    source: Source,
     /// What these samples measure, if they can show when the load began: a request, for example. Otherwise None.
     load_sample: Option<LoadSample>,
 }
@@ -119,6 +132,7 @@ impl Metrics {
     /// - `waits_after_load`: whether k6 keeps running after the test, until the agent stops it.
     pub fn new(
         metrics_with_thresholds: impl IntoIterator<Item = Selection>,
+        scenarios: Vec<PlannedScenario>,
         waits_after_load: bool,
     ) -> Self {
         let mut submetrics = vec![Selection::parse(EXPECTED_RESPONSES)];
@@ -132,6 +146,7 @@ impl Metrics {
             metrics: Vec::new(),
             submetrics,
             groups: Groups::default(),
+            scenarios: ScenarioCounts::new(scenarios),
             requests: Vec::new(),
             failures: Vec::new(),
             missing_connections: MissingConnections::default(),
@@ -184,6 +199,7 @@ impl Metrics {
         Series {
             metric_positions,
             counted_as,
+            source: self.scenarios.source_of(metric, tags),
             load_sample: LoadSample::of(metric, tags),
         }
     }
@@ -224,6 +240,8 @@ impl Metrics {
             self.first_load
                 .add(load_sample, time.nanoseconds_since_1970, value);
         }
+        self.scenarios
+            .add(series.source, time.nanoseconds_since_1970, value);
         let milliseconds_since_1970 = time.nanoseconds_since_1970 / 1_000_000;
         if let CountedAs::Vus = series.counted_as {
             self.over_time
@@ -287,7 +305,7 @@ impl Metrics {
             self.missing_connections.count(shortage);
         }
         let (_name, totals) = &mut self.requests[failure.request_position];
-        totals.failed += 1;
+        totals.counts.failed += 1;
         if let Some(second) = self.over_time.second_of(milliseconds_since_1970) {
             second.failed += 1;
         }
@@ -303,11 +321,10 @@ impl Metrics {
         // runner's status reports would get too large otherwise.
         let has_few_names = self.requests.len() <= FEW_NAMES;
         let (request_name, totals) = &mut self.requests[position];
-        totals.requests += 1;
-        totals.latency.count_in(bucket);
+        totals.counts.count_request(latency, bucket);
+        totals.durations.add(latency);
         if let Some(second) = self.over_time.second_of(milliseconds_since_1970) {
-            second.requests += 1;
-            second.latency.count_in(bucket);
+            second.count_request(latency, bucket);
             if has_few_names {
                 let latency_of_name = second.by_name.entry(request_name.clone()).or_default();
                 latency_of_name.count_in(bucket);
@@ -325,10 +342,16 @@ impl Metrics {
         let mut all = 0;
         let mut failed = 0;
         for (_name, totals) in &self.requests {
-            all += totals.requests;
-            failed += totals.failed;
+            all += totals.counts.requests;
+            failed += totals.counts.failed;
         }
         (all, failed)
+    }
+
+    /// How long the requests of each name took.
+    pub fn request_durations(&self) -> impl Iterator<Item = (&String, &Distribution)> {
+        let requests = self.requests.iter();
+        requests.map(|(name, totals)| (name, &totals.durations))
     }
 
     /// Returns the numbers by request and over time, and forgets them. Call this after k6 exits.
@@ -343,9 +366,12 @@ impl Metrics {
         if let Some(remark) = self.missing_connections.shortage(failed_requests) {
             remarks.push(remark);
         }
+        let requests = std::mem::take(&mut self.requests).into_iter();
         LiveMetrics {
             timeline,
-            requests: std::mem::take(&mut self.requests).into_iter().collect(),
+            requests: requests
+                .map(|(name, totals)| (name, totals.counts))
+                .collect(),
             failures: std::mem::take(&mut self.failures).into_iter().collect(),
             remarks,
             ..LiveMetrics::default()
@@ -359,7 +385,6 @@ impl MetricTotals {
         Self {
             selection,
             count: 0,
-            sum: 0.0,
             last: 0.0,
             min: f64::INFINITY,
             max: f64::NEG_INFINITY,
@@ -370,7 +395,6 @@ impl MetricTotals {
 
     fn add(&mut self, value: f64) {
         self.count += 1;
-        self.sum += value;
         self.last = value;
         self.min = self.min.min(value);
         self.max = self.max.max(value);

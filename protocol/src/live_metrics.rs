@@ -64,17 +64,6 @@ impl LiveMetrics {
         all
     }
 
-    /// The requests by method and name. Those with the highest 95th percentile of latency come first.
-    pub fn slowest(&self) -> Vec<(&String, &Interval)> {
-        let mut requests: Vec<_> = self.requests.iter().collect();
-        requests.sort_by_key(|(_, interval)| {
-            let milliseconds = interval.latency.percentile(95.0).unwrap_or(0.0);
-            // Use whole milliseconds, because `f64` cannot be a sort key.
-            Reverse(milliseconds as u64)
-        });
-        requests
-    }
-
     /// The reasons why requests failed, each with the number of these requests, the most frequent one first.
     pub fn failures(&self) -> Vec<(&String, u64)> {
         let mut failures = Vec::new();

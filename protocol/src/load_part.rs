@@ -6,8 +6,10 @@ use std::str::FromStr;
 
 use serde::{Deserialize, Serialize};
 
+use crate::measurements::vus_in_part;
+
 /// A larger denominator would slow k6 down, because it builds a table with that many rows for its execution segments.
-const LARGEST_DENOMINATOR: u64 = 100_000;
+pub(crate) const LARGEST_DENOMINATOR: u64 = 100_000;
 
 /// A fraction such as 3/16, greater than 0 and at most 1. It is not a float, because k6 uses exact fractions.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -23,6 +25,17 @@ impl LoadPart {
     /// The part as a number: 0.25 for 1/4.
     pub fn share(self) -> f64 {
         self.numerator as f64 / self.denominator as f64
+    }
+
+    /// The part that has this many of all VUs, and at least one.
+    pub fn of_vus(own_vus: f64, all_vus: u64) -> Self {
+        Self::near(own_vus.max(1.0) / all_vus as f64, 1e-9)
+    }
+
+    /// What k6 makes of this part, because it divides a load by whole VUs. Unchanged if it gets none of them.
+    pub fn in_whole_vus(self, all_vus: u64) -> Self {
+        let own_vus = vus_in_part(all_vus as f64, self.share());
+        if own_vus == 0.0 { self } else { Self::of_vus(own_vus, all_vus) }
     }
 
     /// Returns the fraction with the smallest denominator that is close enough to `share`.

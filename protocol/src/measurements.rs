@@ -11,6 +11,7 @@ mod made_with;
 mod packing;
 mod planned_load;
 mod received;
+mod scenario;
 mod trend_stats;
 
 use std::collections::BTreeMap;
@@ -20,11 +21,15 @@ use serde_json::Value;
 
 pub use arrivals::{Arrivals, first_iteration_due};
 pub use checks::{Check, checks, in_one_group, is_in_one_group, keep_worst_checks};
-pub use longest_load::{longest_load, most_vus, planned_duration};
+pub use longest_load::{longest_load, planned_duration};
 pub use made_with::MadeWith;
 pub use packing::{deflate, inflate};
-pub use planned_load::{PlannedLoad, has_arrival_rate, seconds};
-pub use trend_stats::{USUAL_STATS, percent_of, percentiles, quantiles};
+pub use planned_load::{
+    PlannedLoad, PlannedScenario, has_arrival_rate, planned_scenarios, seconds, vus_by_scenario,
+    vus_in_part,
+};
+pub use scenario::{ALL_SCENARIOS, Scenario, Scenarios, peak_rate};
+pub use trend_stats::{FEW_SAMPLES, USUAL_STATS, percent_of, percentiles, quantiles};
 
 use crate::{LiveMetrics, RunnerName, Shortage};
 
@@ -47,8 +52,18 @@ pub struct RunnerResult {
     /// The unit that the user chose for times: `s`, `ms` or `us`. None to choose a suitable unit for each value.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub time_unit: Option<String>,
-    /// How many iterations this runner should run. None if the script's options do not determine that, and in results
-    /// from version 0.3.0.
+    /// What each scenario planned and did. Empty in results up to version 0.6.
+    pub scenarios: Scenarios,
+    /// The durations of each kind of request in `live`, as Trends. Empty in results up to version 0.6.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub request_durations: BTreeMap<String, Metric>,
+    /// The [`Metric::samples`] of `metrics` while the result is packed. tminus up to 0.6 rejects a list in a metric.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub packed_samples: BTreeMap<String, Vec<f64>>,
+    /// The thresholds from `--threshold` that the script has too, such as `checks: rate>0.9`.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub repeated_thresholds: Vec<String>,
+    /// What versions 0.4 to 0.6 have instead of `scenarios`. None if the script plans no number of iterations.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub planned: Option<PlannedLoad>,
     /// How many iterations threw an exception. None if they were not counted.
@@ -60,12 +75,12 @@ pub struct RunnerResult {
     /// The share of the available CPU time that k6 used, from 0 to 1. None if it is unknown.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub cpu_use: Option<f64>,
-    /// How long setup() and teardown() took, as far as the agent ran them outside the test. A Counter's `count`
-    /// includes their samples, but its `rate` was calculated without this time.
+    /// How long setup() took before the start, and teardown() after the end. A Counter's `count` includes their
+    /// samples, but its `rate` was calculated without this time.
     #[serde(skip_serializing_if = "is_zero")]
     pub setup_seconds: f64,
-    /// How long the test took. Versions up to 0.4 report it only if the test was stopped early. If it is None, divide a
-    /// Counter's `count` by its `rate`.
+    /// How long the test took, until its last scenario ended. Versions up to 0.4 report it only if the test was stopped
+    /// early, so read it with [`load_seconds`](Self::load_seconds).
     #[serde(skip_serializing_if = "Option::is_none")]
     pub load_seconds: Option<f64>,
     /// The thresholds that stop the test as soon as they fail (`abortOnFail`): their expressions, by metric.
@@ -99,6 +114,32 @@ pub struct UnknownTypes {
 }
 
 impl RunnerResult {
+    /// How long this runner's test took.
+    pub fn load_seconds(&self) -> f64 {
+        if let Some(seconds) = self.load_seconds {
+            return seconds;
+        }
+        let mut longest = 0.0_f64;
+        for metric in self.metrics.values() {
+            // Only a Counter has both fields. Its rate is its count divided by the time of the test.
+            if let (Some(count), Some(rate)) = (metric.get("count"), metric.get("rate"))
+                && (count / rate).is_finite()
+            {
+                longest = longest.max(count / rate);
+            }
+        }
+        longest
+    }
+
+    /// Moves all times of the result, for a runner that started this much later than the others.
+    pub fn delay_by(&mut self, seconds: f64) {
+        self.load_seconds = Some(self.load_seconds() + seconds);
+        for scenario in self.scenarios.values_mut() {
+            scenario.start += seconds;
+            scenario.end += seconds;
+        }
+    }
+
     pub fn is_type_unknown(&self, metric: &str) -> bool {
         self.unknown_types
             .as_ref()
@@ -139,7 +180,7 @@ pub struct RequestCounts {
     counts: Vec<u64>,
 }
 
-#[derive(Debug, Clone, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub struct Metric {
     /// The thresholds by their expressions, such as `p(95)<500`. As in k6's summary, `true` means that it failed.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
@@ -148,6 +189,9 @@ pub struct Metric {
     /// for any other metric type.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub distribution: Vec<f64>,
+    /// All samples of a Trend, if there are at most [`FEW_SAMPLES`]. Otherwise empty.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub samples: Vec<f64>,
     /// The values in k6's summary, by their names there:
     /// - a Counter has `count` and `rate`,
     /// - a Gauge has `value`, `min` and `max`,
@@ -171,6 +215,15 @@ impl Metric {
         self.fields.get(field).copied()
     }
 
+    /// Whether anything was measured. Otherwise, k6 writes zeros, which must not count as values.
+    pub fn has_samples(&self) -> bool {
+        match self.kind() {
+            Kind::Rate => self.get("passes") != Some(0.0) || self.get("fails") != Some(0.0),
+            // A Gauge has a count only if the script never set it.
+            Kind::Counter | Kind::Gauge | Kind::Trend => self.get("count") != Some(0.0),
+        }
+    }
+
     /// A Trend's percentile from `fields`. This never falls back to `distribution`, whose values are rounded.
     pub fn exact_percentile(&self, percent: f64) -> Option<f64> {
         let is_median = percent == 50.0;
@@ -188,11 +241,9 @@ impl Metric {
                 Some(percent) => self.exact_percentile(percent),
                 None => self.get(name),
             },
-            Kind::Rate => {
-                let has_samples = self.get("passes")? + self.get("fails")? > 0.0;
-                // A Rate has only one statistic. Thresholds call it `rate`, but k6's summary calls it `value`.
-                if has_samples && name == "rate" { self.get("value") } else { None }
-            }
+            // A Rate has only one statistic. Thresholds call it `rate`, but k6's summary calls it `value`.
+            Kind::Rate if self.has_samples() && name == "rate" => self.get("value"),
+            Kind::Rate => None,
             // Gauges and Counters need no check for samples, because k6 uses 0 if there are none.
             Kind::Gauge | Kind::Counter => self.get(name),
         }

@@ -8,6 +8,7 @@ use chrono::{DateTime, Utc};
 use serde::{Deserialize, Serialize};
 
 use crate::clean::{clean_count, clean_texts, first_clean_line};
+use crate::load_part::LARGEST_DENOMINATOR;
 use crate::measurements::{Arrivals, deflate, inflate};
 use crate::store::{MOST_PARTS, decode};
 use crate::{
@@ -135,8 +136,11 @@ pub struct ScaledLoad {
     pub part: LoadPart,
     /// Whether the test has thresholds that can show when the load is too high.
     pub has_thresholds: bool,
-    /// Whether all scenarios start iterations at their own rate, however long responses take.
+    /// Whether a scenario starts iterations at its own rate, however long responses take. Up to 0.6.0: whether all do.
     pub has_arrival_rate: bool,
+    /// How many VUs the script's largest scenario has. k6 can divide the load no finer. None in reports up to 0.6.0.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub most_vus: Option<u64>,
     /// How long k6 keeps starting iterations. `None` if the script does not specify it, and in reports from 0.4.0.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub planned_milliseconds: Option<u64>,
@@ -233,6 +237,11 @@ impl Report {
         self.note_on_teardown = self.note_on_teardown.as_deref().map(first_clean_line);
         if let Some(arrivals) = &mut self.arrivals {
             arrivals.clean();
+        }
+        if let Some(load) = &mut self.scaled_load {
+            load.most_vus = load
+                .most_vus
+                .filter(|vus| (1..LARGEST_DENOMINATOR).contains(vus));
         }
         self.offset = self.offset.min(MAX_OFFSET);
         self.requests = clean_count(self.requests);

@@ -30,6 +30,9 @@ pub struct Interval {
     // The JSON name stays `took`, for compatibility with version 0.3.0.
     #[serde(rename = "took")]
     pub latency: LatencyHistogram,
+    /// The shortest and the longest of these times, in µs. None without requests, and for runners up to version 0.6.
+    #[serde(rename = "range", skip_serializing_if = "Option::is_none")]
+    pub latency_range: Option<(u64, u64)>,
     /// The latencies for each request name, such as `GET /orders`. Empty once the test has used more than [`FEW_NAMES`]
     /// different names.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
@@ -53,6 +56,25 @@ fn is_zero(count: &u64) -> bool {
 }
 
 impl Interval {
+    /// Counts a request that took this long. `bucket`: its [`LatencyHistogram::bucket_of`].
+    pub fn count_request(&mut self, milliseconds: f64, bucket: i16) {
+        let microseconds = (1e3 * milliseconds) as u64;
+        let (min, max) = self.latency_range.unwrap_or((u64::MAX, 0));
+        self.latency_range = Some((min.min(microseconds), max.max(microseconds)));
+        self.requests += 1;
+        self.latency.count_in(bucket);
+    }
+
+    /// The time in ms within which this percentage of the requests finished. None if there are no requests.
+    pub fn percentile(&self, percent: f64) -> Option<f64> {
+        let in_bucket = self.latency.percentile(percent)?;
+        match self.latency_range {
+            // The first and the last bucket reach beyond the samples.
+            Some((min, max)) => Some(in_bucket.clamp(min as f64 / 1e3, max as f64 / 1e3)),
+            None => Some(in_bucket),
+        }
+    }
+
     /// The share of the requests that failed, from 0 to 1.
     pub fn failed_share(&self) -> f64 {
         let requests_or_1 = self.requests.max(1);
@@ -73,6 +95,12 @@ impl Interval {
     }
 
     fn add_all_but_vus(&mut self, other: &Self) {
+        if self.requests == 0 {
+            self.latency_range = other.latency_range;
+        } else if other.requests > 0 {
+            let both = self.latency_range.zip(other.latency_range);
+            self.latency_range = both.map(|(a, b)| (a.0.min(b.0), a.1.max(b.1)));
+        }
         self.requests = self.requests.saturating_add(other.requests);
         self.latency.add(&other.latency);
         for (name, latency) in &other.by_name {

@@ -9,8 +9,8 @@ const percentiles = [50, 90, 95, 99].map((p) => `p(${p})<1000000`);
 
 export const options = {
   vus: 5,
-  // The last runner does not take part to the end.
-  duration: runner === 'runner-3' ? '2s' : '4s',
+  // The last runner has few enough samples to report each of them.
+  iterations: runner === 'runner-3' ? 150 : 500,
   thresholds: {
     http_req_duration: percentiles,
     'http_req_duration{kind:order}': percentiles,

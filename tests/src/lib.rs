@@ -68,6 +68,18 @@ pub fn number(field: &Value) -> f64 {
         .unwrap_or_else(|| panic!("{field} is not a number"))
 }
 
+/// A percentile as k6 calculates it.
+///
+/// # Panics
+/// If there are no samples.
+pub fn percentile(samples: &[f64], percent: f64) -> f64 {
+    let mut sorted = samples.to_vec();
+    sorted.sort_by(f64::total_cmp);
+    let rank = percent / 100.0 * (sorted.len() - 1) as f64;
+    let [below, above] = [rank.floor(), rank.ceil()].map(|rank| sorted[rank as usize]);
+    below + (above - below) * rank.fract()
+}
+
 /// Calls `start` until its runners reach the target within 100 ms of each other. A busy machine can delay any one
 /// start, but a loop that resumes the runners one by one is never that fast.
 ///

@@ -30,15 +30,20 @@ impl Random {
     }
 }
 
+/// One for each round, and others each time.
+pub fn seeds(usual_rounds: u64) -> Vec<u64> {
+    let now = SystemTime::now()
+        .duration_since(SystemTime::UNIX_EPOCH)
+        .unwrap_or_default();
+    seeds_from(now.as_secs(), usual_rounds)
+}
+
 /// One for each round.
 ///
 /// # Panics
 /// If a variable is no number.
-pub fn seeds(usual_rounds: u64) -> Vec<u64> {
+pub fn seeds_from(usual_first: u64, usual_rounds: u64) -> Vec<u64> {
     let number = |name| Some(env::var(name).ok()?.parse().expect("it is a number"));
-    let now = SystemTime::now()
-        .duration_since(SystemTime::UNIX_EPOCH)
-        .unwrap_or_default();
-    let first = number("TMINUS_SEED").unwrap_or(now.as_secs());
+    let first = number("TMINUS_SEED").unwrap_or(usual_first);
     (first..first + number("TMINUS_ROUNDS").unwrap_or(usual_rounds)).collect()
 }

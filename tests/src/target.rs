@@ -1,4 +1,4 @@
-//! An HTTP server to make load on. It answers 200 to everything, and knows when each path was asked for, and with which
+//! An HTTP server to make load on. It answers 200, or 503 if the path contains `/refused/`. It knows when each path was asked for, and with which
 //! bodies.
 
 use std::collections::{BTreeSet, HashMap};
@@ -65,6 +65,15 @@ impl Target {
             .get(path)
             .cloned()
             .unwrap_or_default()
+    }
+
+    /// The path and the time of each request.
+    pub fn all_requests(&self) -> Vec<(String, Instant)> {
+        let mut all = Vec::new();
+        for (path, times) in &lock(&self.record).requests {
+            all.extend(times.iter().map(|time| (path.clone(), *time)));
+        }
+        all
     }
 
     /// The requests of each runner that has made load.
@@ -142,8 +151,13 @@ fn serve(
         let answer = if record.has_had_enough { "enough" } else { "ok" };
         drop(record);
         thread::sleep(latency(&path));
+        let status = if path.contains("/refused/") {
+            "503 Service Unavailable"
+        } else {
+            "200 OK"
+        };
         let response =
-            format!("HTTP/1.1 200 OK\r\ncontent-length: {}\r\n\r\n{answer}", answer.len());
+            format!("HTTP/1.1 {status}\r\ncontent-length: {}\r\n\r\n{answer}", answer.len());
         writer.write_all(response.as_bytes())?;
     }
 }

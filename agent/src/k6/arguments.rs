@@ -15,6 +15,7 @@ use serde_json::Value;
 use super::config::outputs_without_flag;
 use super::named_files::value_with_name;
 use super::script_facts::is_older_than;
+use super::script_thresholds::selections;
 use crate::agent_options::{RunOptions, Setup, Variables};
 
 /// The part of the script's load that a runner generates, if not all of it.
@@ -120,7 +121,11 @@ impl AddedArguments<'_> {
             }
             arguments.push(format!("--out={output}").into());
         }
-        if user_has_outputs {
+        let selections = selections(self.options);
+        let is_tag_in_threshold = selections
+            .iter()
+            .any(|selection| selection.has_tag("script") || selection.has_tag("runner"));
+        if user_has_outputs || is_tag_in_threshold {
             arguments.extend(self.tag_flags());
         }
         if self.judges_thresholds {
@@ -147,7 +152,7 @@ impl AddedArguments<'_> {
         arguments
     }
 
-    /// Adds the tags `runner` and `script` to all samples that k6 sends to the user's outputs.
+    /// Adds the tags `runner` and `script` to all samples.
     fn tag_flags(&self) -> Vec<OsString> {
         // Never override a tag that the user set, because thresholds or queries may rely on it.
         let is_set_by_user = |name: &str| !self.options["tags"][name].is_null();

@@ -1,9 +1,8 @@
 //! Turns k6's measurements into the result that a runner reports to `tminus`.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
-use protocol::measurements::UnknownTypes;
+use protocol::measurements::{FEW_SAMPLES, UnknownTypes};
 use protocol::{Condition, Kind, Metric, RunnerResult, has_failed, percent_of};
 use serde_json::Value;
 use tracing::warn;
@@ -11,7 +10,7 @@ use tracing::warn;
 use super::arguments::chosen_trend_stats;
 use super::known_metrics::KnownMetrics;
 use super::script_thresholds::{Threshold, selections};
-use crate::metrics::{MetricTotals, Metrics, Selection};
+use crate::metrics::{Distribution, MetricTotals, Metrics, Selection, TestTime};
 
 /// Each result contains these percentiles as k6 calculates them, and those that a threshold or the user names. It also
 /// contains about 250 others, which are rounded to keep it small.
@@ -24,19 +23,23 @@ const SHORTEST_TEST_SECONDS: f64 = 1e-3;
 /// - `metrics`: what the agent added up from k6's samples.
 /// - `known_metrics`: each metric's type and unit.
 /// - `options`: the test's options, as k6 combined them.
-/// - `load_took`: how long the test took.
 pub fn runner_result(
     metrics: &mut Metrics,
     known_metrics: &KnownMetrics,
     thresholds: &[Threshold],
     options: &Value,
-    load_took: Duration,
+    time: TestTime,
 ) -> RunnerResult {
-    let load_seconds = load_took.as_secs_f64().max(SHORTEST_TEST_SECONDS);
+    let scenarios = metrics
+        .scenarios
+        .scenarios(time, |tag| has_system_tag(options, tag));
+    let ends = scenarios.values().map(|scenario| scenario.end);
+    let load_seconds = ends.fold(SHORTEST_TEST_SECONDS, f64::max);
     let chosen_stats = chosen_trend_stats(options);
     let exact_percentiles = percentiles_to_keep_exact(thresholds, chosen_stats.as_deref());
 
-    let mut result = RunnerResult { load_seconds: Some(load_seconds), ..RunnerResult::default() };
+    let mut result =
+        RunnerResult { scenarios, load_seconds: Some(load_seconds), ..RunnerResult::default() };
     let without_samples = metrics_without_samples(metrics, options);
     let mut metrics_without_type = Vec::new();
     for measured in metrics.totals().iter().chain(&without_samples) {
@@ -46,7 +49,7 @@ pub fn runner_result(
             metrics_without_type.push(name);
             continue;
         };
-        if measured.sum.is_finite() {
+        if measured.distribution.sum.is_finite() {
             let metric = reported_metric(measured, kind, load_seconds, &exact_percentiles);
             result.metrics.insert(name, metric);
         } else {
@@ -70,9 +73,19 @@ pub fn runner_result(
     }
     result.trend_stats = chosen_stats;
     result.root_group = metrics.groups.tree();
+    for (name, durations) in metrics.request_durations() {
+        let durations = trend(durations, &EXACT_PERCENTILES);
+        result.request_durations.insert(name.clone(), durations);
+    }
     // The field is called `live` because runners also report most of its contents while the test runs.
     result.live = Some(metrics.take_requests_and_timeline());
     result
+}
+
+/// Whether k6 gives its samples one of its usual tags, such as `scenario`.
+fn has_system_tag(options: &Value, tag: &str) -> bool {
+    let chosen_tags = options["systemTags"].as_array();
+    chosen_tags.is_none_or(|tags| tags.contains(&tag.into()))
 }
 
 /// Like k6's summary, the result lists every metric in the option `thresholds` even if it has no samples. For a
@@ -170,10 +183,9 @@ fn reported_metric(
     exact_percentiles: &[f64],
 ) -> Metric {
     let count = measured.count as f64;
-    // At least 1, so that the averages of a metric without samples are 0.
-    let divisor = count.max(1.0);
+    let sum = measured.distribution.sum;
     let fields: &[(&str, f64)] = match kind {
-        Kind::Counter => &[("count", measured.sum), ("rate", measured.sum / load_seconds)],
+        Kind::Counter => &[("count", sum), ("rate", sum / load_seconds)],
         Kind::Gauge => {
             if measured.count == 0 {
                 // The script never set this Gauge. The extra field `count` tells `tminus` to ignore the zeros.
@@ -184,24 +196,30 @@ fn reported_metric(
         }
         Kind::Rate => {
             let passes = measured.nonzero as f64;
-            &[("passes", passes), ("fails", count - passes), ("value", passes / divisor)]
+            &[
+                ("passes", passes),
+                ("fails", count - passes),
+                ("value", passes / count.max(1.0)),
+            ]
         }
-        Kind::Trend => {
-            let samples = measured.distribution.sorted();
-            let average = measured.sum / divisor;
-            // `Metric::trend` also gets the minimum, median and maximum from this, as the percentiles 0, 50 and 100.
-            let percentile = |percent| samples.percentile(percent);
-            return Metric::trend(measured.count, average, percentile, exact_percentiles);
-        }
+        Kind::Trend => return trend(&measured.distribution, exact_percentiles),
     };
     let owned_fields = fields
         .iter()
         .map(|(name, value)| ((*name).to_owned(), *value));
-    Metric {
-        // `add_thresholds` fills this in.
-        thresholds: BTreeMap::new(),
-        // Only a Trend has a distribution.
-        distribution: Vec::new(),
-        fields: owned_fields.collect(),
+    Metric { fields: owned_fields.collect(), ..Metric::default() }
+}
+
+fn trend(distribution: &Distribution, exact_percentiles: &[f64]) -> Metric {
+    let samples = distribution.sorted();
+    let count = samples.count();
+    // Without samples, the average is 0.
+    let average = distribution.sum / count.max(1) as f64;
+    // `Metric::trend` also gets the minimum, median and maximum from this, as the percentiles 0, 50 and 100.
+    let percentile = |percent| samples.percentile(percent);
+    let mut trend = Metric::trend(count, average, percentile, exact_percentiles);
+    if count <= FEW_SAMPLES {
+        trend.samples = samples.all();
     }
+    trend
 }

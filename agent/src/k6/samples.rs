@@ -343,7 +343,7 @@ mod tests {
     /// The numbers after these rows.
     fn metrics_of(rows: &str, thresholds: &[&str]) -> Metrics {
         let selections = thresholds.iter().map(|name| Selection::parse(name));
-        let metrics = Mutex::new(Metrics::new(selections, false));
+        let metrics = Mutex::new(Metrics::new(selections, Vec::new(), false));
         metrics
             .lock()
             .expect("it is new")
@@ -356,7 +356,7 @@ mod tests {
     fn sum_of(metrics: &Metrics, name: &str) -> Option<f64> {
         let mut totals = metrics.totals().iter();
         let metric = totals.find(|metric| metric.selection.name == name)?;
-        Some(metric.sum)
+        Some(metric.distribution.sum)
     }
 
     #[test]
@@ -384,7 +384,7 @@ orders,10000000";
     fn any_row_is_read_or_left_out() {
         let header = b"metric_name,timestamp,metric_value,group,extra_tags,metadata\n";
         bolero::check!().for_each(|rows: &[u8]| {
-            let metrics = Mutex::new(Metrics::new([], false));
+            let metrics = Mutex::new(Metrics::new([], Vec::new(), false));
             let _ =
                 read_all([&header[..], rows].concat().as_slice(), &metrics, &AtomicI64::default());
         });

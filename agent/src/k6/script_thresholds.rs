@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use protocol::AddedThreshold;
 use protocol::measurements::seconds;
 use serde_json::Value;
 
@@ -21,6 +22,10 @@ pub struct Threshold {
 }
 
 impl Threshold {
+    pub fn is(&self, added: &AddedThreshold) -> bool {
+        added.metric == self.selection.name && added.expression == self.expression
+    }
+
     /// Whether this threshold could stop k6 before the start time. k6 evaluates thresholds even while it is paused, for
     /// example against the samples from setup(). A threshold with a delay is safe, because the delay only begins when
     /// the test does.
@@ -46,6 +51,13 @@ pub fn selections(options: &Value) -> Vec<Selection> {
         }
     }
     selections
+}
+
+/// Removes the thresholds on a metric and on its submetrics from a test's options.
+pub fn remove_thresholds(options: &mut Value, metric: &str) {
+    if let Some(thresholds_by_metric) = options["thresholds"].as_object_mut() {
+        thresholds_by_metric.retain(|name, _| Selection::parse(name).metric != metric);
+    }
 }
 
 /// All thresholds in a test's options.

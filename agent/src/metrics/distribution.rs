@@ -14,6 +14,8 @@ const IGNORED_BITS_AT_FIRST: u32 = 16;
 
 #[derive(Debug, Clone)]
 pub struct Distribution {
+    /// The exact sum of all samples.
+    pub sum: f64,
     /// Sorted buckets in ascending order, followed by one bucket for each sample that was added since the last sort.
     buckets: Vec<Bucket>,
     /// How many of `buckets` are sorted.
@@ -33,6 +35,7 @@ struct Bucket {
 impl Default for Distribution {
     fn default() -> Self {
         Self {
+            sum: 0.0,
             buckets: Vec::new(),
             sorted_count: 0,
             ignored_bits: IGNORED_BITS_AT_FIRST,
@@ -42,6 +45,7 @@ impl Default for Distribution {
 
 impl Distribution {
     pub fn add(&mut self, sample: f64) {
+        self.sum += sample;
         self.buckets
             .push(Bucket { count: 1, min: sample, max: sample });
         let unsorted_count = self.buckets.len() - self.sorted_count;
@@ -102,6 +106,15 @@ pub struct SortedSamples {
 }
 
 impl SortedSamples {
+    pub fn count(&self) -> u64 {
+        self.cumulative_counts.last().copied().unwrap_or(0)
+    }
+
+    pub fn all(&self) -> Vec<f64> {
+        let positions = 0..self.count();
+        positions.map(|position| self.sample_at(position)).collect()
+    }
+
     /// A percentile as k6 calculates it. It interpolates between the two nearest samples: the 90th percentile of 10, 20
     /// and 1000 is 804. Without samples, it is 0.
     pub fn percentile(&self, percent: f64) -> f64 {

@@ -47,6 +47,10 @@ impl Selection {
         self.tags.is_empty()
     }
 
+    pub fn has_tag(&self, name: &str) -> bool {
+        self.tags.iter().any(|(tag, _value)| tag == name)
+    }
+
     /// Whether a sample with this metric and these tags is selected.
     pub fn includes(&self, metric: &str, tags: &impl Tags) -> bool {
         if self.metric != metric {

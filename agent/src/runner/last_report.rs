@@ -12,8 +12,8 @@ use super::Runner;
 use crate::end::EndReason;
 use crate::health::cpu_use_of_k6;
 use crate::k6::K6Exit;
-use crate::k6::arguments::Part;
 use crate::k6::results::{failed_thresholds, runner_result};
+use crate::metrics::TestTime;
 
 /// How long to try to publish the last report after the test. The API server may be unreachable at that moment.
 const TIMEOUT_AFTER_TEST: Duration = Duration::from_secs(120);
@@ -102,28 +102,23 @@ impl Runner<'_> {
     ///
     /// `last_sample_at`: when k6 had written its last samples.
     fn result(&self, k6_exit: &K6Exit, last_sample_at: Instant) -> RunnerResult {
-        // The end is recorded only if k6 keeps running after the test. Otherwise its last sample marks the end.
-        let load_ended_at = self.load_ended_at.get().unwrap_or(last_sample_at);
-        // The start is a UTC time and the end is an `Instant`, so compare how long ago each of them was.
-        let time_since_start = self.time_since_start().unwrap_or_default();
-        let time_since_end = load_ended_at.elapsed();
-        let load_took = time_since_start.saturating_sub(time_since_end);
+        let time = self.test_time(last_sample_at);
         let script_options = &self.test.script.options;
         let mut result = runner_result(
             &mut self.samples.metrics(),
             &self.known_metrics.borrow(),
             &self.test.thresholds,
             script_options,
-            load_took,
+            time,
         );
-        // With `--split` or `--find-limit`, this runner generates only a part of the script's load.
-        let part_of_this_runner = Part::of_runner(self.options);
-        let share_of_load = part_of_this_runner.map(Part::share);
-        result.planned = PlannedLoad::of_script(script_options, share_of_load);
-        if let Some(planned) = &mut result.planned {
+        for scenario in result.scenarios.values_mut() {
             // A runner that started after the others (`--late join`) stops with them, and so completes less.
-            planned.iterations *= self.share_of_time();
+            scenario.planned = scenario
+                .planned
+                .map(|planned| planned * self.share_of_time());
         }
+        result.planned = PlannedLoad::of(&result.scenarios);
+        result.repeated_thresholds = self.test.repeated_thresholds(self.options);
         result.time_unit = script_options["summaryTimeUnit"]
             .as_str()
             .map(str::to_owned);
@@ -144,9 +139,28 @@ impl Runner<'_> {
         // The k6 version, the names of the `--env` variables, and the container's limits.
         result.made_with = Some(self.test.made_with());
         result.cpu_use = self.time_since_start().and_then(cpu_use_of_k6);
-        // Despite their names, both fields include the time of teardown() if the agent ran it.
+        // Despite its name, this field includes the time of teardown().
         result.setup_seconds = (self.setup_took.get() + self.teardown.took()).as_secs_f64();
+        if !self.test.agent_runs_teardown() {
+            let end_of_teardown = self.samples.metrics().scenarios.end_of_teardown(time);
+            result.setup_seconds += (end_of_teardown - result.load_seconds()).max(0.0);
+        }
         result
+    }
+
+    fn test_time(&self, last_sample_at: Instant) -> TestTime {
+        let resumed_at = self.reporter.resumed_at.get().map(|at| at.machine_time);
+        // The end is recorded only if k6 keeps running after the test. Otherwise its last sample marks the end.
+        let seen_over_at = self.load_ended_at.get().unwrap_or(last_sample_at);
+        // The start is a UTC time and the end is an `Instant`, so compare how long ago each of them was.
+        let time_since_start = self.time_since_start().unwrap_or_default();
+        let seen_over_after = time_since_start.saturating_sub(seen_over_at.elapsed());
+        TestTime {
+            resumed_at: resumed_at
+                .and_then(|at| at.timestamp_nanos_opt())
+                .unwrap_or_default(),
+            seen_over_after: seen_over_after.as_secs_f64(),
+        }
     }
 
     /// Whether the agent evaluates the thresholds instead of k6, and one of them failed or cannot be evaluated.
@@ -167,7 +181,7 @@ impl Runner<'_> {
         let thresholds = self.test.thresholds.iter();
         let not_in_result = thresholds
             .filter(|threshold| result.missing_metrics.contains(&threshold.selection.name));
-        let load_took = Duration::from_secs_f64(result.load_seconds.unwrap_or_default());
+        let load_took = Duration::from_secs_f64(result.load_seconds());
         // Unlike the result, the agent's own totals of the samples still contain these metrics.
         let metrics = self.samples.metrics();
         let known_metrics = self.known_metrics.borrow();

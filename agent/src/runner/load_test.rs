@@ -8,8 +8,8 @@ use std::time::Duration;
 use program::{K6Command, StandardInput};
 use protocol::ScaledLoad;
 use protocol::measurements::{
-    Arrivals, MadeWith, first_iteration_due, has_arrival_rate, longest_load, most_vus,
-    planned_duration,
+    Arrivals, MadeWith, first_iteration_due, has_arrival_rate, longest_load, planned_duration,
+    planned_scenarios, vus_by_scenario,
 };
 use serde_json::Value;
 use tracing::{info, warn};
@@ -25,7 +25,7 @@ use crate::k6::known_metrics::{KnownMetrics, command_for_kinds, kinds_in_log};
 use crate::k6::named_files::{name_in_files, variables_with_name};
 use crate::k6::samples::Samples;
 use crate::k6::script_facts::Script;
-use crate::k6::script_thresholds::{Threshold, selections, thresholds};
+use crate::k6::script_thresholds::{Threshold, remove_thresholds, selections, thresholds};
 use crate::k6::{Api, Process, Start, flags, go_runtime, script_facts};
 use crate::metrics::Metrics;
 
@@ -155,11 +155,37 @@ impl LoadTest {
         }
         // k6 has logged the type of each metric that exists, so one that is still unknown is not in the script.
         for name in unknown {
-            if !self.known_metrics.contains(&name) {
+            if self.known_metrics.contains(&name) {
+                continue;
+            }
+            let is_in_script = |threshold: &Threshold| {
+                threshold.selection.metric == name && !is_from_command_line(threshold, options)
+            };
+            let may_be_of_other_script =
+                options.script.is_some() && !self.thresholds.iter().any(is_in_script);
+            if !may_be_of_other_script {
                 return Err(EndReason::UnknownMetric(name));
             }
+            remove_thresholds(&mut self.script.options, &name);
+            self.thresholds = thresholds(&self.script.options);
         }
         Ok(())
+    }
+
+    /// The thresholds from `--threshold` that the script has too.
+    pub fn repeated_thresholds(&self, options: &RunOptions) -> Vec<String> {
+        let mut repeated = Vec::new();
+        for added in &options.thresholds {
+            let in_test = self
+                .thresholds
+                .iter()
+                .filter(|threshold| threshold.is(added));
+            let on_command_line = options.thresholds.iter().filter(|other| *other == added);
+            if in_test.count() > on_command_line.count() {
+                repeated.push(added.to_string());
+            }
+        }
+        repeated
     }
 
     /// Keeps runners on one machine from overwriting each other's handleSummary() files, by wrapping the script in
@@ -300,6 +326,7 @@ impl LoadTest {
             part: part_in_this_trial,
             has_thresholds: !self.thresholds.is_empty(),
             has_arrival_rate: has_arrival_rate(&self.script.options),
+            most_vus: vus_by_scenario(&self.script.options).into_iter().max(),
             planned_milliseconds: planned_duration(&self.script.options)
                 .map(|duration| duration.as_millis() as u64),
         })
@@ -344,7 +371,10 @@ impl LoadTest {
     /// Whether this runner's k6 can have more than [`MANY_VUS`]. True if that is unknown.
     fn has_many_vus(&self, options: &RunOptions) -> bool {
         let share_of_load = Part::of_runner(options).map_or(1.0, Part::share);
-        most_vus(&self.script.options).is_none_or(|vus| vus as f64 * share_of_load > MANY_VUS)
+        let vus = vus_by_scenario(&self.script.options)
+            .into_iter()
+            .reduce(u64::saturating_add);
+        vus.is_none_or(|vus| vus as f64 * share_of_load > MANY_VUS)
     }
 
     /// Creates the pipe for k6's samples, and begins to read from it.
@@ -352,7 +382,11 @@ impl LoadTest {
         // The marker's name is unique on this machine.
         let pipe = self.marker.with_added_extension("samples");
         let metrics_with_thresholds = selections(&self.script.options);
-        let metrics = Metrics::new(metrics_with_thresholds, self.waits_after_load());
+        let scenarios = match Part::of_runner(options) {
+            Some(part) => planned_scenarios(&self.script.options, part.load.share(), part.runners),
+            None => planned_scenarios(&self.script.options, 1.0, 1),
+        };
+        let metrics = Metrics::new(metrics_with_thresholds, scenarios, self.waits_after_load());
         let samples = Samples::receive(pipe, metrics)?;
         if self.has_many_vus(options) {
             samples.enlarge_pipe();
@@ -431,9 +465,7 @@ impl LoadTest {
 
 /// Whether the user added this threshold with `--threshold`. k6 does not know such thresholds.
 fn is_from_command_line(threshold: &Threshold, options: &RunOptions) -> bool {
-    options.thresholds.iter().any(|added| {
-        added.metric == threshold.selection.name && added.expression == threshold.expression
-    })
+    options.thresholds.iter().any(|added| threshold.is(added))
 }
 
 /// Makes k6 run the script's init code, and log the types of these metrics.

@@ -5,7 +5,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use super::planned_load::{execution_segment, scenarios, seconds};
+use super::planned_load::{execution_segment, scenarios, seconds, share_of_scenario};
 use crate::MAX_OFFSET;
 
 /// Only this many of a script's arrival rates count, the highest first. Each makes the search for offsets slower.
@@ -38,7 +38,7 @@ impl Arrivals {
         let mut start_time = f64::INFINITY;
         let mut has_ramp = false;
         for scenario in scenarios(options).unwrap_or_default() {
-            let share = share_of_rate(&scenario, part);
+            let share = share_of_scenario(&scenario, part);
             // The conversion fails for a rate of 0, which starts no iterations.
             if let Some(rate) = peak_rate(&scenario)
                 && let Ok(interval) = Duration::try_from_secs_f64(1.0 / (rate * share))
@@ -96,25 +96,6 @@ fn peak_rate(scenario: &Value) -> Option<f64> {
     Some(peak / time_unit)
 }
 
-/// The share of a scenario's rate that k6 generates for an execution segment of this size. k6 divides the VUs first,
-/// and then the rate in the same proportion. So a sixteenth of four VUs is one VU, with a quarter of the rate.
-fn share_of_rate(scenario: &Value, part: f64) -> f64 {
-    let Some(all_vus) = scenario["maxVUs"]
-        .as_f64()
-        .or(scenario["preAllocatedVUs"].as_f64())
-    else {
-        return part;
-    };
-    // The larger segment gets the first VU, and the others are dealt out evenly. The margin covers rounding errors.
-    let share_of_other_vus = (all_vus - 1.0) * part;
-    let own_vus = if part >= 0.5 {
-        1.0 + (share_of_other_vus + 1e-9).floor()
-    } else {
-        (share_of_other_vus - 1e-9).ceil()
-    };
-    own_vus / all_vus
-}
-
 /// How long after k6 is resumed its first iteration is due. None if only k6 knows that: the test begins with a ramp
 /// from zero, or has an execution segment.
 ///
@@ -160,7 +141,7 @@ mod tests {
 
     #[test]
     fn each_arrival_rate_has_its_interval() {
-        let per_second = json!({"executor": "constant-arrival-rate", "rate": 8});
+        let per_second = json!({"executor": "constant-arrival-rate", "rate": 8, "maxVUs": 4});
         let per_minute =
             json!({"executor": "constant-arrival-rate", "rate": 30, "timeUnit": "1m0s"});
         let ramp = json!({"executor": "ramping-arrival-rate", "startRate": 2, "stages": [{"target": 50}, {"target": 0}]});
@@ -204,7 +185,7 @@ mod tests {
             (10, 5.0 / 7.0, 7),
             (7, 1.0, 7),
         ] {
-            let share = share_of_rate(&json!({"preAllocatedVUs": vus}), part);
+            let share = share_of_scenario(&json!({"preAllocatedVUs": vus}), part);
             assert_eq!(share, f64::from(own_vus) / f64::from(vus), "{part} of {vus} VUs");
         }
     }

@@ -35,37 +35,14 @@ pub fn planned_duration(options: &Value) -> Option<Duration> {
     Duration::try_from_secs_f64(longest).ok()
 }
 
-/// How many VUs all scenarios together can have at most. None if `options` is null.
-///
-/// `options`: a script's options, as k6 writes them to an archive.
-pub fn most_vus(options: &Value) -> Option<u64> {
-    Some(
-        scenarios(options)?
-            .iter()
-            .map(most_vus_of_scenario)
-            .fold(0, u64::saturating_add),
-    )
-}
-
-fn most_vus_of_scenario(scenario: &Value) -> u64 {
-    let mut counts = Vec::from_iter(
-        ["vus", "startVUs", "preAllocatedVUs", "maxVUs"].map(|name| &scenario[name]),
-    );
-    // The targets of an arrival rate are iterations.
-    if scenario["executor"] != "ramping-arrival-rate"
-        && let Some(stages) = scenario["stages"].as_array()
-    {
-        counts.extend(stages.iter().map(|stage| &stage["target"]));
-    }
-    counts
-        .into_iter()
-        .filter_map(Value::as_u64)
-        .max()
-        .unwrap_or(1)
+/// How many seconds k6 gives a scenario's iterations to finish before it interrupts them.
+pub(super) fn patience(scenario: &Value) -> f64 {
+    let at_the_end = seconds(&scenario["gracefulStop"]).unwrap_or(DEFAULT_GRACEFUL_STOP);
+    at_the_end.min(seconds(&scenario["gracefulRampDown"]).unwrap_or(f64::INFINITY))
 }
 
 /// When a scenario stops starting iterations, in seconds after the start of the test. None if it has no fixed duration.
-fn planned_end(scenario: &Value) -> Option<f64> {
+pub(super) fn planned_end(scenario: &Value) -> Option<f64> {
     let start = seconds(&scenario["startTime"]).unwrap_or(0.0);
     // A ramp has `stages`.
     if let Some(duration) = duration_of_stages(scenario) {
@@ -163,22 +140,6 @@ mod tests {
         ] {
             let expected = expected.map(Duration::from_secs);
             assert_eq!(planned_duration(&options), expected, "{options}");
-        }
-    }
-
-    #[test]
-    fn the_vus_of_all_scenarios_add_up() {
-        let stages = json!([{"target": 900}, {"target": 0}]);
-        let rate = json!({"executor": "ramping-arrival-rate", "stages": stages, "preAllocatedVUs": 5, "maxVUs": 20});
-        let ramp = json!({"executor": "ramping-vus", "stages": stages});
-        for (options, expected) in [
-            (json!(null), None),
-            (json!({}), Some(1)),
-            (json!({"vus": 50, "duration": "1s"}), Some(50)),
-            (json!({"stages": stages}), Some(900)),
-            (json!({"scenarios": {"a": rate, "b": ramp}}), Some(920)),
-        ] {
-            assert_eq!(most_vus(&options), expected, "{options}");
         }
     }
 }

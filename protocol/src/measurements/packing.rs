@@ -9,7 +9,7 @@ use base64::prelude::BASE64_STANDARD;
 use flate2::Compression;
 use flate2::read::{DeflateDecoder, DeflateEncoder};
 
-use super::trend_stats::{COARSE_PERCENTILES, percentiles, quantiles};
+use super::trend_stats::{COARSE_PERCENTILES, FEW_SAMPLES, percentiles, quantiles};
 use super::{Kind, Metric, RequestCounts, RunnerResult, keep_worst_checks};
 use crate::store::LEASE_CAPACITY;
 use crate::{Interval, LiveMetrics, Timeline};
@@ -29,8 +29,12 @@ impl RunnerResult {
         if let Some(live) = &self.live {
             self.requests = RequestCounts::from(&live.timeline);
         }
-        // If the result is too large, first give the timeline fewer and longer intervals. Its charts are then less
-        // detailed, but complete.
+        for (name, metric) in &mut self.metrics {
+            if !metric.samples.is_empty() {
+                self.packed_samples
+                    .insert(name.clone(), mem::take(&mut metric.samples));
+            }
+        }
         loop {
             let json = serde_json::to_vec(&self)?;
             let packed = deflate(&json)?;
@@ -39,8 +43,8 @@ impl RunnerResult {
             if is_small_enough {
                 return Ok(packed);
             }
-            let was_halved = self.halve_interval_count();
-            if !was_halved {
+            let was_reduced = self.lower_precision();
+            if !was_reduced {
                 break;
             }
         }
@@ -49,9 +53,25 @@ impl RunnerResult {
         deflate(&serde_json::to_vec(&self)?)
     }
 
+    /// Makes the result smaller by one step that leaves it complete, but less precise. Returns false if there is no
+    /// such step left.
+    pub(super) fn lower_precision(&mut self) -> bool {
+        self.halve_interval_count() || self.leave_out_exact_values()
+    }
+
+    /// Leaves it to the distributions and the histograms to show percentiles. Returns false if that changes nothing.
+    fn leave_out_exact_values(&mut self) -> bool {
+        let mut had_any = !mem::take(&mut self.request_durations).is_empty();
+        had_any |= !mem::take(&mut self.packed_samples).is_empty();
+        for metric in self.metrics.values_mut() {
+            had_any |= !mem::take(&mut metric.samples).is_empty();
+        }
+        had_any
+    }
+
     /// Merges the timeline's intervals in pairs, so that there are half as many. Returns false if there are too few for
     /// that.
-    pub(super) fn halve_interval_count(&mut self) -> bool {
+    fn halve_interval_count(&mut self) -> bool {
         let Some(live) = &mut self.live else {
             return false;
         };
@@ -102,7 +122,16 @@ impl RunnerResult {
             let timeline = Timeline::from(requests);
             result.live = Some(LiveMetrics { timeline, ..LiveMetrics::default() });
         }
-        let are_metrics_sound = result.metrics.values().all(Metric::is_sound);
+        for (name, samples) in mem::take(&mut result.packed_samples) {
+            if let Some(metric) = result.metrics.get_mut(&name) {
+                metric.samples = samples;
+            }
+        }
+        let mut metrics = result
+            .metrics
+            .values()
+            .chain(result.request_durations.values());
+        let are_metrics_sound = metrics.all(Metric::is_sound);
         let is_timeline_sound = result
             .live
             .as_ref()
@@ -146,7 +175,10 @@ impl Metric {
         }
         // The number of values identifies which percentiles they are. `quantiles` is empty for an unknown number.
         let has_known_percentiles = !quantiles(distribution.len()).is_empty();
+        let has_all_samples = self.get("count") == Some(self.samples.len() as f64);
         has_known_percentiles
+            && (self.samples.is_empty() || has_all_samples)
+            && self.samples.len() as u64 <= FEW_SAMPLES
             && distribution.is_sorted()
             && distribution.first().copied() == self.get("min")
             && distribution.last().copied() == self.get("max")

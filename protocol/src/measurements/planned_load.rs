@@ -1,65 +1,140 @@
-//! How many iterations a script plans. With the option `--min-load`, a run fails if it completes too few of them.
+//! What a script's scenarios plan. All functions here read a script's options, as k6 writes them to an archive.
 //!
-//! That number is known in advance for scenarios with an arrival rate or a fixed number of iterations. Other scenarios,
-//! such as `constant-vus`, run as many iterations as their VUs manage.
+//! The number of iterations is known in advance for scenarios with an arrival rate or a fixed number of iterations.
+//! Other scenarios, such as `constant-vus`, run as many iterations as their VUs manage.
 
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
+use super::longest_load::{patience, planned_end};
+use super::{Scenario, Scenarios};
+
+/// A scenario before the test.
+#[derive(Debug, Clone)]
+pub struct PlannedScenario {
+    pub name: String,
+    /// Nothing is counted in it yet.
+    pub scenario: Scenario,
+    /// How long k6 gives its iterations to finish before it interrupts them.
+    pub patience_seconds: f64,
+}
+
+/// What a runner should do in each scenario. Empty if `options` is null.
+///
+/// - `load`: the part of the script's load that is generated, such as 0.25.
+/// - `runners`: how many runners share that part. k6 deals it out in whole VUs, so only the sum of their plans is exact.
+pub fn planned_scenarios(options: &Value, load: f64, runners: u32) -> Vec<PlannedScenario> {
+    let mut planned = Vec::new();
+    for (name, config) in named_scenarios(options).unwrap_or_default() {
+        let start = seconds(&config["startTime"]).unwrap_or(0.0);
+        let mut scenario = Scenario {
+            start,
+            planned_seconds: planned_end(&config).map(|end| end - start),
+            // Round down as k6 does: 1.5 iterations per second for 1 s are one iteration.
+            planned: planned_iterations(&config).map(f64::floor),
+            looping_vus: (!is_arrival_rate(&config)).then(|| vus_of(&config)),
+            ..Scenario::default()
+        };
+        let share = match execution_segment(options) {
+            Some(users_segment) if runners == 1 => users_segment,
+            _ => share_of_scenario(&config, load) / f64::from(runners),
+        };
+        scenario.scale_plan(share);
+        planned.push(PlannedScenario { name, scenario, patience_seconds: patience(&config) });
+    }
+    planned
+}
+
+/// What versions 0.4 to 0.6 know of a script's plan.
 #[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize)]
 pub struct PlannedLoad {
     /// How many iterations this runner should run.
     pub iterations: f64,
-    /// Whether the script also has scenarios whose number of iterations is unknown. If so, k6's `iterations` metric
-    /// counts more than the planned ones, because it covers all scenarios.
+    /// Whether the script also has scenarios whose number of iterations is unknown.
     pub has_other_scenarios: bool,
 }
 
 impl PlannedLoad {
-    /// Reads a script's options, as k6 writes them to an archive. None if no scenario plans a number of iterations, or
-    /// if `options` is null.
-    ///
-    /// `given_part`: the part of the script's load that this runner generates, such as 0.25. Defaults to the script's
-    /// `executionSegment`, or else to the whole load.
-    pub fn of_script(options: &Value, given_part: Option<f64>) -> Option<Self> {
-        let part = match given_part {
-            Some(part) => part,
-            None => execution_segment(options).unwrap_or(1.0),
-        };
-        let mut load = Self { iterations: 0.0, has_other_scenarios: false };
-        let mut has_planned_iterations = false;
-        for scenario in scenarios(options)? {
-            match planned_iterations(&scenario) {
-                Some(iterations) => {
-                    has_planned_iterations = true;
-                    // Round down as k6 does: 1.5 iterations per second for 1 s are one iteration.
-                    load.iterations += part * iterations.floor();
-                }
-                None => load.has_other_scenarios = true,
-            }
-        }
-        if has_planned_iterations { Some(load) } else { None }
+    /// None if no scenario plans a number of iterations.
+    pub fn of(scenarios: &Scenarios) -> Option<Self> {
+        let plans = || scenarios.values().map(|scenario| scenario.planned);
+        Some(Self {
+            iterations: plans().flatten().reduce(|a, b| a + b)?,
+            has_other_scenarios: plans().any(|planned| planned.is_none()),
+        })
     }
 }
 
-/// Whether all scenarios have an arrival-rate executor, which starts iterations no matter how long responses take.
-///
-/// `options`: a script's options, as k6 writes them to an archive.
+/// Whether any scenario starts iterations at its own rate, no matter how long responses take.
 pub fn has_arrival_rate(options: &Value) -> bool {
     let scenarios = scenarios(options).unwrap_or_default();
-    let has_rate = |scenario: &Value| {
-        let executor = scenario["executor"].as_str().unwrap_or_default();
-        executor.ends_with("-arrival-rate")
-    };
-    !scenarios.is_empty() && scenarios.iter().all(has_rate)
+    scenarios.iter().any(is_arrival_rate)
 }
 
-/// A script's scenarios. A script without `scenarios` has a single one, which k6 creates from other options, such as
-/// `iterations` or `duration`. None if `options` is null, as it is if k6 could not read the script.
+fn is_arrival_rate(scenario: &Value) -> bool {
+    let executor = scenario["executor"].as_str().unwrap_or_default();
+    executor.ends_with("-arrival-rate")
+}
+
+/// How many VUs each scenario has at most. Empty if `options` is null.
+pub fn vus_by_scenario(options: &Value) -> Vec<u64> {
+    let scenarios = scenarios(options).unwrap_or_default();
+    scenarios
+        .iter()
+        .map(|scenario| vus_of(scenario) as u64)
+        .collect()
+}
+
+/// How many VUs a scenario has at most.
+fn vus_of(scenario: &Value) -> f64 {
+    let mut numbers = Vec::new();
+    for field in ["vus", "startVUs", "preAllocatedVUs", "maxVUs"] {
+        numbers.push(&scenario[field]);
+    }
+    // The targets of an arrival rate are rates.
+    if !is_arrival_rate(scenario) {
+        let stages = scenario["stages"].as_array().into_iter().flatten();
+        numbers.extend(stages.map(|stage| &stage["target"]));
+    }
+    let known_numbers = numbers.into_iter().filter_map(Value::as_f64);
+    known_numbers.fold(1.0, f64::max)
+}
+
+/// The share of a scenario's load that k6 generates for an execution segment of this size. k6 divides the VUs first,
+/// and then the rate or the iterations in the same proportion. So a sixteenth of four VUs is a quarter of the load.
+pub(super) fn share_of_scenario(scenario: &Value, part: f64) -> f64 {
+    let all_vus = vus_of(scenario);
+    vus_in_part(all_vus, part) / all_vus
+}
+
+/// How many of these VUs k6 gives to an execution segment of this size, if one other segment has the rest.
+pub fn vus_in_part(all_vus: f64, part: f64) -> f64 {
+    // The larger segment gets the first VU, and the others are dealt out evenly. The margin covers rounding errors.
+    let share_of_other_vus = (all_vus - 1.0) * part;
+    if part >= 0.5 {
+        1.0 + (share_of_other_vus + 1e-9).floor()
+    } else {
+        (share_of_other_vus - 1e-9).ceil().abs()
+    }
+}
+
+/// A script's scenarios, without their names. None if `options` is null, as it is if k6 could not read the script.
 pub(super) fn scenarios(options: &Value) -> Option<Vec<Value>> {
+    let named = named_scenarios(options)?;
+    Some(
+        named
+            .into_iter()
+            .map(|(_name, scenario)| scenario)
+            .collect(),
+    )
+}
+
+/// A script without `scenarios` has a single one, which k6 creates from other options, such as `iterations` or
+/// `duration`.
+fn named_scenarios(options: &Value) -> Option<Vec<(String, Value)>> {
     let options = options.as_object()?;
     if let Some(Value::Object(scenarios_by_name)) = options.get("scenarios") {
-        return Some(scenarios_by_name.values().cloned().collect());
+        return Some(scenarios_by_name.clone().into_iter().collect());
     }
     let has_duration = is_set(options.get("duration")) || is_set(options.get("stages"));
     let executor = if has_duration && !is_set(options.get("iterations")) {
@@ -72,7 +147,7 @@ pub(super) fn scenarios(options: &Value) -> Option<Vec<Value>> {
     // The top-level options have the same names as a scenario's fields.
     let mut scenario = Value::Object(options.clone());
     scenario["executor"] = executor.into();
-    Some(vec![scenario])
+    Some(vec![("default".to_owned(), scenario)])
 }
 
 /// Whether an option has a value. An empty list, such as `stages: []`, does not count.
@@ -142,6 +217,22 @@ mod tests {
     use super::*;
 
     #[test]
+    fn a_scenario_has_as_many_vus_as_it_can_reach() {
+        let stages = json!([{"target": 900}, {"target": 0}]);
+        let rate = json!({"executor": "ramping-arrival-rate", "stages": stages, "preAllocatedVUs": 5, "maxVUs": 20});
+        let ramp = json!({"executor": "ramping-vus", "stages": stages});
+        for (options, expected) in [
+            (json!(null), vec![]),
+            (json!({}), vec![1]),
+            (json!({"vus": 50, "duration": "1s"}), vec![50]),
+            (json!({"stages": stages}), vec![900]),
+            (json!({"scenarios": {"a": rate, "b": ramp}}), vec![20, 900]),
+        ] {
+            assert_eq!(vus_by_scenario(&options), expected, "{options}");
+        }
+    }
+
+    #[test]
     fn each_kind_of_scenario_has_its_plan() {
         let by_rate = json!({"executor": "constant-arrival-rate", "rate": 90, "timeUnit": "1m0s", "duration": "1m30s"});
         let by_stages = json!({"executor": "ramping-arrival-rate", "startRate": 0, "timeUnit": null, "stages": [
@@ -155,18 +246,30 @@ mod tests {
             (json!({}), None, planned(1.0)),
             (json!({"vus": 2, "iterations": 5}), None, planned(5.0)),
             (json!({"iterations": 5, "executionSegment": "1/4:1/2"}), None, planned(1.25)),
-            (json!({"iterations": 6, "executionSegment": "0:1"}), Some(0.5), planned(3.0)),
+            (
+                json!({"iterations": 6, "executionSegment": "0:1"}),
+                Some((1.0, 2)),
+                planned(3.0),
+            ),
             (json!({"vus": 2, "duration": "3s"}), None, None),
             (json!({"stages": [{"duration": "1s", "target": 3}]}), None, None),
             (json!({"scenarios": {"a": by_rate}}), None, planned(135.0)),
             // 4.5, 6, 0 and 5 iterations.
             (json!({"scenarios": {"a": by_stages}}), None, planned(15.0)),
-            (json!({"scenarios": {"a": by_vu, "b": by_rate}}), Some(0.1), planned(15.5)),
+            (json!({"scenarios": {"a": by_vu, "b": by_rate}}), Some((1.0, 10)), planned(15.5)),
+            // A sixteenth is one of four VUs, and none of a single one.
+            (
+                json!({"scenarios": {"a": by_vu, "b": by_rate}}),
+                Some((0.0625, 1)),
+                planned(5.0),
+            ),
             (json!({"scenarios": {"a": by_vu, "b": by_time}}), None, Some((20.0, true))),
             (json!({"scenarios": {"b": by_time}}), None, None),
             (Value::Null, None, None),
         ] {
-            let load = PlannedLoad::of_script(&options, part);
+            let (load, runners) = part.unwrap_or((1.0, 1));
+            let plans = planned_scenarios(&options, load, runners).into_iter();
+            let load = PlannedLoad::of(&plans.map(|plan| (plan.name, plan.scenario)).collect());
             let load = load.map(|load| (load.iterations, load.has_other_scenarios));
             assert_eq!(load, expected, "{options}");
         }

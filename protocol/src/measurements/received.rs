@@ -10,7 +10,7 @@ use std::mem::size_of;
 use anyhow::{Result, ensure};
 use serde_json::{Map, Value};
 
-use super::{Metric, RunnerResult};
+use super::{Metric, RunnerResult, Scenario};
 use crate::clean::{
     clean_count, clean_map, clean_metric_name, clean_names, clean_number, clean_text, clean_texts,
     is_statistic_of_trend,
@@ -19,6 +19,8 @@ use crate::{Interval, LatencyHistogram, LiveMetrics, Report};
 
 /// How many of a runner's warnings, such as `was short of memory`, are kept. A real runner sends only a few.
 const MOST_REMARKS: usize = 10;
+/// How many scenarios of a runner are kept. Real scripts have far fewer.
+const MOST_SCENARIOS: usize = 1000;
 /// No test takes longer: about 30 years, in seconds.
 const LONGEST_TEST_SECONDS: f64 = 1e9;
 /// A `BTreeMap` stores its entries in nodes. Each node allocates memory for this many entries, even if it has fewer.
@@ -36,10 +38,8 @@ impl RunnerResult {
     pub fn unpack_within(packed: &str, most_memory: usize) -> Result<Self> {
         let mut result = Self::unpack(packed)?;
         while result.memory() > most_memory {
-            // A coarser timeline is the smallest loss, so try that first.
-            let was_halved = result.halve_interval_count();
-            if !was_halved {
-                // The timeline has too few intervals left to merge.
+            let was_reduced = result.lower_precision();
+            if !was_reduced {
                 break;
             }
         }
@@ -56,6 +56,12 @@ impl RunnerResult {
         for metric in self.metrics.values_mut() {
             metric.clean();
         }
+        clean_map(&mut self.request_durations, Metric::clean);
+        clean_map(&mut self.scenarios, Scenario::clean);
+        while self.scenarios.len() > MOST_SCENARIOS {
+            self.scenarios.pop_last();
+        }
+        clean_texts(&mut self.repeated_thresholds);
         clean_tree(&mut self.root_group);
         clean_names(&mut self.units, clean_metric_name);
         if let Some(statistics) = &mut self.trend_stats {
@@ -97,7 +103,7 @@ impl Metric {
     fn clean(&mut self) {
         clean_names(&mut self.thresholds, clean_text);
         clean_map(&mut self.fields, |value| *value = clean_number(*value));
-        for value in &mut self.distribution {
+        for value in self.distribution.iter_mut().chain(&mut self.samples) {
             *value = clean_number(*value);
         }
     }
@@ -130,6 +136,7 @@ impl Interval {
             *count = clean_count(*count);
         }
         self.latency.clean();
+        self.latency_range = self.latency_range.filter(|(min, max)| min <= max);
         clean_map(&mut self.by_name, LatencyHistogram::clean);
     }
 }
@@ -202,6 +209,9 @@ impl RunnerResult {
     fn memory(&self) -> usize {
         let mut sum = tree_memory(&self.root_group)
             + map_memory(&self.metrics, Metric::memory)
+            + map_memory(&self.request_durations, Metric::memory)
+            + map_memory(&self.scenarios, no_heap_memory)
+            + texts_memory(&self.repeated_thresholds)
             + map_memory(&self.units, String::len)
             + map_memory(&self.aborting_thresholds, |texts| texts_memory(texts))
             + texts_memory(&self.missing_metrics);
@@ -227,7 +237,7 @@ impl Metric {
     fn memory(&self) -> usize {
         map_memory(&self.thresholds, no_heap_memory)
             + map_memory(&self.fields, no_heap_memory)
-            + self.distribution.len() * size_of::<f64>()
+            + (self.distribution.len() + self.samples.len()) * size_of::<f64>()
     }
 }
 

@@ -8,6 +8,9 @@ use super::Metric;
 /// The Trend statistics that k6 shows by default.
 pub const USUAL_STATS: &str = "avg,min,med,max,p(90),p(95)";
 
+/// Up to this many samples of a Trend are reported as they are, so that percentiles over all runners are exact.
+pub const FEW_SAMPLES: u64 = 200;
+
 /// If a runner's result is too large with all [`percentiles`], it keeps only these.
 pub(super) const COARSE_PERCENTILES: [f64; 8] = [10.0, 25.0, 50.0, 75.0, 90.0, 95.0, 99.0, 99.9];
 
@@ -89,7 +92,7 @@ impl Metric {
             previous = value;
         }
         distribution.push(max);
-        Self { thresholds: BTreeMap::new(), distribution, fields }
+        Self { distribution, fields, ..Self::default() }
     }
 }
 

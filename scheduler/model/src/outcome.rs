@@ -59,6 +59,15 @@ impl Outcome {
         self.runners.iter().any(|runner| !runner.offset().is_zero())
     }
 
+    /// The names of the scripts, or a single `None` if all runners have the same one.
+    pub fn script_names(&self) -> Vec<Option<&str>> {
+        if self.scripts.is_empty() {
+            return vec![None];
+        }
+        let names = self.scripts.iter().map(|script| Some(script.name.as_str()));
+        names.collect()
+    }
+
     /// How many runners should run this script. `script_name` is `None` if all runners have the same one.
     pub fn wanted_for(&self, script_name: Option<&str>) -> usize {
         for script in &self.scripts {

@@ -69,9 +69,10 @@ impl ReportedMetrics {
                 continue;
             }
             let memory_per_runner = MEMORY_FOR_RESULTS / runners.len();
-            let result =
+            let mut result =
                 read_result(&runner.name, packed_result, memory_per_runner, &mut self.names);
-            if let Ok(usable_result) = &result {
+            if let Ok(usable_result) = &mut result {
+                usable_result.add_scenario_if_missing(report.scaled_load);
                 metrics.add_result(usable_result);
             }
             self.results.insert(runner.name.clone(), result);
@@ -136,6 +137,8 @@ impl Names {
                 thresholds.insert(format!("{name} {expression}"));
             }
         }
+        // Scenarios are listed like metrics.
+        metrics.extend(result.scenarios.keys().cloned());
         if metrics.len() > MOST_NAMES || thresholds.len() > MOST_NAMES {
             return Err(format!(
                 "it would bring the total to more than {MOST_NAMES} metrics or thresholds"
@@ -216,7 +219,7 @@ mod tests {
     #[test]
     fn the_requests_only_grow() {
         let fields = BTreeMap::from([("count".to_owned(), 12.0), ("rate".to_owned(), 1.0)]);
-        let metric = Metric { thresholds: BTreeMap::new(), distribution: Vec::new(), fields };
+        let metric = Metric { fields, ..Metric::default() };
         let metrics = BTreeMap::from([("http_reqs".to_owned(), metric)]);
         let result = RunnerResult { metrics, ..RunnerResult::default() };
         for (phase, reported_now, result, expected) in [

@@ -10,31 +10,28 @@ use crate::key_metrics::{KeyMetric, key_metrics};
 use crate::target_json::target_fields;
 
 pub fn render(summary: &Summary) -> Value {
-    // If there are several scripts, their own thresholds are listed under `tminus.scripts` instead.
-    let no_script = None;
-    let thresholds_of_all_runners = summary.thresholds_of(no_script);
     json!({
         "root_group": summary.merged.root_group,
-        "metrics": metrics(&summary.merged, &thresholds_of_all_runners),
+        "metrics": metrics(&summary.merged, &Vec::from_iter(&summary.thresholds)),
         "tminus": tminus_fields(summary),
     })
 }
 
 /// An object with the statistics and thresholds of each metric, by the metric's name.
 fn metrics(merged: &MergedResult, thresholds: &[&Threshold]) -> Value {
-    let mut metrics = Map::new();
+    let mut metrics = json!({});
     for (name, kind) in merged.metrics() {
-        metrics.insert(name.to_owned(), metric_fields(merged, thresholds, name, kind));
+        metrics[name] = metric_fields(merged, name, kind);
     }
-    metrics.into()
+    for threshold in thresholds {
+        // As in k6, `true` means that the threshold failed. Several scripts may have the same one.
+        let has_failed = &mut metrics[&threshold.metric]["thresholds"][&threshold.expression];
+        *has_failed = (*has_failed == true || threshold.has_failed()).into();
+    }
+    metrics
 }
 
-fn metric_fields(
-    merged: &MergedResult,
-    thresholds: &[&Threshold],
-    name: &str,
-    kind: Kind,
-) -> Value {
+fn metric_fields(merged: &MergedResult, name: &str, kind: Kind) -> Value {
     let mut statistics = match kind {
         Kind::Trend => TREND_STATISTICS.to_vec(),
         Kind::Counter => vec!["count", "rate"],
@@ -50,17 +47,6 @@ fn metric_fields(
         if let Some(value) = merged.value(name, statistic) {
             fields.insert(statistic.to_owned(), number(value));
         }
-    }
-    let mut thresholds_of_metric = Map::new();
-    for threshold in thresholds {
-        if threshold.metric == name {
-            // As in k6, `true` means that the threshold failed.
-            thresholds_of_metric
-                .insert(threshold.expression.clone(), threshold.has_failed().into());
-        }
-    }
-    if !thresholds_of_metric.is_empty() {
-        fields.insert("thresholds".to_owned(), thresholds_of_metric.into());
     }
     fields.into()
 }
@@ -104,6 +90,7 @@ fn tminus_fields(summary: &Summary) -> Value {
         "tested": summary.run_metadata,
         // How many iterations the script planned, and how many completed.
         "load": summary.completed_iterations,
+        "scenarios": summary.scenarios,
         "figures": metric_texts,
         "iterationsThatThrew": summary.iterations_that_threw,
         "errors": summary.merged.live_metrics.errors,
@@ -158,15 +145,15 @@ fn group_fields(name_key: &str, group: &Group) -> Value {
 /// The requests by method and name, such as `GET /orders`.
 fn by_request(summary: &Summary) -> Value {
     let mut requests = Map::new();
-    for (name, totals) in &summary.merged.live_metrics.requests {
+    for row in &summary.merged.requests {
         let fields = json!({
-            "requests": totals.requests,
-            "failed": totals.failed,
-            "med": totals.latency.percentile(50.0),
-            "p(95)": totals.latency.percentile(95.0),
-            "p(99)": totals.latency.percentile(99.0),
+            "requests": row.requests,
+            "failed": row.failed,
+            "med": row.median,
+            "p(95)": row.p95,
+            "p(99)": row.p99,
         });
-        requests.insert(name.clone(), fields);
+        requests.insert(row.name.clone(), fields);
     }
     requests.into()
 }
@@ -189,9 +176,9 @@ fn interval_fields(second: usize, interval: &Interval) -> Value {
         "vus": interval.vus,
         "iterations": interval.iterations,
         "dropped": interval.dropped,
-        "med": interval.latency.percentile(50.0),
-        "p(95)": interval.latency.percentile(95.0),
-        "p(99)": interval.latency.percentile(99.0),
+        "med": interval.percentile(50.0),
+        "p(95)": interval.percentile(95.0),
+        "p(99)": interval.percentile(99.0),
     })
 }
 

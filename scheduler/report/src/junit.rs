@@ -187,7 +187,7 @@ fn threshold_cases(summary: &Summary) -> Vec<Case> {
             name: threshold.name(),
             status: match threshold.verdict {
                 ThresholdVerdict::Passed => passed(),
-                ThresholdVerdict::Failed => failed(),
+                ThresholdVerdict::Failed | ThresholdVerdict::NotEvaluated => failed(),
                 ThresholdVerdict::NoSamples => warning(),
             },
             text,

@@ -12,7 +12,7 @@ pub const NOTE: &str = "!";
 pub fn threshold_mark(verdict: ThresholdVerdict) -> &'static str {
     match verdict {
         ThresholdVerdict::Passed => PASSED,
-        ThresholdVerdict::Failed => FAILED,
+        ThresholdVerdict::Failed | ThresholdVerdict::NotEvaluated => FAILED,
         ThresholdVerdict::NoSamples => UNDECIDED,
     }
 }

@@ -29,7 +29,7 @@ pub fn document(search: &Search, directory: &Path) -> Document {
     let failures = chart(
         search,
         directory,
-        "Failed requests and dropped iterations, in %",
+        "Failed requests, and dropped or interrupted iterations, in %",
         Scale::Linear,
         percent_text,
         percent_failed_or_dropped,
@@ -60,7 +60,7 @@ fn percent_text(percent: f64) -> String {
 fn percent_failed_or_dropped(trial: &Trial) -> Option<f64> {
     let failed_share = trial.measured.failed.requests;
     let dropped_share = trial.measured.left_out_share;
-    Some(100.0 * (failed_share + dropped_share))
+    Some(100.0 * (failed_share + dropped_share + trial.measured.interrupted_share))
 }
 
 /// The kind of answer, which determines its colour and its symbol.
@@ -103,7 +103,9 @@ fn key_metrics(search: &Search) -> Vec<KeyMetric> {
         key_metrics.push(key_metric("Does not hold", load_text(search.unit, bound.load)));
     }
     if let Some(load) = answer.whole_load {
-        key_metrics.push(key_metric("The script's full load", load_text(search.unit, load)));
+        // Unlike the others, this load is extrapolated.
+        let text = format!("about {}", load_text(search.unit, load));
+        key_metrics.push(key_metric("The script's full load", text));
     }
     if let Some(runners) = answer.runners_needed {
         key_metrics
@@ -134,8 +136,7 @@ fn table_of_trials(search: &Search, directory: &Path) -> Table {
         rows.push(Row { link: page_of_trial(trial, directory), ..Row::new(mark, cells) });
     }
     // The first cell of each row is its name, which comes before these columns.
-    let columns =
-        ["part of the load", search.unit.name(), "measured requests/s", "median", "p(95)"];
+    let columns = ["part of the load", search.unit.name(), "served per second", "median", "p(95)"];
     let all_rows = usize::MAX;
     Table::new("Trials", &columns, rows).with_rows_in_log(all_rows)
 }
@@ -169,7 +170,7 @@ fn chart(
     let answer = search.answer();
     // The maximum load is between the one that holds and the one that fails, so the chart shades this range.
     let gap = match (answer.holds, answer.fails) {
-        (Some(holds), Some(fails)) => Some((holds.load, fails.load)),
+        (Some(holds), Some(fails)) => Some((holds.load, fails.load.max(holds.load))),
         _ => None,
     };
     Chart { title, unit: search.unit.name(), scale, label, points, gap }

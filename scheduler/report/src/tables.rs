@@ -8,8 +8,9 @@ use std::cmp::Reverse;
 use std::ops::Range;
 
 use program::units::{duration_text, number_text};
+use protocol::measurements::ALL_SCENARIOS;
 use protocol::{Kind, checks};
-use results::{Group, RunnerRow, Summary, Threshold};
+use results::{Group, RunnerRow, ScenarioRow, Summary, Threshold};
 
 use crate::document::{Row, Table, shown_count};
 use crate::marks::{FAILED, PASSED, difference_mark, threshold_mark};
@@ -25,12 +26,14 @@ const TREND_STATISTICS: [&str; 8] =
 // How many rows of these tables the log and the Markdown summary show.
 const CHECKS_IN_LOG: usize = 8;
 const REQUESTS_IN_LOG: usize = 3;
+const SCENARIOS_IN_LOG: usize = 10;
 const FAILURES_IN_LOG: usize = 5;
 
 /// All tables except the thresholds, which come first.
 pub fn all_others(summary: &Summary) -> Vec<Table> {
     vec![
         groups("Scripts", &summary.scripts),
+        scenarios(summary),
         groups("Clusters", &summary.clusters),
         requests(summary),
         failures(summary),
@@ -65,16 +68,37 @@ fn groups(title: &str, groups: &[Group]) -> Table {
     Table::new(title, &columns, rows).with_rows_in_log(usize::MAX)
 }
 
+/// What became of each scenario's iterations. Empty if the test has only one.
+fn scenarios(summary: &Summary) -> Table {
+    let mut rows = Vec::new();
+    for ScenarioRow { script, name, load } in &summary.scenarios {
+        let name = if name == ALL_SCENARIOS { "all scenarios" } else { name };
+        let time = |seconds: f64| format!("{}s", number_text(seconds.round()));
+        let cells = vec![
+            script
+                .as_ref()
+                .map_or(name.to_owned(), |script| format!("{script}: {name}")),
+            format!("{} to {}", time(load.start), time(load.end)),
+            load.planned.map(number_text).unwrap_or_default(),
+            load.completed.to_string(),
+            load.dropped.to_string(),
+            load.interrupted.to_string(),
+        ];
+        rows.push(Row::new("", cells));
+    }
+    if rows.len() == 1 {
+        rows.clear();
+    }
+    let columns = ["time", "planned", "completed", "dropped", "interrupted"];
+    Table::new("Scenarios", &columns, rows).with_rows_in_log(SCENARIOS_IN_LOG)
+}
+
 /// The requests by name, such as `GET /orders`.
 fn requests(summary: &Summary) -> Table {
     let mut rows = Vec::new();
-    for (name, key_metrics) in summary.merged.live_metrics.slowest() {
-        let mut cells =
-            vec![name.clone(), key_metrics.requests.to_string(), key_metrics.failed.to_string()];
-        for percent in [50.0, 95.0, 99.0] {
-            let latency = key_metrics.latency.percentile(percent);
-            cells.push(latency.map(duration_text).unwrap_or_default());
-        }
+    for row in &summary.merged.requests {
+        let mut cells = vec![row.name.clone(), row.requests.to_string(), row.failed.to_string()];
+        cells.extend([row.median, row.p95, row.p99].map(duration_text));
         rows.push(Row::new("", cells));
     }
     let columns = ["count", "failed", "median", "p(95)", "p(99)"];

@@ -91,7 +91,7 @@ impl LimitedMetric<'_> {
     /// The value in one interval of the timeline. None if there was no such request.
     fn measured(&self, interval: &Interval) -> Option<f64> {
         match self {
-            Self::Latency { percent, request: None } => interval.latency.percentile(*percent),
+            Self::Latency { percent, request: None } => interval.percentile(*percent),
             Self::Latency { percent, request: Some(name) } => {
                 // `by_name` lists `GET /orders` and `POST /orders` separately, but k6's tag `name:/orders` covers both.
                 let mut latency_of_name = LatencyHistogram::default();

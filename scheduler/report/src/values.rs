@@ -62,7 +62,7 @@ pub struct MeasuredText {
 }
 
 pub fn measured_text(summary: &Summary, threshold: &Threshold) -> MeasuredText {
-    if threshold.verdict == ThresholdVerdict::NoSamples {
+    if matches!(threshold.verdict, ThresholdVerdict::NoSamples | ThresholdVerdict::NotEvaluated) {
         return MeasuredText { value: "no samples".to_owned(), bounds: None };
     }
     // With several scripts, a threshold may apply only to the metrics of its own script.

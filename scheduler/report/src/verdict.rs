@@ -188,6 +188,15 @@ pub fn warnings(summary: &Summary) -> Vec<String> {
     {
         warnings.push(load_text(load));
     }
+    // A run that was stopped always interrupts iterations.
+    let stuck = summary
+        .scenarios
+        .iter()
+        .map(|row| row.load.stuck_iterations());
+    let stuck = stuck.fold(0, u64::saturating_add) as usize;
+    if stuck > 0 && summary.reason == ExitReason::Passed {
+        warnings.push(format!("{} did not finish", counted(stuck, "iteration")));
+    }
     warnings.extend(exceptions_text(summary));
     // If checks have a threshold, it decides how many of them may fail.
     if !summary.has_threshold_on("checks")

@@ -3,18 +3,21 @@
 //! The input is an [`Outcome`], which contains the last known status of each runner. Each problem or note becomes a
 //! [`Finding`], whose [`ExitReason`] is `Passed` if it is only a note.
 
+use std::collections::HashMap;
+
 use chrono::{DateTime, TimeDelta, Utc};
-use model::{Outcome, Results, Runner, RunnerEnd, Script, Status};
+use model::{Outcome, Results, Runner, RunnerEnd, Status};
 use program::units::counted;
 use protocol::{ExitMeaning, Plan, RunnerName, RunnerResult};
 
 use crate::group::results_of;
-use crate::merge::load_seconds;
+use crate::merge::metrics_of_mixed_types;
 use crate::row::{lateness, was_aborted_because_of_another};
+use crate::scenario_rows::scenario_rows;
 use crate::thresholds::{confirms_failed_threshold, failed_aborting_thresholds};
 use crate::unfinished::{UnfinishedRunner, add_partial_results};
 use crate::unknown_types::findings_about_types;
-use crate::{CompletedIterations, ExitReason, Finding, MergedResult, RunnerRow, Threshold};
+use crate::{ExitReason, Finding, MergedResult, RunnerRow, ScenarioRow, Threshold};
 
 /// If a threshold with abortOnFail stopped at most this many runners, each one's message shows when it stopped, and at
 /// which value. With more runners, the messages omit that, so that they are identical and can be shown as one line.
@@ -28,8 +31,7 @@ pub struct Assessment {
     pub results: Vec<RunnerResult>,
     /// The runners that started, but ended without reporting a result, for instance when killed.
     pub unfinished: Vec<UnfinishedRunner>,
-    /// How many iterations the script plans, and how many completed. None if it does not plan a fixed number.
-    pub completed_iterations: Option<CompletedIterations>,
+    pub scenarios: Vec<ScenarioRow>,
     /// What all runners measured together.
     pub merged: MergedResult,
     pub findings: Vec<Finding>,
@@ -88,9 +90,18 @@ pub fn assess_runners(
     assessment.add_never_seen(outcome);
     assessment.add_unfinished(&runners_without_result, outcome);
     // The remaining steps must come after `add_unfinished`, because it adds partial results.
-    assessment.add_lateness_to_durations(outcome);
-    assessment.add_completed_iterations(outcome);
+    assessment.align_times(outcome);
+    for script in outcome.script_names() {
+        let results = assessment.results_of_script(script);
+        let rows = scenario_rows(script, &results, outcome.wanted_for(script));
+        assessment.scenarios.extend(rows);
+    }
     let all_results: Vec<&RunnerResult> = assessment.results.iter().collect();
+    for metric in metrics_of_mixed_types(&all_results) {
+        let text =
+            format!("{metric} is not added up, because its type differs between the scripts");
+        assessment.findings.push(Finding::note(text));
+    }
     assessment.merged = MergedResult::new(&all_results);
     assessment
 }
@@ -173,55 +184,33 @@ impl Assessment {
         }
     }
 
-    /// Makes the test duration of each late runner count from the common start time, and not from its own start.
-    ///
-    /// The longest of these durations is used to calculate rates, such as requests per second, so it must cover the
-    /// whole test.
-    fn add_lateness_to_durations(&mut self, outcome: &Outcome) {
-        let Some(plan) = &outcome.plan else {
-            return;
-        };
+    /// Makes the times of all runners count from the start of the first one, so that rates cover the whole test.
+    /// Offsets do not count, because they only fill the gaps between the others' arrivals.
+    fn align_times(&mut self, outcome: &Outcome) {
+        let mut lateness_by_runner = HashMap::new();
+        for runner in &outcome.runners {
+            let lateness = outcome
+                .plan
+                .as_ref()
+                .and_then(|plan| lateness(runner, plan));
+            lateness_by_runner.extend(lateness.map(|lateness| (&runner.name, lateness)));
+        }
+        let earliest = lateness_by_runner
+            .values()
+            .min()
+            .copied()
+            .unwrap_or_default();
         for result in &mut self.results {
-            let mut runners = outcome.runners.iter();
-            let Some(runner) = runners.find(|runner| runner.name == result.runner) else {
-                continue;
-            };
-            if let Some(lateness) = too_late_by(runner, plan, outcome) {
-                // Agents up to version 0.4 may not set `result.load_seconds`. For those, `load_seconds()` derives the
-                // duration from the metrics.
-                let seconds = load_seconds(&[result]);
-                result.load_seconds = Some(seconds + lateness.as_seconds_f64());
+            if let Some(lateness) = lateness_by_runner.get(&result.runner) {
+                result.delay_by((*lateness - earliest).as_seconds_f64());
             }
         }
     }
 
-    /// Compares the completed iterations with those that the scripts plan.
-    fn add_completed_iterations(&mut self, outcome: &Outcome) {
-        let mut loads = Vec::new();
-        // The list of scripts is empty if all runners have the same script.
-        if outcome.scripts.is_empty() {
-            let all_results: Vec<&RunnerResult> = self.results.iter().collect();
-            loads.push(CompletedIterations::of_all(&all_results, outcome.wanted));
-        } else {
-            for Script { name, wanted } in &outcome.scripts {
-                loads.push(CompletedIterations::of_all(&self.results_of_script(name), *wanted));
-            }
-        }
-        // A load is None if its script does not plan a fixed number of iterations.
-        let known_loads = loads.into_iter().flatten();
-        self.completed_iterations = known_loads.reduce(CompletedIterations::plus);
-        if let Some(load) = self.completed_iterations
-            && !load.is_complete()
-        {
-            let text = format!("completed {} of {} planned iterations", load.made, load.planned);
-            self.findings.push(Finding::note(text));
-        }
-    }
-
-    /// The results of the runners with this script.
-    pub fn results_of_script(&self, script: &str) -> Vec<&RunnerResult> {
+    /// The results of the runners with this script. It is None if all have the same one.
+    pub fn results_of_script(&self, script: Option<&str>) -> Vec<&RunnerResult> {
         let mut runners = Vec::from_iter(&self.runners);
-        runners.retain(|runner| runner.script.as_deref() == Some(script));
+        runners.retain(|runner| script.is_none() || runner.script.as_deref() == script);
         results_of(&runners, &self.results)
     }
 }
@@ -514,6 +503,25 @@ mod tests {
             let summary = samples::summary_in(&context, &outcome);
             assert_eq!(lines_of(&summary.findings, |_| true), findings);
             assert_eq!(summary.reason, reason);
+        }
+    }
+
+    #[test]
+    fn a_comparison_that_lacks_a_side_does_not_pass() {
+        let trend = |count: u64| json!({"count": count, "avg": 1, "min": 1, "max": 1, "p(95)": 1, "distribution": [1, 1, 1, 1, 1]});
+        let earlier = json!({"metrics": {"pay": trend(5)}, "tminus": {"stage": "main"}});
+        let context = Context {
+            baselines: vec![Baseline::from_history(earlier); 3],
+            allowed_change: Some(0.1),
+            ..Context::default()
+        };
+        for (metrics, reason) in [
+            (json!({"pay": trend(5)}), ExitReason::Passed),
+            (json!({"pay": trend(0)}), ExitReason::ThresholdFailed),
+            (json!({}), ExitReason::ThresholdFailed),
+        ] {
+            let outcome = samples::outcome(vec![samples::finished("a", 0, metrics)]);
+            assert_eq!(samples::summary_in(&context, &outcome).reason, reason);
         }
     }
 

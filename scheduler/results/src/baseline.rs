@@ -2,7 +2,6 @@
 
 use std::fs;
 
-use protocol::exit;
 use serde_json::Value;
 
 /// How many earlier runs it takes to know how much results usually vary.
@@ -45,9 +44,17 @@ impl Baseline {
         self.summary["tminus"]["subject"] == name
     }
 
-    /// None if the earlier run lacks the metric, or this statistic of it.
+    pub(super) fn metric_names(&self) -> Vec<&str> {
+        let metrics = self.summary["metrics"].as_object().into_iter().flatten();
+        metrics.map(|(name, _)| name.as_str()).collect()
+    }
+
+    /// None if the earlier run has no samples of the metric, or lacks this statistic of it.
     pub(super) fn value(&self, metric: &str, statistic: &str) -> Option<f64> {
         let fields = &self.summary["metrics"][metric];
+        if fields["count"] == 0 || (fields["passes"] == 0 && fields["fails"] == 0) {
+            return None;
+        }
         // Only a metric of type Rate has `passes`. Only its statistic `rate` is compared, which k6 exports as `value`.
         let is_rate_metric = fields["passes"].is_number();
         let value = if is_rate_metric { &fields["value"] } else { &fields[statistic] };
@@ -60,23 +67,12 @@ impl Baseline {
         self.summary["tminus"]["byRequest"][name][statistic].as_f64()
     }
 
-    /// The highest sustained load, if this is the result of a search that found the maximum (`--find-limit`).
+    /// The highest load that held, if this is the result of `--find-limit`. The target may have sustained even more.
     ///
     /// `unit`: the load's unit, such as `requests/s`.
     pub(super) fn limit(&self, unit: &str) -> Option<f64> {
-        let search = &self.summary["tminus"];
-        // `holds` is the highest load that the target sustained, and `fails` is the load that was too much for it.
-        let limit = &search["limit"];
-        // A complete search exits with 0 or 99. Any other code means that it ended early, or that the runners could not
-        // generate more load.
-        let is_complete = search["exitCode"] == 0 || search["exitCode"] == exit::THRESHOLDS;
-        // If no load failed, the target sustained all that was tried, and its maximum is unknown.
-        let has_failing_load = limit["fails"].is_number();
-        if is_complete && has_failing_load && limit["unit"] == unit {
-            limit["holds"].as_f64()
-        } else {
-            None
-        }
+        let limit = &self.summary["tminus"]["limit"];
+        limit["holds"].as_f64().filter(|_| limit["unit"] == unit)
     }
 
     /// Whether offsets spread the arrivals of this run's runners. None for k6's own files, which had a single runner.

@@ -2,12 +2,13 @@
 //! fails the run.
 
 use program::units::counted;
-use protocol::{Kind, LiveMetrics};
+use protocol::Kind;
 use serde::Serialize;
 
 use crate::baseline::{ENOUGH_RUNS, can_be_judged_by};
+use crate::percentile::exact_percentile;
 use crate::unit::Unit;
-use crate::{Baseline, Finding, MergedResult};
+use crate::{Baseline, Finding, MergedResult, RequestRow, Summary};
 
 /// To get a relative change, the difference is divided by the earlier value, but by no less than this. For example, if
 /// 0% of the requests failed before and 0.2% fail now, the change is 0.002 / 0.01 = 20%, and not infinite.
@@ -19,6 +20,14 @@ const SMALLEST_CHANGE: f64 = 0.05;
 /// If the latency changed by more than this share, but there are only few earlier runs, a note warns that the change
 /// may be chance.
 const NOTICEABLE_CHANGE: f64 = 0.1;
+
+const CHECK: &str = "--baseline-fail";
+const COMPARED_RATES: [(&str, Worse); 4] = [
+    ("http_reqs", Worse::Lower),
+    ("http_req_failed", Worse::Higher),
+    ("iterations", Worse::Lower),
+    ("checks", Worse::Lower),
+];
 
 /// How many request names are compared at most.
 const MAX_REQUEST_NAMES: usize = 10;
@@ -117,11 +126,11 @@ pub(super) struct Comparison {
 /// `allowed_change`: how much worse a number may be, as a share of the earlier value. None if no number can fail the
 /// run.
 pub(super) fn compare(
-    stage: &str,
-    merged: &MergedResult,
+    summary: &Summary,
     baselines: &[Baseline],
     allowed_change: Option<f64>,
 ) -> Comparison {
+    let Summary { stage, merged, .. } = summary;
     let mut comparison = Comparison::default();
     let mut baselines_of_stage = Vec::new();
     for baseline in baselines {
@@ -130,9 +139,26 @@ pub(super) fn compare(
         }
     }
     let runs = baselines_of_stage.len();
-    if runs < baselines.len() {
-        comparison.findings.push(Finding::note(
+    let findings = &mut comparison.findings;
+    if baselines.is_empty() && allowed_change.is_some() {
+        // This must pass, or a history could never begin.
+        findings.push(Finding::note(
+            "no earlier run of this test passed with the same load, so --baseline-fail has nothing to compare with",
+        ));
+    } else if runs == 0 && allowed_change.is_some() {
+        findings.push(Finding::not_evaluated(CHECK, "--baseline is from another test stage"));
+    } else if runs < baselines.len() {
+        findings.push(Finding::note(
             "some --baseline runs were not compared, because they are from another test stage",
+        ));
+    }
+    let other_kind = Some(!summary.is_interleaved);
+    if baselines
+        .iter()
+        .any(|baseline| baseline.is_interleaved() == other_kind)
+    {
+        findings.push(Finding::note(
+            "latencies may differ from --baseline because only one of the runs interleaved its runners' arrivals",
         ));
     }
     // With too few earlier runs, a worse number may be chance. It then fails the run only if the user chose those runs.
@@ -140,8 +166,16 @@ pub(super) fn compare(
     let needs_more_runs_to_fail = allowed_change.is_some() && !can_fail;
     let enforced_change = if can_fail { allowed_change } else { None };
 
+    let lost = lost_metrics(merged, &baselines_of_stage);
+    if enforced_change.is_some() && !lost.is_empty() {
+        let why =
+            format!("unlike the earlier runs, this one has no samples of {}", lost.join(", "));
+        findings.push(Finding::not_evaluated(CHECK, &why));
+    }
+
     for compared in compared_metrics(merged) {
-        let Some(now) = merged.value(&compared.metric, compared.statistic) else {
+        let now = merged.value(&compared.metric, compared.statistic);
+        let Some(now) = now.filter(|_| merged.has_samples(&compared.metric)) else {
             continue;
         };
         let mut before = Vec::new();
@@ -161,7 +195,7 @@ pub(super) fn compare(
         }
         comparison.differences.push(difference);
     }
-    let differences_by_request = compare_requests(&merged.live_metrics, &baselines_of_stage);
+    let differences_by_request = compare_requests(&merged.requests, &baselines_of_stage);
     comparison.differences.extend(differences_by_request);
 
     if needs_more_runs_to_fail && runs > 0 {
@@ -177,31 +211,50 @@ pub(super) fn compare(
     comparison
 }
 
+/// The metrics that could fail the run, and that all earlier runs have, but this one lacks.
+fn lost_metrics<'a>(merged: &MergedResult, baselines: &[&'a Baseline]) -> Vec<&'a str> {
+    let mut lost = baselines
+        .first()
+        .map_or(Vec::new(), |first| first.metric_names());
+    lost.retain(|metric| {
+        let is_rate = COMPARED_RATES.iter().any(|(name, _)| name == metric);
+        let statistic = if is_rate { "rate" } else { "p(95)" };
+        let was_measured = baselines
+            .iter()
+            .all(|run| run.value(metric, statistic).is_some());
+        was_measured && !is_detail(metric) && !merged.has_samples(metric)
+    });
+    lost
+}
+
+/// Submetrics and the phases of a request, such as `http_req_waiting`, say less than its whole duration.
+fn is_detail(metric: &str) -> bool {
+    let is_total = matches!(metric, "http_req_duration" | "http_req_failed");
+    metric.contains('{') || (metric.starts_with("http_req_") && !is_total)
+}
+
 /// Compares the 95th percentile of the slowest requests, by name. This never fails the run.
-fn compare_requests(live_metrics: &LiveMetrics, baselines: &[&Baseline]) -> Vec<Difference> {
+fn compare_requests(slowest_first: &[RequestRow], baselines: &[&Baseline]) -> Vec<Difference> {
     const STATISTIC: &str = "p(95)";
-    let slowest_first = live_metrics.slowest();
     if slowest_first.len() < 2 {
         // With a single request name, this would only repeat the comparison of all requests.
         return Vec::new();
     }
     let mut differences = Vec::new();
-    for (name, requests) in slowest_first.into_iter().take(MAX_REQUEST_NAMES) {
+    for RequestRow { name, p95, .. } in slowest_first.iter().take(MAX_REQUEST_NAMES) {
         let mut before = Vec::new();
         for baseline in baselines {
             if let Some(value) = baseline.value_of_request(name, STATISTIC) {
                 before.push(value);
             }
         }
-        if !before.is_empty()
-            && let Some(now) = requests.latency.percentile(95.0)
-        {
+        if !before.is_empty() {
             // An HTTP request's name starts with its method, such as `GET`. A gRPC request's name is only a path.
             let is_grpc = name.starts_with('/');
             let k6_metric = if is_grpc { "grpc_req_duration" } else { "http_req_duration" };
             let metric = format!("{k6_metric}{{name:{name}}}");
             let compared = ComparedMetric { metric, statistic: STATISTIC, worse: Worse::Neither };
-            differences.push(Difference::new(compared, now, before, None));
+            differences.push(Difference::new(compared, *p95, before, None));
         }
     }
     differences
@@ -235,19 +288,11 @@ fn doubt(differences: &[Difference], runs: usize) -> Option<Finding> {
 /// The numbers to compare: the rates of some k6 metrics, and the median, p(95) and p(99) of most Trends.
 fn compared_metrics(merged: &MergedResult) -> Vec<ComparedMetric> {
     let mut metrics = Vec::new();
-    for (metric, worse) in [
-        ("http_reqs", Worse::Lower),
-        ("http_req_failed", Worse::Higher),
-        ("iterations", Worse::Lower),
-        ("checks", Worse::Lower),
-    ] {
+    for (metric, worse) in COMPARED_RATES {
         metrics.push(ComparedMetric { metric: metric.to_owned(), statistic: "rate", worse });
     }
     for (metric, kind) in merged.metrics() {
-        // The phases of a request, such as `http_req_waiting`, are less informative than its whole duration.
-        let is_phase_of_request = metric.starts_with("http_req_") && metric != "http_req_duration";
-        let has_tags = metric.contains('{');
-        if kind != Kind::Trend || is_phase_of_request || has_tags {
+        if kind != Kind::Trend || is_detail(metric) {
             continue;
         }
         // The median and p(99) are only shown. `Worse::Neither` keeps them from failing the run.
@@ -321,15 +366,7 @@ impl Difference {
 
 /// The median of some values. 0 if there are no values.
 pub fn median(values: &[f64]) -> f64 {
-    let mut sorted = values.to_vec();
-    sorted.sort_by(f64::total_cmp);
-    if sorted.is_empty() {
-        return 0.0;
-    }
-    // An even number of values has two in the middle. For an odd number, these two are the same value.
-    let lower_middle = sorted[(sorted.len() - 1) / 2];
-    let upper_middle = sorted[sorted.len() / 2];
-    f64::midpoint(lower_middle, upper_middle)
+    exact_percentile(values.to_vec(), 50.0)
 }
 
 #[cfg(test)]

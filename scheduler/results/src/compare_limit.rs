@@ -64,21 +64,14 @@ mod tests {
     }
 
     #[test]
-    fn only_a_limit_that_was_found_is_compared() {
-        for (fails, exit_code, is_compared) in [
-            (json!(210), 0, true),
-            // It was lower than `--baseline-fail` allows.
-            (json!(210), 99, true),
-            // The whole load held.
-            (json!(null), 0, false),
-            // The runners were too weak for more.
-            (json!(210), 78, false),
-        ] {
+    fn any_load_that_held_before_must_hold_again() {
+        // A limit that was found, the script's full load, and as much as the runners could generate.
+        for (fails, exit_code) in [(json!(210), 0), (json!(null), 0), (json!(210), 78)] {
             let limit = json!({"unit": "requests/s", "holds": 200, "fails": fails});
             let search = json!({"metrics": {}, "tminus": {"limit": limit, "exitCode": exit_code}});
-            let compared =
-                compare_limit(170.0, "requests/s", &[Baseline::from_history(search)], None);
-            assert_eq!(compared.is_some(), is_compared, "{fails} {exit_code}");
+            let baselines = vec![Baseline::from_history(search); 3];
+            let compared = compare_limit(170.0, "requests/s", &baselines, Some(0.1));
+            assert!(compared.is_some_and(|it| it.fails), "{fails} {exit_code}");
         }
     }
 }

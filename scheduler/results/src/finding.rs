@@ -31,6 +31,11 @@ impl Finding {
         Self::about_all(ExitReason::Passed, text)
     }
 
+    /// Something that the user asked for could not be checked. Like a failed check, that fails the run.
+    pub fn not_evaluated(check: &str, why: &str) -> Self {
+        Self::about_all(ExitReason::ThresholdFailed, format!("{check} was not evaluated: {why}"))
+    }
+
     pub fn is_problem(&self) -> bool {
         self.reason != ExitReason::Passed
     }

@@ -7,7 +7,6 @@ mod assess;
 mod baseline;
 mod compare;
 mod compare_limit;
-mod completed_iterations;
 mod finding;
 mod group;
 pub mod history;
@@ -23,6 +22,7 @@ mod run_metadata;
 #[cfg(any(test, feature = "samples"))]
 #[path = "sample_results.rs"]
 pub mod samples;
+mod scenario_rows;
 mod script_data;
 pub mod search;
 mod series;
@@ -41,10 +41,9 @@ pub use assess::{Assessment, assess_runners};
 pub use baseline::Baseline;
 pub use compare::{Difference, Meaning, median};
 pub use compare_limit::compare_limit;
-pub use completed_iterations::CompletedIterations;
 pub use finding::{Finding, lines_of};
 pub use group::Group;
-pub use merged_result::{MergedResult, TREND_STATISTICS};
+pub use merged_result::{MergedResult, RequestRow, TREND_STATISTICS};
 pub use output_directory::OutputDirectory;
 pub use reason::ExitReason;
 pub use recording::{
@@ -53,6 +52,7 @@ pub use recording::{
 pub use result_options::{ResultOptions, parse_percent};
 pub use row::{MeasuredByRunner, RunnerRow};
 pub use run_metadata::{Pipeline, RunMetadata};
+pub use scenario_rows::{CompletedIterations, ScenarioRow};
 pub use script_data::metrics_for_script;
 pub use series::{AtLimit, Series};
 pub use summary::{Context, StageProblem, State, Summary, judge, summarize_so_far};

@@ -1,10 +1,12 @@
 //! Calculates what all runners measured together. Each value, such as a percentile, is calculated from the results of
 //! all runners when it is needed.
 
-use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 
-use protocol::measurements::{USUAL_STATS, in_one_group, is_in_one_group};
-use protocol::{Kind, LiveMetrics, Metric, RunnerResult, checks, keep_worst_checks, percent_of};
+use protocol::measurements::{in_one_group, is_in_one_group};
+use protocol::{
+    Kind, LiveMetrics, Metric, RunnerResult, Timeline, checks, keep_worst_checks, percent_of,
+};
 use serde_json::{Value, json};
 
 use crate::percentile::{Estimate, max, min, percentile};
@@ -22,7 +24,10 @@ pub fn merged_value(runners: &[&RunnerResult], metric: &str, statistic: &str) ->
     match metric_kind(runners, metric)? {
         Kind::Counter => counter_value(&by_runner, statistic, seconds_of_counters(runners)),
         Kind::Rate => rate_value(&by_runner, statistic),
-        Kind::Gauge => gauge_value(&by_runner, metric, statistic),
+        Kind::Gauge if metric == "vus" => Some(Estimate::exact(vus_value(runners, statistic))),
+        // Each runner has its own VUs, so they are added up.
+        Kind::Gauge if metric == "vus_max" => Some(Estimate::exact(sum(&by_runner, statistic))),
+        Kind::Gauge => gauge_value(&by_runner, statistic),
         Kind::Trend => trend_value(&by_runner, statistic),
     }
 }
@@ -30,18 +35,12 @@ pub fn merged_value(runners: &[&RunnerResult], metric: &str, statistic: &str) ->
 /// A metric as each runner measured it. Skips runners without samples, because k6 writes 0 as their minimum, which must
 /// not become the overall minimum.
 pub fn metrics_with_samples<'a>(runners: &[&'a RunnerResult], metric: &str) -> Vec<&'a Metric> {
-    let mut by_runner = Vec::new();
-    for runner in runners {
-        if let Some(measured) = runner.metrics.get(metric) {
-            // This works for Gauges, too: they normally have no count, but the agent adds a count of 0 to one that the
-            // script never set.
-            let is_without_samples = measured.get("count") == Some(0.0);
-            if !is_without_samples {
-                by_runner.push(measured);
-            }
-        }
-    }
+    let by_runner = runners
+        .iter()
+        .filter_map(|runner| runner.metrics.get(metric));
     by_runner
+        .filter(|measured| measured.has_samples())
+        .collect()
 }
 
 /// `seconds`: the count is divided by this time to get the rate.
@@ -77,11 +76,25 @@ fn share(passes: f64, count: f64) -> Estimate {
     }
 }
 
-fn gauge_value(by_runner: &[&Metric], metric: &str, statistic: &str) -> Option<Estimate> {
-    if metric == "vus" || metric == "vus_max" {
-        // Each runner has its own VUs, so they are added up.
-        return Some(Estimate::exact(sum(by_runner, statistic)));
+/// Only the VUs that are active at the same time add up.
+fn vus_value(runners: &[&RunnerResult], statistic: &str) -> f64 {
+    let of_all = sum(&metrics_with_samples(runners, "vus"), statistic);
+    if statistic == "max" {
+        let live_metrics = runners.iter().filter_map(|runner| runner.live.as_ref());
+        let timeline = Timeline::of_all(&Vec::from_iter(live_metrics.map(|live| &live.timeline)));
+        let vus_over_time = timeline.intervals.iter().map(|interval| interval.vus);
+        // Agents of version 0.2 report no VUs over time.
+        let peak = vus_over_time.filter(|vus| *vus > 0).max();
+        return peak.map_or(of_all, |peak| of_all.min(peak as f64));
     }
+    // k6 counts its VUs once a second, so its last count includes the runners that end in the last second.
+    let last_second = load_seconds(runners) - 1.0;
+    let mut last_runners = runners.to_vec();
+    last_runners.retain(|runner| runner.load_seconds() >= last_second);
+    of_all.min(sum(&metrics_with_samples(&last_runners, "vus"), "value"))
+}
+
+fn gauge_value(by_runner: &[&Metric], statistic: &str) -> Option<Estimate> {
     // Each runner reports one number for this statistic. Find the lowest and the highest of these numbers.
     let lowest = min(by_runner, statistic);
     let highest = max(by_runner, statistic);
@@ -94,7 +107,7 @@ fn gauge_value(by_runner: &[&Metric], metric: &str, statistic: &str) -> Option<E
     }
 }
 
-fn trend_value(by_runner: &[&Metric], statistic: &str) -> Option<Estimate> {
+pub fn trend_value(by_runner: &[&Metric], statistic: &str) -> Option<Estimate> {
     match statistic {
         "count" => Some(Estimate::exact(sum(by_runner, "count"))),
         "min" => Some(Estimate::exact(min(by_runner, "min"))),
@@ -140,94 +153,58 @@ fn sum(by_runner: &[&Metric], field: &str) -> f64 {
     sum
 }
 
-/// Whether a metric is a Rate or a Trend for which no runner has samples.
-pub fn has_no_samples(runners: &[&RunnerResult], metric: &str) -> bool {
-    match metric_kind(runners, metric) {
-        Some(Kind::Rate | Kind::Trend) => {
-            let sample_count = merged_value(runners, metric, "count");
-            sample_count == Some(Estimate::exact(0.0))
-        }
-        Some(Kind::Counter | Kind::Gauge) | None => false,
-    }
-}
-
-/// None if no runner has the metric.
+/// None if no runner has the metric, or if its type differs between them.
 pub fn metric_kind(runners: &[&RunnerResult], metric: &str) -> Option<Kind> {
-    // Prefer a runner with samples. A runner without any may not know the metric's type, and then reports a Trend.
-    if let Some(measured) = metrics_with_samples(runners, metric).first() {
-        return Some(measured.kind());
+    // Runners with samples decide. An old agent without any may not know the type, and then reports a Trend.
+    let mut by_runner = metrics_with_samples(runners, metric);
+    if by_runner.is_empty() {
+        by_runner.extend(
+            runners
+                .iter()
+                .filter_map(|runner| runner.metrics.get(metric)),
+        );
     }
-    for runner in runners {
-        if let Some(measured) = runner.metrics.get(metric) {
-            return Some(measured.kind());
-        }
-    }
-    None
+    let kind = by_runner.first()?.kind();
+    let is_same_everywhere = by_runner.iter().all(|other| other.kind() == kind);
+    is_same_everywhere.then_some(kind)
 }
 
-/// The type of each metric that any runner has, by metric name.
-pub fn metric_kinds<'a>(runners: &[&'a RunnerResult]) -> BTreeMap<&'a str, Kind> {
-    let mut kinds = BTreeMap::new();
-    for runner in runners {
-        for name in runner.metrics.keys() {
-            if !kinds.contains_key(name.as_str())
-                && let Some(kind) = metric_kind(runners, name)
-            {
-                kinds.insert(name.as_str(), kind);
-            }
-        }
-    }
-    kinds
+/// The names of the metrics that any runner has.
+pub fn metric_names<'a>(runners: &[&'a RunnerResult]) -> BTreeSet<&'a String> {
+    runners
+        .iter()
+        .flat_map(|runner| runner.metrics.keys())
+        .collect()
 }
 
-/// The Trend statistics that the user chose with `--summary-trend-stats`, or else k6's defaults.
-pub fn chosen_statistics(runners: &[&RunnerResult]) -> Vec<String> {
-    for runner in runners {
-        if let Some(chosen) = &runner.trend_stats {
-            return chosen.clone();
-        }
-    }
-    let k6_defaults = USUAL_STATS.split(',');
-    k6_defaults.map(str::to_owned).collect()
+pub fn metrics_of_mixed_types<'a>(runners: &[&'a RunnerResult]) -> BTreeSet<&'a String> {
+    let mut names = metric_names(runners);
+    names.retain(|name| metric_kind(runners, name).is_none());
+    names
 }
 
-/// How long the test took, from the start time to the end of the last runner.
+/// A setting such as `summaryTimeUnit`. None if no script sets it, or if they disagree.
+pub fn common_setting<T: Clone + PartialEq>(
+    runners: &[&RunnerResult],
+    setting: fn(&RunnerResult) -> &Option<T>,
+) -> Option<T> {
+    let mut values = runners.iter().flat_map(|runner| setting(runner));
+    let first = values.next()?;
+    values.all(|other| other == first).then(|| first.clone())
+}
+
+/// How long the test took, from the start of the first runner to the end of the last one.
 pub fn load_seconds(runners: &[&RunnerResult]) -> f64 {
-    let mut longest = SHORTEST_TIME;
-    for runner in runners {
-        longest = longest.max(load_seconds_of(runner));
-    }
-    longest
+    let by_runner = runners.iter().map(|runner| runner.load_seconds());
+    by_runner.fold(SHORTEST_TIME, f64::max)
 }
 
 /// The time by which a Counter's count is divided to get its rate. As in k6, it includes setup() and teardown().
 pub fn seconds_of_counters(runners: &[&RunnerResult]) -> f64 {
-    let mut longest = SHORTEST_TIME;
-    for runner in runners {
-        // `setup_seconds` is the time of both setup() and teardown().
-        longest = longest.max(load_seconds_of(runner) + runner.setup_seconds);
-    }
-    longest
-}
-
-/// How long one runner's test took.
-fn load_seconds_of(runner: &RunnerResult) -> f64 {
-    if let Some(seconds) = runner.load_seconds {
-        return seconds;
-    }
-    // Agents up to 0.4 usually do not report the duration, so derive it from the runner's Counters.
-    let mut longest = SHORTEST_TIME;
-    for metric in runner.metrics.values() {
-        // Only a Counter has both fields. Its rate is its count divided by the time of the test.
-        if let (Some(count), Some(rate)) = (metric.get("count"), metric.get("rate")) {
-            let seconds = count / rate;
-            // If the count is 0, this is 0 / 0, or NaN.
-            if seconds.is_finite() {
-                longest = longest.max(seconds);
-            }
-        }
-    }
-    longest
+    let by_runner = runners
+        .iter()
+        .map(|runner| runner.load_seconds() + runner.setup_seconds);
+    by_runner.fold(SHORTEST_TIME, f64::max)
 }
 
 /// Adds up the live metrics of all runners: the metrics over time and by request, which k6 streams during the test.

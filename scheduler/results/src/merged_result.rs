@@ -3,12 +3,13 @@
 use std::collections::BTreeMap;
 
 use program::units::{bytes_text, duration_text, number_text};
-use protocol::{Kind, LiveMetrics, RunnerResult};
+use protocol::measurements::USUAL_STATS;
+use protocol::{Interval, Kind, LiveMetrics, RunnerResult};
 use serde_json::Value;
 
 use crate::merge::{
-    chosen_statistics, load_seconds, merged_live_metrics, merged_value, metric_kinds, root_group,
-    seconds_of_counters,
+    common_setting, load_seconds, merged_live_metrics, merged_value, metric_kind, metric_names,
+    root_group, seconds_of_counters, trend_value,
 };
 use crate::unit::{Unit, metric_unit, without_tags};
 
@@ -27,14 +28,51 @@ pub struct MergedResult {
     pub chosen_statistics: Vec<String>,
     /// The unit that the script sets with `summaryTimeUnit`.
     time_unit: Option<String>,
-    /// How long the test took, from the start time to the end of the last runner.
+    /// How long the test took, from the start of the first runner to the end of the last one.
     pub load_seconds: f64,
     /// How long the test took, including setup() and teardown().
     pub total_seconds: f64,
     /// The metrics over time and by request.
     pub live_metrics: LiveMetrics,
+    /// The requests by method and name. Those with the highest p(95) come first.
+    pub requests: Vec<RequestRow>,
     /// k6's tree of groups and checks.
     pub root_group: Value,
+}
+
+/// The requests with one name, such as `GET /orders`. Times are in ms.
+#[derive(Debug, Clone)]
+pub struct RequestRow {
+    pub name: String,
+    pub requests: u64,
+    pub failed: u64,
+    pub median: f64,
+    pub p95: f64,
+    pub p99: f64,
+}
+
+impl RequestRow {
+    fn new(name: &str, totals: &Interval, runners: &[&RunnerResult]) -> Self {
+        let by_runner = runners
+            .iter()
+            .filter_map(|runner| runner.request_durations.get(name));
+        let durations = Vec::from_iter(by_runner.filter(|durations| durations.has_samples()));
+        let value = |statistic: &str| trend_value(&durations, statistic).map(|merged| merged.value);
+        // Old agents and very large results only have the coarser histogram.
+        let has_all_durations = value("count") == Some(totals.requests as f64);
+        let percentile = |percent: f64| {
+            let precise = value(&format!("p({percent})")).filter(|_| has_all_durations);
+            precise.or(totals.percentile(percent)).unwrap_or_default()
+        };
+        Self {
+            name: name.to_owned(),
+            requests: totals.requests,
+            failed: totals.failed,
+            median: percentile(50.0),
+            p95: percentile(95.0),
+            p99: percentile(99.0),
+        }
+    }
 }
 
 #[derive(Debug, Clone)]
@@ -47,9 +85,13 @@ struct MergedMetric {
 
 impl MergedResult {
     pub fn new(runners: &[&RunnerResult]) -> Self {
-        let chosen_statistics = chosen_statistics(runners);
+        let chosen_statistics = common_setting(runners, |runner| &runner.trend_stats)
+            .unwrap_or_else(|| USUAL_STATS.split(',').map(str::to_owned).collect());
         let mut metrics = BTreeMap::new();
-        for (name, kind) in metric_kinds(runners) {
+        for name in metric_names(runners) {
+            let Some(kind) = metric_kind(runners, name) else {
+                continue;
+            };
             let mut values = BTreeMap::new();
             for statistic in statistics(kind, &chosen_statistics) {
                 if let Some(merged) = merged_value(runners, name, statistic) {
@@ -59,15 +101,22 @@ impl MergedResult {
             let metric = MergedMetric { kind, unit: metric_unit(runners, name), values };
             metrics.insert(name.to_owned(), metric);
         }
+        let live_metrics = merged_live_metrics(runners);
+        let mut requests = Vec::new();
+        for (name, totals) in &live_metrics.requests {
+            requests.push(RequestRow::new(name, totals, runners));
+        }
+        requests.sort_by(|one, other| other.p95.total_cmp(&one.p95));
         Self {
             runners: runners.len(),
             metrics,
             chosen_statistics,
-            time_unit: runners.iter().find_map(|runner| runner.time_unit.clone()),
+            time_unit: common_setting(runners, |runner| &runner.time_unit),
             load_seconds: load_seconds(runners),
             // This is the time by which a Counter is divided to get its rate. It includes setup() and teardown().
             total_seconds: seconds_of_counters(runners),
-            live_metrics: merged_live_metrics(runners),
+            live_metrics,
+            requests,
             root_group: root_group(runners),
         }
     }
@@ -82,6 +131,10 @@ impl MergedResult {
     /// The type of a metric. None if no runner has it.
     pub fn kind(&self, metric: &str) -> Option<Kind> {
         Some(self.metrics.get(metric)?.kind)
+    }
+
+    pub fn has_samples(&self, metric: &str) -> bool {
+        self.kind(metric).is_some() && self.value(metric, "count") != Some(0.0)
     }
 
     /// Whether a metric's values are times, sizes or plain numbers.

@@ -13,7 +13,7 @@
 //! The median of all ten samples is between the 5th and the 6th. The 5th is at least 20 ms, because only 4 samples can
 //! be smaller. The 6th is at most 40 ms, because at least 6 samples are not larger. So the median is 20 to 40 ms.
 //!
-//! Real runners report about 250 percentiles, so the bounds are tight.
+//! Real runners report about 250 percentiles, so the bounds are tight. With few samples, they report those too.
 
 use protocol::Metric;
 use protocol::measurements::quantiles;
@@ -76,6 +76,10 @@ struct Count {
 
 /// A percentile of all samples. `by_runner`: the metric as each runner measured it.
 pub fn percentile(by_runner: &[&Metric], percent: f64) -> Estimate {
+    if by_runner.iter().all(|metric| !metric.samples.is_empty()) {
+        let samples = by_runner.iter().flat_map(|metric| metric.samples.clone());
+        return Estimate::exact(exact_percentile(samples.collect(), percent));
+    }
     let mut runners = Vec::new();
     let mut total = 0.0;
     for metric in by_runner {
@@ -90,6 +94,17 @@ pub fn percentile(by_runner: &[&Metric], percent: f64) -> Estimate {
     let samples = Samples { runners, min: min(by_runner, "min"), max: max(by_runner, "max") };
     let quantile = percent / 100.0;
     samples.value_at(position(quantile, total))
+}
+
+/// A percentile as k6 calculates it: between the two nearest samples. 0 if there are none.
+pub fn exact_percentile(mut samples: Vec<f64>, percent: f64) -> f64 {
+    samples.sort_by(f64::total_cmp);
+    let index = percent / 100.0 * (samples.len() as f64 - 1.0);
+    let sample = |index: f64| samples.get(index as usize).or(samples.last());
+    match (sample(index.floor()), sample(index.ceil())) {
+        (Some(below), Some(above)) => below + (above - below) * index.fract(),
+        _ => 0.0,
+    }
 }
 
 /// The lowest value of a field over all runners. As in k6, it is 0 if there are no samples.

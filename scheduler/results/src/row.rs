@@ -64,8 +64,6 @@ pub struct MeasuredByRunner {
     pub waits_for_cpu: Vec<f64>,
     /// The share of the available CPU time that k6 used, from 0 to 1. None if it is unknown.
     pub cpu_use: Option<f64>,
-    /// How many iterations the script plans for this runner. None if it does not plan a number.
-    pub planned_iterations: Option<f64>,
     /// The metrics with thresholds that this runner could not report.
     pub missing_metrics: Vec<String>,
     /// Whether the runner could count the exceptions in its iterations.
@@ -79,7 +77,6 @@ impl MeasuredByRunner {
         let mut measured = Self {
             shortages: result.shortages(),
             cpu_use: result.cpu_use,
-            planned_iterations: result.planned.map(|planned| planned.iterations),
             missing_metrics: result.missing_metrics.clone(),
             has_counted_exceptions: result.exceptions.is_some(),
             ..Self::default()

@@ -1,7 +1,7 @@
 //! The search for the highest load that the target sustains: `--find-limit` of `run` and `local`.
 //!
 //! A *trial* is an ordinary run whose runners generate part of the script's load. A load *holds* if all thresholds pass
-//! and no iterations were dropped. Otherwise it *fails*, unless the runners were the bottleneck: then the trial is
+//! and all iterations finish in time. Otherwise it *fails*, unless the runners were the bottleneck: then the trial is
 //! inconclusive.
 //!
 //! `judge.rs` evaluates a trial, `bounds.rs` narrows down the limit, `next.rs` chooses the next step, and `answer.rs`
@@ -35,7 +35,6 @@ pub use recovery::RecoveryGoal;
 pub use trial_verdict::{Verdict, Weakness};
 
 use crate::Difference;
-use bounds::largest_that_holds;
 
 /// The state of a search.
 pub struct Search {
@@ -45,11 +44,15 @@ pub struct Search {
     pub runners: usize,
     pub start_at: DateTime<Utc>,
     pub unit: LoadUnit,
+    /// How many VUs the largest scenario has. k6 divides a load by whole VUs. None until the runners report it.
+    pub most_vus: Option<u64>,
     pub trials: Vec<Trial>,
     /// None while the search goes on.
     pub ending: Option<Ending>,
     /// The comparison with the limits that earlier searches found (`--baseline`).
     pub difference: Option<Difference>,
+    /// Whether `--baseline-fail` could not be evaluated, because no `--baseline` has a load in this unit.
+    pub lacks_baseline: bool,
 }
 
 /// The unit of a load.
@@ -65,7 +68,7 @@ pub enum LoadUnit {
 }
 
 impl LoadUnit {
-    /// `has_arrival_rate`: whether the script's load is a rate, not a number of users.
+    /// `has_arrival_rate`: whether any of the load is a rate. Its idle VUs are no users.
     pub fn of(has_arrival_rate: bool, trials: &[Trial]) -> Self {
         // Look at all trials, because one in which the target never responded has no finished requests.
         let has_requests = trials.iter().any(|trial| trial.measured.has_requests);
@@ -112,25 +115,11 @@ impl Search {
             .any(|trial| trial.measured.is_interleaved)
     }
 
-    /// A trial's load, in the search's unit. For a trial that does not hold, this is the intended load. The measured
-    /// one would be too low, because an overloaded target slows the runners down.
+    /// The load that a trial sent, in the search's unit.
     pub fn load(&self, trial: &Trial) -> f64 {
-        // Unlike a rate, the number of users does not drop when the target is slow.
-        let has_all_users = self.unit == LoadUnit::Users && trial.measured.missing_runner.is_none();
-        if trial.verdict == Verdict::Holds || has_all_users {
-            return self.measured_load(trial);
-        }
-        let Some(largest) = largest_that_holds(&self.trials) else {
-            return self.measured_load(trial);
-        };
-        // Extrapolate: if 1/4 of the script's load held at 100 requests/s, then 1/2 is meant to be 200 requests/s.
-        self.measured_load(largest) * trial.part.share() / largest.part.share()
-    }
-
-    fn measured_load(&self, trial: &Trial) -> f64 {
         match self.unit {
             LoadUnit::Users => trial.measured.users,
-            LoadUnit::RequestsPerSecond | LoadUnit::IterationsPerSecond => trial.measured.rate,
+            LoadUnit::RequestsPerSecond | LoadUnit::IterationsPerSecond => trial.measured.sent_rate,
         }
     }
 }

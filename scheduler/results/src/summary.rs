@@ -3,23 +3,21 @@
 use std::ops::Range;
 
 use chrono::{DateTime, SubsecRound, Utc};
-use model::{Error, Outcome, Script, Status};
+use model::{Error, Outcome, Status};
+use program::units::counted;
 use protocol::{AddedThreshold, RunnerResult, StageName};
 
 use crate::compare::compare;
 use crate::group::{groups_by_cluster, groups_by_script};
 use crate::run_metadata::unreachable_localhost;
 use crate::start_spread::{Spread, spread};
-use crate::thresholds::{judge_threshold, judge_thresholds};
+use crate::thresholds::{judge_added_threshold, judge_own_thresholds};
 use crate::unfinished::UnfinishedRunner;
 use crate::{
     Assessment, Baseline, CompletedIterations, Difference, ExitReason, Finding, Group,
-    MeasuredByRunner, MergedResult, Pipeline, RunMetadata, RunnerRow, TargetActivity, Threshold,
-    lines_of,
+    MeasuredByRunner, MergedResult, Pipeline, RunMetadata, RunnerRow, ScenarioRow, TargetActivity,
+    Threshold, lines_of,
 };
-
-const NO_EARLIER_RUN: &str = "no earlier run of this test passed with the same load, so --baseline-fail has nothing to \
-    compare with";
 
 pub struct Summary {
     /// The name of the load test, for people: `Job checkout in load-test`, or the name of a script.
@@ -60,7 +58,8 @@ pub struct Summary {
     /// The runners that started, but ended without reporting a result, for instance when killed.
     pub unfinished: Vec<UnfinishedRunner>,
     pub thresholds: Vec<Threshold>,
-    /// How many iterations the script plans, and how many completed. None if the script plans no fixed number.
+    pub scenarios: Vec<ScenarioRow>,
+    /// How many iterations the scenarios plan, and how many completed. None if they plan no fixed number.
     pub completed_iterations: Option<CompletedIterations>,
     /// How many iterations ended with an exception. None if no runner counted them.
     pub iterations_that_threw: Option<u64>,
@@ -93,9 +92,17 @@ pub struct StageProblem {
 }
 
 impl Summary {
+    /// Whether thresholds limit this metric in all runners that measure it.
     pub fn has_threshold_on(&self, metric: &str) -> bool {
-        let mut thresholds = self.thresholds.iter();
-        thresholds.any(|threshold| threshold.metric == metric)
+        let is_in = |script: Option<&str>| {
+            self.thresholds_of(script)
+                .iter()
+                .any(|it| it.metric == metric)
+        };
+        let is_covered = |script: &Group| {
+            is_in(Some(script.name.as_str())) || script.merged.kind(metric).is_none()
+        };
+        is_in(None) || (!self.scripts.is_empty() && self.scripts.iter().all(is_covered))
     }
 
     /// The time that the test has covered so far, in Unix seconds. `None` if no runner started.
@@ -121,7 +128,11 @@ impl Summary {
 
     /// How many runners reported all that they measured.
     pub fn complete_results(&self) -> usize {
-        count_complete_results(&self.merged, &self.unfinished)
+        let partial = self
+            .unfinished
+            .iter()
+            .filter(|runner| runner.has_partial_result);
+        self.merged.runners - partial.count()
     }
 
     /// The metrics that a threshold applies to: those of its own script if it has one, otherwise those of all runners.
@@ -161,21 +172,6 @@ impl Summary {
         let mut lines = lines_of(&self.findings, |other| other.text == finding.text);
         lines.remove(0)
     }
-
-    /// Whether a threshold failed the run: over all runners, or by ending one of them (abortOnFail).
-    pub fn has_failed_threshold(&self) -> bool {
-        if self.reason != ExitReason::ThresholdFailed {
-            return false;
-        }
-        // `--min-load` and `--baseline-fail` set this reason too, so check that it really was a threshold.
-        let has_failed_over_all = self.thresholds.iter().any(Threshold::has_failed);
-        // A finding has this reason if a threshold ended a runner, or could not be evaluated.
-        let has_finding_about_threshold = self
-            .findings
-            .iter()
-            .any(|finding| finding.reason == ExitReason::ThresholdFailed);
-        has_failed_over_all || has_finding_about_threshold
-    }
 }
 
 /// What is needed besides the runners to evaluate a result.
@@ -196,228 +192,122 @@ pub struct Context<'a> {
 /// Evaluates a stage after `tminus` stopped following its runners.
 ///
 /// `outcome` is how the stage and its runners ended, and `assessment` is what the runners measured and reported.
-///
-/// The evaluation includes the user's *demands*: the requirements set with `--threshold`, `--min-load` and
-/// `--baseline-fail`.
 pub fn judge(outcome: &Outcome, assessment: Assessment, context: &Context) -> Summary {
-    let mut thresholds = judge_thresholds_by_script(outcome, &assessment, context.thresholds);
-    let mut reason = reason_without_demands(outcome, &assessment.findings, &thresholds);
-
-    let has_complete_result =
-        count_complete_results(&assessment.merged, &assessment.unfinished) > 0;
-    let demands = if has_complete_result {
-        judge_demands(outcome, &assessment, &thresholds, context)
-    } else {
-        Demands {
-            completed_iterations: assessment.completed_iterations,
-            findings: unjudged_demands(reason, context),
-            ..Demands::default()
-        }
-    };
-    if demands.have_failed() {
-        // The exit code is the same as for a threshold of the script.
-        reason = reason.or_worse(ExitReason::ThresholdFailed);
-    }
-    thresholds.extend(demands.thresholds);
-    let mut findings = assessment.findings;
-    // Mention a missing baseline even if this run failed, because the next run will have the same problem.
-    if context.baselines.is_empty() && context.allowed_change.is_some() {
-        findings.push(Finding::note(NO_EARLIER_RUN));
-    }
-    findings.extend(demands.findings);
+    let thresholds = judge_own_thresholds(outcome, &assessment, context.thresholds);
+    let Assessment { mut runners, results, unfinished, scenarios, merged, mut findings } =
+        assessment;
 
     // In a cluster, failed requests to localhost suggest a wrong address. With `tminus local`, it is a valid target.
     // Only that command hides the stage's name, so `shows_stage` identifies it.
     let is_local_run = !outcome.shows_stage;
-    if !is_local_run && let Some(address) = unreachable_localhost(&assessment.merged.live_metrics) {
+    if !is_local_run && let Some(address) = unreachable_localhost(&merged.live_metrics) {
         findings.push(Finding::note(format!(
             "all requests to {address} failed: in a cluster, that is the runner's own pod. Set the target's address in the \
              script, or with -e if the script reads it from a variable"
         )));
     }
 
-    let Assessment { mut runners, results, unfinished, merged, .. } = assessment;
     let seconds_per_interval = merged.live_metrics.timeline.step;
     for runner in &mut runners {
         let result = results.iter().find(|result| result.runner == runner.runner);
         runner.measured = result.map(|result| MeasuredByRunner::new(result, seconds_per_interval));
     }
-    Summary {
+    let mut summary = Summary {
         stage_problem: stage_problem(outcome, &findings),
         clusters: groups_by_cluster(&runners, &results),
         scripts: groups_by_script(&runners, &results),
         findings,
-        reason,
         run_metadata: RunMetadata::new(&results, &merged.live_metrics, context.pipeline.clone()),
         iterations_that_threw: add_up_exceptions(&results),
         merged,
         unfinished,
         thresholds,
-        completed_iterations: demands.completed_iterations,
-        differences: demands.differences,
+        completed_iterations: CompletedIterations::of(&scenarios, context.min_load),
+        scenarios,
         // The names, the times and the runners are known without results.
         ..summary_without_results(outcome, State::Ended, runners)
-    }
-}
-
-/// Evaluates the thresholds that the runners reported, each over the runners with the same script.
-///
-/// `added_thresholds`: those of `--threshold`, which apply to all runners.
-fn judge_thresholds_by_script(
-    outcome: &Outcome,
-    assessment: &Assessment,
-    added_thresholds: &[AddedThreshold],
-) -> Vec<Threshold> {
-    if outcome.scripts.is_empty() {
-        // All runners have the same script.
-        return judge_thresholds(&Vec::from_iter(&assessment.results));
-    }
-    let mut thresholds = Vec::new();
-    for Script { name, .. } in &outcome.scripts {
-        for threshold in judge_thresholds(&assessment.results_of_script(name)) {
-            // Agents also report the thresholds from `--threshold`. Skip them here: `judge_demands` evaluates them over
-            // the runners of all scripts.
-            let is_added = added_thresholds
-                .iter()
-                .any(|added| threshold.is_same(added));
-            if !is_added {
-                thresholds.push(Threshold { script: Some(name.clone()), ..threshold });
-            }
-        }
-    }
-    thresholds
-}
-
-/// What the user demands in addition to the script's thresholds, and what was measured.
-#[derive(Default)]
-struct Demands {
-    /// The comparison with earlier runs. With `--baseline-fail`, a difference can fail the run.
-    differences: Vec<Difference>,
-    /// The completed iterations, and how many `--min-load` requires.
-    completed_iterations: Option<CompletedIterations>,
-    /// From `--threshold`.
-    thresholds: Vec<Threshold>,
-    /// What was not judged, and why.
-    findings: Vec<Finding>,
-}
-
-impl Demands {
-    fn have_failed(&self) -> bool {
-        self.differences.iter().any(|difference| difference.fails)
-            || self
-                .completed_iterations
-                .is_some_and(CompletedIterations::is_too_small)
-            || self.thresholds.iter().any(Threshold::has_failed)
-            || self.findings.iter().any(Finding::is_problem)
-    }
-}
-
-/// Evaluates `--baseline-fail`, `--min-load` and `--threshold`.
-///
-/// `judged_thresholds`: the thresholds that the runners reported, which are already evaluated.
-fn judge_demands(
-    outcome: &Outcome,
-    assessment: &Assessment,
-    judged_thresholds: &[Threshold],
-    context: &Context,
-) -> Demands {
-    let Assessment { results, unfinished, merged, .. } = assessment;
-    let mut demands = Demands {
-        completed_iterations: assessment.completed_iterations,
-        ..Demands::default()
     };
-
-    // Ignore `--baseline-fail` if results are missing: fewer runners send fewer requests, however fast the target is.
-    let has_all_results = count_complete_results(merged, unfinished) >= outcome.wanted;
-    let allowed_change = if has_all_results { context.allowed_change } else { None };
-    let compared = compare(&outcome.stage, merged, &context.baselines, allowed_change);
-    demands.differences = compared.differences;
-    demands.findings.extend(compared.findings);
-    let other_kind = Some(!outcome.is_interleaved());
-    if context
-        .baselines
-        .iter()
-        .any(|baseline| baseline.is_interleaved() == other_kind)
-    {
-        demands.findings.push(Finding::note(
-            "latencies may differ from --baseline because only one of the runs interleaved its runners' arrivals",
-        ));
-    }
-
-    if let Some(load) = &mut demands.completed_iterations {
-        load.required_share = context.min_load;
-    } else if context.min_load.is_some() {
-        demands.findings.push(Finding::note(
-            "--min-load was not checked, because the script does not set a number of iterations",
-        ));
-    }
-
-    for added in context.thresholds {
-        // Agents since 0.4 add the thresholds of `--threshold` to those of the script, and report them together.
-        let is_judged = judged_thresholds.iter().any(|threshold| {
-            let applies_to_all_runners = threshold.script.is_none();
-            applies_to_all_runners && threshold.is_same(added)
-        });
-        if is_judged {
-            continue;
+    if summary.complete_results() > 0 {
+        summary.check_demands(&Vec::from_iter(&results), context);
+    } else if exit_reason(outcome, &summary) == ExitReason::Passed {
+        // A run passes without results only if `--wait` is not set, because `tminus` then exits before the test ends.
+        if context.min_load.is_some() {
+            summary.add_note("--min-load was not checked, because it needs --wait");
         }
-        // The agents are older, or there are several scripts. Evaluate the threshold here, if its metric was reported.
-        match judge_threshold(&Vec::from_iter(results), &added.metric, &added.expression) {
-            Some(threshold) => demands.thresholds.push(threshold),
-            None => demands.findings.push(not_judged(added)),
+        if !context.thresholds.is_empty() {
+            summary.add_note("--threshold was not evaluated, because it needs --wait");
         }
     }
-    demands
+    summary.add_notes_on_iterations();
+    summary.reason = exit_reason(outcome, &summary);
+    summary
 }
 
-/// For a threshold from `--threshold` whose metric no runner measured.
-fn not_judged(AddedThreshold { metric, expression }: &AddedThreshold) -> Finding {
-    let mut text = format!("{metric} {expression} was not evaluated: the metric was not measured");
-    let has_tags = metric.contains('{');
-    if has_tags {
-        text += ". Metrics with tags are measured only for the script's own thresholds, and for --threshold of `run` \
-        and `local` with tminus-agent 0.4 or later";
+impl Summary {
+    fn add_note(&mut self, text: impl Into<String>) {
+        self.findings.push(Finding::note(text));
     }
-    Finding::about_all(ExitReason::ThresholdFailed, text)
+
+    /// Evaluates `--threshold`, `--min-load` and `--baseline-fail`.
+    fn check_demands(&mut self, results: &[&RunnerResult], context: &Context) {
+        for added in context.thresholds {
+            let (threshold, finding) = judge_added_threshold(results, added);
+            self.thresholds.extend(threshold);
+            self.findings.extend(finding);
+        }
+        // Missing results fail the run anyway, and fewer runners send fewer requests, however fast the target is.
+        let has_all_results = self.complete_results() >= self.wanted;
+        if has_all_results && context.min_load.is_some() && self.completed_iterations.is_none() {
+            let why = "it needs a scenario with a rate or a number of iterations, and tminus-agent 0.4 or later";
+            self.findings
+                .push(Finding::not_evaluated("--min-load", why));
+        }
+        let allowed_change = context.allowed_change.filter(|_| has_all_results);
+        let comparison = compare(self, &context.baselines, allowed_change);
+        self.differences = comparison.differences;
+        self.findings.extend(comparison.findings);
+    }
+
+    fn add_notes_on_iterations(&mut self) {
+        if let Some(load) = self.completed_iterations
+            && !load.is_complete()
+        {
+            self.add_note(format!(
+                "completed {} of {} planned iterations",
+                load.made, load.planned
+            ));
+        }
+        let interrupted = self.scenarios.iter().map(|row| row.load.interrupted);
+        let interrupted = interrupted.fold(0, u64::saturating_add) as usize;
+        if interrupted > 0 {
+            self.add_note(format!(
+                "k6 interrupted {}: requests that were still waiting for a response are in no metric",
+                counted(interrupted, "iteration")
+            ));
+        }
+    }
 }
 
-/// Lists demands that were not evaluated for lack of results.
-///
-/// `reason`: the reason for the exit code so far.
-fn unjudged_demands(reason: ExitReason, context: &Context) -> Vec<Finding> {
-    let mut findings = Vec::new();
-    if reason != ExitReason::Passed {
-        // The run failed before it had results, which explains why the other demands were not evaluated.
-        return findings;
-    }
-    // A run passes without results only if `--wait` is not set, because `tminus` then exits before the test ends.
-    if context.min_load.is_some() {
-        findings.push(Finding::note("--min-load was not checked, because it needs --wait"));
-    }
-    if !context.thresholds.is_empty() {
-        findings.push(Finding::note("--threshold was not evaluated, because it needs --wait"));
-    }
-    findings
-}
-
-/// The reason for the exit code, before evaluating the user's demands.
-///
-/// `thresholds`: the script's own.
-fn reason_without_demands(
-    outcome: &Outcome,
-    findings: &[Finding],
-    thresholds: &[Threshold],
-) -> ExitReason {
+/// The one place that turns all checks and problems into an exit code. A check that could not be evaluated is a finding.
+fn exit_reason(outcome: &Outcome, summary: &Summary) -> ExitReason {
     if let Some(error) = &outcome.error {
         // The error ended the stage for all runners, so it has priority over problems of single runners.
         let had_start_time = outcome.plan.is_some();
         return ExitReason::of_stage(error, had_start_time, &outcome.runners);
     }
     let mut reason = ExitReason::Passed;
-    for finding in findings {
+    for finding in &summary.findings {
         reason = reason.or_worse(finding.reason);
     }
-    if thresholds.iter().any(Threshold::has_failed) {
+    let has_failed_check = summary.thresholds.iter().any(Threshold::has_failed)
+        || summary
+            .completed_iterations
+            .is_some_and(CompletedIterations::is_too_small)
+        || summary
+            .differences
+            .iter()
+            .any(|difference| difference.fails);
+    if has_failed_check {
         reason = reason.or_worse(ExitReason::ThresholdFailed);
     }
     if let [only_runner] = &outcome.runners[..]
@@ -489,18 +379,13 @@ fn summary_without_results(outcome: &Outcome, state: State, runners: Vec<RunnerR
         merged: MergedResult::default(),
         unfinished: Vec::new(),
         thresholds: Vec::new(),
+        scenarios: Vec::new(),
         completed_iterations: None,
         iterations_that_threw: None,
         differences: Vec::new(),
         run_metadata: RunMetadata::default(),
         target: None,
     }
-}
-
-/// How many runners reported all that they measured. `merged` includes partial results of unfinished runners.
-fn count_complete_results(merged: &MergedResult, unfinished: &[UnfinishedRunner]) -> usize {
-    let with_partial_result = unfinished.iter().filter(|runner| runner.has_partial_result);
-    merged.runners - with_partial_result.count()
 }
 
 /// How many iterations of all runners ended with an exception. None if no runner counted them.

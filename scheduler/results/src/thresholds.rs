@@ -2,11 +2,13 @@
 
 use std::collections::BTreeSet;
 
+use model::Outcome;
 use protocol::{AddedThreshold, Condition, Kind, RunnerResult};
 use serde::Serialize;
 
-use crate::merge::{has_no_samples, merged_value, metric_kind};
+use crate::merge::{merged_value, metric_kind, metrics_with_samples};
 use crate::percentile::Estimate;
+use crate::{Assessment, Finding};
 
 /// The statistics for thresholds in k6, except percentiles.
 const STATISTICS: [&str; 7] = ["count", "rate", "value", "avg", "min", "med", "max"];
@@ -45,7 +47,9 @@ pub struct Threshold {
 pub enum ThresholdVerdict {
     Passed,
     Failed,
-    /// The threshold is about a Rate or a Trend without samples, and k6 lets it pass.
+    /// A threshold from `--threshold` whose metric has no samples. It fails the run.
+    NotEvaluated,
+    /// A script's own threshold whose metric has no samples. k6 lets it pass.
     // The name in JSON does not fit, but tminus 0.2 used it, and other programs may still look for it.
     #[serde(rename = "too-close-to-tell")]
     NoSamples,
@@ -67,12 +71,13 @@ impl Threshold {
     }
 
     /// Whether this is the same threshold as one that the user added with `--threshold`.
-    pub fn is_same(&self, added: &AddedThreshold) -> bool {
+    fn is_same(&self, added: &AddedThreshold) -> bool {
         self.metric == added.metric && self.expression == added.expression
     }
 
+    /// Whether this threshold fails the run.
     pub fn has_failed(&self) -> bool {
-        self.verdict == ThresholdVerdict::Failed
+        matches!(self.verdict, ThresholdVerdict::Failed | ThresholdVerdict::NotEvaluated)
     }
 
     /// Whether the limit lies between the bounds of the estimate. If so, the exact value might change the verdict.
@@ -99,8 +104,62 @@ pub fn parse_threshold(text: &str) -> Result<AddedThreshold, String> {
     Ok(threshold)
 }
 
+/// Evaluates the scripts' own thresholds, each over the runners of its script.
+pub fn judge_own_thresholds(
+    outcome: &Outcome,
+    assessment: &Assessment,
+    added_thresholds: &[AddedThreshold],
+) -> Vec<Threshold> {
+    let mut thresholds = Vec::new();
+    for script in outcome.script_names() {
+        let runners = assessment.results_of_script(script);
+        // Agents report the added thresholds with the script's own, and name those that are both.
+        let is_also_own = |added: &AddedThreshold| {
+            let mut repeated = runners
+                .iter()
+                .flat_map(|runner| &runner.repeated_thresholds);
+            script.is_some() && repeated.any(|text| *text == added.to_string())
+        };
+        for threshold in judge_thresholds(&runners) {
+            let added = added_thresholds
+                .iter()
+                .find(|added| threshold.is_same(added));
+            if added.is_none_or(is_also_own) {
+                thresholds.push(Threshold { script: script.map(str::to_owned), ..threshold });
+            }
+        }
+    }
+    thresholds
+}
+
+/// Evaluates a threshold from `--threshold` over all runners. The finding says why it could not be evaluated.
+pub fn judge_added_threshold(
+    runners: &[&RunnerResult],
+    AddedThreshold { metric, expression }: &AddedThreshold,
+) -> (Option<Threshold>, Option<Finding>) {
+    let mut threshold = judge_threshold(runners, metric, expression);
+    let is_reported = runners
+        .iter()
+        .any(|runner| runner.metrics.contains_key(metric));
+    let why = match &mut threshold {
+        Some(threshold) if threshold.verdict == ThresholdVerdict::NoSamples => {
+            threshold.verdict = ThresholdVerdict::NotEvaluated;
+            "the metric has no samples"
+        }
+        Some(_) => return (threshold, None),
+        None if metric_kind(runners, metric).is_some() => "the metric has no such statistic",
+        None if is_reported => "the metric's type differs between the scripts",
+        None if metric.contains('{') => {
+            "the metric was not measured. Metrics with tags are measured only for the script's own thresholds, and \
+             for --threshold of `run` and `local` with tminus-agent 0.4 or later"
+        }
+        None => "the metric was not measured",
+    };
+    (threshold, Some(Finding::not_evaluated(&format!("{metric} {expression}"), why)))
+}
+
 /// Evaluates each threshold that any runner has.
-pub fn judge_thresholds(runners: &[&RunnerResult]) -> Vec<Threshold> {
+fn judge_thresholds(runners: &[&RunnerResult]) -> Vec<Threshold> {
     // Runners of the same script have the same thresholds. The set removes duplicates.
     let mut metrics_with_expressions = BTreeSet::new();
     for runner in runners {
@@ -168,11 +227,7 @@ fn may_abort(threshold: &Threshold, result: &RunnerResult) -> bool {
 }
 
 /// Evaluates one threshold. None if no runner has its metric, or if its syntax is invalid.
-pub fn judge_threshold(
-    runners: &[&RunnerResult],
-    metric: &str,
-    expression: &str,
-) -> Option<Threshold> {
+fn judge_threshold(runners: &[&RunnerResult], metric: &str, expression: &str) -> Option<Threshold> {
     let condition = Condition::parse(expression)?;
     let measured = merged_value(runners, metric, condition.statistic)?;
     let kind = metric_kind(runners, metric)?;
@@ -183,9 +238,11 @@ pub fn judge_threshold(
         // the highest, and `measured.low` is the lowest.
         judged_value = measured.low;
     }
-    // Without samples, k6 passes any threshold on a Rate, and evaluates one on a Trend with the value 0.
+    // Without samples, k6 passes any threshold on a Rate, and evaluates any other with the value 0. That is a
+    // measurement only for a Counter.
+    let has_no_samples = kind != Kind::Counter && metrics_with_samples(runners, metric).is_empty();
     let passes_without_samples = kind == Kind::Rate || condition.holds(0.0);
-    let verdict = if has_no_samples(runners, metric) && passes_without_samples {
+    let verdict = if has_no_samples && passes_without_samples {
         // Such a pass proves nothing, so it gets its own verdict. The usual cause is a misspelled tag.
         ThresholdVerdict::NoSamples
     } else if condition.holds(judged_value) {

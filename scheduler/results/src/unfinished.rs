@@ -136,15 +136,10 @@ fn trend(latency: &LatencyHistogram) -> Option<Metric> {
 
 /// A metric with these statistics, such as `("count", 12.0)`, and without thresholds or percentiles.
 fn metric(fields: &[(&str, f64)]) -> Metric {
-    let mut fields_by_name = BTreeMap::new();
-    for (name, value) in fields {
-        fields_by_name.insert((*name).to_owned(), *value);
-    }
-    Metric {
-        thresholds: BTreeMap::new(),
-        distribution: Vec::new(),
-        fields: fields_by_name,
-    }
+    let fields = fields
+        .iter()
+        .map(|(name, value)| ((*name).to_owned(), *value));
+    Metric { fields: fields.collect(), ..Metric::default() }
 }
 
 #[cfg(test)]

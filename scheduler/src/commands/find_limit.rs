@@ -77,9 +77,11 @@ pub async fn find_limit(
         runners: 0,
         start_at: Utc::now(),
         unit: LoadUnit::RequestsPerSecond,
+        most_vus: None,
         trials: Vec::new(),
         ending: None,
         difference: None,
+        lacks_baseline: false,
     };
     let mut trials = Trials {
         options,
@@ -154,11 +156,16 @@ where
         };
         self.longest_trial = self.longest_trial.max(began.elapsed());
 
-        let measured = Measurements::of(summary, trial.planned_seconds.get());
+        let measured = Measurements::of(summary);
         let directory = self.directory_of_trial(&name, summary);
+        self.search.most_vus = trial.most_vus.get();
         self.search.trials.push(Trial {
             number,
-            part,
+            // The first part was chosen before the number of VUs was known.
+            part: self
+                .search
+                .most_vus
+                .map_or(part, |vus| part.in_whole_vus(vus)),
             measured,
             // `judge_all` replaces this verdict below.
             verdict: Verdict::NoLoad,
@@ -208,7 +215,7 @@ where
             }
             // The runners may have sent no live metrics, so check the final result too.
             let summary = self.result_of(&end)?;
-            let measured = Measurements::of(summary, trial.planned_seconds.get());
+            let measured = Measurements::of(summary);
             let failed_share = measured.failed.requests;
             if goal.is_reached(measured.median, failed_share) {
                 return Ok(());
@@ -303,6 +310,10 @@ where
         let baselines = history.baselines(options, &self.search.test_name, stage, &load);
         // Compare before writing the files and the history, because both contain the difference.
         self.search.difference = self.compare(&baselines, options.baseline_fail);
+        // An empty history is no fault, because it has to begin with some search.
+        let needs_baseline = options.baseline_fail.is_some() && !options.baselines.is_empty();
+        self.search.lacks_baseline =
+            needs_baseline && self.search.limit().is_some() && self.search.difference.is_none();
         self.write_files();
         // The name is unknown if the search was stopped before its first trial had runners.
         let has_name = !self.search.test_name.is_empty();

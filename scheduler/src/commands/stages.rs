@@ -86,7 +86,7 @@ pub async fn start_stages(
         let is_warm_up = Some(stage) != stages_of_runners.last();
         let summary = start_stage(run, options, stage, is_warm_up, wait_for, target).await;
         let reason = summary.reason;
-        let has_failed_threshold = summary.has_failed_threshold();
+        let has_failed_threshold = reason == ExitReason::ThresholdFailed;
         results.push(summary);
 
         if reason.is_worse_than(worst_reason) {
@@ -273,7 +273,7 @@ fn summarize(
         .findings
         .extend(outcome.runners.iter().filter_map(note_on_teardown));
     let load = LoadToCompare {
-        planned_iterations: assessment.completed_iterations.map(|load| load.planned),
+        scenarios: assessment.scenarios.clone(),
         vus: vus_to_compare(&assessment),
         failed_share: assessment.merged.value("http_req_failed", "rate"),
         is_interleaved: outcome.is_interleaved(),

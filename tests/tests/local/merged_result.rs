@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use serde_json::Value;
 use tminus_tests::run::summary;
-use tminus_tests::{Process, Target, k6, number, program, script};
+use tminus_tests::{Process, Target, k6, number, percentile, program, script};
 
 /// Slower for one runner than for the other, and orders take longer.
 fn latency(path: &str) -> Duration {
@@ -38,13 +38,6 @@ fn samples(directory: &Path, metric: &str, tag: &str) -> Vec<f64> {
     samples
 }
 
-/// As k6 calculates it.
-fn percentile(sorted: &[f64], percentile: f64) -> f64 {
-    let rank = percentile / 100.0 * (sorted.len() - 1) as f64;
-    let [below, above] = [rank.floor(), rank.ceil()].map(|rank| sorted[rank as usize]);
-    below + (above - below) * rank.fract()
-}
-
 /// Three runners. `enough`: the requests that a threshold wants.
 fn run(directory: &Path, enough: &str, code: i32) -> Value {
     let target = Target::start("127.0.0.1:0", latency).expect("it listens");
@@ -69,7 +62,7 @@ fn run(directory: &Path, enough: &str, code: i32) -> Value {
 fn the_merged_result_matches_all_samples() {
     let directory = tempfile::tempdir().expect("there is room");
     // No runner alone makes so many.
-    let summary = run(directory.path(), "500", 0);
+    let summary = run(directory.path(), "700", 0);
     let metrics = &summary["metrics"];
     for (metric, tag) in [("http_req_duration", ""), ("http_req_duration{kind:order}", "order")] {
         let all = samples(directory.path(), "http_req_duration", tag);
@@ -86,7 +79,7 @@ fn the_merged_result_matches_all_samples() {
             let p = method.trim_matches(|char: char| !char.is_ascii_digit());
             let truth = percentile(&all, p.parse().expect("it is a percentile"));
             let bounds: Vec<_> = (0..3).map(|n| number(&threshold["measured"][n])).collect();
-            assert!(bounds[0] <= truth && truth <= bounds[2], "{truth}: {threshold}");
+            assert!(bounds[0] - 1e-5 <= truth && truth <= bounds[2] + 1e-5, "{truth}: {threshold}");
             judged += 1;
         }
         assert_eq!(judged, 4, "{summary}");

@@ -93,7 +93,7 @@ fn latency_chart(summary: &Summary, timeline: &Timeline, marks: Vec<Mark>) -> Ma
     ];
     let mut lines = Vec::new();
     for (name, colour, percent) in percentiles {
-        lines.push(line(name, colour, timeline, |interval| interval.latency.percentile(percent)));
+        lines.push(line(name, colour, timeline, |interval| interval.percentile(percent)));
     }
     let limits = limit_lines(summary, None, timeline, |metric| {
         // `request: None` means that the threshold covers all requests, not only those with a certain name.
@@ -125,8 +125,7 @@ fn charts_by_script(summary: &Summary, whole_test: &Timeline) -> Markup {
     for (colour, script) in summary.scripts.iter().take(COLOURS).enumerate() {
         let name = &script.name;
         let timeline = &complete_intervals(summary, &script.merged).with_step(seconds_per_value);
-        latency_lines
-            .push(line(name, colour, timeline, |interval| interval.latency.percentile(95.0)));
+        latency_lines.push(line(name, colour, timeline, |interval| interval.percentile(95.0)));
         request_lines.push(line(name, colour, timeline, |interval| {
             Some(interval.requests as f64 / seconds_per_value as f64)
         }));
@@ -155,8 +154,8 @@ fn latency_by_request(summary: &Summary, timeline: &Timeline) -> Markup {
         return Markup::default();
     }
     let mut lines = Vec::new();
-    let slowest_first = summary.merged.live_metrics.slowest();
-    for (colour, (name, _metrics)) in slowest_first.into_iter().take(COLOURS).enumerate() {
+    let slowest_first = summary.merged.requests.iter().map(|row| &row.name);
+    for (colour, name) in slowest_first.take(COLOURS).enumerate() {
         lines.push(line(name, colour, timeline, |interval| {
             let latency = interval.by_name.get(name)?;
             latency.percentile(95.0)

@@ -2,7 +2,7 @@
 //!
 //! A trial runs the test with part of the script's load. A load *holds* if the target sustains it.
 
-use program::units::number_text;
+use program::units::{duration_text, number_text};
 use results::search::{
     Answer, Bound, Ending, Failing, Failure, LoadUnit, MissingRunner, Search, TargetShortage,
     Trial, Verdict, Weakness, lightest_that_holds,
@@ -67,6 +67,10 @@ pub fn answer_text(search: &Search) -> String {
         let direction = if percent < 0.0 { "less" } else { "more" };
         text += &format!("; {:.0}% {direction} than before", percent.abs());
     }
+    if search.lacks_baseline {
+        let unit = search.unit.name();
+        text += &format!("; --baseline-fail was not evaluated: --baseline has no limit in {unit}");
+    }
     if let Some(ending) = early_ending_text(search) {
         text += &format!("; {ending}");
     }
@@ -79,7 +83,13 @@ fn text_of_bounds(search: &Search, answer: &Answer, holds: &Bound, fails: &Bound
     if let Verdict::Fails(failure) = &fails.verdict {
         let why = failure_text(failure);
         let target = target_at_failing_load(search);
-        return format!("holds {load}, fails at {}{target}: {why}", amount_text(fails.load));
+        // If all VUs wait for responses, k6 sends less than before, although it is told to send more.
+        let failing_load = if fails.load > holds.load {
+            format!("at {}", amount_text(fails.load))
+        } else {
+            "above that".to_owned()
+        };
+        return format!("holds {load}, fails {failing_load}{target}: {why}");
     }
     // The runners could not generate the higher load, so the target may sustain more.
     let mut text = format!("holds at least {load}: {}", reason_text(&fails.verdict));
@@ -160,10 +170,6 @@ pub fn note(search: &Search) -> Option<&'static str> {
 
 pub(crate) fn answer_mark(search: &Search) -> Mark {
     let answer = search.answer();
-    let is_worse_than_baseline = search
-        .difference
-        .as_ref()
-        .is_some_and(|difference| difference.fails);
     let no_load_holds = search.ending == Some(Ending::Complete) && answer.holds.is_none();
     let is_conclusive = match &answer.fails {
         // The target must have caused the failure, not the runners.
@@ -171,7 +177,7 @@ pub(crate) fn answer_mark(search: &Search) -> Mark {
         // No load failed.
         None => true,
     };
-    if is_worse_than_baseline || no_load_holds {
+    if search.misses_baseline() || no_load_holds {
         Mark::Bad
     } else if search.ending == Some(Ending::Complete) && is_conclusive {
         Mark::Good
@@ -240,6 +246,15 @@ pub(crate) fn failure_text(failure: &Failure) -> String {
         Failure::LeftOut(share) => {
             format!("{:.1}% of the iterations were dropped because no VU was free", 100.0 * share)
         }
+        Failure::Interrupted(share) => {
+            format!("{:.1}% of the iterations did not finish, and were interrupted", 100.0 * share)
+        }
+        Failure::Backlog(seconds) => {
+            format!("the trial took {} longer than planned", duration_text(1e3 * seconds))
+        }
+        Failure::SlowConnections(milliseconds) => {
+            format!("p(95) of the wait for a connection was {}", duration_text(*milliseconds))
+        }
         Failure::Hangs => "no iteration finished".to_owned(),
     }
 }
@@ -297,6 +312,8 @@ mod tests {
             runners: 6,
             start_at: chrono::DateTime::UNIX_EPOCH,
             unit: LoadUnit::RequestsPerSecond,
+            most_vus: None,
+            lacks_baseline: false,
             trials: Vec::new(),
             ending,
             difference: None,

@@ -16,6 +16,7 @@ pub fn render(search: &Search) -> Value {
         trials.push(json!({
             // The fraction of the script's load that this trial generated.
             "part": trial.part.share(),
+            // What was sent, and what was served.
             "load": search.load(trial),
             "measured": trial.measured.rate,
             "users": trial.measured.users,
@@ -23,6 +24,7 @@ pub fn render(search: &Search) -> Value {
             "failed": trial.measured.failed.requests,
             // The share of iterations that k6 dropped.
             "leftOut": trial.measured.left_out_share,
+            "interrupted": trial.measured.interrupted_share,
             "holds": trial.verdict == Verdict::Holds,
             "verdict": trial_text(trial),
             // When the trial began, in seconds after the start of the search.

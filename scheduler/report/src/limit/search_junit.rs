@@ -32,8 +32,8 @@ pub fn render(search: &Search) -> Result<String, SerializeError> {
     suite.add_test_case(test_case("the limit is known", limit_known_mark, &answer_sentence));
 
     // There is a difference only if there are earlier searches to compare with.
-    if let Some(difference) = &search.difference {
-        let mark = if difference.fails { Mark::Bad } else { Mark::Good };
+    if search.difference.is_some() || search.lacks_baseline {
+        let mark = if search.misses_baseline() { Mark::Bad } else { Mark::Good };
         suite.add_test_case(test_case(
             "the limit is not lower than before",
             mark,

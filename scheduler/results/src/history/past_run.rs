@@ -1,9 +1,11 @@
 //! A run whose `summary.json` was saved.
 
 use chrono::{DateTime, Utc};
+use serde::Deserialize;
 use serde_json::Value;
 
-use crate::completed_iterations::COMPLETE_SHARE;
+use crate::scenario_rows::COMPLETE_SHARE;
+use crate::{CompletedIterations, ScenarioRow};
 
 /// The largest fields in the object `tminus` of a `summary.json`. No comparison needs them.
 const LARGE_FIELDS: [&str; 3] = ["overTime", "requests", "runners"];
@@ -16,11 +18,10 @@ const MAX_LOAD_DIFFERENCE: f64 = 0.05;
 const MAX_EXTRA_FAILED_SHARE: f64 = 0.05;
 
 /// The load of a new run. It determines which earlier runs are comparable.
-#[derive(Debug, Clone, Copy, Default)]
+#[derive(Debug, Clone, Default)]
 pub struct LoadToCompare {
-    /// `None` if the script does not plan a number of iterations.
-    pub planned_iterations: Option<f64>,
-    /// How many VUs all runners had together.
+    pub scenarios: Vec<ScenarioRow>,
+    /// How many VUs all runners had together. `None` if it is unknown whether they determine the load.
     pub vus: Option<f64>,
     /// The share of HTTP requests that failed.
     pub failed_share: Option<f64>,
@@ -101,13 +102,25 @@ impl PastRun {
 
     /// Whether both runs had about the same load. True if one of the loads is unknown.
     fn has_same_load(&self, load: &LoadToCompare) -> bool {
-        let iterations_before = self.number("/tminus/load/planned");
-        if iterations_before.is_some() || load.planned_iterations.is_some() {
-            return is_similar_or_unknown(iterations_before, load.planned_iterations);
+        let before = Vec::<ScenarioRow>::deserialize(&self.summary["tminus"]["scenarios"]);
+        let before = before.unwrap_or_default();
+        let is_known = |rows: &[ScenarioRow]| rows.first().is_some_and(|row| !row.name.is_empty());
+        if is_known(&before) && is_known(&load.scenarios) {
+            let mut pairs = before.iter().zip(&load.scenarios);
+            return before.len() == load.scenarios.len()
+                && pairs.all(|(before, now)| has_same_plan(before, now));
         }
-        // Neither run planned a number of iterations, so compare their numbers of VUs instead.
-        let vus_before = self.number("/metrics/vus_max/max");
-        is_similar_or_unknown(vus_before, load.vus)
+        // Up to 0.6.0, results only have totals.
+        let planned = CompletedIterations::of(&load.scenarios, None).map(|load| load.planned);
+        let planned_before = self.number("/tminus/load/planned");
+        let has_looping_vus = load
+            .scenarios
+            .iter()
+            .any(|row| row.load.looping_vus.is_some());
+        let has_no_plan = planned.is_none() && planned_before.is_none();
+        let vus = load.vus.filter(|_| has_looping_vus || has_no_plan);
+        is_similar_or_unknown(planned_before, planned)
+            && is_similar_or_unknown(self.number("/metrics/vus_max/max"), vus)
     }
 
     pub fn status(&self) -> RunStatus {
@@ -125,6 +138,18 @@ impl PastRun {
     }
 }
 
+fn has_same_plan(before: &ScenarioRow, now: &ScenarioRow) -> bool {
+    let (before, now) = (before.load, now.load);
+    let is_same =
+        |a: Option<f64>, b: Option<f64>| a.is_some() == b.is_some() && is_similar_or_unknown(a, b);
+    // Looping VUs cause the same load however long they run.
+    let has_same_rate =
+        before.planned.is_none() || is_same(before.planned_seconds, now.planned_seconds);
+    is_same(before.planned, now.planned)
+        && is_same(before.looping_vus, now.looping_vus)
+        && has_same_rate
+}
+
 fn is_similar_or_unknown(load_before: Option<f64>, load_now: Option<f64>) -> bool {
     match (load_before, load_now) {
         (Some(before), Some(now)) => (now - before).abs() <= MAX_LOAD_DIFFERENCE * before,
@@ -137,6 +162,31 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+
+    fn rows(scenarios: Value) -> Vec<ScenarioRow> {
+        serde_json::from_value(scenarios).expect("they are scenarios")
+    }
+
+    #[test]
+    fn each_scenario_must_plan_the_same() {
+        let users = |vus: u64, seconds: u64| json!({"name": "a", "loopingVus": vus, "plannedSeconds": seconds});
+        let rate = |planned: u64, seconds: u64| json!({"name": "b", "planned": planned, "plannedSeconds": seconds});
+        let before = PastRun::read(json!({"tminus": {
+            "subject": "shop", "stage": "main", "startAt": "2026-12-22T19:00:00Z", "exitCode": 0,
+            "scenarios": [users(8, 10), rate(100, 10)],
+        }}));
+        let before = before.expect("it has started");
+        for (now, is_same) in [
+            (json!([users(8, 60), rate(101, 10)]), true),
+            (json!([users(1, 10), rate(100, 10)]), false),
+            (json!([users(8, 10), rate(100, 5)]), false),
+            (json!([users(8, 10), users(8, 10)]), false),
+            (json!([users(8, 10)]), false),
+        ] {
+            let load = LoadToCompare { scenarios: rows(now), ..LoadToCompare::default() };
+            assert_eq!(before.is_comparable(&load), is_same, "{load:?}");
+        }
+    }
 
     #[test]
     fn only_runs_with_the_same_load_are_compared() {
@@ -165,8 +215,8 @@ mod tests {
             // In the earlier run, half of the requests failed.
             (None, None, None, Some(0.0), false),
         ] {
-            let load =
-                LoadToCompare { planned_iterations, vus, failed_share, is_interleaved: false };
+            let scenarios = rows(json!([{"name": "", "planned": planned_iterations}]));
+            let load = LoadToCompare { scenarios, vus, failed_share, is_interleaved: false };
             let is_comparable = run(planned_before).is_comparable(&load);
             assert_eq!(is_comparable, is_same, "{planned_before:?} {load:?}");
         }

@@ -89,19 +89,17 @@ impl Search {
         Bound { load: self.load(trial), verdict: trial.verdict.clone() }
     }
 
-    /// The highest load that holds, if a higher one was too much for the target. `None` if unknown, for example if even
-    /// the script's full load holds.
+    /// The highest load that holds, if the search is complete, and the runners were not what limited it.
     pub fn limit(&self) -> Option<f64> {
-        let answer = self.answer();
+        let Answer { holds, fails, .. } = self.answer();
+        let is_conclusive = fails.is_none_or(|fails| matches!(fails.verdict, Verdict::Fails(_)));
         let is_complete = self.ending == Some(Ending::Complete);
-        let lower_bound = answer.holds?;
-        let upper_bound = answer.fails?;
-        let was_too_much_for_target = matches!(upper_bound.verdict, Verdict::Fails(_));
-        if is_complete && was_too_much_for_target {
-            Some(lower_bound.load)
-        } else {
-            None
-        }
+        Some(holds?.load).filter(|_| is_complete && is_conclusive)
+    }
+
+    /// Whether `--baseline-fail` fails the search.
+    pub fn misses_baseline(&self) -> bool {
+        self.lacks_baseline || self.difference.as_ref().is_some_and(|change| change.fails)
     }
 
     /// The reason for the exit code.
@@ -125,12 +123,7 @@ impl Search {
             // The runners reached their limit before the target did.
             return ExitReason::Incomplete;
         }
-        // With `--baseline-fail`, the limit must not be much lower than in earlier searches.
-        let is_too_low = self
-            .difference
-            .as_ref()
-            .is_some_and(|difference_from_baseline| difference_from_baseline.fails);
-        if answer.holds.is_none() || is_too_low {
+        if answer.holds.is_none() || self.misses_baseline() {
             ExitReason::ThresholdFailed
         } else {
             ExitReason::Passed

@@ -104,7 +104,7 @@ fn is_due_to_target(trial: &Trial) -> bool {
 
 /// The trial with the largest load that holds. It is the best basis for estimating the rates of other trials, because
 /// k6's rounding distorts a small load more than a large one.
-pub fn largest_that_holds(trials: &[Trial]) -> Option<&Trial> {
+fn largest_that_holds(trials: &[Trial]) -> Option<&Trial> {
     trials.iter().filter(holds).max_by(compare_loads)
 }
 

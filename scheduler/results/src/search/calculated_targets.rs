@@ -26,9 +26,11 @@ pub fn search_on(target: Target) -> Search {
         runners: 2,
         start_at: chrono::DateTime::UNIX_EPOCH,
         unit: LoadUnit::RequestsPerSecond,
+        most_vus: None,
         trials: Vec::new(),
         ending: None,
         difference: None,
+        lacks_baseline: false,
     };
     while search.trials.len() < MOST_TRIALS {
         let (Step::Try(part) | Step::TryAgain(part)) = next_step(&search, PRECISION) else {
@@ -36,7 +38,8 @@ pub fn search_on(target: Target) -> Search {
             break;
         };
         let second = search.trials.len() as f64 * TRIAL;
-        let measured = target(part.share() * WHOLE_LOAD, second);
+        let sent_rate = part.share() * WHOLE_LOAD;
+        let measured = Measurements { sent_rate, ..target(sent_rate, second) };
         search.trials.push(trial(part, measured, Verdict::NoLoad));
         judge_all(&mut search.trials);
     }
@@ -63,6 +66,7 @@ pub fn answers(rate: f64, p95: f64) -> Measurements {
     Measurements {
         iterations: 10.0 * rate,
         rate,
+        sent_rate: rate,
         has_requests: true,
         median: Some(p95 / 2.0),
         p95: Some(p95),

@@ -34,6 +34,12 @@ pub enum Failure {
     },
     /// k6 dropped this share of the iterations, because no VU was free.
     LeftOut(f64),
+    /// k6 cut off this share of the iterations, because they did not finish in time.
+    Interrupted(f64),
+    /// Requests piled up, so that the trial took this many seconds longer than planned.
+    Backlog(f64),
+    /// Requests waited this many ms for a connection, which `http_req_duration` does not include.
+    SlowConnections(f64),
     /// No iteration finished, because all VUs are still waiting for a response.
     Hangs,
 }

@@ -5,8 +5,12 @@ use super::bounds::lightest_that_holds;
 use super::failures::usual_failures;
 use super::{FailedShares, Failure, Measurements, Trial, Verdict, Weakness};
 
-/// A load counts as generated if k6 dropped at most this share of its iterations.
+/// k6 may drop or interrupt this share of the iterations.
 const MAX_DROPPED_SHARE: f64 = 0.001;
+/// If iterations are so long that some are always interrupted, their share may rise by this much.
+const MAX_RISE_OF_INTERRUPTIONS: f64 = 0.1;
+/// Waiting counts as a backlog from this share of the trial's planned time on, and from one second on.
+const LONG_WAIT_SHARE: f64 = 0.25;
 /// Responses count as slow if they take this many times longer than under a light load.
 const SLOW_FACTOR: f64 = 1.5;
 
@@ -44,8 +48,8 @@ fn judge(
     if has_finished_no_iteration && !has_dropped_iterations {
         let light_load_had_iterations = light.is_some_and(|trial| trial.iterations > 0.0);
         let has_vus = measured.users > 0.0;
-        if light_load_had_iterations && has_vus {
-            // Iterations finished under a light load, so the VUs must now be waiting for responses.
+        let got_no_response = measured.interrupted_share > 0.0 && !measured.has_requests;
+        if (light_load_had_iterations && has_vus) || got_no_response {
             return Verdict::Fails(Failure::Hangs);
         }
         // A script may fail the test before its first iteration ends, as with `exec.test.abort()`. That shows that it
@@ -58,10 +62,9 @@ fn judge(
         // The iterations are longer than the trial, so evaluate it by its requests.
     }
     // A failed threshold takes precedence over the share of failed requests, which may be the same problem.
-    let failure = match &measured.failed_test {
-        Some(failure) => Some(failure.clone()),
-        None => measured.failed.failure_due_to_load(usual_failures),
-    };
+    let failure = (measured.failed_test.clone())
+        .or(measured.failed.failure_due_to_load(usual_failures))
+        .or(unfinished_work(measured, light.unwrap_or(measured)));
     if failure.is_none() && !has_dropped_iterations {
         // The load holds even if the runners were short of resources, because that only makes the target look worse.
         return Verdict::Holds;
@@ -81,6 +84,27 @@ fn judge(
         return Verdict::RunnersTooWeak(Weakness::Vus);
     }
     Verdict::Fails(Failure::LeftOut(measured.left_out_share))
+}
+
+/// Finds waits that no threshold on `http_req_duration` notices, because they leave no sample, or are in another metric.
+fn unfinished_work(measured: &Measurements, light: &Measurements) -> Option<Failure> {
+    let tolerated_share = if light.has_long_iterations {
+        light.interrupted_share + MAX_RISE_OF_INTERRUPTIONS
+    } else {
+        MAX_DROPPED_SHARE
+    };
+    if measured.interrupted_share > tolerated_share {
+        return Some(Failure::Interrupted(measured.interrupted_share));
+    }
+    let long_wait = f64::max(LONG_WAIT_SHARE * measured.planned_seconds, 1.0);
+    if measured.connection_wait > 1e3 * long_wait {
+        return Some(Failure::SlowConnections(measured.connection_wait));
+    }
+    // The last iterations always end late, and with random think times by more or less. A backlog slows most of them.
+    let has_ended_late = measured.overrun > light.overrun + long_wait;
+    let has_backlog =
+        has_ended_late && has_latency_risen(measured.median_iteration, light.median_iteration);
+    has_backlog.then_some(Failure::Backlog(measured.overrun))
 }
 
 /// Whether responses took clearly longer than under a light load.
@@ -161,6 +185,40 @@ mod tests {
             assert_eq!(judge(&measured, Some(&fine), &usual), expected, "{measured:?}");
         }
         assert_eq!(judge(&left_out, None, &usual), Verdict::Fails(no_free_vu));
+    }
+
+    #[test]
+    fn a_load_that_is_not_served_in_time_does_not_hold() {
+        use Failure::{Backlog, Interrupted, SlowConnections};
+        let quick = Measurements {
+            planned_seconds: 20.0,
+            median_iteration: Some(100.0),
+            ..Measurements::default()
+        };
+        let long =
+            Measurements { has_long_iterations: true, interrupted_share: 0.3, ..quick.clone() };
+        let cut = |interrupted_share| Measurements { interrupted_share, ..quick.clone() };
+        let late = |overrun, median| Measurements {
+            overrun,
+            median_iteration: Some(median),
+            ..quick.clone()
+        };
+        let blocked = |connection_wait| Measurements { connection_wait, ..quick.clone() };
+        for (measured, light, expected) in [
+            (cut(0.0005), &quick, None),
+            (cut(0.2), &cut(0.2), Some(Interrupted(0.2))),
+            (cut(0.35), &long, None),
+            (cut(0.5), &long, Some(Interrupted(0.5))),
+            (late(6.0, 3000.0), &quick, Some(Backlog(6.0))),
+            (late(2.0, 1000.0), &quick, None),
+            // One think time was long, or all are.
+            (late(6.0, 100.0), &quick, None),
+            (late(9.0, 9000.0), &late(8.0, 8000.0), None),
+            (blocked(300.0), &quick, None),
+            (blocked(6000.0), &blocked(6000.0), Some(SlowConnections(6000.0))),
+        ] {
+            assert_eq!(unfinished_work(&measured, light), expected, "{measured:?}");
+        }
     }
 
     #[test]

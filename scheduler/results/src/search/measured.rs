@@ -1,5 +1,6 @@
 //! The parts of a trial's result that a search for the highest load needs.
 
+use protocol::measurements::{Scenario, peak_rate};
 use protocol::{ExitMeaning, Kind, RunnerName, Shortage};
 
 use super::failures::{FailedShares, Failure};
@@ -15,12 +16,14 @@ pub struct Measurements {
     pub iterations: f64,
     /// How many iterations the script planned for each runner. `None` if it does not plan a number.
     pub planned_iterations: Option<f64>,
-    /// Requests per second, or iterations per second if the script makes no HTTP requests.
+    /// How many requests were sent per second, or iterations started if the script makes no HTTP requests.
+    pub sent_rate: f64,
+    /// How many of them were served per second.
     pub rate: f64,
     /// Whether the script makes HTTP requests.
     pub has_requests: bool,
     pub failed: FailedShares,
-    /// The highest number of VUs.
+    /// The highest number of active VUs.
     pub users: f64,
     /// The median duration of requests in ms, or of iterations if there are no requests. `None` if there are neither.
     pub median: Option<f64>,
@@ -30,6 +33,18 @@ pub struct Measurements {
     pub failed_test: Option<Failure>,
     /// The share of iterations that k6 dropped because no VU was free.
     pub left_out_share: f64,
+    /// The share of the started iterations that k6 cut off.
+    pub interrupted_share: f64,
+    /// Whether iterations take so long that k6 is bound to cut some off.
+    pub has_long_iterations: bool,
+    /// For how many seconds the longest scenario should start iterations. 0 if none has a duration.
+    pub planned_seconds: f64,
+    /// For how many seconds iterations went on after their scenario's time.
+    pub overrun: f64,
+    /// The median duration of iterations in ms.
+    pub median_iteration: Option<f64>,
+    /// The 95th percentile of the time until requests had a connection, in ms.
+    pub connection_wait: f64,
     /// A resource, such as CPU or memory, that the runners ran short of because of their own load.
     pub shortage: Option<Shortage>,
     /// Whether other programs kept the runners' CPUs busy. Latencies may then be too high.
@@ -60,45 +75,55 @@ pub enum MissingRunner {
 }
 
 impl Measurements {
-    /// `planned_seconds`: the test's planned duration, without k6's `gracefulStop`. `None` if unknown.
-    pub fn of(summary: &Summary, planned_seconds: Option<f64>) -> Self {
+    pub fn of(summary: &Summary) -> Self {
         let value = |metric: &str, statistic: &str| summary.merged.value(metric, statistic);
+        let scenarios = Vec::from_iter(summary.scenarios.iter().map(|row| row.load));
+        let sum =
+            |count: fn(&Scenario) -> u64| scenarios.iter().map(|it| count(it) as f64).sum::<f64>();
+        let highest =
+            |number: fn(&Scenario) -> f64| scenarios.iter().map(number).fold(0.0, f64::max);
         let iterations = value("iterations", "count").unwrap_or_default();
+        let interrupted = sum(|scenario| scenario.interrupted);
+        let requests = sum(|scenario| scenario.requests);
         let checks = value("checks", "count").unwrap_or_default();
         let failed_checks = value("checks", "fails").unwrap_or_default();
         let exceptions = summary.iterations_that_threw.unwrap_or_default() as f64;
         let dropped = value("dropped_iterations", "count").unwrap_or_default();
-        let (requests, failed_requests) = requests_during_load(summary);
         // The test itself made HTTP requests only if both counts are above 0, because `requests` includes gRPC, and
         // `http_reqs` includes requests in setup().
         let has_requests = requests > 0.0 && value("http_reqs", "count").unwrap_or_default() > 0.0;
-        let count_for_rate = if has_requests { requests } else { iterations };
+        let finished = |scenario: &Scenario| {
+            (if has_requests { scenario.requests } else { scenario.completed }) as f64
+        };
         let duration_metric = if has_requests { "http_req_duration" } else { "iteration_duration" };
-        let mut seconds = summary.merged.load_seconds;
-        if let Some(planned) = planned_seconds {
-            // Do not count the time that k6 waited for hanging requests after the test, which would lower the rate.
-            // `max(1.0)` prevents a division by 0.
-            seconds = seconds.min(planned.max(1.0));
-        }
         let (due_to_load, due_to_others) = shortages(summary);
-        let planned_by_runner =
-            measured_by_runners(summary).filter_map(|measured| measured.planned_iterations);
+        let planned = summary.completed_iterations.map(|load| load.planned);
+        // k6 counts its active VUs once a second, which a very short trial can miss.
+        let active_vus = value("vus", "max").filter(|vus| *vus > 0.0);
         Self {
             iterations,
-            planned_iterations: planned_by_runner.reduce(f64::max),
-            rate: count_for_rate / seconds,
+            planned_iterations: planned.map(|planned| planned / summary.wanted as f64),
+            sent_rate: peak_rate(&scenarios, |it| finished(it) + it.stuck_iterations() as f64),
+            rate: peak_rate(&scenarios, |it| finished(it) * it.pace()),
             has_requests,
             // `max(1.0)` prevents a division by 0.
             failed: FailedShares {
-                requests: failed_requests / requests.max(1.0),
+                requests: failed_requests(summary) / requests.max(1.0),
                 checks: failed_checks / checks.max(1.0),
                 iterations: exceptions / iterations.max(1.0),
             },
-            users: value("vus_max", "max").unwrap_or_default(),
+            users: active_vus.or(value("vus_max", "max")).unwrap_or_default(),
             median: value(duration_metric, "med"),
             p95: value(duration_metric, "p(95)"),
             failed_test: failed_test(summary),
-            left_out_share: dropped / (iterations + dropped).max(1.0),
+            left_out_share: dropped / (iterations + interrupted + dropped).max(1.0),
+            interrupted_share: interrupted / (iterations + interrupted).max(1.0),
+            has_long_iterations: iterations == 0.0
+                || scenarios.iter().any(|it| it.has_long_iterations),
+            planned_seconds: highest(|scenario| scenario.planned_seconds.unwrap_or(0.0)),
+            overrun: highest(Scenario::overrun),
+            median_iteration: value("iteration_duration", "med"),
+            connection_wait: value("http_req_blocked", "p(95)").unwrap_or_default(),
             had_busy_neighbours: !due_to_others.is_empty(),
             shortage: due_to_load.first().copied(),
             is_interleaved: summary.is_interleaved,
@@ -163,24 +188,20 @@ fn shortages(summary: &Summary) -> (Vec<Shortage>, Vec<Shortage>) {
     (due_to_load, due_to_others)
 }
 
-/// How many requests ended during the test, and how many of them failed. Unlike k6's metrics for HTTP requests, this
-/// includes gRPC requests, and excludes those of a setup() before the start time.
-fn requests_during_load(summary: &Summary) -> (f64, f64) {
+/// Unlike `http_req_failed`, this includes gRPC requests, and excludes those of a setup() before the start time.
+fn failed_requests(summary: &Summary) -> f64 {
     let intervals = &summary.merged.live_metrics.timeline.intervals;
     if intervals.is_empty() {
-        // Agents of version 0.4 may send no timeline, so fall back on k6's HTTP metrics.
-        let all = summary.merged.value("http_reqs", "count");
-        // A Rate's `passes` are its true samples, which here are the failed requests.
-        let failed = summary.merged.value("http_req_failed", "passes");
-        return (all.unwrap_or_default(), failed.unwrap_or_default());
+        // Agents of version 0.4 may send no timeline. A Rate's `passes` are its true samples.
+        return summary
+            .merged
+            .value("http_req_failed", "passes")
+            .unwrap_or_default();
     }
-    let mut all = 0.0;
-    let mut failed = 0.0;
-    for interval in intervals {
-        all += interval.requests as f64;
-        failed += interval.failed as f64;
-    }
-    (all, failed)
+    intervals
+        .iter()
+        .map(|interval| interval.failed as f64)
+        .sum()
 }
 
 /// Why the test failed: the thresholds that failed because of the target, or else runners that were stopped by a
@@ -247,7 +268,6 @@ fn is_lost(row: &RunnerRow) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use protocol::Interval;
     use serde_json::json;
 
     use super::*;
@@ -267,23 +287,29 @@ mod tests {
             let measured = measured.expect("it has a result");
             measured.cpu_use = Some(0.1);
             measured.shortages = shortages;
-            let measured = Measurements::of(&summary, None);
+            let measured = Measurements::of(&summary);
             assert_eq!(measured.shortage, shortage);
             assert_eq!(measured.had_busy_neighbours, had_busy_neighbours);
         }
     }
 
     #[test]
-    fn a_request_that_hangs_does_not_make_the_load_smaller() {
-        // k6 sent 100 requests in setup(), then 400 in 10 s, and waited 30 s for one more.
+    fn a_load_is_what_was_sent_and_served() {
+        // k6 sent 100 requests in setup(), and then requests for 10 s.
         let metrics = json!({"http_reqs": {"count": 500, "rate": 12.5}});
         let mut summary =
             samples::summary(&samples::outcome(vec![samples::finished("a", 0, metrics)]));
-        let load = Interval { requests: 400, ..Interval::default() };
-        summary.merged.live_metrics.timeline.intervals.push(load);
-        for (planned_seconds, expected) in [(Some(10.0), 40.0), (Some(60.0), 10.0), (None, 10.0)] {
-            let measured = Measurements::of(&summary, planned_seconds);
-            assert_eq!(measured.rate, expected, "{planned_seconds:?}");
+        for (end, requests, interrupted, sent_and_served) in [
+            (10.0, 400, 0, (40.0, 40.0)),
+            // The target needed twice the time, or never answered a quarter.
+            (20.0, 400, 0, (40.0, 20.0)),
+            (40.0, 300, 100, (40.0, 30.0)),
+        ] {
+            let planned_seconds = Some(10.0);
+            summary.scenarios[0].load =
+                Scenario { planned_seconds, end, requests, interrupted, ..Scenario::default() };
+            let measured = Measurements::of(&summary);
+            assert_eq!((measured.sent_rate, measured.rate), sent_and_served);
         }
     }
 }

@@ -32,13 +32,10 @@ pub enum Step {
 pub fn next_step(search: &Search, precision: f64) -> Step {
     let trials = &search.trials;
     let Some(last) = trials.last() else {
-        return Step::Try(part_near(FIRST_SHARE, precision));
+        return Step::Try(part_near(search, FIRST_SHARE, precision));
     };
     if nothing_works(trials) {
         // Nearly all requests fail, and a lower load did not help.
-        return Step::Stop;
-    }
-    if fails_with_fewest_users(search, last) {
         return Step::Stop;
     }
     // A failure is certain only if the same load failed twice, or if the target answered far too few requests.
@@ -49,16 +46,22 @@ pub fn next_step(search: &Search, precision: f64) -> Step {
 
     let Bounds { low, high, .. } = Bounds::of(trials);
     let Some(low) = low else {
-        return step_down(last, precision);
+        return step_down(search, last, precision);
     };
     let Some(high) = high else {
-        return step_up(low, precision);
+        return step_up(search, low, precision);
     };
-    let next_share = share_between(search.unit, low, high, precision);
-    let between = part_near(next_share, precision);
+    let step = smallest_step(search);
+    let next_share = share_between(search.unit, low, high, precision)
+        .max(low.part.share() + step)
+        .min(high.part.share() - step);
+    let between = part_near(search, next_share, precision);
     // The bounds may be so close that there is no simple fraction between them.
     let is_new = between != low.part && between != high.part;
-    if is_new && !are_bounds_close(search, low, high, precision) {
+    let gap = high.part.share() - low.part.share();
+    // The margin covers rounding errors.
+    let are_bounds_close = gap <= precision * high.part.share() || gap < 1.5 * step;
+    if is_new && !are_bounds_close {
         Step::Try(between)
     } else {
         confirm_bounds(trials, low, high)
@@ -66,86 +69,40 @@ pub fn next_step(search: &Search, precision: f64) -> Step {
 }
 
 /// The next step if no load has held yet. `last` is then the smallest load so far.
-fn step_down(last: &Trial, precision: f64) -> Step {
+fn step_down(search: &Search, last: &Trial, precision: f64) -> Step {
     let share = last.part.share() / STEP_DOWN;
     // k6 always runs at least one iteration, so there is no smaller load than that.
     let planned = last.measured.planned_iterations;
     let was_one_iteration = planned.is_some_and(|planned| planned <= 1.0);
-    if share < MIN_SHARE || was_one_iteration {
+    let part = part_near(search, share, precision);
+    if share < MIN_SHARE || was_one_iteration || part.share() >= last.part.share() {
         Step::Stop
     } else {
-        Step::Try(part_near(share, precision))
+        Step::Try(part)
     }
 }
 
 /// The next step if no load has failed yet: doubles the load, up to the script's full load.
-fn step_up(low: &Trial, precision: f64) -> Step {
+fn step_up(search: &Search, low: &Trial, precision: f64) -> Step {
     if low.part == LoadPart::WHOLE {
         return Step::Stop;
     }
     let share = f64::min(2.0 * low.part.share(), 1.0);
-    Step::Try(part_near(share, precision))
+    Step::Try(part_near(search, share, precision))
 }
 
-/// Whether no load has held, and the number of VUs cannot be reduced any further. Each runner has at least one VU per
-/// scenario, so that minimum is reached when a smaller part of the load has as many VUs as a larger one.
-fn fails_with_fewest_users(search: &Search, last: &Trial) -> bool {
-    let is_measured_in_users = search.unit == LoadUnit::Users;
-    let has_any_load_held = search.trials.iter().any(is_within_limit);
-    if !is_measured_in_users || has_any_load_held {
-        return false;
+/// The share of the load that one VU stands for. 0 if that is unknown.
+fn smallest_step(search: &Search) -> f64 {
+    search.most_vus.map_or(0.0, |vus| 1.0 / vus as f64)
+}
+
+/// Rounds a share to a whole number of VUs. If that number is unknown, rounds it to a simple fraction, such as 3/16,
+/// because a large denominator costs k6 much time and memory.
+fn part_near(search: &Search, share: f64, precision: f64) -> LoadPart {
+    match search.most_vus {
+        Some(vus) => LoadPart::of_vus((share * vus as f64).round(), vus),
+        None => LoadPart::near(share, precision / 10.0),
     }
-    for trial in &search.trials {
-        let is_larger_part = trial.part.share() > last.part.share();
-        let has_as_many_users = trial.measured.users == last.measured.users;
-        if is_larger_part && has_counted_all_users(trial) && has_as_many_users {
-            return true;
-        }
-    }
-    false
-}
-
-/// Whether a trial's number of VUs is complete. It is too low if a runner was missing.
-fn has_counted_all_users(trial: &Trial) -> bool {
-    trial.measured.missing_runner.is_none()
-}
-
-/// Rounds a share to a simple fraction, such as 3/16, changing it by at most a tenth of the precision. k6 gets the
-/// fraction as an execution segment, where a large denominator costs much time and memory.
-fn part_near(share: f64, precision: f64) -> LoadPart {
-    LoadPart::near(share, precision / 10.0)
-}
-
-/// Whether the bounds are close enough to be the answer.
-fn are_bounds_close(search: &Search, low: &Trial, high: &Trial, precision: f64) -> bool {
-    let gap = high.part.share() - low.part.share();
-    let is_precise = gap <= precision * high.part.share();
-    if search.unit != LoadUnit::Users {
-        return is_precise;
-    }
-    // VUs come in whole numbers, so there may be no possible load between the bounds.
-    let low_users = search.load(low);
-    let high_users = search.load(high);
-    let were_users_reported = high_users > 0.0;
-    let smallest_step = step_of_users(&search.trials) as f64;
-    let is_one_step_apart = high_users - low_users <= smallest_step;
-    is_precise || (were_users_reported && is_one_step_apart)
-}
-
-/// The smallest step by which the number of VUs can change, judging by the trials so far. For example, two runners with
-/// two equal scenarios always have a multiple of 4 VUs.
-fn step_of_users(trials: &[Trial]) -> u64 {
-    let mut step = 0;
-    for trial in trials {
-        if has_counted_all_users(trial) {
-            step = greatest_common_divisor(step, trial.measured.users as u64);
-        }
-    }
-    step
-}
-
-fn greatest_common_divisor(a: u64, b: u64) -> u64 {
-    if b == 0 { a } else { greatest_common_divisor(b, a % b) }
 }
 
 /// Ends the search if both bounds are certain. The load that fails must have failed twice. The load that holds must be
@@ -228,7 +185,7 @@ mod tests {
 
     use super::*;
     use crate::search::calculated_targets::{PRECISION, Target, answers, search_on, trial};
-    use crate::search::{Failure, Measurements, MissingRunner, Weakness};
+    use crate::search::{Failure, Measurements, Weakness};
 
     /// Answers this many requests per second. With more, a queue grows for 10 s.
     fn queue(load: f64, capacity: f64) -> Measurements {
@@ -338,59 +295,40 @@ mod tests {
 
     #[test]
     fn the_smallest_load_is_not_made_again_and_again() {
-        // Whatever the part, each runner has two users, or one iteration.
-        let few_users = Measurements { users: 4.0, ..takes_nothing(50.0, 0.0) };
-        let one_iteration =
-            Measurements { planned_iterations: Some(0.5), ..takes_nothing(50.0, 0.0) };
-        for (unit, measured, trials) in
-            [(LoadUnit::Users, few_users, 3), (LoadUnit::RequestsPerSecond, one_iteration, 2)]
-        {
-            let mut search = search_on(takes_nothing);
-            search.unit = unit;
-            search.trials.clear();
+        let too_slow = takes_nothing(50.0, 0.0);
+        let one_iteration = Measurements { planned_iterations: Some(0.5), ..too_slow.clone() };
+        for (most_vus, measured) in [(Some(4), too_slow), (None, one_iteration)] {
+            let mut search = Search { most_vus, trials: Vec::new(), ..search_on(takes_nothing) };
             while let Step::Try(part) | Step::TryAgain(part) = next_step(&search, PRECISION) {
                 let verdict = Verdict::Fails(Failure::Hangs);
                 search.trials.push(trial(part, measured.clone(), verdict));
             }
-            assert_eq!(search.trials.len(), trials, "{unit:?}");
+            assert_eq!(search.trials.len(), 2, "{most_vus:?}");
             assert!(search.answer().fails.is_some());
         }
     }
 
     #[test]
-    fn there_is_no_load_between_two_numbers_of_users() {
-        // Two runners have two scenarios with four users each, and the target can handle eight users.
-        let mut search = search_on(takes_everything);
-        search.unit = LoadUnit::Users;
-        search.trials.clear();
-        while let Step::Try(part) | Step::TryAgain(part) = next_step(&search, PRECISION) {
-            let users = 4.0 * (4.0 * part.share()).round().max(1.0);
-            let verdict = if users > 8.0 {
-                Verdict::Fails(Failure::Hangs)
-            } else {
-                Verdict::Holds
-            };
-            let measured = Measurements { users, ..answers(10.0 * users, 20.0) };
-            search.trials.push(trial(part, measured, verdict));
+    fn there_is_no_load_between_two_numbers_of_vus() {
+        for unit in [LoadUnit::Users, LoadUnit::RequestsPerSecond] {
+            for most_that_hold in 1..12 {
+                let mut search = search_on(takes_everything);
+                search = Search { unit, most_vus: Some(12), trials: Vec::new(), ..search };
+                while let Step::Try(part) | Step::TryAgain(part) = next_step(&search, PRECISION) {
+                    let users = (12 * part.numerator / part.denominator) as f64;
+                    let holds = users <= f64::from(most_that_hold);
+                    let verdict =
+                        if holds { Verdict::Holds } else { Verdict::Fails(Failure::Hangs) };
+                    let measured = Measurements { users, ..answers(users, 20.0) };
+                    search.trials.push(trial(part, measured, verdict));
+                }
+                let answer = search.answer();
+                let bounds =
+                    [answer.holds, answer.fails].map(|bound| bound.map(|it| it.load as u32));
+                assert_eq!(bounds, [Some(most_that_hold), Some(most_that_hold + 1)]);
+                assert!(search.trials.len() <= 12, "{most_that_hold}: {}", search.trials.len());
+            }
         }
-        let answer = search.answer();
-        assert_eq!(answer.holds.map(|holds| holds.load), Some(8.0));
-        assert_eq!(answer.fails.map(|fails| fails.load), Some(12.0));
-        assert!(search.trials.len() <= 10, "{}", search.trials.len());
-    }
-
-    #[test]
-    fn a_runner_that_was_killed_makes_no_load_smaller() {
-        let part = |denominator| LoadPart { numerator: 1, denominator };
-        let users = |users: f64| Measurements { users, ..answers(20.0, 20.0) };
-        let loss = MissingRunner::NotStarted { started: 1, wanted: 2 };
-        let with_loss = Measurements { missing_runner: Some(loss.clone()), ..users(10.0) };
-        let too_weak = Verdict::RunnersTooWeak(Weakness::Loss(loss));
-        let mut search = search_on(takes_everything);
-        search.unit = LoadUnit::Users;
-        search.trials =
-            vec![trial(part(2), users(10.0), Verdict::Holds), trial(part(1), with_loss, too_weak)];
-        assert_eq!(search.load(&search.trials[1]), 20.0);
     }
 
     #[test]
@@ -414,7 +352,6 @@ mod tests {
     #[test]
     fn a_search_ends_where_there_is_no_limit() {
         let search = search_on(takes_everything);
-        assert_eq!(search.limit(), None);
         let answer = search.answer();
         assert_eq!(answer.fails, None);
         assert_eq!(answer.holds.map(|holds| holds.load), Some(800.0));

@@ -22,10 +22,10 @@ pub struct TrialRun {
     recovery_goal: Option<RecoveryGoal>,
     /// Whether the target has reached the recovery goal.
     pub has_recovered: Cell<bool>,
-    /// Whether the script's load is a rate, not a number of users. `check_runners` sets this before the test starts.
+    /// Whether any of the load is a rate, not a number of users. `check_runners` sets this before the test starts.
     pub has_arrival_rate: Cell<bool>,
-    /// For how many seconds k6 keeps starting new iterations. `None` if unknown. `check_runners` sets this too.
-    pub planned_seconds: Cell<Option<f64>>,
+    /// How many VUs the largest scenario has. `None` if unknown. `check_runners` sets this too.
+    pub most_vus: Cell<Option<u64>>,
 }
 
 impl TrialRun {
@@ -36,7 +36,7 @@ impl TrialRun {
             recovery_goal: None,
             has_recovered: Cell::new(false),
             has_arrival_rate: Cell::new(false),
-            planned_seconds: Cell::new(None),
+            most_vus: Cell::new(None),
         }
     }
 
@@ -47,9 +47,10 @@ impl TrialRun {
 }
 
 impl Supervisor for TrialRun {
-    /// Rejects runners that would generate a different part of the load than `part`, and a script without thresholds,
-    /// which would not show when a load is too high. Also records `has_arrival_rate` and `planned_seconds`.
+    /// Rejects runners that would generate a different part of the load than `part`, and a test without thresholds,
+    /// which would not show when a load is too high. Also records `has_arrival_rate` and `most_vus`.
     fn check_runners(&self, outcome: &Outcome) -> Result<(), Error> {
+        let mut loads = Vec::new();
         for runner in &outcome.runners {
             let Some(report) = &runner.report else {
                 continue;
@@ -62,23 +63,23 @@ impl Supervisor for TrialRun {
                 let why = why_not_scalable(&report.version);
                 return Err(Error::Usage(format!("{} {why}", runner.name)));
             };
-            // Only the main test is judged, so a warm-up needs no thresholds.
-            check(
-                load.has_thresholds || outcome.is_warm_up,
-                "the script has no thresholds to show when a load is too high: add one, such as --threshold \
-                 'http_req_duration: p(95)<500'",
-            )?;
             // The parts can differ if the user sets TMINUS_LOAD, for example with `-e`.
             check(
                 load.part == self.part,
                 format!("{} generates {} of the load, not {}", runner.name, load.part, self.part),
             )?;
-
-            self.has_arrival_rate.set(load.has_arrival_rate);
-            let planned_seconds = load.planned_milliseconds.map(|ms| ms as f64 / 1000.0);
-            self.planned_seconds.set(planned_seconds);
+            loads.push(load);
         }
-        Ok(())
+        self.has_arrival_rate
+            .set(loads.iter().any(|load| load.has_arrival_rate));
+        self.most_vus
+            .set(loads.iter().filter_map(|load| load.most_vus).max());
+        // Only the main test is judged, so a warm-up needs no thresholds.
+        check(
+            outcome.is_warm_up || loads.iter().any(|load| load.has_thresholds),
+            "the script has no thresholds to show when a load is too high: add one, such as --threshold \
+             'http_req_duration: p(95)<500'",
+        )
     }
 
     /// Stops a run that has a recovery goal as soon as the target reaches it. Gives the reason only once.
@@ -202,6 +203,7 @@ mod tests {
                 part,
                 has_thresholds,
                 has_arrival_rate: true,
+                most_vus: None,
                 planned_milliseconds: None,
             })
         };

@@ -1,0 +1,177 @@
+//! Counts what became of each scenario's iterations, and finds out from the samples' own times when it ended.
+
+use protocol::measurements::{ALL_SCENARIOS, PlannedScenario, Scenario, Scenarios};
+
+use super::selection::Tags;
+
+/// What the samples show about the parts of a test. Times are in ns since 1970, by this machine's clock.
+#[derive(Debug, Default)]
+pub struct ScenarioCounts {
+    /// The script's scenarios.
+    named: Vec<(PlannedScenario, Counts)>,
+    /// The samples whose tag `scenario` is missing, or names none of them.
+    unnamed: Counts,
+    setup_ended_at: i64,
+    teardown_ended_at: i64,
+}
+
+#[derive(Debug, Clone, Copy, Default)]
+struct Counts {
+    /// Iterations that ended in any way.
+    ended: u64,
+    completed: u64,
+    dropped: u64,
+    requests: u64,
+    longest_iteration_ms: f64,
+    last_sample_at: i64,
+}
+
+/// Which part of the test samples come from, and what they count.
+#[derive(Debug, Clone, Copy)]
+pub struct Source {
+    part: Part,
+    event: Event,
+}
+
+#[derive(Debug, Clone, Copy)]
+enum Part {
+    Setup,
+    /// A position in [`ScenarioCounts::named`].
+    Scenario(usize),
+    UnnamedScenario,
+    Teardown,
+    /// k6 reports its VUs for as long as it runs.
+    K6Itself,
+}
+
+#[derive(Debug, Clone, Copy)]
+enum Event {
+    IterationEnded,
+    IterationCompleted,
+    IterationsDropped,
+    Request,
+    Other,
+}
+
+/// When a runner's test ran.
+#[derive(Debug, Clone, Copy)]
+pub struct TestTime {
+    /// When k6 was resumed, in ns since 1970.
+    pub resumed_at: i64,
+    /// How many seconds later the agent saw that it was over. The test ended no later than that, but a busy k6 takes
+    /// seconds to write its last samples.
+    pub seen_over_after: f64,
+}
+
+impl TestTime {
+    /// How many seconds after the start a sample was measured.
+    fn seconds_until(self, time: i64) -> f64 {
+        let seconds = time.saturating_sub(self.resumed_at) as f64 / 1e9;
+        seconds.clamp(0.0, self.seen_over_after)
+    }
+}
+
+impl ScenarioCounts {
+    pub fn new(planned: Vec<PlannedScenario>) -> Self {
+        let named = planned.into_iter().map(|plan| (plan, Counts::default()));
+        Self { named: named.collect(), ..Self::default() }
+    }
+
+    pub fn source_of(&self, metric: &str, tags: &impl Tags) -> Source {
+        let name = tags.get("scenario");
+        let position = self.named.iter().position(|(plan, _)| plan.name == name);
+        let outermost_group = tags.get("group").split("::").nth(1);
+        let part = match (metric, position, outermost_group) {
+            ("vus" | "vus_max", _, _) => Part::K6Itself,
+            (_, Some(position), _) => Part::Scenario(position),
+            (_, None, Some("setup")) => Part::Setup,
+            (_, None, Some("teardown")) => Part::Teardown,
+            (_, None, _) => Part::UnnamedScenario,
+        };
+        let event = match metric {
+            // k6 has no metric for interrupted iterations, but it writes this one at the end of every iteration.
+            "data_sent" => Event::IterationEnded,
+            "iteration_duration" => Event::IterationCompleted,
+            "dropped_iterations" => Event::IterationsDropped,
+            "http_req_duration" | "grpc_req_duration" => Event::Request,
+            _ => Event::Other,
+        };
+        Source { part, event }
+    }
+
+    pub fn add(&mut self, source: Source, time: i64, value: f64) {
+        match source.part {
+            Part::Setup => self.setup_ended_at = self.setup_ended_at.max(time),
+            Part::Scenario(position) => self.named[position].1.add(source.event, time, value),
+            Part::UnnamedScenario => self.unnamed.add(source.event, time, value),
+            Part::Teardown => self.teardown_ended_at = self.teardown_ended_at.max(time),
+            Part::K6Itself => {}
+        }
+    }
+
+    /// What each scenario planned and did. If the samples do not tell the scenarios apart, they become one.
+    ///
+    /// `has_tag`: whether the option `systemTags` includes a tag.
+    pub fn scenarios(&self, time: TestTime, has_tag: impl Fn(&str) -> bool) -> Scenarios {
+        // If k6 runs setup() itself, the scenarios start after it.
+        let setup_seconds = time.seconds_until(self.setup_ended_at);
+        let mut scenarios = Scenarios::new();
+        for (plan, counts) in &self.named {
+            let mut scenario = plan.scenario;
+            scenario.start += setup_seconds;
+            counts.add_to(&mut scenario, plan.patience_seconds, time);
+            scenarios.insert(plan.name.clone(), scenario);
+        }
+        let are_told_apart = has_tag("scenario") && self.unnamed.completed == 0;
+        if are_told_apart && !scenarios.is_empty() {
+            return scenarios;
+        }
+
+        let mut parts = scenarios.into_values();
+        let mut all = parts.next().unwrap_or_default();
+        parts.for_each(|scenario| all.add(&scenario));
+        let patiences = self.named.iter().map(|(plan, _)| plan.patience_seconds);
+        let patience_seconds = patiences.reduce(f64::min).unwrap_or_default();
+        self.unnamed.add_to(&mut all, patience_seconds, time);
+        if !has_tag("group") {
+            // setup() and teardown() then look like interrupted iterations.
+            all.interrupted = all.interrupted.saturating_sub(2);
+        }
+        Scenarios::from([(ALL_SCENARIOS.to_owned(), all)])
+    }
+
+    /// How many seconds after the start teardown() ended. 0 if there was none.
+    pub fn end_of_teardown(&self, time: TestTime) -> f64 {
+        time.seconds_until(self.teardown_ended_at)
+    }
+}
+
+impl Counts {
+    fn add(&mut self, event: Event, time: i64, value: f64) {
+        self.last_sample_at = self.last_sample_at.max(time);
+        match event {
+            Event::IterationEnded => self.ended += 1,
+            Event::IterationCompleted => {
+                self.completed += 1;
+                self.longest_iteration_ms = self.longest_iteration_ms.max(value);
+            }
+            Event::IterationsDropped => self.dropped += value as u64,
+            Event::Request => self.requests += 1,
+            Event::Other => {}
+        }
+    }
+
+    fn add_to(&self, scenario: &mut Scenario, patience_seconds: f64, time: TestTime) {
+        scenario.start = scenario.start.min(time.seen_over_after);
+        // A scenario lasts as long as planned even if its last iteration ends sooner, unless the test is stopped.
+        let planned_end = scenario.planned_end().unwrap_or(scenario.start);
+        let end_of_time = planned_end.min(time.seen_over_after);
+        let last_sample = time.seconds_until(self.last_sample_at);
+        scenario.end = scenario.end.max(end_of_time).max(last_sample);
+        scenario.requests += self.requests;
+        scenario.completed += self.completed;
+        scenario.dropped += self.dropped;
+        scenario.interrupted += self.ended.saturating_sub(self.completed);
+        scenario.has_long_iterations |= self.longest_iteration_ms >= 1e3 * patience_seconds;
+    }
+}

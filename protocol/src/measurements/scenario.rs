@@ -1,0 +1,213 @@
+//! What a scenario planned, and what became of its iterations. A script's load is the sum of its scenarios, and a
+//! test's load is the sum of its scripts.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+
+use super::{Kind, RunnerResult};
+use crate::ScaledLoad;
+use crate::clean::{clean_count, clean_number};
+
+/// Scenarios by name.
+pub type Scenarios = BTreeMap<String, Scenario>;
+
+/// The name of a script's scenarios together, if a runner cannot tell them apart.
+pub const ALL_SCENARIOS: &str = "";
+
+/// One scenario, in one runner or in several together. Times are in seconds after the start.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub struct Scenario {
+    pub start: f64,
+    /// For how long it starts iterations. None if it ends after a number of them.
+    pub planned_seconds: Option<f64>,
+    /// How many iterations it plans. None if its VUs run as many as they can.
+    pub planned: Option<f64>,
+    /// How many VUs it plans at most. None for an arrival rate, whose load does not depend on them.
+    pub looping_vus: Option<f64>,
+
+    /// When its last iteration ended, or its time was over.
+    pub end: f64,
+    /// How many requests finished.
+    pub requests: u64,
+    pub completed: u64,
+    /// Iterations that never began, because no VU was free or the time was over.
+    pub dropped: u64,
+    /// Iterations that began, but were cut off. k6 has no samples of the requests that they were waiting for.
+    pub interrupted: u64,
+    /// Whether iterations take longer than k6 waits for them at the end, so that some are bound to be interrupted.
+    pub has_long_iterations: bool,
+}
+
+impl Scenario {
+    /// Adds another runner's part of this scenario, or another scenario.
+    pub fn add(&mut self, other: &Self) {
+        let add_known = |a: Option<f64>, b: Option<f64>| Some(a? + b?);
+        let planned_ends = self.planned_end().zip(other.planned_end());
+        self.start = self.start.min(other.start);
+        self.planned_seconds = planned_ends.map(|(a, b)| a.max(b) - self.start);
+        self.planned = add_known(self.planned, other.planned);
+        self.looping_vus = add_known(self.looping_vus, other.looping_vus);
+        self.end = self.end.max(other.end);
+        self.requests = self.requests.saturating_add(other.requests);
+        self.completed = self.completed.saturating_add(other.completed);
+        self.dropped = self.dropped.saturating_add(other.dropped);
+        self.interrupted = self.interrupted.saturating_add(other.interrupted);
+        self.has_long_iterations |= other.has_long_iterations;
+    }
+
+    /// Multiplies what is planned, for example to include runners that could not report their part.
+    pub fn scale_plan(&mut self, factor: f64) {
+        self.planned = self.planned.map(|planned| planned * factor);
+        self.looping_vus = self.looping_vus.map(|vus| vus * factor);
+    }
+
+    /// When it stops starting iterations.
+    pub fn planned_end(&self) -> Option<f64> {
+        Some(self.start + self.planned_seconds?)
+    }
+
+    /// How long its last iterations went on after that, in seconds.
+    pub fn overrun(&self) -> f64 {
+        self.planned_end()
+            .map_or(0.0, |planned_end| (self.end - planned_end).max(0.0))
+    }
+
+    /// For how many seconds it started iterations.
+    pub fn sending_seconds(&self) -> f64 {
+        self.end - self.overrun() - self.start
+    }
+
+    /// How many iterations were interrupted, although they normally finish in time. Each was waiting for a response.
+    pub fn stuck_iterations(&self) -> u64 {
+        if self.has_long_iterations { 0 } else { self.interrupted }
+    }
+
+    /// How fast its iterations were worked off: 0.5 if that took twice as long as starting them.
+    pub fn pace(&self) -> f64 {
+        // The time for which k6 waited in vain for a response says nothing about the others.
+        if self.interrupted > 0 || self.overrun() == 0.0 {
+            return 1.0;
+        }
+        self.sending_seconds() / (self.end - self.start)
+    }
+
+    pub(super) fn clean(&mut self) {
+        let optional = [&mut self.planned_seconds, &mut self.planned, &mut self.looping_vus];
+        for number in optional.into_iter().flatten() {
+            *number = clean_number(*number).max(0.0);
+        }
+        self.start = clean_number(self.start).max(0.0);
+        self.end = clean_number(self.end).max(self.start);
+        for count in [
+            &mut self.requests,
+            &mut self.completed,
+            &mut self.dropped,
+            &mut self.interrupted,
+        ] {
+            *count = clean_count(*count);
+        }
+    }
+}
+
+impl RunnerResult {
+    /// Agents up to 0.6 only count for the whole script. This makes one scenario of their counts.
+    ///
+    /// `scaled_load`: from the runner's report.
+    pub fn add_scenario_if_missing(&mut self, scaled_load: Option<ScaledLoad>) {
+        if !self.scenarios.is_empty() {
+            return;
+        }
+        let planned_milliseconds = scaled_load.and_then(|load| load.planned_milliseconds);
+        let mut scenario = Scenario {
+            planned_seconds: planned_milliseconds.map(|ms| ms as f64 / 1e3),
+            planned: self.planned.map(|load| load.iterations),
+            end: self.load_seconds(),
+            requests: self.count_of("http_reqs"),
+            completed: self.count_of("iterations"),
+            dropped: self.count_of("dropped_iterations"),
+            ..Scenario::default()
+        };
+        // Unlike `http_reqs`, the timeline includes gRPC requests, and not those of setup().
+        if let Some(live) = &self.live
+            && !live.timeline.intervals.is_empty()
+        {
+            let intervals = live.timeline.intervals.iter();
+            scenario.requests = intervals.map(|interval| interval.requests).sum();
+        }
+        if let Some(load) = self.planned
+            && load.has_other_scenarios
+        {
+            let not_dropped = load.iterations - scenario.dropped as f64;
+            scenario.completed = scenario.completed.min(not_dropped as u64);
+            self.live.get_or_insert_default().remarks.push(
+                "may have completed fewer planned iterations than shown: tminus-agent counts them by scenario \
+                 since 0.7"
+                    .to_owned(),
+            );
+        }
+        scenario.clean();
+        self.scenarios.insert(ALL_SCENARIOS.to_owned(), scenario);
+    }
+
+    /// A Counter's value. 0 if the runner has no such Counter.
+    pub fn count_of(&self, counter: &str) -> u64 {
+        let metric = self.metrics.get(counter);
+        let counter = metric.filter(|metric| metric.kind() == Kind::Counter);
+        counter
+            .and_then(|counter| counter.get("count"))
+            .unwrap_or(0.0) as u64
+    }
+}
+
+/// The highest rate that scenarios reach together. Only those that run at the same time add up.
+///
+/// `count`: what a scenario sent in all. It counts as spread evenly over its time.
+pub fn peak_rate(scenarios: &[Scenario], count: impl Fn(&Scenario) -> f64) -> f64 {
+    let mut peak = 0.0_f64;
+    for first in scenarios {
+        // Look at the middle of each scenario, because those that follow each other overlap by some milliseconds.
+        let moment = first.start + first.sending_seconds() / 2.0;
+        let mut rate = 0.0;
+        for scenario in scenarios {
+            let seconds = scenario.sending_seconds();
+            if (scenario.start..scenario.start + seconds).contains(&moment) {
+                rate += count(scenario) / seconds;
+            }
+        }
+        peak = peak.max(rate);
+    }
+    peak
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_scenarios_at_the_same_time_add_up() {
+        let timed = |start: f64, seconds: f64, overrun: f64, requests: u64| Scenario {
+            start,
+            planned_seconds: Some(seconds),
+            end: start + seconds + overrun,
+            requests,
+            ..Scenario::default()
+        };
+        let counted = Scenario { end: 4.0, requests: 100, ..Scenario::default() };
+        for (scenarios, expected) in [
+            (vec![], 0.0),
+            (vec![Scenario::default()], 0.0),
+            // A request that hangs does not make the load smaller.
+            (vec![timed(0.0, 10.0, 30.0, 400)], 40.0),
+            // A threshold stopped it after half of its time.
+            (vec![timed(0.0, 10.0, -5.0, 200)], 40.0),
+            (vec![timed(0.0, 2.01, 0.0, 12), timed(2.0, 2.0, 0.0, 120)], 60.0),
+            (vec![timed(0.0, 10.0, 0.0, 100), timed(8.0, 2.0, 0.0, 120)], 70.0),
+            (vec![timed(0.0, 10.0, 0.0, 100), counted], 35.0),
+        ] {
+            let rate = peak_rate(&scenarios, |scenario| scenario.requests as f64);
+            assert_eq!(rate, expected, "{scenarios:?}");
+        }
+    }
+}

@@ -1,0 +1,144 @@
+//! The load of a test, scenario by scenario, and how much of the planned load was completed.
+
+use protocol::RunnerResult;
+use protocol::measurements::{Scenario, Scenarios};
+use serde::{Deserialize, Serialize};
+
+/// The load counts as complete if at least this share of the planned iterations completed. It is not 100%, because the
+/// last iterations may not end in time.
+pub const COMPLETE_SHARE: f64 = 0.99;
+
+/// A scenario in all runners of its script together.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct ScenarioRow {
+    /// None if all runners have the same script.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub script: Option<String>,
+    /// Empty if the runners cannot tell the script's scenarios apart.
+    pub name: String,
+    #[serde(flatten)]
+    pub load: Scenario,
+}
+
+/// Adds up the scenarios of one script.
+///
+/// `wanted`: how many runners there should be. Some of them may have no result, or only a partial one.
+pub fn scenario_rows(
+    script: Option<&str>,
+    runners: &[&RunnerResult],
+    wanted: usize,
+) -> Vec<ScenarioRow> {
+    let (partial, complete): (Vec<&RunnerResult>, Vec<_>) = runners
+        .iter()
+        .partition(|runner| runner.scenarios.is_empty());
+    let mut sums = Scenarios::new();
+    for (name, scenario) in complete.iter().flat_map(|runner| &runner.scenarios) {
+        let sum = sums.entry(name.clone());
+        sum.and_modify(|sum| sum.add(scenario)).or_insert(*scenario);
+    }
+    let is_only_scenario = sums.len() == 1;
+    let mut rows = Vec::new();
+    for (name, mut load) in sums {
+        // All runners of a script plan the same, including those that could not report it.
+        load.scale_plan(wanted as f64 / complete.len() as f64);
+        // Three thirds of 100 may add up to 99.99999999999999.
+        load.planned = load.planned.map(f64::round);
+        // A partial result does not say which scenario its counts are from.
+        for runner in partial.iter().filter(|_| is_only_scenario) {
+            load.completed += runner.count_of("iterations");
+            load.requests += runner.count_of("http_reqs");
+        }
+        rows.push(ScenarioRow { script: script.map(str::to_owned), name, load });
+    }
+    rows
+}
+
+/// The iterations of all scenarios that plan a number of them.
+#[derive(Debug, Clone, Copy, PartialEq, Serialize)]
+pub struct CompletedIterations {
+    pub planned: f64,
+    /// How many planned iterations completed.
+    pub made: f64,
+    /// The share of planned iterations that must complete (`--min-load`). None if any share is enough.
+    #[serde(rename = "minShare")]
+    pub required_share: Option<f64>,
+}
+
+impl CompletedIterations {
+    /// None if no scenario plans any.
+    pub fn of(scenarios: &[ScenarioRow], required_share: Option<f64>) -> Option<Self> {
+        let mut sum = Self { planned: 0.0, made: 0.0, required_share };
+        for ScenarioRow { load, .. } in scenarios {
+            let planned = load.planned.unwrap_or(0.0);
+            sum.planned += planned;
+            // k6 may start one more at the very end, which does not make up for another scenario.
+            sum.made += planned.min(load.completed as f64);
+        }
+        (sum.planned >= 1.0).then_some(sum)
+    }
+
+    /// The share of planned iterations that completed.
+    pub fn made_share(self) -> f64 {
+        self.made / self.planned
+    }
+
+    pub fn is_complete(self) -> bool {
+        self.made_share() >= COMPLETE_SHARE
+    }
+
+    /// Whether this is less than `--min-load` requires.
+    pub fn is_too_small(self) -> bool {
+        self.required_share
+            .is_some_and(|required_share| self.made_share() < required_share)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{Value, json};
+
+    use super::*;
+
+    fn result(json: Value) -> RunnerResult {
+        serde_json::from_value(json).expect("it is a result")
+    }
+
+    #[test]
+    fn only_planned_iterations_count_as_completed() {
+        let pays = |planned: f64, completed: u64| {
+            result(json!({"scenarios": {"pay": {"planned": planned, "completed": completed}}}))
+        };
+        let mix = |completed: u64| {
+            let pay = json!({"planned": 20, "completed": completed});
+            result(json!({"scenarios": {"pay": pay, "browse": {"completed": 500}}}))
+        };
+        let killed = result(json!({"metrics": {"iterations": {"count": 7, "rate": 1}}}));
+        let old_mix = |dropped: u64| {
+            let mut old = result(json!({
+                "planned": {"iterations": 20, "has_other_scenarios": true},
+                "metrics": {
+                    "iterations": {"count": 30, "rate": 3},
+                    "dropped_iterations": {"count": dropped, "rate": 3},
+                },
+            }));
+            old.add_scenario_if_missing(None);
+            old
+        };
+        for (runners, wanted, expected) in [
+            (vec![pays(100.0, 30), pays(100.0, 31)], 2, Some((200.0, 61.0))),
+            (vec![pays(30.0, 31)], 1, Some((30.0, 30.0))),
+            (vec![pays(29.999, 30); 3], 3, Some((90.0, 90.0))),
+            (vec![mix(0), mix(5)], 2, Some((40.0, 5.0))),
+            // One runner was lost.
+            (vec![pays(30.0, 30)], 2, Some((60.0, 30.0))),
+            (vec![pays(30.0, 30), killed.clone()], 2, Some((60.0, 37.0))),
+            (vec![mix(20), killed.clone()], 2, Some((40.0, 20.0))),
+            (vec![killed], 1, None),
+            (vec![old_mix(15), old_mix(0)], 2, Some((40.0, 25.0))),
+        ] {
+            let rows = scenario_rows(None, &Vec::from_iter(&runners), wanted);
+            let load = CompletedIterations::of(&rows, None);
+            assert_eq!(load.map(|load| (load.planned, load.made)), expected, "{rows:?}");
+        }
+    }
+}

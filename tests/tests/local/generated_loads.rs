@@ -1,0 +1,236 @@
+//! Random load tests, with each result held against what the target saw: executors × scenarios × scripts × runners ×
+//! `--split` × `--setup` × a target that is slow, refuses or hangs. `make test-generated` runs as many as you like.
+
+mod load_plan;
+
+use std::sync::Mutex;
+use std::time::{Duration, Instant};
+use std::{panic, thread};
+
+use serde_json::Value;
+use tminus_tests::run::summary;
+use tminus_tests::{Local, Process, number, percentile, random};
+
+use load_plan::{GRACEFUL_STOP, LoadPlan};
+
+/// How long the target takes for a slow request, in ms.
+const SLOW: f64 = 200.0;
+/// How many seconds a busy machine may add to a duration.
+const LEEWAY: f64 = 2.0;
+
+fn latency(path: &str) -> Duration {
+    if path.contains("/hangs/") {
+        Duration::from_secs(50)
+    } else if path.contains("/slow/") {
+        Duration::from_secs_f64(SLOW / 1e3)
+    } else {
+        Duration::ZERO
+    }
+}
+
+/// A request that arrived at the target. `generated.js` explains its path.
+struct Request {
+    path: String,
+    at: Instant,
+}
+
+impl Request {
+    fn is(&self, part_of_path: &str) -> bool {
+        self.path.contains(&format!("/{part_of_path}/"))
+    }
+
+    fn is_answered(&self) -> bool {
+        !self.is("hangs")
+    }
+
+    fn points(&self) -> Option<f64> {
+        self.path.rsplit('/').next()?.parse().ok()
+    }
+}
+
+/// A test that has run.
+struct Finished {
+    plan: LoadPlan,
+    requests: Vec<Request>,
+    summary: Value,
+    code: i32,
+}
+
+impl Finished {
+    fn run(plan: LoadPlan) -> Self {
+        let local = Local::with_latency(latency);
+        let scripts = plan.write(local.directory.path());
+        let scripts = Vec::from_iter(scripts.iter().map(|path| path.as_path()));
+        let mut command = local.command(&scripts, "--output json");
+        let mut process = Process::start(command.args(plan.options()));
+        let code = process.code();
+        let requests = local.target.all_requests().into_iter();
+        let requests = requests.map(|(path, at)| Request { path, at }).collect();
+        Self { plan, requests, summary: summary(&process.output()), code }
+    }
+
+    fn count(&self, is_meant: impl Fn(&Request) -> bool) -> f64 {
+        self.requests
+            .iter()
+            .filter(|request| is_meant(request))
+            .count() as f64
+    }
+
+    fn metric(&self, name: &str, statistic: &str) -> f64 {
+        number(&self.summary["metrics"][name][statistic])
+    }
+
+    fn scenarios(&self) -> &[Value] {
+        self.summary["tminus"]["scenarios"]
+            .as_array()
+            .expect("there is a list")
+    }
+
+    /// The samples of the Trend `points`. An iteration that hangs adds none.
+    fn points(&self) -> Vec<f64> {
+        let answered = self.requests.iter().filter(|request| request.is_answered());
+        answered.filter_map(Request::points).collect()
+    }
+
+    fn check_counts(&self) {
+        assert_eq!(self.metric("http_reqs", "count"), self.count(Request::is_answered));
+        assert_eq!(self.metric("http_req_failed", "passes"), self.count(|it| it.is("refused")));
+        assert_eq!(self.metric("iterations", "count"), self.points().len() as f64);
+    }
+
+    /// Returns how many of the planned iterations completed, and how many were planned.
+    fn check_scenarios(&self) -> (f64, f64) {
+        let copies = if self.plan.is_split { 1 } else { self.plan.runners };
+        let (mut all_completed, mut all_planned) = (0.0, 0.0);
+        for script in &self.plan.scripts {
+            for scenario in &script.scenarios {
+                let is_row = |row: &&Value| {
+                    row["name"] == scenario.name
+                        && (row["script"].is_null() || row["script"] == script.name)
+                };
+                let row = self.scenarios().iter().find(is_row).expect("it has a row");
+                let name = format!("{}/{}", script.name, scenario.name);
+                let completed = self.count(|it| it.is(&name) && it.is_answered());
+                let hanging = self.count(|it| it.is(&name) && !it.is_answered());
+                let planned = scenario.iterations.map(|count| (count * copies) as f64);
+                assert_eq!(number(&row["completed"]), completed, "{row}");
+                assert_eq!(number(&row["interrupted"]), hanging, "{row}");
+                assert_eq!(row["planned"].as_f64(), planned, "{row}");
+                if let Some(planned) = planned {
+                    // Each runner may start one more at the very end.
+                    let most = planned + self.plan.runners as f64;
+                    assert!(completed + hanging + number(&row["dropped"]) <= most, "{row}");
+                    all_completed += completed.min(planned);
+                    all_planned += planned;
+                }
+            }
+        }
+        let load = &self.summary["tminus"]["load"];
+        assert_eq!(load["planned"].as_f64().unwrap_or(0.0), all_planned);
+        assert_eq!(load["made"].as_f64().unwrap_or(0.0), all_completed);
+        (all_completed, all_planned)
+    }
+
+    fn check_duration_and_rate(&self) {
+        let seconds = highest(self.scenarios().iter().map(|row| number(&row["end"])));
+        let load = Vec::from_iter(self.requests.iter().filter(|it| it.is("load")));
+        let first = load.iter().map(|it| it.at).min().expect("there is a load");
+        let last = highest(load.iter().map(|it| (it.at - first).as_secs_f64()));
+        let runners = self.summary["tminus"]["runners"]
+            .as_array()
+            .expect("there is a list");
+        let of_runners = |field: &str| highest(runners.iter().map(|it| number(&it[field]) / 1e3));
+        assert!(
+            seconds + of_runners("offset") + 0.01 >= last,
+            "{seconds} s, but load until {last} s"
+        );
+
+        let scenarios = self
+            .plan
+            .scripts
+            .iter()
+            .flat_map(|script| &script.scenarios);
+        let planned_end = highest(scenarios.map(|scenario| scenario.planned_end));
+        let has_hang = load.iter().any(|it| !it.is_answered());
+        let expected = last.max(planned_end + if has_hang { GRACEFUL_STOP } else { 0.0 });
+        let most = expected + of_runners("lateness") + LEEWAY;
+        assert!(seconds <= most, "{seconds} s, not {expected} s");
+
+        // As in k6, a rate includes the time of setup() and teardown().
+        let divisor = self.metric("http_reqs", "count") / self.metric("http_reqs", "rate");
+        assert!((seconds - 0.001..seconds + 2.0 * LEEWAY).contains(&divisor), "{divisor} s");
+    }
+
+    fn check_percentiles(&self) {
+        let points = self.points();
+        let mut latencies = Vec::new();
+        for request in self.requests.iter().filter(|it| it.is_answered()) {
+            latencies.push(if request.is("slow") { SLOW } else { 0.0 });
+        }
+        let by_name = &self.summary["tminus"]["byRequest"]["GET shop"];
+        for (statistic, percent) in [("med", 50.0), ("p(95)", 95.0), ("p(99)", 99.0)] {
+            // With more samples, a runner reports only their percentiles.
+            let tolerance = if points.len() <= 200 { 1e-9 } else { 2.0 };
+            let error = self.metric("points", statistic) - percentile(&points, percent);
+            assert!(error.abs() <= tolerance, "{statistic} of points is off by {error}");
+            // k6 also measures the way to the target and back.
+            let latency = self.metric("http_req_duration", statistic);
+            assert!(latency >= 0.99 * percentile(&latencies, percent - 1.0), "{statistic}");
+            assert_eq!(number(&by_name[statistic]), latency, "{statistic}");
+        }
+    }
+
+    fn check_verdict(&self, completed: f64, planned: f64) {
+        let mut has_failed = percentile(&self.points(), 90.0) >= self.plan.most_points;
+        for script in self
+            .plan
+            .scripts
+            .iter()
+            .filter(|script| script.limits_failures)
+        {
+            let is_own = |request: &Request| request.path.contains(script.name);
+            let refused = self.count(|it| is_own(it) && it.is("refused"));
+            has_failed |= refused / self.count(|it| is_own(it) && it.is_answered()) >= 0.1;
+        }
+        has_failed |= self.plan.has_min_load && (planned == 0.0 || completed / planned < 0.9);
+        assert_eq!(self.code, if has_failed { 99 } else { 0 });
+    }
+}
+
+fn highest(numbers: impl Iterator<Item = f64>) -> f64 {
+    numbers.fold(0.0, f64::max)
+}
+
+fn agrees_with_target(seed: u64) -> bool {
+    let finished = Finished::run(LoadPlan::new(seed));
+    let checked = panic::catch_unwind(|| {
+        finished.check_counts();
+        let (completed, planned) = finished.check_scenarios();
+        finished.check_duration_and_rate();
+        finished.check_percentiles();
+        finished.check_verdict(completed, planned);
+    });
+    if checked.is_err() {
+        eprintln!("TMINUS_SEED={seed}: {:?}\n{}\n", finished.plan, finished.summary["tminus"]);
+    }
+    checked.is_ok()
+}
+
+#[test]
+fn every_number_is_what_the_target_saw() {
+    let seeds = Mutex::new(random::seeds_from(1, 8));
+    let wrong = Mutex::new(Vec::new());
+    let next_seed = || seeds.lock().expect("no thread panics with it").pop();
+    thread::scope(|scope| {
+        for _ in 0..4 {
+            scope.spawn(|| {
+                while let Some(seed) = next_seed() {
+                    if !agrees_with_target(seed) {
+                        wrong.lock().expect("no thread panics with it").push(seed);
+                    }
+                }
+            });
+        }
+    });
+    assert_eq!(wrong.into_inner().ok(), Some(Vec::new()), "these seeds gave a wrong result");
+}
