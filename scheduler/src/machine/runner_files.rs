@@ -5,6 +5,7 @@ use std::ffi::OsString;
 use std::fs::File;
 use std::io::{self, BufRead, BufReader};
 use std::path::{Path, PathBuf};
+use std::time::SystemTime;
 
 use program::guessed_k6::read_command;
 use program::k6_command::{
@@ -77,8 +78,12 @@ impl RunnerFile {
         let Some(first) = parts.first() else {
             return;
         };
+        // One of the runners writes `--summary-export` for the whole test, after the others have written their own.
+        let has_whole_test = modified(&self.path) >= modified(first);
         let (path, first) = (self.path.display(), first.display());
-        if self.format == Format::Other {
+        if self.format == Format::Other && has_whole_test {
+            print_error_line(format_args!("the summary of all runners: {path}"));
+        } else if self.format == Format::Other {
             print_error_line(format_args!("each runner has written its own file, such as {first}"));
         } else if let Err(error) = self.join(&parts) {
             warn!("the runners' files, such as {first}, cannot be joined in {path}: {error}");
@@ -100,6 +105,11 @@ impl RunnerFile {
         }
         Ok(())
     }
+}
+
+/// None if there is no such file.
+fn modified(path: &Path) -> Option<SystemTime> {
+    path.metadata().ok()?.modified().ok()
 }
 
 #[cfg(test)]
