@@ -6,31 +6,32 @@
 mod distribution;
 mod first_load;
 mod groups;
+mod named_requests;
 mod over_time;
+mod request_tags;
 mod scenario_counts;
 mod selection;
 
 use protocol::measurements::PlannedScenario;
-use protocol::{FEW_NAMES, Interval, LatencyHistogram, LiveMetrics, OTHERS, Shortage};
+use protocol::{Attempts, FEW_NAMES, LatencyHistogram, LiveMetrics, Protocol, ProtocolCounts};
 
 pub use distribution::Distribution;
 pub use first_load::FirstLoad;
 use first_load::LoadSample;
 use groups::Groups;
+use named_requests::NamedRequests;
 pub use over_time::OverTime;
+use request_tags::{
+    Failure, failure, grpc_failure, request_name, websocket_failure, websocket_name,
+};
 pub use scenario_counts::TestTime;
 use scenario_counts::{ScenarioCounts, Source};
 pub use selection::{Selection, Tags};
 
-use crate::health::{MissingConnections, shortage_of_error};
-use crate::url_text::without_ids;
+use crate::health::MissingConnections;
 
 /// The one submetric that k6's summary shows even if no threshold uses it.
 const EXPECTED_RESPONSES: &str = "http_req_duration{expected_response:true}";
-/// How many request names and how many failure reasons are kept. All others are added up under the name [`OTHERS`].
-const MAX_NAMES: usize = 100;
-/// How many characters of a request's name are kept.
-const MAX_NAME_LENGTH: usize = 200;
 
 /// What k6 has measured so far.
 pub struct Metrics {
@@ -41,10 +42,9 @@ pub struct Metrics {
     /// The script's groups, with the results of their checks.
     pub groups: Groups,
     pub scenarios: ScenarioCounts,
-    /// The totals for each request name, such as `GET /orders`.
-    requests: Vec<(String, RequestTotals)>,
-    /// How many requests failed for each reason, such as `GET /orders: status 503`.
-    failures: Vec<(String, u64)>,
+    pub requests: NamedRequests,
+    /// The requests that are not HTTP requests. They are in `requests` too.
+    protocols: ProtocolCounts,
     /// Counts the requests that failed because the runner itself could not open a connection.
     missing_connections: MissingConnections,
     /// The totals for each second of the test.
@@ -56,14 +56,6 @@ pub struct Metrics {
     /// Whether k6 stays alive after the test, for example to run teardown() once all runners have finished. It reports
     /// 0 VUs while it waits, and those samples are not part of the test.
     waits_after_load: bool,
-}
-
-/// The requests with one name.
-#[derive(Default)]
-struct RequestTotals {
-    /// This interval spans the whole test.
-    counts: Interval,
-    durations: Distribution,
 }
 
 /// A metric's numbers. Which of them are used depends on the metric's type.
@@ -104,27 +96,24 @@ pub struct SampleTime {
 enum CountedAs {
     /// A result of the check at this position in [`Groups`].
     Check(usize),
-    /// A request whose name is at this position in [`Metrics::requests`].
-    Request(usize),
-    /// Both a request and a failure, because gRPC has only one sample for the two.
-    FailedGrpcRequest(Failure),
+    /// A request with this name.
+    HttpRequest(String),
     /// A sample of `http_req_failed`, which counts as a failure unless its value is 0. The request itself is counted
     /// through its sample of `http_req_duration`.
-    PossibleHttpFailure(Failure),
+    PossibleHttpFailure {
+        name: String,
+        failure: Failure,
+    },
+    /// Both a request and its failure, if any, because these protocols have only one sample for the two.
+    OtherRequest {
+        protocol: Protocol,
+        name: String,
+        failure: Option<Failure>,
+    },
     Iterations,
     DroppedIterations,
     Vus,
     Nothing,
-}
-
-#[derive(Debug, Clone)]
-struct Failure {
-    /// The position of the request in [`Metrics::requests`].
-    request_position: usize,
-    /// Such as `GET /orders: status 503`.
-    reason: String,
-    /// The resource that the runner ran out of, such as ports. None if the request failed for another reason.
-    shortage: Option<Shortage>,
 }
 
 impl Metrics {
@@ -147,8 +136,8 @@ impl Metrics {
             submetrics,
             groups: Groups::default(),
             scenarios: ScenarioCounts::new(scenarios),
-            requests: Vec::new(),
-            failures: Vec::new(),
+            requests: NamedRequests::default(),
+            protocols: ProtocolCounts::default(),
             missing_connections: MissingConnections::default(),
             over_time: OverTime::default(),
             first_load: FirstLoad::default(),
@@ -179,18 +168,20 @@ impl Metrics {
         }
         let counted_as = match metric {
             "checks" => CountedAs::Check(self.groups.find_or_add_check(group, tags.get("check"))),
-            "http_req_duration" => CountedAs::Request(self.find_or_add_request(tags)),
-            "http_req_failed" => CountedAs::PossibleHttpFailure(self.describe_failure(tags)),
-            // k6 has no failure rate for gRPC requests. The status is a gRPC code, and 0 means success.
-            "grpc_req_duration" => {
-                let status = tags.get("status");
-                let is_ok_or_unknown = status == "0" || status.is_empty();
-                if is_ok_or_unknown {
-                    CountedAs::Request(self.find_or_add_request(tags))
-                } else {
-                    CountedAs::FailedGrpcRequest(self.describe_failure(tags))
-                }
+            "http_req_duration" => CountedAs::HttpRequest(request_name(tags)),
+            "http_req_failed" => {
+                CountedAs::PossibleHttpFailure { name: request_name(tags), failure: failure(tags) }
             }
+            "grpc_req_duration" => CountedAs::OtherRequest {
+                protocol: Protocol::Grpc,
+                name: request_name(tags),
+                failure: grpc_failure(tags),
+            },
+            "ws_connecting" => CountedAs::OtherRequest {
+                protocol: Protocol::WebSocket,
+                name: websocket_name(tags),
+                failure: websocket_failure(tags),
+            },
             "iterations" => CountedAs::Iterations,
             "dropped_iterations" => CountedAs::DroppedIterations,
             "vus" => CountedAs::Vus,
@@ -215,19 +206,6 @@ impl Metrics {
         }
         self.metrics.push(MetricTotals::new(selection));
         self.metrics.len() - 1
-    }
-
-    /// Returns the position in `self.requests`.
-    fn find_or_add_request(&mut self, tags: &impl Tags) -> usize {
-        find_or_add(&mut self.requests, &request_name(tags))
-    }
-
-    fn describe_failure(&mut self, tags: &impl Tags) -> Failure {
-        Failure {
-            request_position: self.find_or_add_request(tags),
-            reason: failure_reason(tags),
-            shortage: shortage_of_error(tags.get("error")),
-        }
     }
 
     /// Adds a sample that k6 measured at this time. A sample from before the start time, as in setup(), belongs to no
@@ -273,18 +251,21 @@ impl Metrics {
                     second.dropped += value as u64;
                 }
             }
-            CountedAs::Request(position) => {
-                self.add_request(*position, milliseconds_since_1970, value);
-            }
-            CountedAs::FailedGrpcRequest(failure) => {
-                self.add_request(failure.request_position, milliseconds_since_1970, value);
-                self.count_failure(failure, milliseconds_since_1970);
-            }
-            CountedAs::PossibleHttpFailure(failure) => {
+            CountedAs::HttpRequest(name) => self.add_request(name, milliseconds_since_1970, value),
+            CountedAs::PossibleHttpFailure { name, failure } => {
                 let has_failed = value != 0.0;
                 if has_failed {
-                    self.count_failure(failure, milliseconds_since_1970);
+                    self.count_failure(name, failure, milliseconds_since_1970);
                 }
+            }
+            CountedAs::OtherRequest { protocol, name, failure } => {
+                self.add_request(name, milliseconds_since_1970, value);
+                if let Some(failure) = failure {
+                    self.count_failure(name, failure, milliseconds_since_1970);
+                }
+                let failed = u64::from(failure.is_some());
+                self.protocols
+                    .add(*protocol, Attempts { requests: 1, failed });
             }
         }
     }
@@ -297,15 +278,12 @@ impl Metrics {
         vus == 0.0 && may_be_waiting
     }
 
-    fn count_failure(&mut self, failure: &Failure, milliseconds_since_1970: i64) {
-        let position = find_or_add(&mut self.failures, &failure.reason);
-        let (_reason, count) = &mut self.failures[position];
-        *count += 1;
+    fn count_failure(&mut self, name: &str, failure: &Failure, milliseconds_since_1970: i64) {
+        let totals = self.requests.totals_of(name);
+        totals.count_failure(&failure.reason, milliseconds_since_1970);
         if let Some(shortage) = failure.shortage {
             self.missing_connections.count(shortage);
         }
-        let (_name, totals) = &mut self.requests[failure.request_position];
-        totals.counts.failed += 1;
         if let Some(second) = self.over_time.second_of(milliseconds_since_1970) {
             second.failed += 1;
         }
@@ -313,20 +291,19 @@ impl Metrics {
 
     /// Counts a request in the totals of its name and of its second.
     ///
-    /// - `position`: the position of the request's name in `self.requests`.
-    /// - `latency`: in milliseconds.
-    fn add_request(&mut self, position: usize, milliseconds_since_1970: i64, latency: f64) {
+    /// `latency`: in milliseconds.
+    fn add_request(&mut self, name: &str, milliseconds_since_1970: i64, latency: f64) {
         let bucket = LatencyHistogram::bucket_of(latency);
         // Each second also keeps its latencies by request name, but only while there are few names, because the
         // runner's status reports would get too large otherwise.
-        let has_few_names = self.requests.len() <= FEW_NAMES;
-        let (request_name, totals) = &mut self.requests[position];
+        let has_few_names = self.requests.all().len() <= FEW_NAMES;
+        let totals = self.requests.totals_of(name);
         totals.counts.count_request(latency, bucket);
         totals.durations.add(latency);
         if let Some(second) = self.over_time.second_of(milliseconds_since_1970) {
             second.count_request(latency, bucket);
             if has_few_names {
-                let latency_of_name = second.by_name.entry(request_name.clone()).or_default();
+                let latency_of_name = second.by_name.entry(name.to_owned()).or_default();
                 latency_of_name.count_in(bucket);
             }
         }
@@ -341,20 +318,14 @@ impl Metrics {
     pub fn request_counts(&self) -> (u64, u64) {
         let mut all = 0;
         let mut failed = 0;
-        for (_name, totals) in &self.requests {
+        for totals in self.requests.all().values() {
             all += totals.counts.requests;
             failed += totals.counts.failed;
         }
         (all, failed)
     }
 
-    /// How long the requests of each name took.
-    pub fn request_durations(&self) -> impl Iterator<Item = (&String, &Distribution)> {
-        let requests = self.requests.iter();
-        requests.map(|(name, totals)| (name, &totals.durations))
-    }
-
-    /// Returns the numbers by request and over time, and forgets them. Call this after k6 exits.
+    /// Returns the numbers by request and over time, and forgets the timeline. Call this after k6 exits.
     pub fn take_requests_and_timeline(&mut self) -> LiveMetrics {
         let timeline = self.over_time.take();
         // Sentences for the user about what the runner ran short of: CPU, memory or connections.
@@ -366,16 +337,12 @@ impl Metrics {
         if let Some(remark) = self.missing_connections.shortage(failed_requests) {
             remarks.push(remark);
         }
-        let requests = std::mem::take(&mut self.requests).into_iter();
-        LiveMetrics {
-            timeline,
-            requests: requests
-                .map(|(name, totals)| (name, totals.counts))
-                .collect(),
-            failures: std::mem::take(&mut self.failures).into_iter().collect(),
-            remarks,
-            ..LiveMetrics::default()
-        }
+        let mut live =
+            LiveMetrics { timeline, remarks, protocols: self.protocols, ..LiveMetrics::default() };
+        self.requests.merge_unimportant_names();
+        self.requests
+            .write_to(&mut live, |time| self.over_time.seconds_after_start(time));
+        live
     }
 }
 
@@ -401,46 +368,4 @@ impl MetricTotals {
         self.nonzero += u64::from(value != 0.0);
         self.distribution.add(value);
     }
-}
-
-/// The position of the entry with this name, which is added if it is missing. If there is no room for another name, the
-/// position of [`OTHERS`].
-fn find_or_add<T: Default>(entries: &mut Vec<(String, T)>, name: &str) -> usize {
-    if let Some(position) = position_of(entries, name) {
-        return position;
-    }
-    if entries.len() < MAX_NAMES {
-        entries.push((name.to_owned(), T::default()));
-        return entries.len() - 1;
-    }
-    if let Some(position) = position_of(entries, OTHERS) {
-        return position;
-    }
-    entries.push((OTHERS.to_owned(), T::default()));
-    entries.len() - 1
-}
-
-fn position_of<T>(entries: &[(String, T)], name: &str) -> Option<usize> {
-    entries.iter().position(|(known, _)| known == name)
-}
-
-/// The method and the name of a request, such as `GET /orders`.
-fn request_name(tags: &impl Tags) -> String {
-    let name = format!("{} {}", tags.get("method"), without_ids(tags.get("name")));
-    // The script's option `systemTags` can omit the method or the name, so a space may be left over.
-    name.trim().chars().take(MAX_NAME_LENGTH).collect()
-}
-
-/// Why a request failed, such as `GET /orders: status 503`.
-fn failure_reason(tags: &impl Tags) -> String {
-    let request_name = request_name(tags);
-    let error = tags.get("error");
-    if error.is_empty() {
-        return format!("{request_name}: status {}", tags.get("status"));
-    }
-    // A Go error may name the connection: `read tcp 127.0.0.1:40312->127.0.0.1:80: connection reset`. Drop that word,
-    // because the local port changes each time, and would give every failure a different reason.
-    let mut words: Vec<&str> = error.split_whitespace().collect();
-    words.retain(|word| !word.contains("->"));
-    format!("{request_name}: {}", words.join(" "))
 }

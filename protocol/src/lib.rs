@@ -23,6 +23,7 @@ mod logged_errors;
 pub mod measurements;
 mod names;
 mod plan;
+mod protocol_counts;
 mod report;
 mod script_summary;
 mod shortage;
@@ -33,7 +34,7 @@ pub use added_threshold::AddedThreshold;
 pub use condition::{Condition, has_failed};
 pub use exit::ExitMeaning;
 pub use latency_histogram::LatencyHistogram;
-pub use live_metrics::{LiveMetrics, OTHERS};
+pub use live_metrics::{LiveMetrics, OTHERS, take_unimportant_names};
 pub use load_part::LoadPart;
 pub use logged_errors::{
     ErrorCounter, ErrorSource, LoggedError, LoggedErrors, MOST_ERRORS_OF_RUNNER,
@@ -41,6 +42,7 @@ pub use logged_errors::{
 pub use measurements::{Check, Kind, Metric, RunnerResult, checks, keep_worst_checks, percent_of};
 pub use names::{RunnerName, StageName};
 pub use plan::{LatePolicy, MAX_OFFSET, Offsets, Plan, SharedSetup};
+pub use protocol_counts::{Attempts, Protocol, ProtocolCounts, WEBSOCKET_METHOD, duration_metric};
 pub use report::{Phase, RENEW_EVERY, Report, ScaledLoad, Start, report_interval_during_load};
 pub use script_summary::{Content, ScriptSummary};
 pub use shortage::Shortage;

@@ -6,10 +6,10 @@ use std::mem;
 
 use serde::{Deserialize, Serialize};
 
-use crate::{FEW_NAMES, Interval, LoggedErrors, Timeline};
+use crate::{FEW_NAMES, Interval, LoggedErrors, Protocol, ProtocolCounts, Timeline};
 
 /// How many request names, and how many failure reasons, are kept for all runners together. Each runner reports at most
-/// 100, but these may all differ between runners, for example if the URLs contain IDs.
+/// 100, but these may all differ between runners, for example if the URLs contain the names of products.
 const MOST_NAMES: usize = 500;
 /// The name under which the request names or failure reasons that are not kept are added up.
 pub const OTHERS: &str = "others";
@@ -23,6 +23,11 @@ pub struct LiveMetrics {
     pub requests: BTreeMap<String, Interval>,
     /// How many requests failed for each reason, such as `GET /orders: status 503`.
     pub failures: BTreeMap<String, u64>,
+    /// When the first request failed for each of these reasons, in seconds after the start time. Empty in results up to
+    /// version 0.6.0.
+    pub first_failures: BTreeMap<String, f64>,
+    /// The requests that are not HTTP requests. They are in the fields above too. 0 in results up to version 0.6.0.
+    pub protocols: ProtocolCounts,
     /// The errors in k6's log. Empty in results up to version 0.6.0.
     pub errors: LoggedErrors,
     /// Warnings about the runner, which `tminus` prints after its name, such as `was short of memory: raise its limit`.
@@ -49,9 +54,22 @@ impl LiveMetrics {
                 let sum = all.failures.entry(reason.clone()).or_default();
                 *sum = sum.saturating_add(*count);
             }
+            for (reason, first_at) in &runner.first_failures {
+                let earliest = all
+                    .first_failures
+                    .entry(reason.clone())
+                    .or_insert(*first_at);
+                *earliest = earliest.min(*first_at);
+            }
+            for protocol in Protocol::ALL {
+                all.protocols.add(protocol, runner.protocols.of(protocol));
+            }
         }
-        merge_rare_entries(&mut all.requests);
-        merge_rare_entries(&mut all.failures);
+        for totals in take_unimportant_names(&mut all.requests, MOST_NAMES, |totals| totals) {
+            let others = all.requests.entry(OTHERS.to_owned()).or_default();
+            others.add_other_runner(&totals);
+        }
+        all.keep_frequent_failures(MOST_NAMES);
         all.timeline = Timeline::of_all(&timelines);
         all.errors = LoggedErrors::of_all(errors);
         if all.requests.len() > FEW_NAMES {
@@ -73,54 +91,54 @@ impl LiveMetrics {
         failures.sort_by_key(|(_, count)| Reverse(*count));
         failures
     }
-}
 
-/// What is counted for one request name, or for one failure reason.
-trait Tally: Default {
-    fn request_count(&self) -> u64;
-    fn merge(&mut self, other: &Self);
-}
-
-impl Tally for Interval {
-    fn request_count(&self) -> u64 {
-        self.requests
-    }
-
-    fn merge(&mut self, other: &Self) {
-        // Despite its name, this simply adds up two intervals, including their VUs.
-        self.add_other_runner(other);
+    /// Keeps the most frequent failure reasons, and adds up the rest under [`OTHERS`].
+    pub fn keep_frequent_failures(&mut self, most_kept: usize) {
+        let mut by_frequency = Vec::from_iter(mem::take(&mut self.failures));
+        by_frequency.sort_by_key(|(_reason, count)| Reverse(*count));
+        for (rank, (reason, count)) in by_frequency.into_iter().enumerate() {
+            let kept_reason = if rank < most_kept { reason } else { OTHERS.to_owned() };
+            let sum = self.failures.entry(kept_reason).or_default();
+            *sum = sum.saturating_add(count);
+        }
+        self.first_failures
+            .retain(|reason, _| self.failures.contains_key(reason));
     }
 }
 
-impl Tally for u64 {
-    fn request_count(&self) -> u64 {
-        *self
+/// Removes and returns all entries but `most_kept`. Half of those that stay have the most requests, and the other half
+/// are the slowest of the rest.
+///
+/// `totals_of`: the requests of an entry.
+pub fn take_unimportant_names<V>(
+    entries: &mut BTreeMap<String, V>,
+    most_kept: usize,
+    totals_of: impl Fn(&V) -> &Interval,
+) -> Vec<V> {
+    if entries.len() <= most_kept {
+        return Vec::new();
     }
-
-    fn merge(&mut self, other: &Self) {
-        *self = self.saturating_add(*other);
-    }
-}
-
-/// Keeps the [`MOST_NAMES`] entries with the most requests, and adds up the rest under [`OTHERS`].
-fn merge_rare_entries<V: Tally>(entries: &mut BTreeMap<String, V>) {
-    if entries.len() <= MOST_NAMES {
-        return;
-    }
-    let mut by_frequency: Vec<(String, V)> = mem::take(entries).into_iter().collect();
-    by_frequency.sort_by_key(|(_name, value)| Reverse(value.request_count()));
-    let rare = by_frequency.split_off(MOST_NAMES);
-    // `mem::take` emptied the map. Put the frequent entries back.
-    entries.extend(by_frequency);
-    let others = entries.entry(OTHERS.to_owned()).or_default();
-    for (_name, value) in &rare {
-        others.merge(value);
-    }
+    let others = entries.remove_entry(OTHERS);
+    let mut ranked = Vec::from_iter(mem::take(entries));
+    ranked.sort_by_key(|(_name, entry)| Reverse(totals_of(entry).requests));
+    ranked[most_kept / 2..].sort_by_cached_key(|(_name, entry)| {
+        let milliseconds = totals_of(entry).percentile(95.0).unwrap_or_default();
+        // Use whole µs, because `f64` cannot be a sort key.
+        Reverse((1e3 * milliseconds) as u64)
+    });
+    let unimportant = ranked.split_off(most_kept);
+    entries.extend(ranked);
+    entries.extend(others);
+    unimportant
+        .into_iter()
+        .map(|(_name, entry)| entry)
+        .collect()
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::LatencyHistogram;
 
     #[test]
     fn a_thousand_runners_with_names_of_their_own_have_few_names_together() {
@@ -129,7 +147,11 @@ mod tests {
             let mut metrics = LiveMetrics::default();
             for number in 0..100 {
                 let requests = if runner == 7 { 9 } else { 1 };
-                let interval = Interval { requests, ..Interval::default() };
+                let mut interval = Interval { requests, ..Interval::default() };
+                let milliseconds = if runner == 999 { 400.0 } else { 1.0 };
+                interval
+                    .latency
+                    .count_in(LatencyHistogram::bucket_of(milliseconds));
                 let name = format!("GET /orders/{runner}-{number}");
                 metrics.failures.insert(name.clone(), requests);
                 metrics.requests.insert(name, interval);
@@ -146,5 +168,6 @@ mod tests {
         assert_eq!(requests, 999 * 100 + 900);
         assert_eq!(all.failures.values().sum::<u64>(), requests);
         assert_eq!(all.requests["GET /orders/7-99"].requests, 9);
+        assert!(all.requests.contains_key("GET /orders/999-99"), "it is rare, but slow");
     }
 }

@@ -139,6 +139,8 @@ fn result() -> Value {
             "timeline": {"step": 1, "moments": [interval(), interval()]},
             "requests": {"GET /": interval(), HARMFUL_TEXT: interval()},
             "failures": {"GET /: status 503": 1},
+            "first_failures": {"GET /: status 503": 1.5},
+            "protocols": {"websocket": {"requests": 4, "failed": 2}},
             "errors": {"others": 2, "mostFrequent": [
                 {"source": "exception", "message": HARMFUL_TEXT, "place": HARMFUL_TEXT, "count": 3, "firstAt": 1.5},
             ]},

@@ -73,12 +73,13 @@ pub fn runner_result(
     }
     result.trend_stats = chosen_stats;
     result.root_group = metrics.groups.tree();
-    for (name, durations) in metrics.request_durations() {
-        let durations = trend(durations, &EXACT_PERCENTILES);
-        result.request_durations.insert(name.clone(), durations);
-    }
     // The field is called `live` because runners also report most of its contents while the test runs.
     result.live = Some(metrics.take_requests_and_timeline());
+    // Only the names in `live` are left now.
+    for (name, totals) in metrics.requests.all() {
+        let durations = trend(&totals.durations, &EXACT_PERCENTILES);
+        result.request_durations.insert(name.clone(), durations);
+    }
     result
 }
 

@@ -318,10 +318,13 @@ impl Tags for RowTags<'_> {
         text(value.unwrap_or_default())
     }
 
+    fn is_enabled(&self, name: &str) -> bool {
+        self.columns.iter().any(|column| column == name)
+    }
+
     /// Whether the sample has a tag with this value, either in a column of its own or among the script's tags.
     fn has(&self, name: &str, value: &str) -> bool {
-        let has_column = self.columns.iter().any(|column| column == name);
-        if has_column {
+        if self.is_enabled(name) {
             return self.get(name) == value;
         }
         // The script's tags share one column, as in `page=cart&kind=a`. Search it instead of splitting it, because a
@@ -337,6 +340,8 @@ impl Tags for RowTags<'_> {
 
 #[cfg(test)]
 mod tests {
+    use protocol::Protocol;
+
     use super::*;
     use crate::metrics::Selection;
 
@@ -407,11 +412,14 @@ http_req_duration,1000000001300000000,0.000000,,read tcp 10.0.0.1:40312->10.0.0.
 http_req_failed,1000000001300000000,1.000000,,read tcp 10.0.0.1:40312->10.0.0.2:80: reset,false,,GET,/orders,0,,
 grpc_req_duration,1000000001400000000,3.000000,,,,,,/shop.Orders/Add,0,,
 grpc_req_duration,1000000001500000000,3.000000,,,,,,/shop.Orders/Add,14,,
+ws_connecting,1000000001600000000,3.000000,,,,,,/chat,101,,
+ws_connecting,1000000001600000000,3.000000,,,,,,/chat,503,,
+ws_connecting,1000000001600000000,3.000000,,,,,,/chat,,,
 iterations,1000000003000000000,1.000000,,,,,,,,,
 ";
         let mut metrics = metrics_of(rows, &[]);
         metrics.over_time.end();
-        assert_eq!(metrics.request_counts(), (6, 3));
+        assert_eq!(metrics.request_counts(), (9, 5));
         let tree = metrics.groups.tree();
         assert_eq!(tree["checks"]["is 200"]["fails"], 1);
         // The script does not know this group.
@@ -424,15 +432,20 @@ iterations,1000000003000000000,1.000000,,,,,,,,,
             .iter()
             .map(|it| (it.requests, it.vus))
             .collect();
-        assert_eq!(seconds, [(1, 5), (4, 5), (0, 0), (0, 5)]);
+        assert_eq!(seconds, [(1, 5), (7, 5), (0, 0), (0, 5)]);
         let reasons: Vec<_> = live.failures.keys().collect();
         assert_eq!(
             reasons,
             [
                 "/shop.Orders/Add: status 14",
                 "GET /orders: read tcp reset",
-                "GET /orders: status 503"
+                "GET /orders: status 503",
+                "WS /chat: no response",
+                "WS /chat: status 503",
             ]
         );
+        assert_eq!(live.first_failures["GET /orders: status 503"], 1.1);
+        let attempts = Protocol::ALL.map(|protocol| live.protocols.of(protocol));
+        assert_eq!(attempts.map(|attempts| (attempts.failed, attempts.requests)), [(2, 3), (1, 2)]);
     }
 }

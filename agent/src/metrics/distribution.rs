@@ -48,8 +48,19 @@ impl Distribution {
         self.sum += sample;
         self.buckets
             .push(Bucket { count: 1, min: sample, max: sample });
+        self.sort_if_due();
+    }
+
+    pub fn add_all(&mut self, other: &Self) {
+        self.sum += other.sum;
+        self.ignored_bits = self.ignored_bits.max(other.ignored_bits);
+        self.buckets.extend(&other.buckets);
+        self.sort_if_due();
+    }
+
+    fn sort_if_due(&mut self) {
         let unsorted_count = self.buckets.len() - self.sorted_count;
-        if unsorted_count == MOST_UNSORTED {
+        if unsorted_count >= MOST_UNSORTED {
             self.sort_and_merge();
         }
     }

@@ -6,6 +6,9 @@ pub trait Tags {
     /// The value of one of k6's system tags, such as `status`. Empty if the sample does not have it.
     fn get(&self, name: &str) -> &str;
 
+    /// Whether k6 records this system tag at all. The script's option `systemTags` can turn it off.
+    fn is_enabled(&self, name: &str) -> bool;
+
     /// Whether the sample has this tag with this value. Unlike `get`, this also finds the script's custom tags.
     fn has(&self, name: &str, value: &str) -> bool;
 }
@@ -72,6 +75,10 @@ mod tests {
     use super::*;
 
     impl Tags for BTreeMap<String, String> {
+        fn is_enabled(&self, _name: &str) -> bool {
+            true
+        }
+
         fn get(&self, name: &str) -> &str {
             match self.get(name) {
                 Some(value) => value,

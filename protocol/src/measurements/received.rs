@@ -116,6 +116,7 @@ impl LiveMetrics {
         }
         clean_map(&mut self.requests, Interval::clean);
         clean_map(&mut self.failures, |count| *count = clean_count(*count));
+        clean_map(&mut self.first_failures, |seconds| *seconds = clean_number(*seconds));
         self.errors.clean();
         self.remarks.truncate(MOST_REMARKS);
         clean_texts(&mut self.remarks);
@@ -221,6 +222,7 @@ impl RunnerResult {
         if let Some(live) = &self.live {
             sum += map_memory(&live.requests, Interval::memory)
                 + map_memory(&live.failures, no_heap_memory)
+                + map_memory(&live.first_failures, no_heap_memory)
                 + texts_memory(&live.remarks);
             for error in &live.errors.most_frequent {
                 sum += size_of_val(error) + STRING_OVERHEAD + error.message.len();

@@ -119,7 +119,7 @@ impl MetricsOfRunner {
     }
 
     /// Updates the request counts, but never lowers them. The result can have lower counts than the reports before it,
-    /// because it counts only HTTP requests, while they include gRPC.
+    /// because it counts only HTTP requests, while they include all protocols.
     fn raise_requests_to(&mut self, requests: u64, failed_requests: u64) {
         self.requests = self.requests.max(requests);
         self.failed_requests = self.failed_requests.max(failed_requests);

@@ -99,6 +99,8 @@ fn tminus_fields(summary: &Summary) -> Value {
         "overTime": over_time(timeline),
         "byRequest": by_request(summary),
         "failures": summary.merged.live_metrics.failures,
+        "firstFailures": summary.merged.live_metrics.first_failures,
+        "protocols": summary.merged.live_metrics.protocols,
     });
     if summary.is_old {
         fields["oldResult"] = true.into();

@@ -16,7 +16,7 @@ use crate::findings::complete_problems;
 use crate::key_metrics::{KeyMetric, key_metrics};
 use crate::runners_line::runners_line_with_stage;
 use crate::target_lines::target_warning;
-use crate::values::{comparison_text, measured_text, missing_runners_text};
+use crate::values::{compared_value_text, comparison_text, measured_text, missing_runners_text};
 use crate::verdict::old_result_text;
 
 /// One test in the file.
@@ -229,7 +229,7 @@ fn comparison_cases(summary: &Summary) -> Vec<Case> {
     for difference in &summary.differences {
         let metric = &difference.metric;
         let statistic = &difference.statistic;
-        let with_unit = |value| summary.merged.format(metric, statistic, value);
+        let with_unit = |value| compared_value_text(summary, difference, value);
         let now = with_unit(difference.now);
         // `before` describes one or more earlier runs.
         let before = with_unit(difference.before.median);

@@ -1,6 +1,7 @@
 //! The numbers that people look for first. Add a new one here, and every format shows it.
 
 use program::units::number_text;
+use protocol::Protocol;
 use results::{State, Summary};
 
 use crate::values::GOOD_REQUESTS;
@@ -42,6 +43,21 @@ pub fn key_metrics(summary: &Summary) -> Vec<KeyMetric> {
         }
         let has_failed = has_failed_threshold(summary, metric, statistic);
         key_metrics.push(KeyMetric { name, text, has_failed, is_in_k6: true });
+    }
+    for (name, protocol) in [
+        ("Failed WebSockets", Protocol::WebSocket),
+        ("Failed gRPC calls", Protocol::Grpc),
+    ] {
+        if let Some(share) = summary
+            .merged
+            .live_metrics
+            .protocols
+            .of(protocol)
+            .failed_share()
+        {
+            let text = format!("{:.2}%", 100.0 * share);
+            key_metrics.push(KeyMetric { name, text, has_failed: false, is_in_k6: false });
+        }
     }
     // If the script plans a fixed number of iterations, show how many of them completed.
     if let Some(load) = summary.completed_iterations {

@@ -15,7 +15,7 @@ use results::{Group, RunnerRow, ScenarioRow, Summary, Threshold};
 use crate::document::{Row, Table, shown_count};
 use crate::marks::{FAILED, PASSED, difference_mark, threshold_mark};
 use crate::stretches::stretches_text;
-use crate::values::{comparison_text, measured_text, missing_runners_text};
+use crate::values::{compared_value_text, comparison_text, measured_text, missing_runners_text};
 use crate::{errors, threshold_limits};
 
 /// How many runners are shown. Those with a problem are always shown, even if there are more.
@@ -107,12 +107,16 @@ fn requests(summary: &Summary) -> Table {
     Table::new("Requests, slowest first", &columns, rows).with_rows_in_log(rows_in_log)
 }
 
-fn failures(summary: &Summary) -> Table {
+pub fn failures(summary: &Summary) -> Table {
+    let live_metrics = &summary.merged.live_metrics;
     let mut rows = Vec::new();
-    for (reason, count) in summary.merged.live_metrics.failures() {
-        rows.push(Row::new(FAILED, vec![reason.clone(), count.to_string()]));
+    for (reason, count) in live_metrics.failures() {
+        let first_at = live_metrics.first_failures.get(reason).copied();
+        let first = first_at.map(errors::first_time_text).unwrap_or_default();
+        rows.push(Row::new(FAILED, vec![reason.clone(), count.to_string(), first]));
     }
-    Table::new("Why requests failed", &["times"], rows).with_rows_in_log(FAILURES_IN_LOG)
+    Table::new("Why requests failed", &["times", "first at"], rows)
+        .with_rows_in_log(FAILURES_IN_LOG)
 }
 
 /// This run's metrics next to those of earlier runs.
@@ -121,7 +125,7 @@ pub fn comparison(summary: &Summary) -> Table {
     for difference in &summary.differences {
         let metric = &difference.metric;
         let statistic = &difference.statistic;
-        let text = |value| summary.merged.format(metric, statistic, value);
+        let text = |value| compared_value_text(summary, difference, value);
         let before = &difference.before;
         let cells = vec![
             format!("{metric} {statistic}"),

@@ -37,6 +37,7 @@ fn write_all(text: &mut String, summary: &Summary) -> fmt::Result {
     let document = document(summary);
     if summary.shows_k6 {
         // k6 printed its own summary, as with a single local runner. It lacks only these tables.
+        write_table(text, &tables::failures(summary))?;
         write_table(text, &errors::table(summary))?;
         write_table(text, &tables::comparison(summary))?;
     } else if summary.has_results() {

@@ -75,6 +75,17 @@ pub fn measured_text(summary: &Summary, threshold: &Threshold) -> MeasuredText {
     MeasuredText { value: with_unit(threshold.measured.value), bounds }
 }
 
+/// A value of a number that is compared with earlier runs.
+pub fn compared_value_text(summary: &Summary, difference: &Difference, value: f64) -> String {
+    let is_share = difference.points.is_some();
+    if is_share {
+        return format!("{:.2}%", 100.0 * value);
+    }
+    summary
+        .merged
+        .format(&difference.metric, &difference.statistic, value)
+}
+
 /// How a number differs from the median of the earlier runs, such as `+12%`. If it is itself a share, such as the
 /// share of failed requests, the change is in percentage points: from 1% to 3% is `+2 points`.
 pub fn change_text(difference: &Difference) -> String {

@@ -2,7 +2,7 @@
 //! report.
 
 use program::units::{counted, number_text};
-use protocol::checks;
+use protocol::{Attempts, Protocol, checks};
 use results::{
     CompletedIterations, Difference, ExitReason, State, Summary, Threshold, ThresholdVerdict,
 };
@@ -205,6 +205,13 @@ pub fn warnings(summary: &Summary) -> Vec<String> {
         warnings.push(text);
     }
     warnings.extend(failed_requests_text(summary));
+    for protocol in Protocol::ALL {
+        let attempts = summary.merged.live_metrics.protocols.of(protocol);
+        if attempts.failed_share().unwrap_or_default() >= MANY_FAILED_REQUESTS {
+            let Attempts { requests, failed } = attempts;
+            warnings.push(format!("{failed} of {requests} {} failed", protocol.requests_noun()));
+        }
+    }
     let without_samples = thresholds_with(summary, ThresholdVerdict::NoSamples);
     if let [only] = without_samples[..] {
         warnings.push(only.with_script(&format!("{} has no samples", only.metric)));

@@ -2,6 +2,7 @@
 
 use std::fs;
 
+use protocol::ProtocolCounts;
 use serde_json::Value;
 
 /// How many earlier runs it takes to know how much results usually vary.
@@ -73,6 +74,10 @@ impl Baseline {
     pub(super) fn limit(&self, unit: &str) -> Option<f64> {
         let limit = &self.summary["tminus"]["limit"];
         limit["holds"].as_f64().filter(|_| limit["unit"] == unit)
+    }
+
+    pub(super) fn protocols(&self) -> ProtocolCounts {
+        ProtocolCounts::in_summary(&self.summary)
     }
 
     /// Whether offsets spread the arrivals of this run's runners. None for k6's own files, which had a single runner.

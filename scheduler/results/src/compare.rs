@@ -2,7 +2,7 @@
 //! fails the run.
 
 use program::units::counted;
-use protocol::Kind;
+use protocol::{Attempts, Kind, Protocol, duration_metric};
 use serde::Serialize;
 
 use crate::baseline::{ENOUGH_RUNS, can_be_judged_by};
@@ -189,11 +189,23 @@ pub(super) fn compare(
         }
         // A Rate, such as `http_req_failed`, is a share from 0 to 1.
         let is_share = merged.kind(&compared.metric) == Some(Kind::Rate);
-        let mut difference = Difference::new(compared, now, before, enforced_change);
-        if is_share {
-            difference.points = Some(100.0 * (now - difference.before.median));
+        let difference = Difference::new(compared, now, before, enforced_change);
+        comparison
+            .differences
+            .push(if is_share { difference.with_points() } else { difference });
+    }
+    for protocol in Protocol::ALL {
+        let now = merged.live_metrics.protocols.of(protocol).failed_share();
+        let earlier = baselines_of_stage
+            .iter()
+            .map(|run| run.protocols().of(protocol));
+        let before = Vec::from_iter(earlier.filter_map(Attempts::failed_share));
+        if let Some(now) = now.filter(|_| !before.is_empty()) {
+            let metric = format!("failed {}", protocol.requests_noun());
+            let compared = ComparedMetric { metric, statistic: "rate", worse: Worse::Higher };
+            let difference = Difference::new(compared, now, before, enforced_change);
+            comparison.differences.push(difference.with_points());
         }
-        comparison.differences.push(difference);
     }
     let differences_by_request = compare_requests(&merged.requests, &baselines_of_stage);
     comparison.differences.extend(differences_by_request);
@@ -249,10 +261,7 @@ fn compare_requests(slowest_first: &[RequestRow], baselines: &[&Baseline]) -> Ve
             }
         }
         if !before.is_empty() {
-            // An HTTP request's name starts with its method, such as `GET`. A gRPC request's name is only a path.
-            let is_grpc = name.starts_with('/');
-            let k6_metric = if is_grpc { "grpc_req_duration" } else { "http_req_duration" };
-            let metric = format!("{k6_metric}{{name:{name}}}");
+            let metric = format!("{}{{name:{name}}}", duration_metric(name));
             let compared = ComparedMetric { metric, statistic: STATISTIC, worse: Worse::Neither };
             differences.push(Difference::new(compared, *p95, before, None));
         }
@@ -315,6 +324,11 @@ fn compared_metrics(merged: &MergedResult) -> Vec<ComparedMetric> {
 }
 
 impl Difference {
+    /// For a number that is a share.
+    fn with_points(self) -> Self {
+        Self { points: Some(100.0 * (self.now - self.before.median)), ..self }
+    }
+
     fn is(&self, metric: &str, statistic: &str) -> bool {
         self.metric == metric && self.statistic == statistic
     }
@@ -429,6 +443,18 @@ mod tests {
             let waits = summary.findings.iter().any(takes_effect_later);
             assert_eq!(waits, !fails, "{runs}");
         }
+    }
+
+    #[test]
+    fn more_refused_websockets_fail_the_run() {
+        let protocols = |failed: u64| json!({"websocket": {"requests": 40, "failed": failed}});
+        let outcome = samples::outcome(vec![samples::finished("a", 0, json!({}))]);
+        let mut summary = samples::summary(&outcome);
+        summary.merged.live_metrics.protocols =
+            serde_json::from_value(protocols(20)).expect("they are counts");
+        let before = Baseline::from_history(json!({"tminus": {"protocols": protocols(0)}}));
+        let differences = compare(&summary, &vec![before; ENOUGH_RUNS], Some(0.1)).differences;
+        assert_eq!((differences[0].points, differences[0].fails), (Some(50.0), true));
     }
 
     #[test]

@@ -81,8 +81,8 @@ impl MeasuredByRunner {
             has_counted_exceptions: result.exceptions.is_some(),
             ..Self::default()
         };
-        // Use the first of these metrics that has samples, so a test with both kinds of requests shows HTTP.
-        for metric in ["http_req_duration", "grpc_req_duration"] {
+        // Use the first of these metrics that has samples, so a test with several kinds of requests shows HTTP.
+        for metric in ["http_req_duration", "grpc_req_duration", "ws_connecting"] {
             if let Some(requests) = merged_value(&[result], metric, "count")
                 && requests.value > 0.0
             {

@@ -33,8 +33,8 @@ pub fn add_partial_results(
     names: &[RunnerName],
     reported: &ReportedMetrics,
 ) -> Vec<UnfinishedRunner> {
-    // Only complete results show whether the test uses gRPC, so judge by the other runners.
-    let are_requests_http = !have_grpc_requests(results);
+    // Only complete results show whether the test uses other protocols, so judge by the other runners.
+    let are_requests_http = !have_other_protocols(results);
     let mut unfinished = Vec::new();
     for name in names {
         let mut runner =
@@ -56,16 +56,15 @@ fn has_any_load(so_far: &MetricsOfRunner) -> bool {
     so_far.requests > 0 || so_far.iterations.unwrap_or(0) > 0
 }
 
-fn have_grpc_requests(results: &[RunnerResult]) -> bool {
-    results
-        .iter()
-        .any(|result| result.metrics.contains_key("grpc_req_duration"))
+fn have_other_protocols(results: &[RunnerResult]) -> bool {
+    let mut metrics = results.iter().flat_map(|result| result.metrics.keys());
+    metrics.any(|metric| metric == "grpc_req_duration" || metric == "ws_connecting")
 }
 
 /// Builds a result from what a runner reported while it ran.
 ///
 /// `are_requests_http`: whether all requests of the test are HTTP requests. If not, the result omits the requests,
-/// because a running runner reports only one count for HTTP and gRPC together.
+/// because a running runner reports only one count for all protocols together.
 fn partial_result(
     runner: &RunnerName,
     so_far: &MetricsOfRunner,

@@ -275,7 +275,11 @@ fn summarize(
     let load = LoadToCompare {
         scenarios: assessment.scenarios.clone(),
         vus: vus_to_compare(&assessment),
-        failed_share: assessment.merged.value("http_req_failed", "rate"),
+        failed_share: assessment
+            .merged
+            .live_metrics
+            .protocols
+            .highest_failed_share(assessment.merged.value("http_req_failed", "rate")),
         is_interleaved: outcome.is_interleaved(),
     };
     // Find the earlier runs to compare this one with.

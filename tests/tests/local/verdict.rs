@@ -311,6 +311,13 @@ fn a_failed_test_says_in_each_format_what_went_wrong_and_when() {
         assert!(!text.contains("secret-of-url"), "{text}");
     }
     assert!(!markdown.contains("secret-of-body"), "{markdown}");
+    for text in [
+        "4 of 4 WebSocket connections failed",
+        "/chat: status 200",
+        "/products/{id}?key=…",
+    ] {
+        assert!(page.contains(text), "{text}: {page}");
+    }
 
     let summary: Value = serde_json::from_str(&json).expect("it is JSON");
     let errors = &summary["tminus"]["errors"]["mostFrequent"];

@@ -50,8 +50,7 @@ const CHARTED_METRICS: [ChartedMetric; 7] = [
     },
     ChartedMetric {
         name: "Failed requests",
-        // k6 exports a Rate metric's share under the name `value`.
-        value: |run| run.number("/metrics/http_req_failed/value"),
+        value: PastRun::failed_share,
         label: percent_text,
     },
     ChartedMetric {

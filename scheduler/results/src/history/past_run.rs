@@ -1,6 +1,7 @@
 //! A run whose `summary.json` was saved.
 
 use chrono::{DateTime, Utc};
+use protocol::ProtocolCounts;
 use serde::Deserialize;
 use serde_json::Value;
 
@@ -84,9 +85,16 @@ impl PastRun {
         (planned > 0.0).then(|| made / planned)
     }
 
+    /// The share of requests that failed, in the protocol with the highest one.
+    pub fn failed_share(&self) -> Option<f64> {
+        // k6 exports a Rate metric's share under the name `value`.
+        let http_share = self.number("/metrics/http_req_failed/value");
+        ProtocolCounts::in_summary(&self.summary).highest_failed_share(http_share)
+    }
+
     /// Whether a later run with this load can be compared with this one.
     pub fn is_comparable(&self, load: &LoadToCompare) -> bool {
-        if let Some(failed_share_before) = self.number("/metrics/http_req_failed/value")
+        if let Some(failed_share_before) = self.failed_share()
             && let Some(failed_share_now) = load.failed_share
             && failed_share_before > failed_share_now + MAX_EXTRA_FAILED_SHARE
         {

@@ -55,7 +55,7 @@ pub enum Failing {
 /// The shares of requests, checks and iterations that failed, each from 0 to 1.
 #[derive(Debug, Clone, Copy, Default, PartialEq)]
 pub struct FailedShares {
-    /// HTTP requests, including those that got no connection.
+    /// Requests of any protocol, including those that got no connection.
     pub requests: f64,
     pub checks: f64,
     /// Iterations that threw an exception, for example because a gRPC client got no connection.

@@ -89,7 +89,7 @@ impl Measurements {
         let failed_checks = value("checks", "fails").unwrap_or_default();
         let exceptions = summary.iterations_that_threw.unwrap_or_default() as f64;
         let dropped = value("dropped_iterations", "count").unwrap_or_default();
-        // The test itself made HTTP requests only if both counts are above 0, because `requests` includes gRPC, and
+        // The test itself made HTTP requests only if both counts are above 0, because `requests` has all protocols, and
         // `http_reqs` includes requests in setup().
         let has_requests = requests > 0.0 && value("http_reqs", "count").unwrap_or_default() > 0.0;
         let finished = |scenario: &Scenario| {
@@ -188,7 +188,7 @@ fn shortages(summary: &Summary) -> (Vec<Shortage>, Vec<Shortage>) {
     (due_to_load, due_to_others)
 }
 
-/// Unlike `http_req_failed`, this includes gRPC requests, and excludes those of a setup() before the start time.
+/// Unlike `http_req_failed`, this includes all protocols, and excludes those of a setup() before the start time.
 fn failed_requests(summary: &Summary) -> f64 {
     let intervals = &summary.merged.live_metrics.timeline.intervals;
     if intervals.is_empty() {
