@@ -93,7 +93,7 @@ impl ScenarioCounts {
             "data_sent" => Event::IterationEnded,
             "iteration_duration" => Event::IterationCompleted,
             "dropped_iterations" => Event::IterationsDropped,
-            "http_req_duration" | "grpc_req_duration" => Event::Request,
+            "http_req_duration" | "grpc_req_duration" | "ws_connecting" => Event::Request,
             _ => Event::Other,
         };
         Source { part, event }

@@ -320,6 +320,8 @@ fn a_failed_test_says_in_each_format_what_went_wrong_and_when() {
     }
 
     let summary: Value = serde_json::from_str(&json).expect("it is JSON");
+    // 8 HTTP requests and 4 WebSockets. `--find-limit` divides the failures of all protocols by this number.
+    assert_eq!(summary["tminus"]["scenarios"][0]["requests"], 12, "{summary}");
     let errors = &summary["tminus"]["errors"]["mostFrequent"];
     assert!(errors[2].is_null(), "a failed threshold is no error: {errors}");
     let (logged, thrown) = (&errors[0], &errors[1]);
