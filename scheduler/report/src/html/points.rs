@@ -6,8 +6,8 @@ use results::history::{Level, RunStatus};
 use crate::axes::{Axes, percent, ticks};
 
 const AXES: Axes = Axes { top: 14.0, bottom: 210.0 };
-/// How many dates are shown below the chart at most.
-const MAX_DATES: usize = 4;
+/// How many dates are shown below the chart at most. More would overlap on a phone.
+const MAX_DATES: usize = 3;
 
 /// The chart is cut off at this multiple of the highest usual value, so that one outlier does not flatten the rest.
 const CUTOFF_FACTOR: f64 = 1.5;
