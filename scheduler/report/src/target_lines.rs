@@ -253,8 +253,9 @@ fn resolution_line(target: &TargetActivity) -> Option<String> {
     let mut readings = Vec::from_iter(readings);
     let last = clock_text(readings.iter().map(|reading| reading.to).max()?);
     readings.sort_by_key(|reading| reading.to - reading.from);
-    let median = readings[readings.len() / 2];
-    let seconds = median.to - median.from;
+    // Take one of the longer readings, because a pod's start and the end of the test cut some short.
+    let usual = readings[readings.len() * 3 / 4];
+    let seconds = usual.to - usual.from;
     let every = duration_text(1e3 * seconds as f64);
     let mut line = format!("CPU and memory were measured about every {every}, last at {last}");
     if target.window_seconds > 2 * seconds {

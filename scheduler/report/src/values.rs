@@ -2,7 +2,7 @@
 
 use program::units::{counted, number_text};
 use protocol::RunnerName;
-use results::{Difference, Meaning, Summary, Threshold, ThresholdVerdict};
+use results::{Difference, Meaning, Summary, Threshold, ThresholdVerdict, is_about_target};
 
 /// k6's metric with the durations of the requests that did not fail.
 pub const GOOD_REQUESTS: &str = "http_req_duration{expected_response:true}";
@@ -15,6 +15,9 @@ pub fn failed_share(summary: &Summary) -> f64 {
 
 /// Names the runners whose samples a metric lacks, as in `without runner-2`. None if the metric is complete.
 pub fn missing_runners_text(summary: &Summary, metric: &str) -> Option<String> {
+    if is_about_target(metric) {
+        return None;
+    }
     let mut missing_entirely = Vec::new();
     let mut missing_last_samples = Vec::new();
     // An unfinished runner ended without a result, but it may have reported this metric while it ran.

@@ -7,6 +7,7 @@ use clap::{ArgGroup, Args};
 use program::Output;
 use protocol::AddedThreshold;
 
+use crate::is_about_target;
 use crate::thresholds::parse_threshold;
 use crate::{Baseline, OutputDirectory};
 
@@ -36,7 +37,7 @@ pub struct ResultOptions {
     #[arg(long, value_name = "PERCENT", requires = EARLIER_RUNS, value_parser = parse_percent)]
     pub baseline_fail: Option<f64>,
     /// A threshold in addition to the script's own, such as 'http_req_duration: p(95)<500'. It applies to all runners
-    /// together, and can be repeated
+    /// together, and can be repeated. With --observe, 'target_restarts: count==0' fails the test if the target restarts
     #[arg(long = "threshold", value_name = "METRIC: CONDITION", value_delimiter = '\n', value_parser = parse_threshold)]
     pub thresholds: Vec<AddedThreshold>,
     /// Exit with 99 if the runners together complete less than this percentage of the planned iterations
@@ -48,6 +49,12 @@ pub struct ResultOptions {
 }
 
 impl ResultOptions {
+    pub fn has_threshold_on_target(&self) -> bool {
+        self.thresholds
+            .iter()
+            .any(|threshold| is_about_target(&threshold.metric))
+    }
+
     /// Creates the `OutputDirectory` for another output directory, such as `--history`. Symbolic links inside `--results`
     /// are refused, and that also applies to this directory if it is in there.
     pub fn output_directory(&self, path: PathBuf) -> OutputDirectory {

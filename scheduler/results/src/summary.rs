@@ -16,7 +16,7 @@ use crate::unfinished::UnfinishedRunner;
 use crate::{
     Assessment, Baseline, CompletedIterations, Difference, ExitReason, Finding, Group,
     MeasuredByRunner, MergedResult, Pipeline, RunMetadata, RunnerRow, ScenarioRow, TargetActivity,
-    Threshold, lines_of,
+    Threshold, is_about_target, lines_of,
 };
 
 pub struct Summary {
@@ -250,7 +250,12 @@ impl Summary {
 
     /// Evaluates `--threshold`, `--min-load` and `--baseline-fail`.
     fn check_demands(&mut self, results: &[&RunnerResult], context: &Context) {
-        for added in context.thresholds {
+        // Those about the target are evaluated when its last events have arrived.
+        for added in context
+            .thresholds
+            .iter()
+            .filter(|added| !is_about_target(&added.metric))
+        {
             let (threshold, finding) = judge_added_threshold(results, added);
             self.thresholds.extend(threshold);
             self.findings.extend(finding);

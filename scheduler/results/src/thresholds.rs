@@ -8,6 +8,7 @@ use serde::Serialize;
 
 use crate::merge::{merged_value, metric_kind, metrics_with_samples};
 use crate::percentile::Estimate;
+use crate::target_threshold::check_target_threshold;
 use crate::{Assessment, Finding};
 
 /// The statistics for thresholds in k6, except percentiles.
@@ -56,6 +57,28 @@ pub enum ThresholdVerdict {
 }
 
 impl Threshold {
+    /// `condition`: the parsed `expression`.
+    pub(crate) fn new(
+        metric: &str,
+        expression: &str,
+        condition: &Condition,
+        measured: Estimate,
+        verdict: ThresholdVerdict,
+    ) -> Self {
+        Self {
+            script: None,
+            metric: metric.to_owned(),
+            expression: expression.to_owned(),
+            statistic: condition.statistic.to_owned(),
+            condition: condition.text.to_owned(),
+            limit: condition.limit,
+            measured,
+            judged_value: measured.value,
+            verdict,
+            failing_runners: 0,
+        }
+    }
+
     /// Such as `http_req_duration p(95)<500`. If there are several scripts, the name of its script comes first:
     /// `checkout: http_req_duration p(95)<500`.
     pub fn name(&self) -> String {
@@ -94,6 +117,7 @@ pub fn parse_threshold(text: &str) -> Result<AddedThreshold, String> {
         return Err(format!("`{expression}` is not a condition: write it like p(95)<500"));
     };
     let statistic = condition.statistic;
+    check_target_threshold(&threshold.metric, statistic)?;
     let is_percentile = statistic.starts_with("p(") && statistic.ends_with(')');
     if !is_percentile && !STATISTICS.contains(&statistic) {
         let known = STATISTICS.join(", ");
@@ -252,16 +276,9 @@ fn judge_threshold(runners: &[&RunnerResult], metric: &str, expression: &str) ->
     };
 
     Some(Threshold {
-        script: None,
-        metric: metric.to_owned(),
-        expression: expression.to_owned(),
-        statistic: condition.statistic.to_owned(),
-        condition: condition.text.to_owned(),
-        limit: condition.limit,
-        measured,
         judged_value,
-        verdict,
         failing_runners: count_failing_runners(runners, metric, expression),
+        ..Threshold::new(metric, expression, &condition, measured, verdict)
     })
 }
 

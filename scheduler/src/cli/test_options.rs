@@ -3,7 +3,7 @@
 use clap::Args;
 use coordinator::StageOptions;
 use protocol::{LoadPart, THRESHOLD_VARIABLE};
-use results::ResultOptions;
+use results::{ResultOptions, is_about_target};
 
 use super::given_options::GivenOptions;
 
@@ -29,7 +29,8 @@ impl TestOptions {
         if let Some(part) = self.part_of_load {
             variables.push(("TMINUS_LOAD", part.to_string()));
         }
-        let thresholds = &self.result.thresholds;
+        let mut thresholds = self.result.thresholds.clone();
+        thresholds.retain(|threshold| !is_about_target(&threshold.metric));
         if !thresholds.is_empty() {
             let lines: Vec<String> = thresholds.iter().map(ToString::to_string).collect();
             variables.push((THRESHOLD_VARIABLE, lines.join("\n")));

@@ -236,6 +236,9 @@ where
             *results = results.join(name);
         }
         options.part_of_load = Some(trial.part);
+        trial
+            .has_threshold_on_target
+            .set(options.result.has_threshold_on_target());
         let supervisor = trial.clone();
         let end_or_error = (self.run_test)(options, supervisor, name).await;
         // `--at` sets only the first trial's start time.

@@ -12,7 +12,7 @@ use protocol::{RunMessage, ScriptSummary, StageName};
 use results::history::{History, LoadToCompare};
 use results::{
     Assessment, Context, ExitReason, Finding, OutputDirectory, Pipeline, ResultOptions, Summary,
-    TargetActivity, assess_runners, judge, metrics_for_script,
+    TargetActivity, assess_runners, judge, judge_target_thresholds, metrics_for_script,
 };
 use tokio::time::timeout;
 
@@ -63,6 +63,9 @@ pub async fn start_stages(
     wait: bool,
     target: &Observation,
 ) -> RunEnd {
+    if options.has_threshold_on_target() && !target.is_wanted() {
+        warn_once("a threshold on target_restarts needs --observe, so this test cannot pass");
+    }
     // Remove an earlier run's results. `prepare_results` does that only for stages that are known in advance.
     for stage in stages {
         if let Some(directory) = results_directory(run, options, stage) {
@@ -147,6 +150,9 @@ async fn start_stage(
     let mut summary = summarize(run, options, &history, wait_for);
     if target.is_wanted() && wait_for == WaitFor::AllEnded {
         add_target_activity(run, &mut summary, target).await;
+    }
+    if !is_warm_up && summary.has_results() {
+        judge_target_thresholds(&mut summary, &options.thresholds);
     }
     if run.is_trial() {
         // `--find-limit` writes and prints the results of its trials itself.

@@ -8,7 +8,7 @@ use model::{Error, Outcome, Runner, Status, check};
 use protocol::{ExitMeaning, LoadPart};
 use report::findings::problems;
 use results::search::RecoveryGoal;
-use results::{ExitReason, Summary};
+use results::{ExitReason, Summary, ThresholdVerdict, is_about_target};
 
 /// Supervises the run: rejects runners that would generate a different load, and may end the run early.
 ///
@@ -26,6 +26,8 @@ pub struct TrialRun {
     pub has_arrival_rate: Cell<bool>,
     /// How many VUs the largest scenario has. `None` if unknown. `check_runners` sets this too.
     pub most_vus: Cell<Option<u64>>,
+    /// Whether there is a threshold on the target's restarts, which the runners do not know about.
+    pub has_threshold_on_target: Cell<bool>,
 }
 
 impl TrialRun {
@@ -37,6 +39,7 @@ impl TrialRun {
             has_recovered: Cell::new(false),
             has_arrival_rate: Cell::new(false),
             most_vus: Cell::new(None),
+            has_threshold_on_target: Cell::new(false),
         }
     }
 
@@ -76,7 +79,9 @@ impl Supervisor for TrialRun {
             .set(loads.iter().filter_map(|load| load.most_vus).max());
         // Only the main test is judged, so a warm-up needs no thresholds.
         check(
-            outcome.is_warm_up || loads.iter().any(|load| load.has_thresholds),
+            outcome.is_warm_up
+                || self.has_threshold_on_target.get()
+                || loads.iter().any(|load| load.has_thresholds),
             "the script has no thresholds to show when a load is too high: add one, such as --threshold \
              'http_req_duration: p(95)<500'",
         )
@@ -125,7 +130,10 @@ pub fn failure_of_run(summary: &Summary) -> Option<String> {
         }
         return Some(problem.error.clone());
     }
-    if is_result_usable(summary.reason) {
+    let are_restarts_unknown = summary.thresholds.iter().any(|threshold| {
+        is_about_target(&threshold.metric) && threshold.verdict == ThresholdVerdict::NotEvaluated
+    });
+    if is_result_usable(summary.reason) && !are_restarts_unknown {
         return None;
     }
     // Describe the problem that determined the run's exit code, with the names of all runners that had it.

@@ -79,7 +79,7 @@ fn an_overloaded_target_is_named_with_the_seconds(pipeline: &NamedTempFile) {
         "--query",
         "no_such_metric",
     ]);
-    command.args(["--query", "up / 0"]);
+    command.args(["--query", "up / 0", "--threshold", "target_restarts: count==0"]);
     let output = Process::start(&mut command).ends_with(99);
     eprintln!("{output}");
     let (before_start, _) = output.split_once("starts at").expect("the test started");
@@ -98,6 +98,10 @@ fn an_overloaded_target_is_named_with_the_seconds(pipeline: &NamedTempFile) {
     assert!((1..=45).contains(&at_limit_from), "{cart}");
     assert!(cart["throttled"].as_f64().is_some_and(|share| share > 0.5), "{cart}");
 
+    let thresholds = json["tminus"]["thresholds"]
+        .as_array()
+        .expect("there are two");
+    assert_eq!(thresholds[1]["verdict"], "failed", "{thresholds:?}");
     assert_eq!(cart["events"][0]["kind"], "killedForMemory", "{cart}");
     let killed = second(&cart["events"][0]["second"]);
     let time = |text: &str| text.parse::<DateTime<Utc>>().expect("it is a time");
@@ -119,6 +123,7 @@ fn an_overloaded_target_is_named_with_the_seconds(pipeline: &NamedTempFile) {
             "p(95) exceeded 200ms at 0:",
             &format!("cart was killed for memory at 1:{:02}", killed - 60),
             "throttled",
+            "target_restarts",
             "Servers: highest value 1 at 0:",
             "has no numbers for up / 0",
             "rejected the query sum(",

@@ -1,0 +1,124 @@
+//! `--threshold 'target_restarts: count==0'`. tminus measures this metric itself, so k6 never sees such a threshold.
+
+use protocol::{AddedThreshold, Condition};
+
+use crate::percentile::Estimate;
+use crate::unit::without_tags;
+use crate::{ExitReason, Finding, Summary, TargetActivity, Threshold, ThresholdVerdict};
+
+const TARGET_RESTARTS: &str = "target_restarts";
+
+/// `metric`: of a threshold, possibly with tags.
+pub fn is_about_target(metric: &str) -> bool {
+    without_tags(metric) == TARGET_RESTARTS
+}
+
+/// Rejects a threshold on the target that could never be evaluated.
+pub fn check_target_threshold(metric: &str, statistic: &str) -> Result<(), String> {
+    let has_valid_tags = metric == TARGET_RESTARTS || tagged_workload(metric).is_some();
+    if is_about_target(metric) && !(has_valid_tags && statistic == "count") {
+        return Err("write it like 'target_restarts: count==0' or 'target_restarts{workload:cart}: count<3'".to_owned());
+    }
+    Ok(())
+}
+
+/// Evaluates those of these thresholds that are about the target, once `summary.target` is known.
+pub fn judge_target_thresholds(summary: &mut Summary, added: &[AddedThreshold]) {
+    for AddedThreshold { metric, expression } in
+        added.iter().filter(|added| is_about_target(&added.metric))
+    {
+        let Some(condition) = Condition::parse(expression) else {
+            continue;
+        };
+        let restarts = count_restarts(summary.target.as_ref(), metric);
+        let verdict = match restarts {
+            Ok(count) if condition.holds(count) => ThresholdVerdict::Passed,
+            Ok(_) => ThresholdVerdict::Failed,
+            Err(why) => {
+                summary
+                    .findings
+                    .push(Finding::not_evaluated(&format!("{metric} {expression}"), why));
+                ThresholdVerdict::NotEvaluated
+            }
+        };
+        if verdict != ThresholdVerdict::Passed {
+            summary.reason = summary.reason.or_worse(ExitReason::ThresholdFailed);
+        }
+        let measured = Estimate::exact(restarts.unwrap_or_default());
+        summary
+            .thresholds
+            .push(Threshold::new(metric, expression, &condition, measured, verdict));
+    }
+}
+
+/// The error says why the number is unknown.
+fn count_restarts(target: Option<&TargetActivity>, metric: &str) -> Result<f64, &'static str> {
+    let Some(target) =
+        target.filter(|target| target.are_all_events_known && !target.workloads.is_empty())
+    else {
+        return Err("it needs --observe, and the target's pods must be watched for the whole test");
+    };
+    let Some(name) = tagged_workload(metric) else {
+        return Ok(target
+            .workloads
+            .iter()
+            .map(|workload| workload.restarts as f64)
+            .sum());
+    };
+    let workload = target
+        .workloads_and_containers()
+        .find(|workload| workload.name == name);
+    Ok(workload.ok_or("--observe found no such workload")?.restarts as f64)
+}
+
+/// `cart` for `target_restarts{workload:cart}`.
+fn tagged_workload(metric: &str) -> Option<&str> {
+    let (_name, tag) = metric.split_once("{workload:")?;
+    Some(tag.strip_suffix('}')?.trim())
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+    use crate::ThresholdVerdict::{Failed, NotEvaluated, Passed};
+    use crate::thresholds::parse_threshold;
+    use crate::{Workload, samples};
+
+    #[test]
+    fn a_threshold_on_restarts_passes_only_if_they_were_counted() {
+        let workload = |name: &str, restarts| Workload {
+            name: name.to_owned(),
+            restarts,
+            ..Workload::default()
+        };
+        // The second value is whether the pods were watched for the whole test, or `None` without `--observe`.
+        for (text, were_watched, verdict) in [
+            ("target_restarts: count==0", Some(true), Failed),
+            ("target_restarts: count<3", Some(true), Passed),
+            ("target_restarts{workload:db}: count==0", Some(true), Passed),
+            ("target_restarts{workload:typo}: count==0", Some(true), NotEvaluated),
+            ("target_restarts: count<3", Some(false), NotEvaluated),
+            ("target_restarts: count<3", None, NotEvaluated),
+        ] {
+            let mut summary =
+                samples::summary(&samples::outcome(vec![samples::finished("a", 0, json!({}))]));
+            summary.target = were_watched.map(|are_all_events_known| TargetActivity {
+                workloads: vec![workload("cart", 2), workload("db", 0)],
+                are_all_events_known,
+                ..TargetActivity::default()
+            });
+            judge_target_thresholds(&mut summary, &[parse_threshold(text).expect("it is valid")]);
+            assert_eq!(summary.thresholds[0].verdict, verdict, "{text}");
+            assert_eq!(
+                summary.reason.exit_code(),
+                if verdict == Passed { 0 } else { 99 },
+                "{text}"
+            );
+        }
+        for wrong in ["target_restarts: rate<1", "target_restarts{pod:a}: count<1"] {
+            assert!(parse_threshold(wrong).is_err(), "{wrong}");
+        }
+    }
+}
