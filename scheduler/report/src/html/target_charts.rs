@@ -80,7 +80,7 @@ fn usage_charts(workload: &Workload, timeline: &Timeline) -> [Chart; 3] {
             ..Chart::new(&format!("{title} of {name}"), timeline, lines, label)
         }
     };
-    let memory = &held_until_next_reading(memory);
+    let memory = &with_slopes(memory, timeline.step);
     // An axis has its labels at round numbers, so the values must be in the labels' unit.
     let memory_chart = if memory.peak().is_some_and(|peak| peak.value > GIBIBYTE) {
         chart("Memory", memory, GIBIBYTE, |amount| memory_text(amount * GIBIBYTE))
@@ -96,18 +96,24 @@ fn usage_charts(workload: &Workload, timeline: &Timeline) -> [Chart; 3] {
     ]
 }
 
-/// Memory is not an average over the time before a reading, so its line changes only at the time of the reading.
-fn held_until_next_reading(memory: &Series) -> Series {
-    let mut held = memory.clone();
-    for readings in held.by_pod.values_mut() {
-        for index in 0..readings.len() {
-            let at = readings[index].to;
-            let next = readings.get(index + 1).filter(|next| next.from == at);
-            readings[index].to = next.map_or(at, |next| next.to - 1);
-            readings[index].from = at - 1;
+/// Memory is not an average over the time before a reading, so its line slopes from one reading to the next.
+fn with_slopes(memory: &Series, step: usize) -> Series {
+    let mut sloped = Series::default();
+    for (pod, readings) in &memory.by_pod {
+        let points = sloped.by_pod.entry(pod.clone()).or_default();
+        for (index, reading) in readings.iter().enumerate() {
+            let next = readings
+                .get(index + 1)
+                .filter(|next| next.from == reading.to);
+            let next = next.unwrap_or(reading);
+            let rise = (next.value - reading.value) / (next.to - reading.to).max(1) as f64;
+            for to in (reading.to.max(1)..=next.to).step_by(step) {
+                let value = reading.value + rise * (to - reading.to) as f64;
+                points.push(Reading { from: to - 1, to, value, ..*reading });
+            }
         }
     }
-    held
+    sloped
 }
 
 fn highest(readings: &[Reading]) -> f64 {
