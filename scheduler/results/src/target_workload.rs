@@ -12,6 +12,8 @@ use crate::{
 /// A container is crash-looping after this many restarts, for as long as it never runs for `CRASH_LOOP_SECONDS`.
 const CRASH_LOOP_RESTARTS: usize = 2;
 const CRASH_LOOP_SECONDS: i64 = 60;
+/// If it had been up for longer at the start, it may have recovered from an earlier test, and this one crashed it anew.
+const RECOVERED_AFTER_SECONDS: i64 = 10;
 
 /// The pods of a Deployment, a StatefulSet or the like, or one container in all of them.
 #[derive(Debug, Default)]
@@ -148,7 +150,8 @@ fn restarts_of_earlier_crash_loop(
             continue;
         };
         let ran_until = stops.get(index + 1).map_or(test.end, |next| next.at);
-        if ran_until - restarted_at >= CRASH_LOOP_SECONDS {
+        let was_up_at_start = test.start - restarted_at >= RECOVERED_AFTER_SECONDS;
+        if was_up_at_start || ran_until - restarted_at >= CRASH_LOOP_SECONDS {
             return None;
         }
         if restarted_at >= test.start {

@@ -165,10 +165,10 @@ fn only_changes_get_a_sentence_and_only_some_make_the_verdict_amber() {
             "!cart exited with code 1 (2 times) between 0:17 and 0:59",
         ),
         (
-            // It had been up for a long time.
+            // It had recovered from an earlier test.
             vec![restarted(
                 9,
-                pod(&[], &[(Exited(1), -70, Some(-60)), (KilledForMemory, 9, Some(20))]),
+                pod(&[], &[(Exited(1), -30, Some(-20)), (KilledForMemory, 9, Some(20))]),
             )],
             "!cart was killed for memory at 0:09 and restarted at 0:20",
         ),
