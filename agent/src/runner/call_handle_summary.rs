@@ -6,7 +6,7 @@ use std::time::Duration;
 use anyhow::Result;
 use protocol::measurements::inflate;
 use protocol::store::{DataKey, DataOf};
-use protocol::{Published, Report, ScriptSummary};
+use protocol::{ErrorSource, Published, Report, ScriptSummary};
 use tokio::time::timeout;
 use tracing::{info, warn};
 
@@ -29,6 +29,12 @@ const REPORT_TIMEOUT: Duration = Duration::from_secs(20);
 /// What k6 logs if the script's summary throws an exception, and if its own does.
 const SUMMARY_ERROR_MARKS: [&str; 2] =
     [" at handleSummary (", "error while generating the summary"];
+
+fn is_summary_error(message: &str) -> bool {
+    SUMMARY_ERROR_MARKS
+        .iter()
+        .any(|mark| message.contains(mark))
+}
 
 impl Runner<'_> {
     /// Whether this runner should call handleSummary() for the whole test: the scheduler chose it, and the script has
@@ -61,8 +67,13 @@ impl Runner<'_> {
     pub(super) fn without_errors_of_partial_summary(&self, mut k6_exit: K6Exit) -> K6Exit {
         if Part::of_runner(self.options).is_some() {
             let mut errors: Vec<&str> = k6_exit.errors.lines().collect();
-            errors.retain(|error| !SUMMARY_ERROR_MARKS.iter().any(|mark| error.contains(mark)));
+            errors.retain(|error| !is_summary_error(error));
             k6_exit.errors = errors.join("\n");
+            k6_exit.logged_errors.most_frequent.retain(|error| {
+                // These messages lack their stack traces. k6 exits after any other exception outside an iteration.
+                let is_outside_iteration = error.source == ErrorSource::K6 && error.place.is_some();
+                !is_outside_iteration && !is_summary_error(&error.message)
+            });
         }
         k6_exit
     }
