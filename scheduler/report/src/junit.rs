@@ -35,6 +35,9 @@ pub fn render(summary: &Summary) -> Result<String, SerializeError> {
     for KeyMetric { name, text, .. } in key_metrics(summary) {
         runners_suite.add_property((name, valid_text(&text).as_str()));
     }
+    if let Some(text) = old_result_text(summary) {
+        runners_suite.add_property(("old result", text.as_str()));
+    }
     report.add_test_suite(runners_suite);
     for (name, cases) in [
         ("thresholds", threshold_cases(summary)),
@@ -107,9 +110,6 @@ pub(crate) fn valid_text(text: &str) -> String {
 
 fn runners_cases(summary: &Summary) -> Vec<Case> {
     let mut cases = vec![problems_case(summary)];
-    if let Some(text) = old_result_text(summary) {
-        cases.push(Case { name: "the result is new".to_owned(), status: warning(), text });
-    }
     // `completed_iterations` compares the completed iterations with the planned ones, if the script plans a fixed number.
     if let Some(load) = summary.completed_iterations {
         let misses_min_load = load.is_too_small();
