@@ -180,11 +180,8 @@ impl Runner<'_> {
         }
         // The user may have disabled teardown().
         if self.test.wants_teardown() {
-            // If this times out, k6 hangs, and will not exit either.
-            let outcome = timeout(self.longest_teardown(), self.teardown.request.clone()).await;
-            if let Ok(Err(error)) = outcome {
-                warn!("teardown() failed: {error}");
-            }
+            // The request keeps the outcome. If it times out, k6 hangs, and will not exit either.
+            let _ = timeout(self.longest_teardown(), self.teardown.request.clone()).await;
         }
         self.remove_setup_data().await;
     }

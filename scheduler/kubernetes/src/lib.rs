@@ -26,4 +26,4 @@ pub use job_options::{JobOptions, Resource, parse_resource};
 pub use login::client;
 pub use observe_options::{ObserveOptions, PodSelection, ServicePort, is_kubernetes_name};
 pub use quantity::{multiply, parse_quantity};
-pub use watched_job::{WatchedJob, abort, end_unstarted_job};
+pub use watched_job::{WatchedJob, abort, end_unstarted_job, stored_rules};

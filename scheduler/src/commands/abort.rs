@@ -8,6 +8,7 @@ use program::terminal::print_error_line;
 use protocol::{RunMessage, StageName};
 use results::ExitReason;
 
+use super::rules::Rules;
 use super::status::complete_snapshot;
 use crate::cli::BackendOptions;
 use crate::machine::Machine;
@@ -19,7 +20,11 @@ pub async fn abort(backend: &BackendOptions, reason: &str) -> Result<ExitReason,
         let machine = Machine::open_existing(path, run_id)?;
         abort_on_machine(machine, reason).await?
     } else {
-        abort_jobs(&backend.jobs()?, reason).await?
+        let named = backend.jobs()?;
+        let were_named_running = abort_jobs(&named, reason).await?;
+        // The `tminus` that would pass the abort on to the run's other Jobs may be gone.
+        let were_others_running = abort_jobs(&other_jobs_of_run(&named).await?, reason).await?;
+        were_named_running || were_others_running
     };
     print_error_line(if was_running {
         "the run is aborted: any runners that are still running stop now"
@@ -28,6 +33,23 @@ pub async fn abort(backend: &BackendOptions, reason: &str) -> Result<ExitReason,
     });
     // The command succeeds in both cases. Its exit code says nothing about the test.
     Ok(ExitReason::Passed)
+}
+
+async fn other_jobs_of_run(named: &[JobAddress]) -> Result<Vec<JobAddress>, Error> {
+    let Some(rules) = Rules::of_job(&named[0]).await else {
+        return Ok(Vec::new());
+    };
+    let mut others = Vec::new();
+    for job in rules.other_jobs(named)? {
+        // By now, a Job of this name may belong to another run.
+        if Rules::of_job(&job)
+            .await
+            .is_some_and(|its_rules| its_rules.are_of_same_run(&rules))
+        {
+            others.push(job);
+        }
+    }
+    Ok(others)
 }
 
 /// Returns false if the run was already over. If a cluster is unreachable, the others still get the message.

@@ -191,6 +191,7 @@ async fn connect_to_whole_run(start: &mut JobStart) -> Result<Jobs, Error> {
     let Some(rules) = stored_rules(&members, start.stages.first()).await? else {
         return Jobs::new(members);
     };
+    rules.check_clusters(&start.jobs)?;
     let all_options = start.options.given.with_stored(&rules.options)?;
     start.options = all_options.test;
     start.target = all_options.target;

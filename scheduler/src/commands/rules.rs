@@ -62,17 +62,31 @@ impl Rules {
         Ok(serde_json::from_str(&json).map_err(StoreError::from)?)
     }
 
+    /// None if the Job has no rules, or cannot be reached.
+    pub async fn of_job(job: &JobAddress) -> Option<Self> {
+        let json = kubernetes::stored_rules(job).await.ok()??;
+        serde_json::from_str(&json).ok()
+    }
+
+    pub fn are_of_same_run(&self, other: &Self) -> bool {
+        self.job_uids == other.job_uids
+    }
+
     pub fn to_json(&self) -> String {
         serde_json::to_string(self).expect("it has only texts and numbers")
     }
 
-    /// The run's Jobs besides those that the user `named`. Fails if the user named too few clusters.
-    pub fn other_jobs(&self, named: &[JobAddress]) -> Result<Vec<JobAddress>, Error> {
+    /// Fails if the Jobs that the user `named` are in too few clusters.
+    pub fn check_clusters(&self, named: &[JobAddress]) -> Result<(), Error> {
         let options = clean_text(&self.options_to_find);
         check(
             count_clusters(named.iter()) >= self.clusters,
             format!("this test runs in {} clusters: tminus start{options} --wait", self.clusters),
-        )?;
+        )
+    }
+
+    /// The run's Jobs besides those that the user `named`, in the same clusters.
+    pub fn other_jobs(&self, named: &[JobAddress]) -> Result<Vec<JobAddress>, Error> {
         // The user's first Job is there once for each cluster.
         let clusters = Vec::from_iter(named.iter().filter(|job| job.name == named[0].name));
         let mut others = Vec::new();

@@ -143,6 +143,9 @@ fn a_killed_scheduler_leaves_one_start_time() {
     let run = clusters.run("load.js", &["--lead", "30s"]);
     let start = until("the start time", || starts_at(&run.output()));
     run.signal(Signal::SIGKILL);
+    // The result of one cluster is not that of the test.
+    let mut in_one = clusters.command_in(&["eu"], &["start", "--wait", "--job", "load"]);
+    assert!(in_one.ends_with(64).contains("--context eu --context us"));
     let again = clusters
         .command(&["start", "--wait", "--job", "load"])
         .ends_with(0);
@@ -152,12 +155,18 @@ fn a_killed_scheduler_leaves_one_start_time() {
 /// Creates runners in both clusters, which wait for somebody to start them. Returns the cluster that decides on the start
 /// time: the one whose Job has the lower UID.
 fn create_runners(clusters: &Clusters, setup: &str) -> &'static str {
-    let run = clusters.run("load.js", &["--replace", "--setup", setup]);
+    let mut run = clusters.run("load.js", &["--replace", "--setup", setup]);
     until("both Jobs", || run.output().contains("us: created the Job").then_some(()));
     run.signal(Signal::SIGKILL);
     let uid = |cluster: &&str| {
         clusters.kubectl(cluster, &["get", "job", "load", "-o", "jsonpath={.metadata.uid}"])
     };
+    // It may have had time to store its rules.
+    run.code();
+    for cluster in BOTH {
+        let messages = format!("tminus-{}", uid(&cluster));
+        clusters.kubectl(cluster, &["delete", "configmap", &messages, "--ignore-not-found"]);
+    }
     BOTH.into_iter().min_by_key(uid).expect("there are two")
 }
 
