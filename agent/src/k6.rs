@@ -137,6 +137,8 @@ pub struct Start<'a> {
     pub name_in_files: Option<&'a str>,
     /// Whether k6 waits for a signal after the test.
     pub lingers: bool,
+    /// Whether k6 generates only a part of the script's load.
+    pub has_part_of_load: bool,
     /// The address that the user chose for k6's API. None if the agent is free to choose.
     pub users_address: Option<SocketAddr>,
     /// Set later, when the agent resumes k6. Until then, k6's progress output is hidden.
@@ -203,7 +205,8 @@ pub fn start(start: Start, standard_input: Stdio) -> io::Result<(Process, Api)> 
     let group = Group { id: Pid::from_raw(group_id.cast_signed()), lingers: start.lingers };
 
     let api = Api::new(api_address);
-    let stdout_reader = StdoutReader::new(start.resumed_at);
+    let no_errors_yet = || ErrorsInLog::new(start.has_part_of_load);
+    let stdout_reader = StdoutReader::new(no_errors_yet(), start.resumed_at.clone());
     let output_task = if let Some(terminal) = terminal {
         tokio::spawn(async move {
             // Until the output ends, also tell k6 whenever the user's terminal is resized.
@@ -217,10 +220,11 @@ pub fn start(start: Start, standard_input: Stdio) -> io::Result<(Process, Api)> 
     } else {
         let stdout = child.stdout.take().expect("stdout is a pipe");
         let stderr = child.stderr.take().expect("stderr is a pipe");
+        let stderr_reader = log::copy_stderr(stderr, no_errors_yet());
         let logs_to_stdout = command.setting("log-output").as_deref() == Some("stdout");
         tokio::spawn(async move {
             let (errors_in_stdout, errors_in_stderr) =
-                tokio::join!(stdout_reader.copy(stdout), log::copy_stderr(stderr));
+                tokio::join!(stdout_reader.copy(stdout), stderr_reader);
             if logs_to_stdout { errors_in_stdout } else { errors_in_stderr }
         })
     };

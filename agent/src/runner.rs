@@ -212,7 +212,6 @@ async fn run_k6(
         _ => runner.stop_k6(&end, &mut process, signals).await,
     };
     let k6_exit = runner.teardown.add_to(k6_exit);
-    let k6_exit = runner.without_errors_of_partial_summary(k6_exit);
     // The abort may be the scheduler's answer to this k6's failure, and must not hide it.
     let has_failed_before_abort =
         matches!(end, EndReason::Aborted(_)) && runner.has_k6_failed.get();

@@ -19,6 +19,8 @@ const CRASH_MARKS: [&str; 2] = ["panic: ", "fatal error: "];
 const ABORT_ON_FAIL: &str = "abortOnFail enabled";
 /// What k6 logs when the script calls `exec.test.fail()`.
 const MARKED_AS_FAILED: &str = "test marked as failed";
+/// What k6 logs if the script's summary throws an exception, and if its own does.
+const SUMMARY_ERROR_MARKS: [&str; 2] = ["at handleSummary (", "error while generating the summary"];
 /// How many of the last lines are kept. Five messages fit into the 4 kB of a Kubernetes termination message.
 const KEPT_LINES: usize = 5;
 /// How many bytes of an entry on a terminal are kept, apart from its last line.
@@ -26,6 +28,9 @@ const LONGEST_ENTRY: usize = 64 << 10;
 
 #[derive(Debug, Default)]
 pub struct ErrorsInLog {
+    /// Whether k6 has only a part of the load. It may then lack metrics that the summary reads, or have no iterations
+    /// at all. The test as a whole does not have the errors that follow from this.
+    has_part_of_load: bool,
     counter: ErrorCounter,
     /// How many iterations threw an exception.
     exceptions: u64,
@@ -51,8 +56,15 @@ struct UnfinishedEntry {
 }
 
 impl ErrorsInLog {
+    pub fn new(has_part_of_load: bool) -> Self {
+        Self { has_part_of_load, ..Self::default() }
+    }
+
     /// Reads the next line of k6's output, with its line break.
     pub fn read_line(&mut self, line: &str) {
+        if self.has_part_of_load && contains_any(line, &SUMMARY_ERROR_MARKS) {
+            return;
+        }
         self.read_part_of_error_on_terminal(line);
         let is_error = line.starts_with(ERROR_ON_TERMINAL) || self.read_error_in_one_line(line);
         let is_crash = CRASH_MARKS.iter().any(|mark| line.starts_with(mark));

@@ -9,6 +9,10 @@ use tokio::io::{AsyncBufReadExt, AsyncRead, AsyncWrite, AsyncWriteExt, BufReader
 use super::errors_in_log::ErrorsInLog;
 use crate::clock::ResumedAt;
 
+/// What k6 prints while it lingers, without a line break. It waits for the agent, and not for the user.
+const ASKS_FOR_CTRL_C: &[u8] =
+    b"The test is done, but --linger was enabled, so k6 is waiting for Ctrl+C to continue...";
+
 /// Copies k6's standard output, or everything that it writes to a terminal.
 pub struct StdoutReader {
     logged: ErrorsInLog,
@@ -19,12 +23,8 @@ pub struct StdoutReader {
 }
 
 impl StdoutReader {
-    pub fn new(resumed_at: ResumedAt) -> Self {
-        Self {
-            logged: ErrorsInLog::default(),
-            resumed_at,
-            is_previous_line_hidden: false,
-        }
+    pub fn new(logged: ErrorsInLog, resumed_at: ResumedAt) -> Self {
+        Self { logged, resumed_at, is_previous_line_hidden: false }
     }
 
     /// Copies the output to its end, and returns the errors in it. It contains k6's log only on a terminal, or if the
@@ -36,6 +36,9 @@ impl StdoutReader {
 
     /// Collects any error in the line. Empties the line if it shows the progress of a paused k6.
     fn read_line(&mut self, line: &mut Vec<u8>) {
+        if line.starts_with(ASKS_FOR_CTRL_C) {
+            line.drain(..ASKS_FOR_CTRL_C.len());
+        }
         let text = plain_text(&String::from_utf8_lossy(line));
         // Check the raw line, because only an escape sequence at its end marks it as progress.
         let is_progress_on_terminal = is_progress(line);
@@ -77,8 +80,7 @@ fn is_progress_while_paused(line: &str, last_was_progress: bool) -> bool {
 }
 
 /// Copies k6's standard error, where k6 usually writes its log.
-pub async fn copy_stderr(stderr: impl AsyncRead + Unpin) -> ErrorsInLog {
-    let mut logged = ErrorsInLog::default();
+pub async fn copy_stderr(stderr: impl AsyncRead + Unpin, mut logged: ErrorsInLog) -> ErrorsInLog {
     copy_lines(stderr, tokio::io::stderr(), |line| {
         logged.read_line(&String::from_utf8_lossy(line));
     })
@@ -140,7 +142,7 @@ mod tests {
     #[test]
     fn the_progress_on_a_terminal_begins_with_the_load() {
         let resumed_at = ResumedAt::default();
-        let mut reader = StdoutReader::new(resumed_at.clone());
+        let mut reader = StdoutReader::new(ErrorsInLog::default(), resumed_at.clone());
         let mut read = |line: &str| {
             let mut line = line.as_bytes().to_vec();
             reader.read_line(&mut line);

@@ -6,13 +6,12 @@ use std::time::Duration;
 use anyhow::Result;
 use protocol::measurements::inflate;
 use protocol::store::{DataKey, DataOf};
-use protocol::{ErrorSource, Published, Report, ScriptSummary};
+use protocol::{Published, Report, ScriptSummary};
 use tokio::time::timeout;
 use tracing::{info, warn};
 
 use super::Runner;
-use crate::k6::K6Exit;
-use crate::k6::arguments::{Part, with_variables};
+use crate::k6::arguments::with_variables;
 use crate::k6::named_files::name_in_files;
 use crate::k6::whole_test::{self, WholeTest};
 
@@ -26,15 +25,6 @@ const METRICS_TIMEOUT: Duration = Duration::from_secs(60);
 const MAX_METRICS_BYTES: u64 = 10 << 20;
 /// How long to try to report to the scheduler that handleSummary() has finished.
 const REPORT_TIMEOUT: Duration = Duration::from_secs(20);
-/// What k6 logs if the script's summary throws an exception, and if its own does.
-const SUMMARY_ERROR_MARKS: [&str; 2] =
-    [" at handleSummary (", "error while generating the summary"];
-
-fn is_summary_error(message: &str) -> bool {
-    SUMMARY_ERROR_MARKS
-        .iter()
-        .any(|mark| message.contains(mark))
-}
 
 impl Runner<'_> {
     /// Whether this runner should call handleSummary() for the whole test: the scheduler chose it, and the script has
@@ -60,22 +50,6 @@ impl Runner<'_> {
     fn summary_export(&self) -> Option<String> {
         let path = self.test.command.setting("summary-export")?;
         (self.writes_files_of_whole_test() && !path.is_empty()).then_some(path)
-    }
-
-    /// A runner with a part of the load may lack metrics that the script's summary reads, or even have no iterations.
-    /// The test as a whole does not have these errors, so they stay in the runner's log.
-    pub(super) fn without_errors_of_partial_summary(&self, mut k6_exit: K6Exit) -> K6Exit {
-        if Part::of_runner(self.options).is_some() {
-            let mut errors: Vec<&str> = k6_exit.errors.lines().collect();
-            errors.retain(|error| !is_summary_error(error));
-            k6_exit.errors = errors.join("\n");
-            k6_exit.logged_errors.most_frequent.retain(|error| {
-                // These messages lack their stack traces. k6 exits after any other exception outside an iteration.
-                let is_outside_iteration = error.source == ErrorSource::K6 && error.place.is_some();
-                !is_outside_iteration && !is_summary_error(&error.message)
-            });
-        }
-        k6_exit
     }
 
     /// If this runner was chosen for it, waits for the metrics of all runners, and makes k6 call handleSummary() with

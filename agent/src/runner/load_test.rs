@@ -425,6 +425,7 @@ impl LoadTest {
             added_arguments: added.words(),
             name_in_files,
             lingers: self.waits_after_load(),
+            has_part_of_load: Part::of_runner(options).is_some(),
             // Several runners on one machine could not share the user's address, so only a single runner uses it.
             users_address: if options.is_only_runner() { self.users_address() } else { None },
             resumed_at: resumed_at.clone(),
