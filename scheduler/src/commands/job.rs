@@ -192,9 +192,12 @@ async fn connect_to_whole_run(start: &mut JobStart) -> Result<Jobs, Error> {
         return Jobs::new(members);
     };
     rules.check_clusters(&start.jobs)?;
-    let all_options = start.options.given.with_stored(&rules.options)?;
-    start.options = all_options.test;
-    start.target = all_options.target;
+    // Without `--wait`, there is no verdict.
+    if start.wait {
+        let all_options = start.options.given.with_stored(&rules.options)?;
+        start.options = all_options.test;
+        start.target = all_options.target;
+    }
     let other_jobs = rules.other_jobs(&start.jobs)?;
     // A `--runners` covers only the Jobs that the user named.
     if start.runners.is_none() || !other_jobs.is_empty() {

@@ -46,7 +46,9 @@ pub async fn start(options: StartOptions) -> Result<ExitReason, Error> {
             stages.push(StageName::main());
         }
         let mut test = options.test;
-        if let Some(rules) = Rules::read(&machine.messages, &stages[0]).await? {
+        if options.wait
+            && let Some(rules) = Rules::read(&machine.messages, &stages[0]).await?
+        {
             test = test.given.with_stored(&rules.options)?.test;
         }
         let rules = Rules::without_jobs(&test);
