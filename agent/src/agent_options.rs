@@ -83,6 +83,15 @@ pub struct RunOptions {
     /// Generate only this part of the load, such as 3/16. Set by --find-limit
     #[arg(value_name = "PART", long, hide = true)]
     pub load: Option<LoadPart>,
+    /// Run as the stage of `tminus --warm-up`: without a summary, and without thresholds, except those with abortOnFail
+    #[arg(long, hide = true)]
+    pub is_warm_up: bool,
+    /// End the load after this time
+    #[arg(value_name = "TIME", long, value_parser = humantime::parse_duration, hide = true)]
+    pub stop_after: Option<Duration>,
+    /// Leave this much of the test's beginning out of the result, as `tminus --skip-first` does
+    #[arg(value_name = "TIME", long, value_parser = humantime::parse_duration)]
+    skip_first: Option<Duration>,
     /// Thresholds in addition to the script's own, one per line, from `tminus --threshold`
     #[arg(
         value_name = "METRIC: CONDITION",
@@ -194,12 +203,27 @@ impl RunOptions {
         self.all_runners.or(self.runners).unwrap_or(1)
     }
 
-    /// Whether this is the only runner of `tminus local`, so there are no others to start together with.
+    /// How much of the test's beginning to leave out of the result.
+    pub fn skip_first(&self) -> Option<Duration> {
+        // A warm-up may inherit the variable from the user's shell.
+        self.skip_first
+            .filter(|time| !time.is_zero() && !self.is_warm_up)
+    }
+
+    /// Whether k6's own thresholds and summary would cover more than the user wants to be judged.
+    pub fn judges_only_a_part(&self) -> bool {
+        self.is_warm_up || self.skip_first().is_some()
+    }
+
+    /// Whether this is the only runner of `tminus local`, so that k6 can run as it does without tminus.
     pub fn is_only_runner(&self) -> bool {
         // Check `runners` too, because `runners_here` is also 1 if the number of runners is unknown.
         let is_alone_with_its_script = self.runners == Some(1);
         let is_alone_on_machine = self.runners_here() == 1;
-        self.is_local() && is_alone_with_its_script && is_alone_on_machine
+        self.is_local()
+            && is_alone_with_its_script
+            && is_alone_on_machine
+            && !self.judges_only_a_part()
     }
 
     /// Whether the user started `tminus local` on a terminal. The agent's own output goes to a file, so `tminus local`

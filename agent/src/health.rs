@@ -269,7 +269,11 @@ mod tests {
     #[test]
     fn only_the_seconds_of_the_load_count() {
         let (enough, busy) = (CpuSupply::Enough, CpuSupply::MachineIsBusy);
-        let load_of_4_seconds = Timeline { step: 2, intervals: vec![Interval::default(); 2] };
+        let load_of_4_seconds = Timeline {
+            step: 2,
+            intervals: vec![Interval::default(); 2],
+            ..Timeline::default()
+        };
         let share = |supplies: &[CpuSupply], timeline| share_of_seconds(busy, supplies, timeline);
         assert_eq!(share(&[busy, busy, busy], &load_of_4_seconds), 1.0);
         assert_eq!(share(&[enough, busy, busy, busy], &load_of_4_seconds), 0.75);

@@ -6,6 +6,7 @@
 mod distribution;
 mod first_load;
 mod groups;
+mod judged_part;
 mod named_requests;
 mod over_time;
 mod request_tags;
@@ -19,6 +20,8 @@ pub use distribution::Distribution;
 pub use first_load::FirstLoad;
 use first_load::LoadSample;
 use groups::Groups;
+use judged_part::JudgedSeries;
+pub use judged_part::{JudgedPart, complete_judged_scenarios};
 use named_requests::NamedRequests;
 pub use over_time::OverTime;
 use request_tags::{
@@ -42,6 +45,8 @@ pub struct Metrics {
     /// The script's groups, with the results of their checks.
     pub groups: Groups,
     pub scenarios: ScenarioCounts,
+    /// None without `--skip-first`.
+    pub judged: Option<Box<JudgedPart>>,
     pub requests: NamedRequests,
     /// The requests that are not HTTP requests. They are in `requests` too.
     protocols: ProtocolCounts,
@@ -79,6 +84,7 @@ pub struct Series {
     metric_positions: Vec<usize>,
     counted_as: CountedAs,
     source: Source,
+    judged: Option<Box<JudgedSeries>>,
     /// What these samples measure, if they can show when the load began: a request, for example. Otherwise None.
     load_sample: Option<LoadSample>,
 }
@@ -136,6 +142,7 @@ impl Metrics {
             submetrics,
             groups: Groups::default(),
             scenarios: ScenarioCounts::new(scenarios),
+            judged: None,
             requests: NamedRequests::default(),
             protocols: ProtocolCounts::default(),
             missing_connections: MissingConnections::default(),
@@ -187,10 +194,15 @@ impl Metrics {
             "vus" => CountedAs::Vus,
             _ => CountedAs::Nothing,
         };
+        let judged = self
+            .judged
+            .as_mut()
+            .map(|part| part.metrics.series(metric, tags));
         Series {
             metric_positions,
             counted_as,
             source: self.scenarios.source_of(metric, tags),
+            judged: judged.map(|series| Box::new(JudgedSeries::new(metric, series))),
             load_sample: LoadSample::of(metric, tags),
         }
     }
@@ -211,6 +223,9 @@ impl Metrics {
     /// Adds a sample that k6 measured at this time. A sample from before the start time, as in setup(), belongs to no
     /// second of the test, so it is left out of `over_time`.
     pub fn add(&mut self, series: &Series, time: SampleTime, value: f64) {
+        if let (Some(part), Some(judged_series)) = (&mut self.judged, &series.judged) {
+            part.add(judged_series, time, value);
+        }
         // Whole seconds are too coarse to show when the load began.
         if let Some(load_sample) = series.load_sample
             && time.is_precise

@@ -93,6 +93,7 @@ pub async fn run(
         Err(end) => return end_without_k6(&end, options),
     };
 
+    let options = &test.options_with_some_load(options);
     loop {
         match run_k6(options, &test, &store, &mut signals).await {
             Outcome::ExitWith(exit_code) => return exit_code,
@@ -422,6 +423,7 @@ impl Runner<'_> {
             // Otherwise, k6 writes its last samples and exits.
             () = self.wait_for_last_samples() => {}
             () = sleep(limit) => return Err(EndReason::RanTooLong(limit)),
+            () = sleep(self.options.stop_after.unwrap_or(Duration::MAX)) => return Err(EndReason::TimeOver),
             hung = self.wait_for_hung_load() => return Err(hung),
             // A runner that started late (`--late join`) stops when the others do.
             end = self.wait_for_end_of_joined_test() => return Err(end),

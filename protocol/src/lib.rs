@@ -57,6 +57,18 @@ pub const VERSION: &str = env!("CARGO_PKG_VERSION");
 /// The name of the stage that a runner belongs to by default.
 pub const MAIN: &str = "main";
 
+/// The name of the stage that `--warm-up` adds.
+pub const WARM_UP: &str = "warm-up";
+
+/// The environment variable that tells an agent that it runs this stage.
+pub const WARM_UP_VARIABLE: &str = "TMINUS_IS_WARM_UP";
+
+/// The environment variable with the [`LoadPart`] that the runners generate.
+pub const LOAD_VARIABLE: &str = "TMINUS_LOAD";
+
+/// The environment variable that passes `--skip-first` to an agent.
+pub const SKIP_VARIABLE: &str = "TMINUS_SKIP_FIRST";
+
 /// The environment variable that passes the user's extra thresholds to an agent.
 pub const THRESHOLD_VARIABLE: &str = "TMINUS_THRESHOLD";
 

@@ -15,6 +15,7 @@ mod scenario;
 mod trend_stats;
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -129,6 +130,13 @@ impl RunnerResult {
             }
         }
         longest
+    }
+
+    /// How much of the test's beginning is in no total (`--skip-first`).
+    pub fn skipped(&self) -> Duration {
+        self.live
+            .as_ref()
+            .map_or(Duration::ZERO, |live| live.timeline.skipped)
     }
 
     /// Moves all times of the result, for a runner that started this much later than the others.

@@ -3,6 +3,7 @@
 //! All runners start at the same instant, so their seconds line up, and their metrics for each second can be added up.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
@@ -128,11 +129,14 @@ pub struct Timeline {
     // The JSON name stays `moments`, for compatibility with version 0.3.0.
     #[serde(rename = "moments")]
     pub intervals: Vec<Interval>,
+    /// How much of its beginning is in no total (`--skip-first`).
+    #[serde(default, skip_serializing_if = "Duration::is_zero")]
+    pub skipped: Duration,
 }
 
 impl Default for Timeline {
     fn default() -> Self {
-        Self { step: 1, intervals: Vec::new() }
+        Self { step: 1, intervals: Vec::new(), skipped: Duration::ZERO }
     }
 }
 
@@ -161,7 +165,7 @@ impl Timeline {
             }
             intervals.push(sum);
         }
-        Self { step, intervals }
+        Self { step, intervals, skipped: self.skipped }
     }
 
     /// Adds up the timelines of several runners.
@@ -170,6 +174,7 @@ impl Timeline {
         let mut all = Self::default();
         for timeline in runners {
             all.step = all.step.max(timeline.step);
+            all.skipped = all.skipped.max(timeline.skipped);
         }
         for timeline in runners {
             let intervals = timeline.with_step(all.step).intervals;
@@ -181,10 +186,21 @@ impl Timeline {
         all
     }
 
+    /// A copy in which the intervals that begin before the judged part are empty.
+    pub fn judged_part(&self) -> Self {
+        let skipped_intervals = (self.skipped.as_secs_f64() / self.step as f64).ceil() as usize;
+        let mut judged = self.clone();
+        for interval in judged.intervals.iter_mut().take(skipped_intervals) {
+            *interval = Interval::default();
+        }
+        judged
+    }
+
     /// Whether it is safe to calculate with a timeline that was received from a runner, and may be damaged.
     pub fn is_sound(&self) -> bool {
         self.step.is_power_of_two()
             && self.step < IMPOSSIBLE_STEP
+            && self.skipped.as_secs() < u32::MAX.into()
             && self.intervals.len() <= MAX_RECEIVED_INTERVALS
     }
 

@@ -6,6 +6,7 @@ mod local_options;
 mod script_position;
 mod setup_options;
 mod test_options;
+mod warm_up_options;
 
 use std::path::{Path, PathBuf};
 
@@ -21,6 +22,7 @@ pub use local_options::{InCommand, LocalOptions, LocalScript, name_of_command, n
 pub use script_position::{hint_for_flags_of_k6, with_script_before_baseline};
 pub use setup_options::{Destination, SetupOptions};
 pub use test_options::TestOptions;
+pub use warm_up_options::WarmUpOptions;
 
 /// Starts all k6 runners of a load test at the same instant, and merges their results
 #[derive(Debug, Parser)]
@@ -66,7 +68,7 @@ pub enum Command {
 }
 
 /// The options that most people need. `-h` shows only these, and `--help` all.
-const COMMON_OPTIONS: &str = "file runners env split job wait image dry-run namespace context results threshold find-limit observe";
+const COMMON_OPTIONS: &str = "file runners env split job wait image dry-run namespace context results threshold warm-up find-limit observe";
 
 fn only_common_in_short_help(argument: Arg) -> Arg {
     let is_common = |name| COMMON_OPTIONS.split(' ').any(|common| common == name);
@@ -82,6 +84,8 @@ pub struct RunOptions {
     pub test: TestOptions,
     #[command(flatten)]
     pub limit: LimitOptions,
+    #[command(flatten)]
+    pub before: WarmUpOptions,
     #[command(flatten)]
     pub target: ObserveOptions,
 }

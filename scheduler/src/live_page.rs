@@ -116,7 +116,7 @@ mod tests {
         let mut reported = ReportedMetrics::default();
         reported.collect(&[runner("a", Phase::Running, 0..5)]);
         let interval = Interval { requests: 1, ..Interval::default() };
-        let timeline = Timeline { step: 1, intervals: vec![interval; 8] };
+        let timeline = Timeline { step: 1, intervals: vec![interval; 8], ..Timeline::default() };
         let live = Some(LiveMetrics { timeline, ..LiveMetrics::default() });
         let result = RunnerResult { live, ..RunnerResult::default() };
         let mut report = Report::new(&StageName::main(), &"a".into());

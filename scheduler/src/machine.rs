@@ -44,6 +44,10 @@ pub struct Machine {
     agents: Vec<Agent>,
     /// The directory with the agents' logs, as the user named it.
     log_directory: PathBuf,
+    /// Whether these agents run the stage of `--warm-up`.
+    is_warm_up: bool,
+    /// Whether there is only one runner, whose k6 judges the whole test.
+    is_like_plain_k6: bool,
     /// Whether the terminal shows all of k6's output. True if there is only one runner, and no `--find-limit`.
     shows_all_k6_output: bool,
     /// The format of the run's result on standard output.
@@ -65,6 +69,8 @@ impl Machine {
             messages,
             agents: Vec::new(),
             log_directory: PathBuf::new(),
+            is_warm_up: false,
+            is_like_plain_k6: false,
             shows_all_k6_output: false,
             result_format: Output::Text,
             runner_files: Vec::new(),
@@ -187,7 +193,7 @@ impl Backend for Machine {
     }
 
     fn has_single_runner(&self) -> bool {
-        self.agents.len() == 1
+        self.is_like_plain_k6
     }
 
     /// Each script with its number of runners. Empty if there is only one script.
@@ -240,9 +246,9 @@ impl Backend for Machine {
     }
 
     fn has_stages(&self) -> bool {
-        // `agents` is empty if the user starts the agents, which can then run warm-ups too. `tminus local` runs only
-        // the main test.
-        self.agents.is_empty()
+        // `agents` is empty if the user starts the agents, which can then run warm-ups too. `tminus local` never
+        // names the main test, so that its results stay in one place.
+        self.agents.is_empty() || self.is_warm_up
     }
 
     /// Returns the current state of a stage. It also shows the runners' new output.

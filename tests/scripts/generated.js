@@ -11,7 +11,7 @@ const points = new Trend('points');
 export const options = plan.options;
 
 function get(path) {
-  http.get(`${__ENV.TARGET}/${path}`, { tags: { name: 'shop' } });
+  http.get(`${__ENV.TARGET}/${__ENV.TMINUS_STAGE}/${path}`, { tags: { name: 'shop' } });
 }
 
 export function setup() {
@@ -20,7 +20,8 @@ export function setup() {
 
 export default function () {
   const number = exec.scenario.iterationInInstance;
-  const answer = number % 4 === 3 ? plan.trouble : 'quick';
+  const usual = exec.scenario.name === 'cold' ? 'refused' : 'quick';
+  const answer = number % 4 === 3 ? plan.trouble : usual;
   const sample = (37 * number + 11 * Number(__ENV.TMINUS_INDEX)) % 101;
   get(`load/${plan.name}/${exec.scenario.name}/${answer}/${sample}`);
   points.add(sample);

@@ -3,14 +3,16 @@
 use std::time::Duration;
 
 use protocol::measurements::{FEW_SAMPLES, UnknownTypes};
-use protocol::{Condition, Kind, Metric, RunnerResult, has_failed, percent_of};
+use protocol::{Condition, Kind, LiveMetrics, Metric, RunnerResult, has_failed, percent_of};
 use serde_json::Value;
 use tracing::warn;
 
 use super::arguments::chosen_trend_stats;
 use super::known_metrics::KnownMetrics;
 use super::script_thresholds::{Threshold, selections};
-use crate::metrics::{Distribution, MetricTotals, Metrics, Selection, TestTime};
+use crate::metrics::{
+    Distribution, MetricTotals, Metrics, Selection, TestTime, complete_judged_scenarios,
+};
 
 /// Each result contains these percentiles as k6 calculates them, and those that a threshold or the user names. It also
 /// contains about 250 others, which are rounded to keep it small.
@@ -30,11 +32,37 @@ pub fn runner_result(
     options: &Value,
     time: TestTime,
 ) -> RunnerResult {
+    let whole = result_of(metrics, known_metrics, thresholds, options, time, 0.0);
+    let Some(judged) = &mut metrics.judged else {
+        return whole;
+    };
+    let cut = time.seconds_until(judged.cut);
+    let mut result = result_of(&mut judged.metrics, known_metrics, thresholds, options, time, cut);
+    complete_judged_scenarios(&mut result.scenarios, &whole.scenarios, cut);
+    result.load_seconds = whole.load_seconds;
+    // Only the totals leave out the skipped part.
+    let LiveMetrics { requests, protocols, .. } = result.live.unwrap_or_default();
+    result.live = whole
+        .live
+        .map(|live| LiveMetrics { requests, protocols, ..live });
+    result
+}
+
+/// `skipped_seconds`: for how long `metrics` got no samples at first.
+fn result_of(
+    metrics: &mut Metrics,
+    known_metrics: &KnownMetrics,
+    thresholds: &[Threshold],
+    options: &Value,
+    time: TestTime,
+    skipped_seconds: f64,
+) -> RunnerResult {
     let scenarios = metrics
         .scenarios
         .scenarios(time, |tag| has_system_tag(options, tag));
     let ends = scenarios.values().map(|scenario| scenario.end);
     let load_seconds = ends.fold(SHORTEST_TEST_SECONDS, f64::max);
+    let measured_seconds = (load_seconds - skipped_seconds).max(SHORTEST_TEST_SECONDS);
     let chosen_stats = chosen_trend_stats(options);
     let exact_percentiles = percentiles_to_keep_exact(thresholds, chosen_stats.as_deref());
 
@@ -50,7 +78,7 @@ pub fn runner_result(
             continue;
         };
         if measured.distribution.sum.is_finite() {
-            let metric = reported_metric(measured, kind, load_seconds, &exact_percentiles);
+            let metric = reported_metric(measured, kind, measured_seconds, &exact_percentiles);
             result.metrics.insert(name, metric);
         } else {
             // Nothing can be calculated from a sample such as `Infinity`.

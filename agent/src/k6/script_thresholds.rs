@@ -60,6 +60,21 @@ pub fn remove_thresholds(options: &mut Value, metric: &str) {
     }
 }
 
+/// Removes all thresholds from a test's options, except those with `abortOnFail`.
+pub fn keep_only_aborting_thresholds(options: &mut Value) {
+    let Some(thresholds_by_metric) = options.get_mut("thresholds").and_then(Value::as_object_mut)
+    else {
+        return;
+    };
+    for thresholds in thresholds_by_metric
+        .values_mut()
+        .filter_map(Value::as_array_mut)
+    {
+        thresholds.retain(|threshold| threshold["abortOnFail"] == true);
+    }
+    thresholds_by_metric.retain(|_metric, thresholds| !thresholds[0].is_null());
+}
+
 /// All thresholds in a test's options.
 pub fn thresholds(options: &Value) -> Vec<Threshold> {
     let mut thresholds = Vec::new();

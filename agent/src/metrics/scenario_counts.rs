@@ -65,7 +65,7 @@ pub struct TestTime {
 
 impl TestTime {
     /// How many seconds after the start a sample was measured.
-    fn seconds_until(self, time: i64) -> f64 {
+    pub fn seconds_until(self, time: i64) -> f64 {
         let seconds = time.saturating_sub(self.resumed_at) as f64 / 1e9;
         seconds.clamp(0.0, self.seen_over_after)
     }

@@ -81,7 +81,10 @@ impl Runner<'_> {
         // `EndedWithOthers` means that the runner started late, and stopped its k6 when the others were due to finish.
         let has_ended_by_itself = matches!(
             end,
-            EndReason::K6Exited(_) | EndReason::Threshold(_) | EndReason::EndedWithOthers(_)
+            EndReason::K6Exited(_)
+                | EndReason::Threshold(_)
+                | EndReason::EndedWithOthers(_)
+                | EndReason::TimeOver
         );
         let timeout = if has_ended_by_itself {
             TIMEOUT_AFTER_TEST
@@ -145,7 +148,24 @@ impl Runner<'_> {
             let end_of_teardown = self.samples.metrics().scenarios.end_of_teardown(time);
             result.setup_seconds += (end_of_teardown - result.load_seconds()).max(0.0);
         }
+        self.leave_out_skipped_part(&mut result, k6_exit);
         result
+    }
+
+    /// Applies `--skip-first` to what does not come from k6's samples.
+    fn leave_out_skipped_part(&self, result: &mut RunnerResult, k6_exit: &K6Exit) {
+        let metrics = self.samples.metrics();
+        let (Some(skipped), Some(judged)) = (self.options.skip_first(), &metrics.judged) else {
+            return;
+        };
+        result.live.get_or_insert_default().timeline.skipped = skipped;
+        result.setup_seconds = 0.0;
+        let judged_exceptions = k6_exit
+            .exceptions_by_second
+            .range(judged.cut / 1_000_000_000..);
+        result.exceptions = result
+            .exceptions
+            .map(|_all| judged_exceptions.map(|(_, count)| count).sum());
     }
 
     fn test_time(&self, last_sample_at: Instant) -> TestTime {

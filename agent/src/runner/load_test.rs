@@ -6,11 +6,11 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use program::{K6Command, StandardInput};
-use protocol::ScaledLoad;
 use protocol::measurements::{
     Arrivals, MadeWith, first_iteration_due, has_arrival_rate, longest_load, planned_duration,
     planned_scenarios, vus_by_scenario,
 };
+use protocol::{LoadPart, ScaledLoad};
 use serde_json::Value;
 use tracing::{info, warn};
 
@@ -25,9 +25,11 @@ use crate::k6::known_metrics::{KnownMetrics, command_for_kinds, kinds_in_log};
 use crate::k6::named_files::{name_in_files, variables_with_name};
 use crate::k6::samples::Samples;
 use crate::k6::script_facts::Script;
-use crate::k6::script_thresholds::{Threshold, remove_thresholds, selections, thresholds};
+use crate::k6::script_thresholds::{
+    Threshold, keep_only_aborting_thresholds, remove_thresholds, selections, thresholds,
+};
 use crate::k6::{Api, Process, Start, flags, go_runtime, script_facts};
-use crate::metrics::Metrics;
+use crate::metrics::{JudgedPart, Metrics};
 
 /// For a longer test, k6 is told not to keep its samples. It keeps about 180 bytes per request for its summary and its
 /// thresholds, which can add up to gigabytes in an hour.
@@ -89,13 +91,18 @@ impl LoadTest {
         if is_script_on_stdin {
             standard_input = StandardInput::read(directory).map_err(cannot_run)?;
         }
-        let script = script_facts::read(
+        let mut script = script_facts::read(
             &with_variables(&command, &variables),
             &variables,
             &standard_input,
             &options.thresholds,
             directory,
         );
+        if options.is_warm_up {
+            // A cold target is expected to miss its goals, and the script's report is meant for the main test.
+            keep_only_aborting_thresholds(&mut script.options);
+            script.has_handle_summary = false;
+        }
         let mut test = Self {
             setup: when_setup_runs(options, &script),
             is_only_runner: options.is_only_runner(),
@@ -113,10 +120,11 @@ impl LoadTest {
         };
         // A single runner of `tminus local` leaves the summary and the thresholds to k6, as without tminus.
         if !options.is_only_runner() {
-            test.has_no_summary = test.has_too_many_samples();
-            // The agent takes over the thresholds if k6 keeps no samples to evaluate them with, or if one of them could
-            // stop k6 while it is only waiting.
-            test.agent_evaluates_thresholds = test.has_no_summary || test.may_fail_without_load();
+            test.has_no_summary = options.is_warm_up || test.has_too_many_samples();
+            // The agent takes over the thresholds if k6 keeps no samples to evaluate them with, if one of them could
+            // stop k6 while it is only waiting, or if they apply to only a part of the test.
+            test.agent_evaluates_thresholds =
+                test.has_no_summary || test.may_fail_without_load() || options.judges_only_a_part();
         }
         // This must come after the decision above, because it only looks at thresholds that the agent evaluates.
         test.learn_types_of_threshold_metrics(options)?;
@@ -332,6 +340,16 @@ impl LoadTest {
         })
     }
 
+    /// The options with which a warm-up has at least one VU, however small its part of the load is.
+    pub fn options_with_some_load(&self, options: &RunOptions) -> RunOptions {
+        let mut changed = options.clone();
+        let most_vus = vus_by_scenario(&self.script.options).into_iter().max();
+        if let (true, Some(part), Some(vus)) = (options.is_warm_up, options.load, most_vus) {
+            changed.load = Some(LoadPart::of_vus((part.share() * vus as f64).round(), vus));
+        }
+        changed
+    }
+
     /// The beat of the arrival rates that must be interleaved with those of other runners.
     pub fn arrivals(&self, options: &RunOptions) -> Arrivals {
         if options.split {
@@ -382,11 +400,28 @@ impl LoadTest {
         // The marker's name is unique on this machine.
         let pipe = self.marker.with_added_extension("samples");
         let metrics_with_thresholds = selections(&self.script.options);
-        let scenarios = match Part::of_runner(options) {
+        let mut scenarios = match Part::of_runner(options) {
             Some(part) => planned_scenarios(&self.script.options, part.load.share(), part.runners),
             None => planned_scenarios(&self.script.options, 1.0, 1),
         };
-        let metrics = Metrics::new(metrics_with_thresholds, scenarios, self.waits_after_load());
+        if options.stop_after.is_some() {
+            for plan in &mut scenarios {
+                // They are stopped before they are done, and without a wait for their iterations.
+                plan.scenario.planned = None;
+                plan.patience_seconds = 0.0;
+            }
+        }
+        let new_metrics = || {
+            Metrics::new(
+                metrics_with_thresholds.clone(),
+                scenarios.clone(),
+                self.waits_after_load(),
+            )
+        };
+        let mut metrics = new_metrics();
+        if options.skip_first().is_some() {
+            metrics.judged = Some(Box::new(JudgedPart::new(new_metrics())));
+        }
         let samples = Samples::receive(pipe, metrics)?;
         if self.has_many_vus(options) {
             samples.enlarge_pipe();

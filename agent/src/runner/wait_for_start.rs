@@ -128,6 +128,13 @@ impl Runner<'_> {
     fn count_metrics_from(&self, start: DateTime<Utc>) {
         let mut metrics = self.samples.metrics();
         metrics.over_time.set_start(start.timestamp_millis());
+        if let (Some(judged), Some(skipped)) = (&mut metrics.judged, self.options.skip_first()) {
+            let skipped = i64::try_from(skipped.as_nanos()).unwrap_or(i64::MAX);
+            judged.cut = start
+                .timestamp_nanos_opt()
+                .unwrap_or_default()
+                .saturating_add(skipped);
+        }
         // k6 is still paused, so any requests so far came from setup(), and none of them is the test's first.
         metrics.first_load = FirstLoad::new(self.test.first_iteration_due(self.options));
     }

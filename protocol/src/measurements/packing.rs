@@ -201,7 +201,7 @@ impl From<RequestCounts> for Timeline {
         for count in requests.counts {
             intervals.push(Interval { requests: count, ..Interval::default() });
         }
-        Self { step: requests.step, intervals }
+        Self { step: requests.step, intervals, ..Self::default() }
     }
 }
 
@@ -240,7 +240,7 @@ mod tests {
             by_name.insert(format!("GET /{number}"), latency.clone());
         }
         let interval = Interval { requests: 40_000, by_name, ..Interval::default() };
-        let timeline = Timeline { step: 8, intervals: vec![interval; 240] };
+        let timeline = Timeline { step: 8, intervals: vec![interval; 240], ..Timeline::default() };
         let live = Some(LiveMetrics { timeline, ..LiveMetrics::default() });
         let result = RunnerResult { live, ..RunnerResult::default() };
 

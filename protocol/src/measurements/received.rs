@@ -322,7 +322,7 @@ mod tests {
     fn a_large_result_loses_details_and_a_huge_one_is_refused() {
         let latency = LatencyHistogram((-40..0).map(|bucket| (bucket, 1000)).collect());
         let interval = Interval { requests: 40, latency, ..Interval::default() };
-        let timeline = Timeline { step: 1, intervals: vec![interval; 240] };
+        let timeline = Timeline { step: 1, intervals: vec![interval; 240], ..Timeline::default() };
         let live = Some(LiveMetrics { timeline, ..LiveMetrics::default() });
         let mut checks = json!({});
         for number in 0..1000 {

@@ -36,6 +36,8 @@ pub struct Scenario {
     pub dropped: u64,
     /// Iterations that began, but were cut off. k6 has no samples of the requests that they were waiting for.
     pub interrupted: u64,
+    /// Iterations that are in no other count because of `--skip-first`.
+    pub skipped: u64,
     /// Whether iterations take longer than k6 waits for them at the end, so that some are bound to be interrupted.
     pub has_long_iterations: bool,
 }
@@ -54,6 +56,7 @@ impl Scenario {
         self.completed = self.completed.saturating_add(other.completed);
         self.dropped = self.dropped.saturating_add(other.dropped);
         self.interrupted = self.interrupted.saturating_add(other.interrupted);
+        self.skipped = self.skipped.saturating_add(other.skipped);
         self.has_long_iterations |= other.has_long_iterations;
     }
 
@@ -61,6 +64,11 @@ impl Scenario {
     pub fn scale_plan(&mut self, factor: f64) {
         self.planned = self.planned.map(|planned| planned * factor);
         self.looping_vus = self.looping_vus.map(|vus| vus * factor);
+    }
+
+    /// How many of the planned iterations belong to the judged part of the test.
+    pub fn judged_plan(&self) -> Option<f64> {
+        Some((self.planned? - self.skipped as f64).max(0.0))
     }
 
     /// When it stops starting iterations.
@@ -105,6 +113,7 @@ impl Scenario {
             &mut self.completed,
             &mut self.dropped,
             &mut self.interrupted,
+            &mut self.skipped,
         ] {
             *count = clean_count(*count);
         }

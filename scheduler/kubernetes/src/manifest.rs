@@ -33,6 +33,7 @@ mod test_run;
 mod token;
 mod upload;
 mod variables;
+mod warm_up_container;
 
 use std::fs;
 use std::path::PathBuf;

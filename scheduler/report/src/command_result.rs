@@ -141,7 +141,7 @@ fn move_first_test(directory: &OutputDirectory) -> Result<()> {
         // The report of `--find-limit` has links to its trials.
         let trial_number = name.strip_prefix("trial-").unwrap_or_default();
         let is_trial = trial_number.starts_with(|char: char| char.is_ascii_digit());
-        if is_result || is_trial {
+        if is_result || is_trial || name == protocol::WARM_UP {
             directory.move_to(&name, &own_directory)?;
         }
     }

@@ -80,6 +80,7 @@ fn tminus_fields(summary: &Summary) -> Value {
         // How far from their plans the runners started.
         "spread": summary.spread,
         "interleaved": summary.is_interleaved,
+        "skippedSeconds": summary.merged.skipped().as_secs_f64(),
         "problems": complete_problems(summary),
         "notes": notes(summary),
         // The runners that ended without reporting a result.

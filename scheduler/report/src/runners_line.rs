@@ -10,6 +10,10 @@ pub fn runners_line(summary: &Summary) -> String {
     if summary.state == State::Ended && summary.has_results() {
         let milliseconds = 1e3 * summary.merged.load_seconds;
         line += &format!(" for {}", duration_text(milliseconds));
+        let skipped_milliseconds = 1e3 * summary.merged.skipped().as_secs_f64();
+        if skipped_milliseconds > 0.0 {
+            line += &format!(", judged without the first {}", duration_text(skipped_milliseconds));
+        }
     }
     if summary.started > 1
         && let Some(spread) = summary.spread

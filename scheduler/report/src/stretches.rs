@@ -118,7 +118,7 @@ mod tests {
                     None => Interval::default(),
                 });
             }
-            let timeline = Timeline { step: 2, intervals };
+            let timeline = Timeline { step: 2, intervals, ..Timeline::default() };
             assert_eq!(outage_text(&timeline).as_deref(), expected, "{failures}");
         }
     }

@@ -79,7 +79,7 @@ fn scenarios(summary: &Summary) -> Table {
                 .as_ref()
                 .map_or(name.to_owned(), |script| format!("{script}: {name}")),
             format!("{} to {}", time(load.start), time(load.end)),
-            load.planned.map(number_text).unwrap_or_default(),
+            load.judged_plan().map(number_text).unwrap_or_default(),
             load.completed.to_string(),
             load.dropped.to_string(),
             load.interrupted.to_string(),

@@ -64,7 +64,7 @@ impl Limit<'_> {
         if !self.threshold.has_failed() {
             return Vec::new();
         }
-        stretches(timeline, |interval| {
+        stretches(&timeline.judged_part(), |interval| {
             Some(!self.condition.holds(self.metric.measured(interval)?))
         })
     }
@@ -144,7 +144,7 @@ mod tests {
                 ..Interval::default()
             });
         }
-        Timeline { step: 2, intervals }
+        Timeline { step: 2, intervals, ..Timeline::default() }
     }
 
     #[test]

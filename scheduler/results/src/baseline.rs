@@ -1,6 +1,7 @@
 //! The results of earlier runs, to compare a result with.
 
 use std::fs;
+use std::time::Duration;
 
 use protocol::ProtocolCounts;
 use serde_json::Value;
@@ -86,10 +87,11 @@ impl Baseline {
         Some(tminus_fields["interleaved"] == true)
     }
 
-    /// Whether this is the result of a stage with this name. k6's own files name no stage, and match any.
-    pub(super) fn is_of_stage(&self, name: &str) -> bool {
-        self.summary["tminus"]["stage"]
-            .as_str()
-            .is_none_or(|stage| stage == name)
+    /// Whether this is the result of a stage with this name and this `--skip-first`. k6's own files name no stage.
+    pub fn is_of_part(&self, stage: &str, skipped: Duration) -> bool {
+        let fields = &self.summary["tminus"];
+        let skipped_before = fields["skippedSeconds"].as_f64().unwrap_or(0.0);
+        fields["stage"].as_str().is_none_or(|name| name == stage)
+            && skipped_before == skipped.as_secs_f64()
     }
 }

@@ -134,7 +134,7 @@ pub(super) fn compare(
     let mut comparison = Comparison::default();
     let mut baselines_of_stage = Vec::new();
     for baseline in baselines {
-        if baseline.is_of_stage(stage) {
+        if baseline.is_of_part(stage, merged.skipped()) {
             baselines_of_stage.push(baseline);
         }
     }
@@ -146,10 +146,13 @@ pub(super) fn compare(
             "no earlier run of this test passed with the same load, so --baseline-fail has nothing to compare with",
         ));
     } else if runs == 0 && allowed_change.is_some() {
-        findings.push(Finding::not_evaluated(CHECK, "--baseline is from another test stage"));
+        findings.push(Finding::not_evaluated(
+            CHECK,
+            "--baseline is from another test stage, or has another --skip-first",
+        ));
     } else if runs < baselines.len() {
         findings.push(Finding::note(
-            "some --baseline runs were not compared, because they are from another test stage",
+            "some --baseline runs were not compared, because they are from another test stage, or have another --skip-first",
         ));
     }
     let other_kind = Some(!summary.is_interleaved);

@@ -15,7 +15,7 @@ use crate::percentile::{Estimate, max, min, percentile};
 /// instance if their names contain an order number.
 const MAX_NAMED_CHECKS: usize = 2000;
 /// The lower bound for a test's duration, in seconds. It is not 0, because counts are divided by the duration.
-const SHORTEST_TIME: f64 = f64::MIN_POSITIVE;
+const SHORTEST_TIME: f64 = 1e-6;
 
 /// A statistic of a metric over all runners, such as `p(95)` of `http_req_duration`. None if no runner has the metric,
 /// or if metrics of its type have no such statistic.
@@ -201,9 +201,9 @@ pub fn load_seconds(runners: &[&RunnerResult]) -> f64 {
 
 /// The time by which a Counter's count is divided to get its rate. As in k6, it includes setup() and teardown().
 pub fn seconds_of_counters(runners: &[&RunnerResult]) -> f64 {
-    let by_runner = runners
-        .iter()
-        .map(|runner| runner.load_seconds() + runner.setup_seconds);
+    let by_runner = runners.iter().map(|runner| {
+        runner.load_seconds() + runner.setup_seconds - runner.skipped().as_secs_f64()
+    });
     by_runner.fold(SHORTEST_TIME, f64::max)
 }
 

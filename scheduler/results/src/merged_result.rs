@@ -1,6 +1,7 @@
 //! What several runners measured together: all runners of a test, or those that ran one of its scripts.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use program::units::{bytes_text, duration_text, number_text};
 use protocol::measurements::USUAL_STATS;
@@ -119,6 +120,11 @@ impl MergedResult {
             requests,
             root_group: root_group(runners),
         }
+    }
+
+    /// How much of the test's beginning is in no total (`--skip-first`).
+    pub fn skipped(&self) -> Duration {
+        self.live_metrics.timeline.skipped
     }
 
     /// All metrics with their types, sorted by name.

@@ -1,6 +1,7 @@
 //! The options for evaluating and saving a result.
 
 use std::path::PathBuf;
+use std::time::Duration;
 
 use clap::builder::{PathBufValueParser, TypedValueParser};
 use clap::{ArgGroup, Args};
@@ -43,6 +44,9 @@ pub struct ResultOptions {
     /// Exit with 99 if the runners together complete less than this percentage of the planned iterations
     #[arg(long, value_name = "PERCENT", value_parser = parse_share)]
     pub min_load: Option<f64>,
+    /// Leave the beginning of the test out of thresholds, totals and comparisons, such as 30s
+    #[arg(long, value_name = "TIME", value_parser = humantime::parse_duration)]
+    pub skip_first: Option<Duration>,
     /// Whether the user's command takes standard output for that of k6, and may pass it on to a program.
     #[arg(skip)]
     pub is_output_of_k6: bool,

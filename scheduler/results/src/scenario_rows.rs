@@ -69,7 +69,7 @@ impl CompletedIterations {
     pub fn of(scenarios: &[ScenarioRow], required_share: Option<f64>) -> Option<Self> {
         let mut sum = Self { planned: 0.0, made: 0.0, required_share };
         for ScenarioRow { load, .. } in scenarios {
-            let planned = load.planned.unwrap_or(0.0);
+            let planned = load.judged_plan().unwrap_or(0.0);
             sum.planned += planned;
             // k6 may start one more at the very end, which does not make up for another scenario.
             sum.made += planned.min(load.completed as f64);

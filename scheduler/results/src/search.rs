@@ -19,6 +19,7 @@ mod recovery;
 mod trial_verdict;
 
 use std::path::PathBuf;
+use std::time::Duration;
 
 use chrono::{DateTime, Utc};
 use protocol::LoadPart;
@@ -43,6 +44,8 @@ pub struct Search {
     /// How many runners generate the load.
     pub runners: usize,
     pub start_at: DateTime<Utc>,
+    /// How much of each trial is not judged (`--skip-first`).
+    pub skipped: Duration,
     pub unit: LoadUnit,
     /// How many VUs the largest scenario has. k6 divides a load by whole VUs. None until the runners report it.
     pub most_vus: Option<u64>,

@@ -1,6 +1,7 @@
 //! Evaluates a test stage (a warm-up or the main test), and collects everything that the reports show about it.
 
 use std::ops::Range;
+use std::time::Duration;
 
 use chrono::{DateTime, SubsecRound, Utc};
 use model::{Error, Outcome, Status};
@@ -181,6 +182,8 @@ pub struct Context<'a> {
     pub thresholds: &'a [AddedThreshold],
     /// The share of planned iterations that must complete (`--min-load`).
     pub min_load: Option<f64>,
+    /// How much of the test's beginning the runners should have left out (`--skip-first`).
+    pub skip_first: Option<Duration>,
     /// Earlier runs to compare the result with.
     pub baselines: Vec<Baseline>,
     /// How much worse a number may be than in earlier runs, as a share of the earlier value (`--baseline-fail`).
@@ -198,8 +201,7 @@ pub fn judge(outcome: &Outcome, assessment: Assessment, context: &Context) -> Su
         assessment;
 
     // In a cluster, failed requests to localhost suggest a wrong address. With `tminus local`, it is a valid target.
-    // Only that command hides the stage's name, so `shows_stage` identifies it.
-    let is_local_run = !outcome.shows_stage;
+    let is_local_run = outcome.share_a_clock;
     if !is_local_run && let Some(address) = unreachable_localhost(&merged.live_metrics) {
         findings.push(Finding::note(format!(
             "all requests to {address} failed: in a cluster, that is the runner's own pod. Set the target's address in the \
@@ -263,14 +265,45 @@ impl Summary {
         // Missing results fail the run anyway, and fewer runners send fewer requests, however fast the target is.
         let has_all_results = self.complete_results() >= self.wanted;
         if has_all_results && context.min_load.is_some() && self.completed_iterations.is_none() {
-            let why = "it needs a scenario with a rate or a number of iterations, and tminus-agent 0.4 or later";
+            let has_old_agent = results.iter().any(|result| result.made_with.is_none());
+            let why = if has_old_agent {
+                "it needs tminus-agent 0.4 or later"
+            } else {
+                "no scenario plans its iterations"
+            };
             self.findings
                 .push(Finding::not_evaluated("--min-load", why));
+        }
+        if has_all_results && let Some(why) = self.why_cut_is_invalid(results, context) {
+            self.findings.push(Finding::not_evaluated("the test", why));
         }
         let allowed_change = context.allowed_change.filter(|_| has_all_results);
         let comparison = compare(self, &context.baselines, allowed_change);
         self.differences = comparison.differences;
         self.findings.extend(comparison.findings);
+    }
+
+    fn why_cut_is_invalid(
+        &self,
+        results: &[&RunnerResult],
+        context: &Context,
+    ) -> Option<&'static str> {
+        let skipped = context.skip_first.unwrap_or(self.merged.skipped());
+        if results.iter().any(|result| result.skipped() != skipped) {
+            return Some(
+                "not all runners applied --skip-first, which needs tminus-agent 0.7 and TMINUS_SKIP_FIRST",
+            );
+        }
+        let has_judged_load = |script: &Option<String>| {
+            let mut rows = self.scenarios.iter().filter(|row| row.script == *script);
+            rows.any(|row| row.load.completed > 0 || row.load.requests > 0)
+        };
+        let has_ended_early = self
+            .scenarios
+            .iter()
+            .any(|row| !has_judged_load(&row.script));
+        (!skipped.is_zero() && has_ended_early)
+            .then_some("a script's load ended before --skip-first was over")
     }
 
     fn add_notes_on_iterations(&mut self) {

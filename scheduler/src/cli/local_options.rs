@@ -7,9 +7,10 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use kubernetes::{ClusterOptions, RunnerCounts};
 use model::{Error, check, script_names};
+use protocol::{MAIN, StageName, WARM_UP};
 
 use super::script_position::is_script;
-use super::{LimitOptions, TestOptions};
+use super::{LimitOptions, TestOptions, WarmUpOptions};
 
 #[derive(Debug, Clone, Args)]
 // `--lead` (in `StageOptions`) is how far ahead the start time is set. It gets a shorter default than in a cluster,
@@ -47,6 +48,8 @@ pub struct LocalOptions {
     pub test: TestOptions,
     #[command(flatten)]
     pub limit: LimitOptions,
+    #[command(flatten)]
+    pub before: WarmUpOptions,
     /// Set if the test is a `k6 run` in the user's command.
     #[arg(skip)]
     pub in_command: Option<InCommand>,
@@ -70,6 +73,19 @@ pub struct LocalScript {
 }
 
 impl LocalOptions {
+    /// The stage that runners with these options run: the warm-up while there is one, and otherwise the main test.
+    pub fn next_stage(&self) -> StageName {
+        StageName::new(if self.before.warm_up.is_some() { WARM_UP } else { MAIN })
+    }
+
+    /// The environment variables for the agents of that stage.
+    pub fn agent_variables(&self) -> Vec<(&'static str, String)> {
+        match self.before.warm_up {
+            Some(warm_up) => warm_up.agent_variables(),
+            None => self.test.agent_variables(),
+        }
+    }
+
     /// What to run, and with how many runners. Fails if the command line is wrong.
     pub fn scripts(&self) -> Result<Vec<LocalScript>, Error> {
         if self.scripts.len() < 2 {

@@ -77,6 +77,7 @@ pub async fn find_limit(
         runners: 0,
         start_at: Utc::now(),
         unit: LoadUnit::RequestsPerSecond,
+        skipped: options.test.result.skip_first.unwrap_or_default(),
         most_vus: None,
         trials: Vec::new(),
         ending: None,
@@ -309,8 +310,10 @@ where
         let stage = limit::search_json::STAGE;
         // A search has no single load, so earlier searches are not filtered by its size.
         let is_interleaved = self.search.is_interleaved();
-        let load = LoadToCompare { is_interleaved, ..LoadToCompare::default() };
-        let baselines = history.baselines(options, &self.search.test_name, stage, &load);
+        let skipped = self.search.skipped;
+        let load = LoadToCompare { is_interleaved, skipped, ..LoadToCompare::default() };
+        let mut baselines = history.baselines(options, &self.search.test_name, stage, &load);
+        baselines.retain(|baseline| baseline.is_of_part(stage, skipped));
         // Compare before writing the files and the history, because both contain the difference.
         self.search.difference = self.compare(&baselines, options.baseline_fail);
         // An empty history is no fault, because it has to begin with some search.

@@ -9,21 +9,24 @@ mod command_signals;
 mod k6_call;
 mod per_runner_command;
 
+use std::cell::Cell;
 use std::ffi::OsString;
 use std::io::ErrorKind;
 use std::path::PathBuf;
+use std::rc::Rc;
 use std::{env, fs};
 
 use chrono::Local;
-use coordinator::{Quorum, Run, STOPPED_WITHIN};
+use coordinator::{Backend, Quorum, Run, STOPPED_WITHIN, Supervisor};
+use futures_util::FutureExt;
 use kubernetes::observe::Observation;
-use model::{Error, Status, on_file};
+use model::{Error, Status, check, on_file};
 use program::Signals;
 use program::find_k6::k6_command;
 use program::posing::mistake_with_container;
 use program::terminal::print_error_line;
 use program::units::counted;
-use protocol::{Published, StageName};
+use protocol::{Published, StageName, WARM_UP};
 use results::{ExitReason, Finding, OutputDirectory, ResultOptions};
 use tokio::time::sleep;
 
@@ -84,12 +87,53 @@ async fn run_test(options: LocalOptions, directory: &OutputDirectory) -> Result<
         let reason = search(options, precision, directory).await?;
         return Ok(RunEnd { reason, results: Vec::new() });
     }
-    let run = start_runners(&options, directory)?;
-    // A single runner's output goes to the terminal, so the user does not need its log.
-    if runner_count > 1 {
-        print_log_directory(runner_count, directory);
+    run_stages(options, directory, None).await
+}
+
+/// Runs the warm-up if there is one, and then the main test.
+///
+/// `supervisor`: lets `--find-limit` check the runners, and stop them early.
+async fn run_stages(
+    mut options: LocalOptions,
+    directory: &OutputDirectory,
+    supervisor: Option<Rc<dyn Supervisor>>,
+) -> Result<RunEnd, Error> {
+    if options.before.warm_up.is_some() {
+        let reads_input = options.scripts()?[0].command.iter().any(|word| word == "-");
+        check(!reads_input, "--warm-up runs the script twice, so it must be a file")?;
+        // No stage listens while the next one is being started.
+        let mut signals = Signals::listen();
+        let mut end = run_stage(&options, &directory.join(WARM_UP), supervisor.clone()).await?;
+        if signals.next().now_or_never().is_some() {
+            end.reason = ExitReason::Aborted;
+        }
+        if end.reason != ExitReason::Passed {
+            print_error_line("the main test does not run, because the warm-up did not pass");
+            // The files must not be missing, or be those of an earlier run.
+            if let (Some(summary), None) = (end.results.last_mut(), supervisor) {
+                summary.reason = end.reason;
+                report::write_result(summary, options.test.result.results.as_ref());
+            }
+            return Ok(end);
+        }
+        options.before.warm_up = None;
+        options.test.stage.at = None;
     }
-    Ok(follow_to_end(run, &options.test.result).await)
+    run_stage(&options, directory, supervisor).await
+}
+
+async fn run_stage(
+    options: &LocalOptions,
+    directory: &OutputDirectory,
+    supervisor: Option<Rc<dyn Supervisor>>,
+) -> Result<RunEnd, Error> {
+    let mut run = start_runners(options, directory)?;
+    // A single runner's output goes to the terminal, and a search names its directory only once.
+    if !run.backend.has_single_runner() && supervisor.is_none() {
+        print_log_directory(runner_count(options)?, directory);
+    }
+    run.supervisor = supervisor;
+    Ok(follow_to_end(run, options.next_stage(), &options.test.result).await)
 }
 
 /// `--find-limit`: runs the test repeatedly. `directory` gets a subdirectory for each run's logs.
@@ -100,13 +144,13 @@ async fn search(
 ) -> Result<ExitReason, Error> {
     let search_options =
         SearchOptions { precision, limit: options.limit.clone(), test: options.test.clone() };
+    // Only the first run warms up.
+    let warm_up = Cell::new(options.before.warm_up);
     // `find_limit` calls the closure for each run of the test, with the `TestOptions` for that run.
     find_limit(search_options, async |test, supervisor, name_of_run| {
-        let options_of_run = LocalOptions { test, ..options.clone() };
-        let mut run = start_runners(&options_of_run, &directory.join(name_of_run))?;
-        // The supervisor lets the search check the runners, and stop them early.
-        run.supervisor = Some(supervisor);
-        Ok(follow_to_end(run, &options_of_run.test.result).await)
+        let mut options_of_run = LocalOptions { test, ..options.clone() };
+        options_of_run.before.warm_up = warm_up.take();
+        run_stages(options_of_run, &directory.join(name_of_run), Some(supervisor)).await
     })
     .await
 }
@@ -150,9 +194,10 @@ fn start_runners(
 }
 
 /// Gives the runners their start time, and waits until they finish.
-async fn follow_to_end(mut run: Run<Machine>, options: &ResultOptions) -> RunEnd {
-    // A local run has no warm-ups, so the main test is both the only stage to start and the only one there is.
-    let only_stage = [StageName::main()];
+async fn follow_to_end(mut run: Run<Machine>, stage: StageName, options: &ResultOptions) -> RunEnd {
+    // These runners have only one stage. It is a warm-up unless it is the last of all.
+    let only_stage = [stage];
+    let last_stage = [StageName::main()];
     let wait_for_end = true;
     // `--observe` needs a cluster.
     let no_target = Observation::default();
@@ -160,7 +205,7 @@ async fn follow_to_end(mut run: Run<Machine>, options: &ResultOptions) -> RunEnd
     let forward_terminal_events = run.backend.follow_terminal();
     let test = async {
         let end =
-            start_stages(&mut run, options, &only_stage, &only_stage, wait_for_end, &no_target)
+            start_stages(&mut run, options, &only_stage, &last_stage, wait_for_end, &no_target)
                 .await;
         end_agents(&mut run).await;
         end

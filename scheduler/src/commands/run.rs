@@ -24,10 +24,11 @@ use crate::machine::agent_program;
 
 pub async fn run(options: RunOptions) -> Result<ExitReason, Error> {
     // There is one manifest per script.
-    let manifests = Manifest::from_options(&options.job).await?;
+    let mut manifests = Manifest::from_options(&options.job).await?;
     if options.job.dry_run {
         let mut yaml = Vec::new();
-        for manifest in &manifests {
+        for manifest in &mut manifests {
+            add_warm_up(manifest, &options)?;
             if options.job.bundle.verbose {
                 let files = manifest.files_beside_script();
                 print_error_line(format_args!(
@@ -84,7 +85,10 @@ async fn search(
         // Listen before `prepare`, or a Ctrl-C during it would be missed: the search already catches signals, so
         // they no longer kill this process.
         let mut signals = Signals::listen();
-        let options_of_run = RunOptions { test, ..options.clone() };
+        let mut options_of_run = RunOptions { test, ..options.clone() };
+        if !is_first_run.get() {
+            options_of_run.before.warm_up = None;
+        }
         let scripts = scripts.iter().map(Script::for_next_run).collect();
         let mut test = LoadTest::prepare(options_of_run, scripts).await?;
         if test.create_jobs(&mut signals).await? == Creation::Interrupted {
@@ -156,6 +160,7 @@ impl LoadTest {
         let mut runners = 0;
         let mut jobs = Vec::new();
         for Script { mut manifest, package } in scripts {
+            add_warm_up(&mut manifest, &options)?;
             manifest.turn_pods_into_runners(
                 &options.job,
                 &options.test.stage,
@@ -364,6 +369,13 @@ impl JobInCluster {
             list_files(files);
         }
         Ok(())
+    }
+}
+
+fn add_warm_up(manifest: &mut Manifest, options: &RunOptions) -> Result<(), Error> {
+    match options.before.warm_up {
+        Some(warm_up) => manifest.add_warm_up(&options.job, &warm_up.agent_variables()),
+        None => Ok(()),
     }
 }
 

@@ -176,7 +176,7 @@ async fn start_stage(
         );
     }
     // As in `k6 run a.js | jq`, nothing may follow the summary that k6 or the script has printed.
-    if options.is_output_of_k6 && (summary.shows_k6 || has_script_printed) {
+    if options.is_output_of_k6 && (summary.shows_k6 || has_script_printed || is_warm_up) {
         print_error_line(report::text::render(&summary).trim_end());
     } else {
         report::print_result(&summary, options.output);
@@ -287,6 +287,7 @@ fn summarize(
             .protocols
             .highest_failed_share(assessment.merged.value("http_req_failed", "rate")),
         is_interleaved: outcome.is_interleaved(),
+        skipped: assessment.merged.skipped(),
     };
     // Find the earlier runs to compare this one with.
     let baselines = history.baselines(options, &outcome.test_name, &outcome.stage, &load);
@@ -296,6 +297,7 @@ fn summarize(
         // The user's requirements apply only to the main test.
         context.allowed_change = options.baseline_fail;
         context.min_load = options.min_load;
+        context.skip_first = options.skip_first;
         context.thresholds = &options.thresholds;
     }
     judge(outcome, assessment, &context)

@@ -53,7 +53,14 @@ impl Machine {
         machine.log_directory = displayed_log_path;
         let total_runners = scripts.iter().map(|script| script.runners).sum();
         let is_search = options.limit.find_limit.is_some();
-        machine.shows_all_k6_output = total_runners == 1 && !is_search;
+        machine.is_warm_up = options.before.warm_up.is_some();
+        let skips_nothing = options
+            .test
+            .result
+            .skip_first
+            .is_none_or(|time| time.is_zero());
+        machine.is_like_plain_k6 = total_runners == 1 && skips_nothing && !machine.is_warm_up;
+        machine.shows_all_k6_output = machine.is_like_plain_k6 && !is_search;
         if total_runners > 1 {
             // All scripts have the same flags.
             machine.runner_files = runner_files(&scripts[0].command, directory_of_k6);
@@ -220,7 +227,7 @@ impl Launcher<'_> {
         command
             .arg("--store")
             .arg(store)
-            .args(["--run", RUN_ID, "--stage", protocol::MAIN, "--runner", runner])
+            .args(["--run", RUN_ID, "--stage", &self.options.next_stage(), "--runner", runner])
             .args(["--runners", &runners.to_string(), "--index", &index.to_string()])
             .args(["--setup", &self.options.setup])
             // The agent sets these only for k6, but a command that runs in each runner needs them too.
@@ -252,7 +259,7 @@ impl Launcher<'_> {
             command.env("TMINUS_NAME_IN_FILES", runner_name);
         }
         // The thresholds from the command line, and the part of the load that `--find-limit` is trying.
-        command.envs(self.options.test.agent_variables());
+        command.envs(self.options.agent_variables());
         // An agent busy-waits for the last millisecond before the start, to be on time. Turn that off if agents must
         // share cores, because they would delay each other.
         let cores = thread::available_parallelism().map_or(1, usize::from);

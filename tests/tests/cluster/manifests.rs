@@ -127,6 +127,32 @@ fn several_scripts_run_as_one_load_test() {
 }
 
 #[test]
+fn a_script_warms_up_in_its_own_pods_and_skips_its_beginning() {
+    let latency = |path: &str| Duration::from_secs(if path.ends_with("/slow") { 2 } else { 0 });
+    let target = Target::start(&format!("{NODE}:0"), latency).expect("it listens");
+    create_strict_namespace("warm");
+    let script = project().join("tests/scripts/cold-target.js");
+    let options = format!(
+        "--runners 2 -n warm -e TARGET={} -e COLD_ITERATIONS=4 --warm-up 25%,3s --skip-first 2s --late-tolerance 1m",
+        target.url
+    );
+    let mut words = vec![script.to_str().expect("it has a plain name")];
+    words.extend(options.split(' '));
+    let output = run(&words).ends_with(0);
+    assert_eq!(summary(&output)["tminus"]["stage"], "warm-up");
+    let warm_up = target.requests("/warm-up/slow");
+    let cold = target.requests("/main/slow");
+    assert!((1..16).contains(&warm_up.len()), "{output}");
+    assert!(warm_up.iter().max() < cold.iter().min());
+    assert_eq!(
+        kubectl(&["get", "pods", "-n", "warm", "-o", "name"])
+            .lines()
+            .count(),
+        2
+    );
+}
+
+#[test]
 fn what_cannot_run_is_refused_before_there_are_pods() {
     let job = |name: &str| {
         project()

@@ -1,5 +1,6 @@
 //! Random load tests, with each result held against what the target saw: executors × scenarios × scripts × runners ×
-//! `--split` × `--setup` × a target that is slow, refuses or hangs. `make test-generated` runs as many as you like.
+//! `--split` × `--setup` × `--warm-up` × `--skip-first` × a target that is slow, refuses or hangs.
+//! `make test-generated` runs as many as you like.
 
 mod load_plan;
 
@@ -51,7 +52,10 @@ impl Request {
 /// A test that has run.
 struct Finished {
     plan: LoadPlan,
+    /// Those of the judged part.
     requests: Vec<Request>,
+    /// Those of the warm-up, and of the part that `--skip-first` leaves out.
+    other_requests: Vec<Request>,
     summary: Value,
     code: i32,
 }
@@ -65,8 +69,36 @@ impl Finished {
         let mut process = Process::start(command.args(plan.options()));
         let code = process.code();
         let requests = local.target.all_requests().into_iter();
-        let requests = requests.map(|(path, at)| Request { path, at }).collect();
-        Self { plan, requests, summary: summary(&process.output()), code }
+        let is_judged = |request: &Request| {
+            let is_early = request.is("setup") || request.is("cold");
+            request.is("main") && !(plan.skips_first && is_early)
+        };
+        let (requests, other_requests) = requests
+            .map(|(path, at)| Request { path, at })
+            .partition(is_judged);
+        // The first result is that of the warm-up.
+        let output = process.output();
+        let last_result = output.lines().rfind(|line| line.starts_with('{'));
+        let summary = summary(last_result.unwrap_or(&output));
+        Self { plan, requests, other_requests, summary, code }
+    }
+
+    /// The warm-up comes before the load, and teardown() after it.
+    fn check_order(&self) {
+        let times = |part: &'static str| {
+            self.requests
+                .iter()
+                .filter(move |it| it.is(part))
+                .map(|it| it.at)
+        };
+        let warm_up = self.other_requests.iter().filter(|it| it.is("warm-up"));
+        let end_of_warm_up = warm_up.map(|it| it.at).max();
+        assert_eq!(end_of_warm_up.is_some(), self.plan.has_warm_up);
+        assert!(end_of_warm_up < times("load").min());
+        // Otherwise, k6 runs teardown() itself, and the result says so.
+        if self.plan.setup != "k6" {
+            assert!(times("teardown").min() > times("load").max());
+        }
     }
 
     fn count(&self, is_meant: impl Fn(&Request) -> bool) -> f64 {
@@ -132,7 +164,8 @@ impl Finished {
     }
 
     fn check_duration_and_rate(&self) {
-        let seconds = highest(self.scenarios().iter().map(|row| number(&row["end"])));
+        let skipped = number(&self.summary["tminus"]["skippedSeconds"]);
+        let seconds = highest(self.scenarios().iter().map(|row| number(&row["end"]))) - skipped;
         let load = Vec::from_iter(self.requests.iter().filter(|it| it.is("load")));
         let first = load.iter().map(|it| it.at).min().expect("there is a load");
         let last = highest(load.iter().map(|it| (it.at - first).as_secs_f64()));
@@ -150,10 +183,11 @@ impl Finished {
             .scripts
             .iter()
             .flat_map(|script| &script.scenarios);
-        let planned_end = highest(scenarios.map(|scenario| scenario.planned_end));
+        let planned_end = highest(scenarios.map(|scenario| scenario.planned_end)) - skipped;
         let has_hang = load.iter().any(|it| !it.is_answered());
         let expected = last.max(planned_end + if has_hang { GRACEFUL_STOP } else { 0.0 });
-        let most = expected + of_runners("lateness") + LEEWAY;
+        let first_request = if self.plan.skips_first { 0.5 } else { 0.0 } + of_runners("lateness");
+        let most = expected + first_request + LEEWAY;
         assert!(seconds <= most, "{seconds} s, not {expected} s");
 
         // As in k6, a rate includes the time of setup() and teardown().
@@ -204,6 +238,7 @@ fn highest(numbers: impl Iterator<Item = f64>) -> f64 {
 fn agrees_with_target(seed: u64) -> bool {
     let finished = Finished::run(LoadPlan::new(seed));
     let checked = panic::catch_unwind(|| {
+        finished.check_order();
         finished.check_counts();
         let (completed, planned) = finished.check_scenarios();
         finished.check_duration_and_rate();

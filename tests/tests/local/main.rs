@@ -34,4 +34,5 @@ mod teardown;
 mod test_data;
 mod unlike_scripts;
 mod verdict;
+mod warm_up;
 mod warnings;

@@ -175,10 +175,8 @@ const CASES: &[Case] = &[
         script: "../load",
         options: &["--runners=1", "--min-load=95%"],
         variables: &[("DURATION", "1s")],
-        code: 0,
-        says: &[
-            "! --min-load was not checked, because the script does not set a number of iterations\n",
-        ],
+        code: 99,
+        says: &["99: --min-load was not evaluated: no scenario plans its iterations\n"],
     },
 ];
 

@@ -2,6 +2,7 @@
 //! `kubectl get -o yaml`, and this run would then make the same changes a second time.
 
 use model::{Error, check};
+use protocol::{LOAD_VARIABLE, WARM_UP_VARIABLE};
 use serde_json::Value;
 
 use super::agent_in_pods::FILES_DIRECTORY;
@@ -14,7 +15,7 @@ const AGENT_VOLUMES: [&str; 2] = ["tminus", "tminus-parts"];
 /// Environment variables that must not carry over to the next run:
 /// - `TMINUS_RUN` marks a container that already starts the agent, so the next run would not add one.
 /// - `TMINUS_LOAD`, from a `--find-limit` trial, would make the runners generate only part of the load.
-const STALE_VARIABLES: [&str; 2] = ["TMINUS_RUN", "TMINUS_LOAD"];
+const STALE_VARIABLES: [&str; 2] = ["TMINUS_RUN", LOAD_VARIABLE];
 
 /// Removes the agent and the token volume that `run` added.
 ///
@@ -56,8 +57,14 @@ fn remove_agent(container: &mut Value) -> Result<(), Error> {
              manifest that contains them with `tminus run SCRIPT --dry-run`",
         )?;
     }
+    // The container of `--warm-up` keeps its part of the load.
+    let is_warm_up = items(&container["env"])
+        .iter()
+        .any(|it| it["name"] == WARM_UP_VARIABLE);
     for name in STALE_VARIABLES {
-        remove_items(container, "env", |variable| variable["name"] == name);
+        if !(is_warm_up && name == LOAD_VARIABLE) {
+            remove_items(container, "env", |variable| variable["name"] == name);
+        }
     }
     // `run` changed `/opt/k6 run` to `AGENT_MOUNT -- /opt/k6 run`. Remove two words: the agent's path and `--`.
     for field in ["command", "args"] {

@@ -8,7 +8,9 @@ use model::Error;
 use program::k6_command::ADDED_FLAGS;
 use program::terminal::print_error_line;
 use program::units::counted;
-use protocol::{SCRIPT_VARIABLE, THRESHOLD_VARIABLE};
+use protocol::{
+    LOAD_VARIABLE, SCRIPT_VARIABLE, SKIP_VARIABLE, THRESHOLD_VARIABLE, WARM_UP_VARIABLE,
+};
 use serde_json::{Value, json};
 
 use super::agent_in_pods::{add_unpacking, replace_k6_by_agent};
@@ -75,11 +77,16 @@ impl Manifest {
                 add_variable(container, variable);
             }
             for variable in &fixed_variables {
-                if variable["name"] == THRESHOLD_VARIABLE && !is_main_test {
-                    // A warm-up may lack the metrics that the user's additional thresholds need.
-                    continue;
+                let applies = match variable["name"].as_str().unwrap_or_default() {
+                    // Only the main test is judged.
+                    THRESHOLD_VARIABLE | SKIP_VARIABLE => is_main_test,
+                    // `--warm-up` has its own part of the load.
+                    LOAD_VARIABLE => !stage.container.has_variable(WARM_UP_VARIABLE),
+                    _ => true,
+                };
+                if applies {
+                    override_variable(container, variable);
                 }
-                override_variable(container, variable);
             }
             let ships_agent = package.is_some();
             if ships_agent {

@@ -30,6 +30,8 @@ pub struct Chart {
     pub seconds_per_value: usize,
     /// How many values the time axis has room for.
     pub number_of_values: usize,
+    /// How many seconds at the beginning are shaded, because they are not judged.
+    pub skipped_seconds: f64,
     pub lines: Vec<Line>,
     /// The lines for thresholds.
     pub limits: Vec<LimitLine>,
@@ -91,6 +93,7 @@ impl Chart {
             title: title.to_owned(),
             seconds_per_value: timeline.step,
             number_of_values: timeline.intervals.len(),
+            skipped_seconds: timeline.skipped.as_secs_f64(),
             lines,
             limits: Vec::new(),
             marks: Vec::new(),
@@ -127,6 +130,10 @@ impl Chart {
         let scale = Scale { seconds: seconds as f64, peak };
         // Later elements of the drawing cover earlier ones.
         let content = html! {
+            @if self.skipped_seconds > 0.0 {
+                (scale.column("skipped", 0.0..self.skipped_seconds, html! {}))
+                text x="4" y=(AXES.top - 3.0) { "not judged" }
+            }
             @for missed in self.limits.iter().flat_map(|limit| &limit.missed) {
                 (scale.column("missed", missed.start as f64..missed.end as f64, html! {}))
             }

@@ -69,7 +69,9 @@ pub fn answer_text(search: &Search) -> String {
     }
     if search.lacks_baseline {
         let unit = search.unit.name();
-        text += &format!("; --baseline-fail was not evaluated: --baseline has no limit in {unit}");
+        text += &format!(
+            "; --baseline-fail was not evaluated: --baseline has no comparable limit in {unit}"
+        );
     }
     if let Some(ending) = early_ending_text(search) {
         text += &format!("; {ending}");
@@ -312,6 +314,7 @@ mod tests {
             runners: 6,
             start_at: chrono::DateTime::UNIX_EPOCH,
             unit: LoadUnit::RequestsPerSecond,
+            skipped: std::time::Duration::ZERO,
             most_vus: None,
             lacks_baseline: false,
             trials: Vec::new(),

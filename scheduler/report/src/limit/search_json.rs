@@ -44,6 +44,7 @@ pub fn render(search: &Search) -> Value {
             "stage": STAGE,
             "startAt": search.start_at,
             "interleaved": search.is_interleaved(),
+            "skippedSeconds": search.skipped.as_secs_f64(),
             "limit": {
                 "unit": search.unit.name(),
                 "holds": answer.holds.as_ref().map(|bound| bound.load),

@@ -1,5 +1,7 @@
 //! A run whose `summary.json` was saved.
 
+use std::time::Duration;
+
 use chrono::{DateTime, Utc};
 use protocol::ProtocolCounts;
 use serde::Deserialize;
@@ -28,6 +30,8 @@ pub struct LoadToCompare {
     pub failed_share: Option<f64>,
     /// Whether offsets spread the runners' arrivals.
     pub is_interleaved: bool,
+    /// `--skip-first`
+    pub skipped: Duration,
 }
 
 pub struct PastRun {
@@ -100,7 +104,9 @@ impl PastRun {
         {
             return false;
         }
-        self.is_interleaved() == load.is_interleaved && self.has_same_load(load)
+        let skipped_seconds = self.number("/tminus/skippedSeconds").unwrap_or(0.0);
+        let has_same_cut = skipped_seconds == load.skipped.as_secs_f64();
+        has_same_cut && self.is_interleaved() == load.is_interleaved && self.has_same_load(load)
     }
 
     /// Whether offsets spread the runners' arrivals, which lowers latencies. They never did up to 0.6.0.
@@ -224,7 +230,7 @@ mod tests {
             (None, None, None, Some(0.0), false),
         ] {
             let scenarios = rows(json!([{"name": "", "planned": planned_iterations}]));
-            let load = LoadToCompare { scenarios, vus, failed_share, is_interleaved: false };
+            let load = LoadToCompare { scenarios, vus, failed_share, ..LoadToCompare::default() };
             let is_comparable = run(planned_before).is_comparable(&load);
             assert_eq!(is_comparable, is_same, "{planned_before:?} {load:?}");
         }

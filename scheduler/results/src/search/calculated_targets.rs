@@ -26,6 +26,7 @@ pub fn search_on(target: Target) -> Search {
         runners: 2,
         start_at: chrono::DateTime::UNIX_EPOCH,
         unit: LoadUnit::RequestsPerSecond,
+        skipped: std::time::Duration::ZERO,
         most_vus: None,
         trials: Vec::new(),
         ending: None,

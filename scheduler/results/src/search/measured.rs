@@ -190,6 +190,14 @@ fn shortages(summary: &Summary) -> (Vec<Shortage>, Vec<Shortage>) {
 
 /// Unlike `http_req_failed`, this includes all protocols, and excludes those of a setup() before the start time.
 fn failed_requests(summary: &Summary) -> f64 {
+    if !summary.merged.skipped().is_zero() {
+        return summary
+            .merged
+            .requests
+            .iter()
+            .map(|row| row.failed as f64)
+            .sum();
+    }
     let intervals = &summary.merged.live_metrics.timeline.intervals;
     if intervals.is_empty() {
         // Agents of version 0.4 may send no timeline. A Rate's `passes` are its true samples.

@@ -66,9 +66,9 @@ impl Supervisor for TrialRun {
                 let why = why_not_scalable(&report.version);
                 return Err(Error::Usage(format!("{} {why}", runner.name)));
             };
-            // The parts can differ if the user sets TMINUS_LOAD, for example with `-e`.
+            // The parts can differ if the user sets TMINUS_LOAD, for example with `-e`. `--warm-up` has its own.
             check(
-                load.part == self.part,
+                load.part == self.part || outcome.is_warm_up,
                 format!("{} generates {} of the load, not {}", runner.name, load.part, self.part),
             )?;
             loads.push(load);

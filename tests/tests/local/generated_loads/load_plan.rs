@@ -8,6 +8,8 @@ use tminus_tests::{Random, script};
 
 /// How long k6 waits for an iteration that hangs, in seconds. A busy machine must finish all others within this time.
 pub const GRACEFUL_STOP: f64 = 4.0;
+/// When the judged scenarios begin with `--skip-first`, in seconds. A busy machine must finish a few requests before.
+const SKIPPED: f64 = 4.0;
 /// How long each timed scenario runs, in seconds.
 const DURATION: f64 = 2.0;
 
@@ -21,6 +23,9 @@ pub struct LoadPlan {
     /// For `--threshold 'points: p(90)<…'`.
     pub most_points: f64,
     pub has_min_load: bool,
+    pub has_warm_up: bool,
+    /// Whether each script begins with a scenario against a cold target, which `--skip-first` leaves out.
+    pub skips_first: bool,
 }
 
 #[derive(Debug)]
@@ -52,8 +57,15 @@ impl LoadPlan {
         } else {
             &["early", "k6"]
         };
+        let skips_first = random.below(4) == 0;
+        let first_start = if skips_first { SKIPPED } else { 0.0 };
         Self {
-            scripts: names.iter().map(|name| Script::new(name, random)).collect(),
+            scripts: names
+                .iter()
+                .map(|name| Script::new(name, first_start, random))
+                .collect(),
+            skips_first,
+            has_warm_up: random.below(5) == 0,
             runners: 1 + random.below(3),
             is_split: random.below(3) == 0,
             setup: random.one_of(setups),
@@ -68,7 +80,8 @@ impl LoadPlan {
         let mut paths = Vec::new();
         for script in &self.scripts {
             let path = directory.join(format!("{}.js", script.name));
-            let code = template.replace("= PLAN", &format!("= {}", script.as_json()));
+            let code =
+                template.replace("= PLAN", &format!("= {}", script.as_json(self.skips_first)));
             fs::write(&path, code).expect("there is room");
             paths.push(path);
         }
@@ -86,23 +99,32 @@ impl LoadPlan {
         ];
         options.extend(self.is_split.then(|| "--split".to_owned()));
         options.extend(self.has_min_load.then(|| "--min-load=90%".to_owned()));
+        options.extend(self.has_warm_up.then(|| "--warm-up=50%,1s".to_owned()));
+        options.extend(
+            self.skips_first
+                .then(|| format!("--skip-first={}s", SKIPPED - 0.5)),
+        );
         options
     }
 }
 
 impl Script {
-    fn new(name: &'static str, random: &mut Random) -> Self {
+    fn new(name: &'static str, first_start: f64, random: &mut Random) -> Self {
         let trouble = random.one_of(&["quick", "slow", "refused", "hangs"]);
         let names = &["first", "second", "third"][..=random.below(3)];
         let scenarios = names
             .iter()
-            .map(|name| Scenario::new(name, trouble == "hangs", random));
+            .map(|name| Scenario::new(name, first_start, trouble == "hangs", random));
         let scenarios = scenarios.collect();
         Self { name, scenarios, trouble, limits_failures: random.below(2) == 0 }
     }
 
-    fn as_json(&self) -> Value {
+    fn as_json(&self, begins_cold: bool) -> Value {
         let mut options = json!({});
+        if begins_cold {
+            options["scenarios"]["cold"] =
+                json!({"executor": "shared-iterations", "vus": 3, "iterations": 3});
+        }
         for scenario in &self.scenarios {
             options["scenarios"][scenario.name] = scenario.options.clone();
         }
@@ -114,7 +136,7 @@ impl Script {
 }
 
 impl Scenario {
-    fn new(name: &'static str, hangs: bool, random: &mut Random) -> Self {
+    fn new(name: &'static str, first_start: f64, hangs: bool, random: &mut Random) -> Self {
         let vus = 1 + random.below(4);
         let count = 4 + random.below(9);
         let duration = format!("{DURATION}s");
@@ -160,6 +182,7 @@ impl Scenario {
         } else {
             random.one_of(&[0.0, 1.0, DURATION])
         };
+        let start = first_start + start;
         options["startTime"] = format!("{start}s").into();
         options["gracefulStop"] = graceful_stop.into();
         Self { name, options, iterations, planned_end: start + DURATION }

@@ -1,0 +1,98 @@
+//! With `--skip-first`, the samples after the cut are added up a second time, and these totals become the result. Those
+//! of the whole test are still needed for the charts, the failures and `abortOnFail`.
+
+use protocol::measurements::Scenarios;
+
+use super::{Metrics, SampleTime, Series};
+
+pub struct JudgedPart {
+    pub metrics: Metrics,
+    /// In ns since 1970, by this machine's clock. Until the start time is known, all samples are before it.
+    pub cut: i64,
+    /// The time of the latest request or iteration that began before the cut. All its samples have this time.
+    skipped_at: i64,
+    /// A sample of `http_reqs`, which comes right before the one that tells when its request began.
+    held_back: Option<(Series, SampleTime, f64)>,
+}
+
+/// The [`Series`] of a sample in the judged part.
+#[derive(Debug, Clone)]
+pub struct JudgedSeries {
+    series: Series,
+    role: Role,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq)]
+enum Role {
+    RequestCount,
+    /// A request or an iteration belongs to the part in which it began, however long it then takes.
+    Duration,
+    Other,
+}
+
+impl JudgedSeries {
+    pub fn new(metric: &str, series: Series) -> Self {
+        let role = match metric {
+            "http_reqs" => Role::RequestCount,
+            "http_req_duration" | "grpc_req_duration" | "group_duration" | "iteration_duration" => {
+                Role::Duration
+            }
+            _ => Role::Other,
+        };
+        Self { series, role }
+    }
+}
+
+impl JudgedPart {
+    pub fn new(metrics: Metrics) -> Self {
+        Self { metrics, cut: i64::MAX, skipped_at: 0, held_back: None }
+    }
+
+    pub fn add(
+        &mut self,
+        JudgedSeries { series, role }: &JudgedSeries,
+        time: SampleTime,
+        value: f64,
+    ) {
+        let ended_at = time.nanoseconds_since_1970;
+        if ended_at < self.cut {
+            return;
+        }
+        if *role == Role::Duration && ended_at.saturating_sub((1e6 * value) as i64) < self.cut {
+            self.skipped_at = ended_at;
+        }
+        if let Some((series, time, value)) = self.held_back.take() {
+            self.add_unless_skipped(&series, time, value);
+        }
+        if *role == Role::RequestCount {
+            self.held_back = Some((series.clone(), time, value));
+        } else {
+            self.add_unless_skipped(series, time, value);
+        }
+    }
+
+    fn add_unless_skipped(&mut self, series: &Series, time: SampleTime, value: f64) {
+        if time.nanoseconds_since_1970 != self.skipped_at {
+            self.metrics.add(series, time, value);
+        }
+    }
+}
+
+/// Gives the `judged` scenarios what only the `whole` ones know.
+///
+/// `cut`: in seconds after this runner's start.
+pub fn complete_judged_scenarios(judged: &mut Scenarios, whole: &Scenarios, cut: f64) {
+    for (name, scenario) in judged {
+        let Some(whole) = whole.get(name) else {
+            continue;
+        };
+        let judged_iterations = scenario.completed + scenario.dropped;
+        scenario.skipped = (whole.completed + whole.dropped).saturating_sub(judged_iterations);
+        scenario.interrupted = whole.interrupted;
+        scenario.has_long_iterations = whole.has_long_iterations;
+        scenario.end = whole.end;
+        scenario.start = whole.start.max(cut).min(whole.end);
+        let planned_end = whole.planned_end();
+        scenario.planned_seconds = planned_end.map(|end| (end - scenario.start).max(0.0));
+    }
+}

@@ -1,0 +1,15 @@
+// The target is slow for the warm-up, and for the first requests of the main test if COLD_ITERATIONS says so.
+import http from 'k6/http';
+import exec from 'k6/execution';
+
+export const options = {
+  scenarios: {
+    shop: { executor: 'constant-arrival-rate', rate: 8, duration: __ENV.DURATION || '4s', preAllocatedVUs: 32 },
+  },
+  thresholds: { http_req_duration: [{ threshold: 'p(95)<1500', abortOnFail: Boolean(__ENV.ABORTS) }] },
+};
+
+export default function () {
+  const isCold = __ENV.TMINUS_STAGE !== 'main' || exec.scenario.iterationInInstance < Number(__ENV.COLD_ITERATIONS);
+  http.get(`${__ENV.TARGET}/${__ENV.TMINUS_STAGE}/${isCold ? 'slow' : 'quick'}`);
+}

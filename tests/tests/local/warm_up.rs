@@ -1,0 +1,73 @@
+//! `--warm-up` and `--skip-first` keep a cold target's first seconds out of the verdict, and nothing else.
+
+use std::fs;
+use std::time::Duration;
+
+use tminus_tests::{Local, script};
+
+fn cold_target() -> Local {
+    Local::with_latency(|path| Duration::from_secs(if path.ends_with("/slow") { 2 } else { 0 }))
+}
+
+#[test]
+fn only_a_target_that_stays_slow_fails() {
+    let cases = [
+        ("COLD_ITERATIONS=4 --runners 2", 99, "p(95) of http_req_duration"),
+        (
+            "COLD_ITERATIONS=4 --runners 2 --skip-first 3s",
+            0,
+            "judged without the first 3s",
+        ),
+        ("COLD_ITERATIONS=4 --skip-first 3s", 0, "1 of 1 threshold holds"),
+        ("COLD_ITERATIONS=99 --skip-first 3s", 99, "p(95) of http_req_duration"),
+        ("COLD_ITERATIONS=99 ABORTS=1 DURATION=2m --skip-first 1m", 99, "ended early"),
+        ("DURATION=1s --skip-first 1m", 99, "ended before --skip-first was over"),
+        ("COLD_ITERATIONS=99 --warm-up 25%,3s", 99, "p(95) of http_req_duration"),
+        ("ABORTS=1 DURATION=2m --warm-up 25%", 99, "the main test does not run"),
+    ];
+    for some in cases.chunks(4) {
+        let started = some.iter().map(|(options, ..)| {
+            let local = cold_target();
+            let options = format!("{options} --late-tolerance 1m");
+            (local.start(&[&script("cold-target.js")], &options), local)
+        });
+        for ((mut process, _local), (options, code, text)) in
+            Vec::from_iter(started).into_iter().zip(some)
+        {
+            let output = process.ends_with(*code);
+            assert!(output.contains(text), "{options}: {output}");
+        }
+    }
+}
+
+#[test]
+fn a_warm_up_sends_its_share_first_and_has_its_own_result() {
+    let local = cold_target();
+    let options = "--runners 2 --warm-up 25% --late-tolerance 1m";
+    local
+        .start(&[&script("cold-target.js")], options)
+        .ends_with(0);
+    let warm_up = local.target.requests("/warm-up/slow");
+    let main = local.target.requests("/main/quick");
+    assert!((14..=18).contains(&warm_up.len()), "{}", warm_up.len());
+    assert!(warm_up.iter().max() < main.iter().min());
+    for (file, requests) in [("warm-up/summary.json", warm_up.len()), ("summary.json", main.len())]
+    {
+        let json = fs::read(local.directory.path().join("out").join(file)).expect("it is there");
+        let result: serde_json::Value = serde_json::from_slice(&json).expect("it is JSON");
+        assert_eq!(result["metrics"]["http_reqs"]["count"], requests, "{file}");
+    }
+}
+
+#[test]
+fn a_search_warms_up_once_and_the_warm_up_ends_on_time() {
+    let local = cold_target();
+    let options = "DURATION=3s --warm-up 50%,1s --find-limit --trials 2";
+    local
+        .start(&[&script("cold-target.js")], options)
+        .ends_with(78);
+    let warm_up = local.target.requests("/warm-up/slow");
+    let main = local.target.requests("/main/quick");
+    assert!((1..12).contains(&warm_up.len()), "{}", warm_up.len());
+    assert!(warm_up.iter().max() < main.iter().min());
+}
