@@ -64,7 +64,20 @@ impl PodMetrics {
             return;
         };
         let to = self.timestamp.timestamp();
-        let time = Reading { from: to - window_seconds, to, ..Reading::default() };
+        let mut from = to - window_seconds;
+        if let Some(last) = pod.total.cpu.last() {
+            // metrics-server repeats a measurement until it has a newer one.
+            if to <= last.to {
+                return;
+            }
+            // A window can seem to begin late: timestamps are cut to whole seconds, and a pod has the window of only one
+            // of its containers. prometheus-adapter's begins minutes early, however often it measures.
+            let tolerance = if self.containers.len() > 1 { window_seconds / 2 } else { 1 };
+            if from <= last.to + tolerance {
+                from = last.to;
+            }
+        }
+        let time = Reading { from, to, ..Reading::default() };
         add_sums(&mut pod.total, &self.containers, time);
         for container in &self.containers {
             if let Some(record) = pod.containers.get_mut(&container.name) {
@@ -81,12 +94,16 @@ impl PodMetrics {
 
 /// Records what these containers used together. `time`: a reading without a value.
 fn add_sums(record: &mut UsageRecord, containers: &[ContainerMetrics], time: Reading) {
-    if let Some(value) = sum(containers, "cpu") {
-        add_if_new(&mut record.cpu, Reading { value, allowance: record.cpu_allowance, ..time });
-    }
-    if let Some(value) = sum(containers, "memory") {
-        let allowance = record.memory_allowance;
-        add_if_new(&mut record.memory, Reading { value, allowance, ..time });
+    // A measurement is recorded whole or not at all, so that the CPU readings show which ones are known.
+    if let Some(cpu) = sum(containers, "cpu")
+        && let Some(memory) = sum(containers, "memory")
+    {
+        record
+            .cpu
+            .push(Reading { value: cpu, allowance: record.cpu_allowance, ..time });
+        record
+            .memory
+            .push(Reading { value: memory, allowance: record.memory_allowance, ..time });
     }
 }
 
@@ -98,21 +115,6 @@ fn sum(containers: &[ContainerMetrics], resource: &str) -> Option<f64> {
         *sum.get_or_insert(0.0) += clean_number(amount).max(0.0);
     }
     sum
-}
-
-/// metrics-server repeats a measurement until it has a newer one.
-fn add_if_new(readings: &mut Vec<Reading>, mut new: Reading) {
-    if let Some(last) = readings.last() {
-        if new.to <= last.to {
-            return;
-        }
-        // prometheus-adapter always reports a window of minutes, however often it measures. And timestamps are cut to
-        // whole seconds, so a window that follows the last one can seem to begin a second late.
-        if new.from <= last.to + 1 {
-            new.from = last.to;
-        }
-    }
-    readings.push(new);
 }
 
 #[cfg(test)]
@@ -132,7 +134,7 @@ mod tests {
         for (end, window, cpu) in [
             (21, "15.2s", "45m"),
             (21, "15.2s", "45m"),
-            (37, "15.404376896s", "100000u"),
+            (37, "11.404376896s", "100000u"),
             // The container was restarted.
             (130, "1m0s", "3000000n"),
             (145, "9999999h", "1"),
@@ -144,7 +146,7 @@ mod tests {
             let pod = |name| {
                 json!({
                     "metadata": {"name": name}, "timestamp": DateTime::from_timestamp_secs(end), "window": window,
-                    "containers": [{"name": "app", "usage": {"cpu": cpu}}, {"name": "proxy", "usage": {"cpu": "1m"}}],
+                    "containers": [{"name": "app", "usage": {"cpu": cpu, "memory": "1Mi"}}, {"name": "proxy", "usage": {"cpu": "1m", "memory": "0"}}],
                 })
             };
             let list = json!({"items": [pod("cart"), pod("unknown")]});
