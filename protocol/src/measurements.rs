@@ -219,6 +219,25 @@ pub enum Kind {
 }
 
 impl Metric {
+    /// A metric with these values, such as `("count", 12.0)`.
+    pub fn with_fields(fields: &[(&str, f64)]) -> Self {
+        let fields = fields
+            .iter()
+            .map(|(name, value)| ((*name).to_owned(), *value));
+        Self { fields: fields.collect(), ..Self::default() }
+    }
+
+    pub fn counter(count: f64, seconds: f64) -> Self {
+        Self::with_fields(&[("count", count), ("rate", count / seconds)])
+    }
+
+    /// A Rate of which `passes` samples are true. In `http_req_failed`, these are the failed requests.
+    pub fn rate(passes: u64, all: u64) -> Self {
+        let fails = all.saturating_sub(passes);
+        let share = passes as f64 / all.max(1) as f64;
+        Self::with_fields(&[("passes", passes as f64), ("fails", fails as f64), ("value", share)])
+    }
+
     pub fn get(&self, field: &str) -> Option<f64> {
         self.fields.get(field).copied()
     }

@@ -186,6 +186,15 @@ impl Timeline {
         all
     }
 
+    /// All intervals as one.
+    pub fn total(&self) -> Interval {
+        let mut total = Interval::default();
+        for interval in &self.intervals {
+            total.add_same_runner(interval);
+        }
+        total
+    }
+
     /// A copy in which the intervals that begin before the judged part are empty.
     pub fn judged_part(&self) -> Self {
         let skipped_intervals = (self.skipped.as_secs_f64() / self.step as f64).ceil() as usize;

@@ -211,32 +211,17 @@ fn reported_metric(
     load_seconds: f64,
     exact_percentiles: &[f64],
 ) -> Metric {
-    let count = measured.count as f64;
-    let sum = measured.distribution.sum;
-    let fields: &[(&str, f64)] = match kind {
-        Kind::Counter => &[("count", sum), ("rate", sum / load_seconds)],
-        Kind::Gauge => {
-            if measured.count == 0 {
-                // The script never set this Gauge. The extra field `count` tells `tminus` to ignore the zeros.
-                &[("value", 0.0), ("min", 0.0), ("max", 0.0), ("count", 0.0)]
-            } else {
-                &[("value", measured.last), ("min", measured.min), ("max", measured.max)]
-            }
+    let MetricTotals { count, last, min, max, .. } = *measured;
+    match kind {
+        Kind::Counter => Metric::counter(measured.distribution.sum, load_seconds),
+        // The script never set this Gauge. The extra field `count` tells `tminus` to ignore the zeros.
+        Kind::Gauge if count == 0 => {
+            Metric::with_fields(&[("value", 0.0), ("min", 0.0), ("max", 0.0), ("count", 0.0)])
         }
-        Kind::Rate => {
-            let passes = measured.nonzero as f64;
-            &[
-                ("passes", passes),
-                ("fails", count - passes),
-                ("value", passes / count.max(1.0)),
-            ]
-        }
-        Kind::Trend => return trend(&measured.distribution, exact_percentiles),
-    };
-    let owned_fields = fields
-        .iter()
-        .map(|(name, value)| ((*name).to_owned(), *value));
-    Metric { fields: owned_fields.collect(), ..Metric::default() }
+        Kind::Gauge => Metric::with_fields(&[("value", last), ("min", min), ("max", max)]),
+        Kind::Rate => Metric::rate(measured.nonzero, count),
+        Kind::Trend => trend(&measured.distribution, exact_percentiles),
+    }
 }
 
 fn trend(distribution: &Distribution, exact_percentiles: &[f64]) -> Metric {

@@ -122,6 +122,13 @@ impl RunnerResult {
             let timeline = Timeline::from(requests);
             result.live = Some(LiveMetrics { timeline, ..LiveMetrics::default() });
         }
+        // Nor does it have units.
+        if result.units.is_empty() {
+            let names = result.metrics.keys();
+            let units =
+                names.filter_map(|name| Some((name.clone(), unit_by_name(name)?.to_owned())));
+            result.units = units.collect();
+        }
         for (name, samples) in mem::take(&mut result.packed_samples) {
             if let Some(metric) = result.metrics.get_mut(&name) {
                 metric.samples = samples;
@@ -183,6 +190,19 @@ impl Metric {
             && distribution.first().copied() == self.get("min")
             && distribution.last().copied() == self.get("max")
     }
+}
+
+/// Guesses a metric's unit from its name. This works for k6's own metrics. Most custom ones count as plain numbers.
+fn unit_by_name(metric: &str) -> Option<&'static str> {
+    if metric.starts_with("data_") {
+        return Some("data");
+    }
+    // All of k6's own Trends are times. These patterns also match a few other metrics, such as `http_req_failed`. That
+    // is harmless, because only a Trend is ever formatted as a time.
+    let is_builtin_trend = metric.starts_with("http_req_")
+        || metric.starts_with("ws_")
+        || metric.ends_with("duration");
+    is_builtin_trend.then_some("time")
 }
 
 impl From<&Timeline> for RequestCounts {

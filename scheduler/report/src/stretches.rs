@@ -57,10 +57,7 @@ pub fn stretches_text(stretches: &[Range<i64>], timeline: &Timeline) -> Option<S
 
 /// `all requests failed from 12:10 to 12:40`. `None` if there was no such time, or if the totals show it.
 pub fn outage_text(timeline: &Timeline) -> Option<String> {
-    let mut whole_test = Interval::default();
-    for interval in &timeline.intervals {
-        whole_test.add_same_runner(interval);
-    }
+    let whole_test = timeline.total();
     for (how_many, least_share) in [("all", 1.0), ("most", 0.6)] {
         if whole_test.failed_share() >= least_share / 2.0 {
             continue;

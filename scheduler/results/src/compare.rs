@@ -132,12 +132,8 @@ pub(super) fn compare(
 ) -> Comparison {
     let Summary { stage, merged, .. } = summary;
     let mut comparison = Comparison::default();
-    let mut baselines_of_stage = Vec::new();
-    for baseline in baselines {
-        if baseline.is_of_part(stage, merged.skipped()) {
-            baselines_of_stage.push(baseline);
-        }
-    }
+    let mut baselines_of_stage = Vec::from_iter(baselines);
+    baselines_of_stage.retain(|baseline| baseline.is_of_part(stage, merged.skipped()));
     let runs = baselines_of_stage.len();
     let findings = &mut comparison.findings;
     if baselines.is_empty() && allowed_change.is_some() {
@@ -181,12 +177,8 @@ pub(super) fn compare(
         let Some(now) = now.filter(|_| merged.has_samples(&compared.metric)) else {
             continue;
         };
-        let mut before = Vec::new();
-        for baseline in &baselines_of_stage {
-            if let Some(value) = baseline.value(&compared.metric, compared.statistic) {
-                before.push(value);
-            }
-        }
+        let value_in = |run: &&Baseline| run.value(&compared.metric, compared.statistic);
+        let before = Vec::from_iter(baselines_of_stage.iter().filter_map(value_in));
         if before.is_empty() {
             continue;
         }
@@ -257,12 +249,8 @@ fn compare_requests(slowest_first: &[RequestRow], baselines: &[&Baseline]) -> Ve
     }
     let mut differences = Vec::new();
     for RequestRow { name, p95, .. } in slowest_first.iter().take(MAX_REQUEST_NAMES) {
-        let mut before = Vec::new();
-        for baseline in baselines {
-            if let Some(value) = baseline.value_of_request(name, STATISTIC) {
-                before.push(value);
-            }
-        }
+        let value_in = |run: &&Baseline| run.value_of_request(name, STATISTIC);
+        let before = Vec::from_iter(baselines.iter().filter_map(value_in));
         if !before.is_empty() {
             let metric = format!("{}{{name:{name}}}", duration_metric(name));
             let compared = ComparedMetric { metric, statistic: STATISTIC, worse: Worse::Neither };

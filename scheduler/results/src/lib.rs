@@ -7,6 +7,7 @@ mod assess;
 mod baseline;
 mod compare;
 mod compare_limit;
+mod demands;
 mod finding;
 mod group;
 pub mod history;

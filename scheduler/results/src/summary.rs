@@ -8,16 +8,15 @@ use model::{Error, Outcome, Status};
 use program::units::counted;
 use protocol::{AddedThreshold, RunnerResult, StageName};
 
-use crate::compare::compare;
 use crate::group::{groups_by_cluster, groups_by_script};
 use crate::run_metadata::unreachable_localhost;
 use crate::start_spread::{Spread, spread};
-use crate::thresholds::{judge_added_threshold, judge_own_thresholds};
+use crate::thresholds::judge_own_thresholds;
 use crate::unfinished::UnfinishedRunner;
 use crate::{
     Assessment, Baseline, CompletedIterations, Difference, ExitReason, Finding, Group,
     MeasuredByRunner, MergedResult, Pipeline, RunMetadata, RunnerRow, ScenarioRow, TargetActivity,
-    Threshold, is_about_target, lines_of,
+    Threshold, lines_of,
 };
 
 pub struct Summary {
@@ -248,62 +247,6 @@ pub fn judge(outcome: &Outcome, assessment: Assessment, context: &Context) -> Su
 impl Summary {
     fn add_note(&mut self, text: impl Into<String>) {
         self.findings.push(Finding::note(text));
-    }
-
-    /// Evaluates `--threshold`, `--min-load` and `--baseline-fail`.
-    fn check_demands(&mut self, results: &[&RunnerResult], context: &Context) {
-        // Those about the target are evaluated when its last events have arrived.
-        for added in context
-            .thresholds
-            .iter()
-            .filter(|added| !is_about_target(&added.metric))
-        {
-            let (threshold, finding) = judge_added_threshold(results, added);
-            self.thresholds.extend(threshold);
-            self.findings.extend(finding);
-        }
-        // Missing results fail the run anyway, and fewer runners send fewer requests, however fast the target is.
-        let has_all_results = self.complete_results() >= self.wanted;
-        if has_all_results && context.min_load.is_some() && self.completed_iterations.is_none() {
-            let has_old_agent = results.iter().any(|result| result.made_with.is_none());
-            let why = if has_old_agent {
-                "it needs tminus-agent 0.4 or later"
-            } else {
-                "no scenario plans its iterations"
-            };
-            self.findings
-                .push(Finding::not_evaluated("--min-load", why));
-        }
-        if has_all_results && let Some(why) = self.why_cut_is_invalid(results, context) {
-            self.findings.push(Finding::not_evaluated("the test", why));
-        }
-        let allowed_change = context.allowed_change.filter(|_| has_all_results);
-        let comparison = compare(self, &context.baselines, allowed_change);
-        self.differences = comparison.differences;
-        self.findings.extend(comparison.findings);
-    }
-
-    fn why_cut_is_invalid(
-        &self,
-        results: &[&RunnerResult],
-        context: &Context,
-    ) -> Option<&'static str> {
-        let skipped = context.skip_first.unwrap_or(self.merged.skipped());
-        if results.iter().any(|result| result.skipped() != skipped) {
-            return Some(
-                "not all runners applied --skip-first, which needs tminus-agent 0.7 and TMINUS_SKIP_FIRST",
-            );
-        }
-        let has_judged_load = |script: &Option<String>| {
-            let mut rows = self.scenarios.iter().filter(|row| row.script == *script);
-            rows.any(|row| row.load.completed > 0 || row.load.requests > 0)
-        };
-        let has_ended_early = self
-            .scenarios
-            .iter()
-            .any(|row| !has_judged_load(&row.script));
-        (!skipped.is_zero() && has_ended_early)
-            .then_some("a script's load ended before --skip-first was over")
     }
 
     fn add_notes_on_iterations(&mut self) {

@@ -4,8 +4,7 @@
 use std::collections::BTreeMap;
 
 use model::{MetricsOfRunner, ReportedMetrics};
-use protocol::measurements::percentiles;
-use protocol::{LatencyHistogram, LiveMetrics, Metric, RunnerName, RunnerResult};
+use protocol::{Interval, LiveMetrics, Metric, RunnerName, RunnerResult};
 use serde::Serialize;
 
 /// A runner that started, but ended without reporting a result.
@@ -74,18 +73,13 @@ fn partial_result(
     let seconds = so_far.load_seconds.max(1.0);
     let mut metrics = BTreeMap::new();
     if let Some(iterations) = so_far.iterations {
-        metrics.insert("iterations".to_owned(), counter(iterations, seconds));
+        metrics.insert("iterations".to_owned(), Metric::counter(iterations as f64, seconds));
     }
     if are_requests_http && so_far.requests > 0 {
-        metrics.insert("http_reqs".to_owned(), counter(so_far.requests, seconds));
-        let failed = rate(so_far.failed_requests, so_far.requests);
+        metrics.insert("http_reqs".to_owned(), Metric::counter(so_far.requests as f64, seconds));
+        let failed = Metric::rate(so_far.failed_requests, so_far.requests);
         metrics.insert("http_req_failed".to_owned(), failed);
-        // Merge the latencies of all intervals into one histogram for the whole test.
-        let mut latency = LatencyHistogram::default();
-        for interval in &so_far.timeline.intervals {
-            latency.add(&interval.latency);
-        }
-        if let Some(duration) = trend(&latency) {
+        if let Some(duration) = trend(&so_far.timeline.total()) {
             metrics.insert("http_req_duration".to_owned(), duration);
         }
     }
@@ -99,46 +93,14 @@ fn partial_result(
     }
 }
 
-fn counter(count: u64, seconds: f64) -> Metric {
-    let count = count as f64;
-    metric(&[("count", count), ("rate", count / seconds)])
-}
-
-/// A metric of type Rate. `passes`: how many of `all` samples are true. In `http_req_failed`, these are the failed
-/// requests.
-fn rate(passes: u64, all: u64) -> Metric {
-    let fails = all.saturating_sub(passes);
-    let share = passes as f64 / all.max(1) as f64;
-    metric(&[("passes", passes as f64), ("fails", fails as f64), ("value", share)])
-}
-
 /// A Trend with the same percentiles as in reported results, but estimated from the latency buckets. None if there are
 /// no samples.
-fn trend(latency: &LatencyHistogram) -> Option<Metric> {
-    let min = latency.percentile(0.0)?;
-    let max = latency.percentile(100.0)?;
-    // A distribution lists the minimum, the value at each percentile, and the maximum.
-    let mut distribution = vec![min];
-    for percent in percentiles() {
-        distribution.push(latency.percentile(percent)?);
-    }
-    distribution.push(max);
-    // Omit fields such as `med` or `p(95)`: the merge treats such a field as exact, but here it would be an estimate.
-    let fields = [
-        ("avg", latency.mean()?),
-        ("min", min),
-        ("max", max),
-        ("count", latency.count() as f64),
-    ];
-    Some(Metric { distribution, ..metric(&fields) })
-}
-
-/// A metric with these statistics, such as `("count", 12.0)`, and without thresholds or percentiles.
-fn metric(fields: &[(&str, f64)]) -> Metric {
-    let fields = fields
-        .iter()
-        .map(|(name, value)| ((*name).to_owned(), *value));
-    Metric { fields: fields.collect(), ..Metric::default() }
+fn trend(total: &Interval) -> Option<Metric> {
+    let percentile = |percent| total.percentile(percent).unwrap_or_default();
+    let mut trend = Metric::trend(total.latency.count(), total.latency.mean()?, percentile, &[]);
+    // The merge would take this field for exact.
+    trend.fields.remove("med");
+    Some(trend)
 }
 
 #[cfg(test)]

@@ -88,10 +88,11 @@ fn runs_by_test(runs: &[PastRun]) -> Vec<Vec<&PastRun>> {
     // Go from the newest run to the oldest, so that a full group omits the oldest runs.
     for run in runs.iter().rev() {
         // A test is identified by its name and its stage, so a warm-up gets a group of its own. So do runs with
-        // bursts, because their higher latencies say nothing about a change in the target.
+        // bursts or another `--skip-first`, because their latencies say nothing about a change in the target.
         let group_of_same_test = groups.iter_mut().find(|group| {
             group[0].is_of(&run.test_name, &run.stage)
                 && group[0].is_interleaved() == run.is_interleaved()
+                && group[0].skipped_seconds() == run.skipped_seconds()
         });
         let Some(group) = group_of_same_test else {
             groups.push(vec![run]);
@@ -128,6 +129,7 @@ fn render_test(runs: &[&PastRun]) -> Markup {
             h1 { (last.test_name) " " b class=(css_class) { "last run " (verdict) } }
             p {
                 "Stage " (last.stage) @if last.is_interleaved() { ", arrivals interleaved" }
+                @if last.skipped_seconds() > 0.0 { ", without the first " (duration_text(1e3 * last.skipped_seconds())) }
                 ": " (counted(runs.len(), "run")) " since " (date(runs[0])) ". "
                 "A band shows a metric's usual range, and a dashed line marks a change that lasted for several runs."
             }

@@ -104,9 +104,13 @@ impl PastRun {
         {
             return false;
         }
-        let skipped_seconds = self.number("/tminus/skippedSeconds").unwrap_or(0.0);
-        let has_same_cut = skipped_seconds == load.skipped.as_secs_f64();
+        let has_same_cut = self.skipped_seconds() == load.skipped.as_secs_f64();
         has_same_cut && self.is_interleaved() == load.is_interleaved && self.has_same_load(load)
+    }
+
+    /// `--skip-first`
+    pub fn skipped_seconds(&self) -> f64 {
+        self.number("/tminus/skippedSeconds").unwrap_or(0.0)
     }
 
     /// Whether offsets spread the runners' arrivals, which lowers latencies. They never did up to 0.6.0.
