@@ -120,8 +120,8 @@ pub struct K6Exit {
     pub is_marked_as_failed: bool,
     /// How many iterations threw an exception, as far as k6's log shows it. None if k6's output did not end.
     pub exceptions: Option<u64>,
-    /// The same for each second since 1970.
-    pub exceptions_by_second: BTreeMap<i64, u64>,
+    /// The same for each tenth of a second since 1970.
+    pub exceptions_by_time: BTreeMap<i64, u64>,
     /// The most frequent errors in k6's log. Their times are in seconds since 1970, by this machine's clock.
     pub logged_errors: LoggedErrors,
 }

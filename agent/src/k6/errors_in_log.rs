@@ -34,8 +34,8 @@ pub struct ErrorsInLog {
     /// at all. The test as a whole does not have the errors that follow from this.
     has_part_of_load: bool,
     counter: ErrorCounter,
-    /// How many iterations threw an exception in each second since 1970.
-    exceptions_by_second: BTreeMap<i64, u64>,
+    /// How many iterations threw an exception in each tenth of a second since 1970.
+    exceptions_by_time: BTreeMap<i64, u64>,
     /// The newest of k6's own errors. It is not counted yet, because it may be the reason why k6 exits.
     newest_of_k6: Option<LoggedError>,
     /// On a terminal, an error can take several lines, and only the last one shows its source.
@@ -136,8 +136,8 @@ impl ErrorsInLog {
         match error.source {
             ErrorSource::Exception => {
                 *self
-                    .exceptions_by_second
-                    .entry(logged_at as i64)
+                    .exceptions_by_time
+                    .entry((10.0 * logged_at) as i64)
                     .or_default() += 1;
                 self.counter.add(error);
             }
@@ -184,8 +184,8 @@ impl ErrorsInLog {
             // Check the exit code too, because the script itself could have logged k6's message about abortOnFail.
             ended_by_threshold: self.mentions_abort_on_fail && code == exit::THRESHOLDS,
             is_marked_as_failed: self.mentions_test_fail,
-            exceptions: Some(self.exceptions_by_second.values().sum()),
-            exceptions_by_second: self.exceptions_by_second,
+            exceptions: Some(self.exceptions_by_time.values().sum()),
+            exceptions_by_time: self.exceptions_by_time,
             logged_errors: self.counter.most_frequent(MOST_ERRORS_OF_RUNNER),
         }
     }

@@ -20,6 +20,7 @@ const TIMEOUT_AFTER_TEST: Duration = Duration::from_secs(120);
 /// How long to try to publish the last report of a runner that was stopped. If Kubernetes stopped the pod, it kills it
 /// after 30 s, of which k6 may have used 20 s (`--grace`).
 const TIMEOUT_AFTER_STOP: Duration = Duration::from_secs(5);
+const NANOSECONDS_PER_TENTH: i64 = 100_000_000;
 
 impl Runner<'_> {
     /// Reports to the scheduler how this runner ended, with its result, and returns the agent's exit code.
@@ -161,8 +162,8 @@ impl Runner<'_> {
         result.live.get_or_insert_default().timeline.skipped = skipped;
         result.setup_seconds = 0.0;
         let judged_exceptions = k6_exit
-            .exceptions_by_second
-            .range(judged.cut / 1_000_000_000..);
+            .exceptions_by_time
+            .range(judged.cut / NANOSECONDS_PER_TENTH..);
         result.exceptions = result
             .exceptions
             .map(|_all| judged_exceptions.map(|(_, count)| count).sum());

@@ -12,12 +12,14 @@ use crate::runners_line::{runners_line, runners_line_with_stage};
 use crate::target_lines::target_lines;
 use crate::target_table::target_table;
 use crate::verdict::{verdict, warnings};
-use crate::{PAGE_RENEWED_EVERY, tables};
+use crate::{PAGE_RENEWED_EVERY, errors, tables};
 
 pub fn document(summary: &Summary) -> Document {
     let mut parts = vec![
         Part::Table(tables::thresholds(summary)),
         Part::Metrics(key_metrics(summary)),
+        Part::Table(tables::failures(summary)),
+        Part::Table(errors::table(summary)),
         Part::Charts(all_charts(summary)),
     ];
     for table in tables::all_others(summary) {

@@ -29,14 +29,12 @@ const REQUESTS_IN_LOG: usize = 3;
 const SCENARIOS_IN_LOG: usize = 10;
 const FAILURES_IN_LOG: usize = 5;
 
-/// All tables except the thresholds, which come first.
+/// The tables that follow the charts.
 pub fn all_others(summary: &Summary) -> Vec<Table> {
     vec![
         groups("Scripts", &summary.scripts),
         scenarios(summary),
         groups("Clusters", &summary.clusters),
-        failures(summary),
-        errors::table(summary),
         requests(summary),
         comparison(summary),
         checks_table(summary),

@@ -43,9 +43,12 @@ fn write_all(text: &mut String, summary: &Summary) -> fmt::Result {
     } else if summary.has_results() {
         for part in &document.parts {
             match part {
-                Part::Metrics(key_metrics) => write_totals(text, summary, key_metrics)?,
-                // In place of the charts, the log has a line of bars.
-                Part::Charts(_) => write_requests_over_time(text, summary)?,
+                Part::Metrics(key_metrics) => {
+                    write_totals(text, summary, key_metrics)?;
+                    // In place of the charts, the log has a line of bars.
+                    write_requests_over_time(text, summary)?;
+                }
+                Part::Charts(_) => {}
                 Part::Table(table) => write_table(text, table)?,
             }
         }

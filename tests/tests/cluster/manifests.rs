@@ -138,6 +138,7 @@ fn a_script_warms_up_in_its_own_pods_and_skips_its_beginning() {
     );
     let mut words = vec![script.to_str().expect("it has a plain name")];
     words.extend(options.split(' '));
+    words.extend(["--pod", "metadata: {labels: {team: shop}}"]);
     let output = run(&words).ends_with(0);
     assert_eq!(summary(&output)["tminus"]["stage"], "warm-up");
     let warm_up = target.requests("/warm-up/slow");

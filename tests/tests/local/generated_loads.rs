@@ -69,13 +69,13 @@ impl Finished {
         let mut process = Process::start(command.args(plan.options()));
         let code = process.code();
         let requests = local.target.all_requests().into_iter();
+        let requests = Vec::from_iter(requests.map(|(path, at)| Request { path, at }));
+        let is_judged_load = |it: &&Request| it.is("main") && it.is("load") && !it.is("cold");
+        let first_judged = requests.iter().filter(is_judged_load).map(|it| it.at).min();
         let is_judged = |request: &Request| {
-            let is_early = request.is("setup") || request.is("cold");
-            request.is("main") && !(plan.skips_first && is_early)
+            request.is("main") && (!plan.skips_first || Some(request.at) >= first_judged)
         };
-        let (requests, other_requests) = requests
-            .map(|(path, at)| Request { path, at })
-            .partition(is_judged);
+        let (requests, other_requests) = requests.into_iter().partition(is_judged);
         // The first result is that of the warm-up.
         let output = process.output();
         let last_result = output.lines().rfind(|line| line.starts_with('{'));
