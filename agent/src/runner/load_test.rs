@@ -121,10 +121,12 @@ impl LoadTest {
         // A single runner of `tminus local` leaves the summary and the thresholds to k6, as without tminus.
         if !options.is_only_runner() {
             test.has_no_summary = options.is_warm_up || test.has_too_many_samples();
+            let are_thresholds_known = test.script.unknown_because.is_none();
             // The agent takes over the thresholds if k6 keeps no samples to evaluate them with, if one of them could
             // stop k6 while it is only waiting, or if they apply to only a part of the test.
-            test.agent_evaluates_thresholds =
-                test.has_no_summary || test.may_fail_without_load() || options.judges_only_a_part();
+            test.agent_evaluates_thresholds = test.has_no_summary
+                || test.may_fail_without_load()
+                || (options.judges_only_a_part() && are_thresholds_known);
         }
         // This must come after the decision above, because it only looks at thresholds that the agent evaluates.
         test.learn_types_of_threshold_metrics(options)?;

@@ -5,9 +5,25 @@ use protocol::RunnerResult;
 
 use crate::compare::compare;
 use crate::thresholds::judge_added_threshold;
-use crate::{Context, Finding, Summary, is_about_target};
+use crate::{Context, ExitReason, Finding, Summary, Threshold, is_about_target};
 
 impl Summary {
+    /// The one place that turns all checks and problems into a verdict.
+    pub(crate) fn reason_of_checks(&self) -> ExitReason {
+        let has_failed_check = self.thresholds.iter().any(Threshold::has_failed)
+            || self
+                .completed_iterations
+                .is_some_and(|load| load.is_too_small())
+            || self.differences.iter().any(|difference| difference.fails);
+        let of_checks = if has_failed_check {
+            ExitReason::ThresholdFailed
+        } else {
+            ExitReason::Passed
+        };
+        let of_findings = self.findings.iter().map(|finding| finding.reason);
+        of_findings.fold(of_checks, ExitReason::or_worse)
+    }
+
     /// Evaluates `--threshold`, `--min-load`, `--skip-first` and `--baseline-fail`.
     pub(crate) fn check_demands(&mut self, results: &[&RunnerResult], context: &Context) {
         // Those about the target are evaluated when its last events have arrived.

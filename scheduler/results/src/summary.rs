@@ -269,28 +269,13 @@ impl Summary {
     }
 }
 
-/// The one place that turns all checks and problems into an exit code. A check that could not be evaluated is a finding.
 fn exit_reason(outcome: &Outcome, summary: &Summary) -> ExitReason {
     if let Some(error) = &outcome.error {
         // The error ended the stage for all runners, so it has priority over problems of single runners.
         let had_start_time = outcome.plan.is_some();
         return ExitReason::of_stage(error, had_start_time, &outcome.runners);
     }
-    let mut reason = ExitReason::Passed;
-    for finding in &summary.findings {
-        reason = reason.or_worse(finding.reason);
-    }
-    let has_failed_check = summary.thresholds.iter().any(Threshold::has_failed)
-        || summary
-            .completed_iterations
-            .is_some_and(CompletedIterations::is_too_small)
-        || summary
-            .differences
-            .iter()
-            .any(|difference| difference.fails);
-    if has_failed_check {
-        reason = reason.or_worse(ExitReason::ThresholdFailed);
-    }
+    let mut reason = summary.reason_of_checks();
     if let [only_runner] = &outcome.runners[..]
         && let Status::Ended(end) = &only_runner.status
     {

@@ -4,7 +4,7 @@ use protocol::{AddedThreshold, Condition};
 
 use crate::percentile::Estimate;
 use crate::unit::without_tags;
-use crate::{ExitReason, Finding, Summary, TargetActivity, Threshold, ThresholdVerdict};
+use crate::{Finding, Summary, TargetActivity, Threshold, ThresholdVerdict};
 
 const TARGET_RESTARTS: &str = "target_restarts";
 
@@ -41,13 +41,11 @@ pub fn judge_target_thresholds(summary: &mut Summary, added: &[AddedThreshold]) 
                 ThresholdVerdict::NotEvaluated
             }
         };
-        if verdict != ThresholdVerdict::Passed {
-            summary.reason = summary.reason.or_worse(ExitReason::ThresholdFailed);
-        }
         let measured = Estimate::exact(restarts.unwrap_or_default());
         summary
             .thresholds
             .push(Threshold::new(metric, expression, &condition, measured, verdict));
+        summary.reason = summary.reason.or_worse(summary.reason_of_checks());
     }
 }
 
@@ -82,6 +80,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+    use crate::ExitReason;
     use crate::ThresholdVerdict::{Failed, NotEvaluated, Passed};
     use crate::thresholds::parse_threshold;
     use crate::{Workload, samples};
