@@ -215,10 +215,16 @@ impl Reporter {
         let at = resumed_at.best_guess();
         // k6 stamps its samples with this machine's clock, which may be off. Shift them by the offset at the start.
         let clock_offset = at - resumed_at.machine_time;
-        let first_load = &self.samples.metrics().first_load;
+        let metrics = self.samples.metrics();
+        let first_load = &metrics.first_load;
         let load_began_at = first_load.began_at().map(|time| time + clock_offset);
         let answered_at = first_load.answered_at().map(|time| time + clock_offset);
-        let running_since = first_load.running_since().map(|time| time + clock_offset);
+        // An interrupted iteration may have been the first, and no sample tells when it began.
+        let is_first_iteration_known = !metrics.scenarios.has_interrupted_iterations();
+        let running_since = first_load
+            .running_since()
+            .filter(|_| is_first_iteration_known);
+        let running_since = running_since.map(|time| time + clock_offset);
 
         // The error must hold for all these times, so add how far the clock can have drifted until the last one.
         let last_time = answered_at.or(load_began_at).unwrap_or(at);

@@ -212,11 +212,13 @@ async fn run_k6(
         // In all other cases, k6 is still running.
         _ => runner.stop_k6(&end, &mut process, signals).await,
     };
+    let is_time_over = matches!(end, EndReason::TimeOver);
+    let k6_exit = if is_time_over { k6_exit.after_planned_stop() } else { k6_exit };
     let k6_exit = runner.teardown.add_to(k6_exit);
     // The abort may be the scheduler's answer to this k6's failure, and must not hide it.
     let has_failed_before_abort =
         matches!(end, EndReason::Aborted(_)) && runner.has_k6_failed.get();
-    if matches!(end, EndReason::K6Exited(_)) || has_failed_before_abort {
+    if matches!(end, EndReason::K6Exited(_)) || is_time_over || has_failed_before_abort {
         end = EndReason::K6Exited(k6_exit.clone());
     }
     // The result needs each metric's type, such as Counter or Trend, and k6 may not have reported all of them.

@@ -36,6 +36,10 @@ pub fn without_ids(name: &str) -> String {
 
 /// `{id}` for `12`, and `{id}.jpg` for `12.jpg`.
 fn segment_without_id(segment: &str) -> String {
+    // Java servers put the session after a semicolon: `cart;jsessionid=abc`.
+    if let Some((name, parameters)) = segment.split_once(';') {
+        return format!("{};{}", segment_without_id(name), only_names(parameters));
+    }
     if !is_id(segment) {
         return segment.to_owned();
     }
@@ -125,6 +129,7 @@ mod tests {
             ("http://a/v2.1/v1alpha1/oauth2/${}", "http://a/v2.1/v1alpha1/oauth2/${}"),
             ("ws://me:secret@a?key=b c&id=1&id=2#secret", "ws://a?key=…&id=…"),
             ("http://a/?secret&c2VjcmV0==&next=http://b/1", "http://a/?…&next=…"),
+            ("http://a/cart;jsessionid=secret?a=b", "http://a/cart;jsessionid=…?a=…"),
             ("/search?key=secret", "/search?key=…"),
             ("step 12/500 ok?", "step 12/500 ok?"),
         ] {

@@ -64,6 +64,9 @@ pub struct RunnerResult {
     /// The thresholds from `--threshold` that the script has too, such as `checks: rate>0.9`.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub repeated_thresholds: Vec<String>,
+    /// The metrics with thresholds that have samples only in the part that `--skip-first` leaves out.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub skipped_metrics: Vec<String>,
     /// What versions 0.4 to 0.6 have instead of `scenarios`. None if the script plans no number of iterations.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub planned: Option<PlannedLoad>,

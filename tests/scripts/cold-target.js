@@ -4,12 +4,22 @@ import exec from 'k6/execution';
 
 export const options = {
   scenarios: {
-    shop: { executor: 'constant-arrival-rate', rate: 8, duration: __ENV.DURATION || '4s', preAllocatedVUs: 32 },
+    shop: {
+      executor: 'constant-arrival-rate',
+      rate: 8,
+      duration: __ENV.DURATION || '4s',
+      preAllocatedVUs: 32,
+      gracefulStop: __ENV.COLD === 'hangs' ? '3s' : '30s',
+    },
   },
   thresholds: { http_req_duration: [{ threshold: 'p(95)<1500', abortOnFail: Boolean(__ENV.ABORTS) }] },
 };
 
 export default function () {
   const isCold = __ENV.TMINUS_STAGE !== 'main' || exec.scenario.iterationInInstance < Number(__ENV.COLD_ITERATIONS);
-  http.get(`${__ENV.TARGET}/${__ENV.TMINUS_STAGE}/${isCold ? 'slow' : 'quick'}`);
+  http.get(`${__ENV.TARGET}/${__ENV.TMINUS_STAGE}/${isCold ? __ENV.COLD || 'slow' : 'quick'}`);
+}
+
+export function teardown() {
+  if (__ENV.TEARDOWN === 'throws') throw new Error('an order is lost');
 }

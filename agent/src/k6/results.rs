@@ -38,7 +38,13 @@ pub fn runner_result(
     };
     let cut = time.seconds_until(judged.cut);
     let mut result = result_of(&mut judged.metrics, known_metrics, thresholds, options, time, cut);
-    complete_judged_scenarios(&mut result.scenarios, &whole.scenarios, cut);
+    complete_judged_scenarios(&mut result.scenarios, &whole.scenarios, &metrics.scenarios, cut);
+    for (name, metric) in &result.metrics {
+        let had_samples = whole.metrics.get(name).is_some_and(Metric::has_samples);
+        if had_samples && !metric.has_samples() {
+            result.skipped_metrics.push(name.clone());
+        }
+    }
     result.load_seconds = whole.load_seconds;
     // Only the totals leave out the skipped part.
     let LiveMetrics { requests, protocols, .. } = result.live.unwrap_or_default();

@@ -3,6 +3,7 @@
 
 use protocol::measurements::Scenarios;
 
+use super::scenario_counts::ScenarioCounts;
 use super::{Metrics, SampleTime, Series};
 
 pub struct JudgedPart {
@@ -81,14 +82,28 @@ impl JudgedPart {
 /// Gives the `judged` scenarios what only the `whole` ones know.
 ///
 /// `cut`: in seconds after this runner's start.
-pub fn complete_judged_scenarios(judged: &mut Scenarios, whole: &Scenarios, cut: f64) {
+pub fn complete_judged_scenarios(
+    judged: &mut Scenarios,
+    whole: &Scenarios,
+    plans: &ScenarioCounts,
+    cut: f64,
+) {
     for (name, scenario) in judged {
         let Some(whole) = whole.get(name) else {
             continue;
         };
         let judged_iterations = scenario.completed + scenario.dropped;
-        scenario.skipped = (whole.completed + whole.dropped).saturating_sub(judged_iterations);
-        scenario.interrupted = whole.interrupted;
+        let finished_early = (whole.completed + whole.dropped).saturating_sub(judged_iterations);
+        // No sample tells when an interrupted iteration began, but an arrival rate tells how many began early.
+        let seconds_before_cut = (cut - whole.start).max(0.0);
+        let due_early = plans
+            .plan_of(name)
+            .and_then(|plan| plan.arrivals_within(seconds_before_cut));
+        let unfinished_early =
+            (due_early.unwrap_or(0.0).ceil() as u64).saturating_sub(finished_early);
+        let interrupted_early = unfinished_early.min(whole.interrupted);
+        scenario.skipped = finished_early + interrupted_early;
+        scenario.interrupted = whole.interrupted - interrupted_early;
         scenario.has_long_iterations = whole.has_long_iterations;
         scenario.end = whole.end;
         scenario.start = whole.start.max(cut).min(whole.end);

@@ -140,6 +140,19 @@ impl ScenarioCounts {
         Scenarios::from([(ALL_SCENARIOS.to_owned(), all)])
     }
 
+    pub fn plan_of(&self, name: &str) -> Option<&PlannedScenario> {
+        self.named
+            .iter()
+            .map(|(plan, _)| plan)
+            .find(|plan| plan.name == name)
+    }
+
+    pub fn has_interrupted_iterations(&self) -> bool {
+        self.named
+            .iter()
+            .any(|(_, counts)| counts.ended > counts.completed)
+    }
+
     /// How many seconds after the start teardown() ended. 0 if there was none.
     pub fn end_of_teardown(&self, time: TestTime) -> f64 {
         time.seconds_until(self.teardown_ended_at)

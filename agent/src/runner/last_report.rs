@@ -82,10 +82,7 @@ impl Runner<'_> {
         // `EndedWithOthers` means that the runner started late, and stopped its k6 when the others were due to finish.
         let has_ended_by_itself = matches!(
             end,
-            EndReason::K6Exited(_)
-                | EndReason::Threshold(_)
-                | EndReason::EndedWithOthers(_)
-                | EndReason::TimeOver
+            EndReason::K6Exited(_) | EndReason::Threshold(_) | EndReason::EndedWithOthers(_)
         );
         let timeout = if has_ended_by_itself {
             TIMEOUT_AFTER_TEST
@@ -164,9 +161,10 @@ impl Runner<'_> {
         let judged_exceptions = k6_exit
             .exceptions_by_time
             .range(judged.cut / NANOSECONDS_PER_TENTH..);
-        result.exceptions = result
-            .exceptions
-            .map(|_all| judged_exceptions.map(|(_, count)| count).sum());
+        let exceptions: u64 = judged_exceptions.map(|(_, count)| count).sum();
+        // An iteration that began before the cut may have thrown after it.
+        let exceptions = exceptions.min(judged.metrics.iterations);
+        result.exceptions = result.exceptions.map(|_of_whole_test| exceptions);
     }
 
     fn test_time(&self, last_sample_at: Instant) -> TestTime {

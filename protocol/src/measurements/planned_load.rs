@@ -17,6 +17,15 @@ pub struct PlannedScenario {
     pub scenario: Scenario,
     /// How long k6 gives its iterations to finish before it interrupts them.
     pub patience_seconds: f64,
+    config: Value,
+}
+
+impl PlannedScenario {
+    /// How many of the planned iterations are due in its first seconds. None without an arrival rate.
+    pub fn arrivals_within(&self, seconds: f64) -> Option<f64> {
+        let share = arrivals(&self.config, seconds)? / arrivals(&self.config, f64::INFINITY)?;
+        Some(share * self.scenario.planned?)
+    }
 }
 
 /// What a runner should do in each scenario. Empty if `options` is null.
@@ -40,7 +49,12 @@ pub fn planned_scenarios(options: &Value, load: f64, runners: u32) -> Vec<Planne
             _ => share_of_scenario(&config, load) / f64::from(runners),
         };
         scenario.scale_plan(share);
-        planned.push(PlannedScenario { name, scenario, patience_seconds: patience(&config) });
+        planned.push(PlannedScenario {
+            name,
+            scenario,
+            patience_seconds: patience(&config),
+            config,
+        });
     }
     planned
 }
@@ -161,25 +175,37 @@ fn is_set(option: Option<&Value>) -> bool {
 
 /// How many iterations a scenario plans. None if that is not known in advance.
 fn planned_iterations(scenario: &Value) -> Option<f64> {
-    // k6's defaults are 1 for `iterations`, `vus` and `rate`, and 1 s for `timeUnit`.
+    // k6's default for both is 1.
     let number_or_1 = |field: &str| scenario[field].as_f64().unwrap_or(1.0);
-    let time_unit = seconds(&scenario["timeUnit"]).unwrap_or(1.0);
     match scenario["executor"].as_str()? {
         "shared-iterations" => Some(number_or_1("iterations")),
         "per-vu-iterations" => Some(number_or_1("vus") * number_or_1("iterations")),
+        _ => arrivals(scenario, f64::INFINITY),
+    }
+}
+
+/// How many iterations an arrival rate starts in its first seconds. None for any other scenario.
+fn arrivals(scenario: &Value, mut seconds_left: f64) -> Option<f64> {
+    let time_unit = seconds(&scenario["timeUnit"]).unwrap_or(1.0);
+    match scenario["executor"].as_str()? {
         "constant-arrival-rate" => {
-            let duration = seconds(&scenario["duration"])?;
-            Some(number_or_1("rate") * duration / time_unit)
+            let duration = seconds(&scenario["duration"])?.min(seconds_left);
+            Some(scenario["rate"].as_f64().unwrap_or(1.0) * duration / time_unit)
         }
         "ramping-arrival-rate" => {
             let mut rate = scenario["startRate"].as_f64().unwrap_or(0.0);
             let mut iterations = 0.0;
             for stage in scenario["stages"].as_array()? {
                 let target = stage["target"].as_f64()?;
-                // k6 changes the rate linearly from the old one to the target.
-                let average_rate = (rate + target) / 2.0;
-                iterations += average_rate * seconds(&stage["duration"])? / time_unit;
+                let whole_stage = seconds(&stage["duration"])?;
+                let duration = whole_stage.min(seconds_left);
+                if duration > 0.0 {
+                    // k6 changes the rate linearly from the old one to the target.
+                    let average_rate = rate + (target - rate) * (duration / whole_stage) / 2.0;
+                    iterations += average_rate * duration / time_unit;
+                }
                 rate = target;
+                seconds_left -= duration;
             }
             Some(iterations)
         }
@@ -229,6 +255,16 @@ mod tests {
             (json!({"scenarios": {"a": rate, "b": ramp}}), vec![20, 900]),
         ] {
             assert_eq!(vus_by_scenario(&options), expected, "{options}");
+        }
+    }
+
+    #[test]
+    fn a_ramp_has_few_arrivals_at_first() {
+        let stages = json!([{"duration": "4s", "target": 8}, {"duration": "2s", "target": 8}]);
+        let ramp = json!({"executor": "ramping-arrival-rate", "stages": stages});
+        let plan = &planned_scenarios(&json!({"scenarios": {"a": ramp}}), 1.0, 2)[0];
+        for (seconds, expected) in [(0.0, 0.0), (2.0, 2.0), (5.0, 12.0), (60.0, 16.0)] {
+            assert_eq!(plan.arrivals_within(seconds), Some(expected), "{seconds}");
         }
     }
 

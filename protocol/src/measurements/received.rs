@@ -62,6 +62,7 @@ impl RunnerResult {
             self.scenarios.pop_last();
         }
         clean_texts(&mut self.repeated_thresholds);
+        clean_texts(&mut self.skipped_metrics);
         clean_tree(&mut self.root_group);
         clean_names(&mut self.units, clean_metric_name);
         if let Some(statistics) = &mut self.trend_stats {
@@ -213,6 +214,7 @@ impl RunnerResult {
             + map_memory(&self.request_durations, Metric::memory)
             + map_memory(&self.scenarios, no_heap_memory)
             + texts_memory(&self.repeated_thresholds)
+            + texts_memory(&self.skipped_metrics)
             + map_memory(&self.units, String::len)
             + map_memory(&self.aborting_thresholds, |texts| texts_memory(texts))
             + texts_memory(&self.missing_metrics);

@@ -5,7 +5,7 @@ use protocol::RunnerResult;
 
 use crate::compare::compare;
 use crate::thresholds::judge_added_threshold;
-use crate::{Context, ExitReason, Finding, Summary, Threshold, is_about_target};
+use crate::{Context, ExitReason, Finding, Summary, Threshold, ThresholdVerdict, is_about_target};
 
 impl Summary {
     /// The one place that turns all checks and problems into a verdict.
@@ -26,6 +26,16 @@ impl Summary {
 
     /// Evaluates `--threshold`, `--min-load`, `--skip-first` and `--baseline-fail`.
     pub(crate) fn check_demands(&mut self, results: &[&RunnerResult], context: &Context) {
+        for threshold in &mut self.thresholds {
+            let was_skipped =
+                |result: &&RunnerResult| result.skipped_metrics.contains(&threshold.metric);
+            if threshold.verdict == ThresholdVerdict::NoSamples && results.iter().any(was_skipped) {
+                threshold.verdict = ThresholdVerdict::NotEvaluated;
+                let why = "--skip-first left out all its samples";
+                self.findings
+                    .push(Finding::not_evaluated(&threshold.name(), why));
+            }
+        }
         // Those about the target are evaluated when its last events have arrived.
         for added in context
             .thresholds
@@ -77,6 +87,6 @@ impl Summary {
             .iter()
             .any(|row| !has_judged_load(&row.script));
         (!skipped.is_zero() && has_ended_early)
-            .then_some("a script's load ended before --skip-first was over")
+            .then_some("a script finished no request and no iteration after --skip-first")
     }
 }

@@ -80,7 +80,6 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::ExitReason;
     use crate::ThresholdVerdict::{Failed, NotEvaluated, Passed};
     use crate::thresholds::parse_threshold;
     use crate::{Workload, samples};

@@ -48,7 +48,7 @@ pub struct Threshold {
 pub enum ThresholdVerdict {
     Passed,
     Failed,
-    /// A threshold from `--threshold` whose metric has no samples. It fails the run.
+    /// Its metric has no samples, and it is from `--threshold`, or `--skip-first` left them out. It fails the run.
     NotEvaluated,
     /// A script's own threshold whose metric has no samples. k6 lets it pass.
     // The name in JSON does not fit, but tminus 0.2 used it, and other programs may still look for it.

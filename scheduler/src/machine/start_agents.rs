@@ -61,7 +61,9 @@ impl Machine {
             .is_none_or(|time| time.is_zero());
         machine.is_like_plain_k6 = total_runners == 1 && skips_nothing && !machine.is_warm_up;
         machine.shows_all_k6_output = machine.is_like_plain_k6 && !is_search;
-        if total_runners > 1 {
+        // k6's own files cannot stand for the test if they cover only one runner, or also the skipped part.
+        let has_files_by_runner = total_runners > 1 || !skips_nothing;
+        if has_files_by_runner {
             // All scripts have the same flags.
             machine.runner_files = runner_files(&scripts[0].command, directory_of_k6);
         }
@@ -73,6 +75,7 @@ impl Machine {
                 standard_input: read_standard_input(&script.command, shared_directory.path())?,
                 script,
                 total_runners,
+                has_files_by_runner,
                 log_directory,
                 shared_directory: shared_directory.path(),
             };
@@ -156,6 +159,8 @@ struct Launcher<'a> {
     script: &'a LocalScript,
     /// The number of runners of all scripts.
     total_runners: usize,
+    /// Whether each k6 must write its files under a name of its own.
+    has_files_by_runner: bool,
     /// A copy of the script if k6 reads it from standard input, and otherwise empty.
     standard_input: StandardInput,
     log_directory: &'a OutputDirectory,
@@ -252,7 +257,7 @@ impl Launcher<'_> {
             // The agent writes to files, so it cannot see for itself that k6 should show colours and a progress bar.
             command.env("TMINUS_IS_ON_TERMINAL", "true");
         }
-        if self.total_runners > 1 {
+        if self.has_files_by_runner {
             // The agent adds this name to k6's output files, as in `rows.runner-1.csv`. Otherwise, all runners would
             // write to the same files.
             let runner_name: &str = runner;

@@ -3,10 +3,21 @@
 use std::fs;
 use std::time::Duration;
 
+use serde_json::Value;
 use tminus_tests::{Local, script};
 
 fn cold_target() -> Local {
-    Local::with_latency(|path| Duration::from_secs(if path.ends_with("/slow") { 2 } else { 0 }))
+    Local::with_latency(|path| match path.rsplit('/').next() {
+        Some("slow") => Duration::from_secs(2),
+        Some("hangs") => Duration::from_secs(50),
+        _ => Duration::ZERO,
+    })
+}
+
+fn metrics(local: &Local, file: &str) -> Value {
+    let json = fs::read(local.directory.path().join(file)).expect("it is there");
+    let mut result: Value = serde_json::from_slice(&json).expect("it is JSON");
+    result["metrics"].take()
 }
 
 #[test]
@@ -21,11 +32,21 @@ fn only_a_target_that_stays_slow_fails() {
         ("COLD_ITERATIONS=4 --skip-first 3s", 0, "1 of 1 threshold holds"),
         ("COLD_ITERATIONS=99 --skip-first 3s", 99, "p(95) of http_req_duration"),
         ("COLD_ITERATIONS=99 ABORTS=1 DURATION=2m --skip-first 1m", 99, "ended early"),
-        ("DURATION=1s --skip-first 1m", 99, "ended before --skip-first was over"),
+        ("DURATION=1s --skip-first 1m", 99, "--skip-first left out all its samples"),
         ("COLD_ITERATIONS=99 --warm-up 25%,3s", 99, "p(95) of http_req_duration"),
         ("ABORTS=1 DURATION=2m --warm-up 25%", 99, "the main test does not run"),
+        (
+            "COLD_ITERATIONS=4 COLD=hangs --skip-first 3s --min-load 80%",
+            0,
+            "1 of 1 threshold holds",
+        ),
+        (
+            "TEARDOWN=throws --runners 2 --warm-up 25%,1s",
+            107,
+            "the main test does not run",
+        ),
     ];
-    for some in cases.chunks(4) {
+    for some in cases.chunks(5) {
         let started = some.iter().map(|(options, ..)| {
             let local = cold_target();
             let options = format!("{options} --late-tolerance 1m");
@@ -41,6 +62,18 @@ fn only_a_target_that_stays_slow_fails() {
 }
 
 #[test]
+fn the_summary_of_a_single_runner_covers_only_the_judged_part() {
+    let local = cold_target();
+    let options = "COLD_ITERATIONS=4 --skip-first 3s -- --summary-export own.json";
+    local
+        .start(&[&script("cold-target.js")], options)
+        .ends_with(0);
+    let [own, merged] = ["own.json", "out/summary.json"].map(|file| metrics(&local, file));
+    assert_eq!(own["http_reqs"]["count"], merged["http_reqs"]["count"]);
+    assert_eq!(own["http_req_duration"]["thresholds"]["p(95)<1500"], false);
+}
+
+#[test]
 fn a_warm_up_sends_its_share_first_and_has_its_own_result() {
     let local = cold_target();
     let options = "--runners 2 --warm-up 25% --late-tolerance 1m";
@@ -51,11 +84,10 @@ fn a_warm_up_sends_its_share_first_and_has_its_own_result() {
     let main = local.target.requests("/main/quick");
     assert!((14..=18).contains(&warm_up.len()), "{}", warm_up.len());
     assert!(warm_up.iter().max() < main.iter().min());
-    for (file, requests) in [("warm-up/summary.json", warm_up.len()), ("summary.json", main.len())]
+    for (file, requests) in
+        [("out/warm-up/summary.json", warm_up.len()), ("out/summary.json", main.len())]
     {
-        let json = fs::read(local.directory.path().join("out").join(file)).expect("it is there");
-        let result: serde_json::Value = serde_json::from_slice(&json).expect("it is JSON");
-        assert_eq!(result["metrics"]["http_reqs"]["count"], requests, "{file}");
+        assert_eq!(metrics(&local, file)["http_reqs"]["count"], requests, "{file}");
     }
 }
 
