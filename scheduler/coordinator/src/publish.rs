@@ -92,8 +92,10 @@ impl<P: Backend> Run<P> {
 
     /// Whether a runner should call the script's handleSummary() after the test, with the metrics of all runners.
     fn wants_merged_summary(&self, waits_for_results: bool) -> bool {
-        // A single runner's own summary already covers the whole test.
-        let is_single_local_runner = P::IS_ONE_MACHINE && self.outcome.runners.len() == 1;
+        // A single runner's own summary already is that of the test, unless `tminus local` skips its beginning.
+        let is_started_by_user = self.backend.has_stages();
+        let is_single_local_runner = self.backend.has_single_runner()
+            || (P::IS_ONE_MACHINE && is_started_by_user && self.outcome.runners.len() == 1);
         // The runs of `--find-limit` do not show custom summaries.
         waits_for_results && !self.is_trial() && !is_single_local_runner
     }
