@@ -86,8 +86,8 @@ pub fn uncounted_note(summary: &Summary) -> Option<String> {
         return None;
     }
     Some(format!(
-        "{} could not count exceptions and errors: that needs k6's --log-output stderr or stdout, a --log-format other \
-         than raw, and tminus-agent 0.4 or later",
+        "{} could not count exceptions and errors: that needs k6's --log-output stderr or stdout, and a --log-format \
+         other than raw",
         counted(runners, "runner")
     ))
 }
@@ -102,7 +102,7 @@ fn runners_without_count(summary: &Summary) -> usize {
             .iter()
             .any(|runner| runner.name == row.runner);
         if let Some(measured) = &row.measured
-            && !measured.has_counted_exceptions
+            && measured.has_unreadable_log
             && !is_unfinished
         {
             count += 1;

@@ -127,9 +127,7 @@ fn runners_cases(summary: &Summary) -> Vec<Case> {
             text: format!("{} of {} planned iterations", load.made, load.planned),
         });
     }
-    if summary.complete_results() > 0 {
-        cases.push(exceptions_case(summary));
-    }
+    cases.extend(exceptions_case(summary));
     if let Some(target) = &summary.target
         && !target.workloads.is_empty()
     {
@@ -148,12 +146,14 @@ fn runners_cases(summary: &Summary) -> Vec<Case> {
     cases
 }
 
-fn exceptions_case(summary: &Summary) -> Case {
+/// None if no runner has looked for exceptions.
+fn exceptions_case(summary: &Summary) -> Option<Case> {
     let name = "no iteration threw an exception".to_owned();
-    match errors::exceptions_text(summary) {
-        Some(text) => Case { name, status: warning(), text },
-        None => Case { name, status: passed(), text: "0 threw an exception".to_owned() },
+    if let Some(text) = errors::exceptions_text(summary) {
+        return Some(Case { name, status: warning(), text });
     }
+    let count = summary.iterations_that_threw?;
+    Some(Case { name, status: passed(), text: format!("{count} threw an exception") })
 }
 
 /// The test that lists the errors in k6's log. None if there are none, because then the log may not have been read.

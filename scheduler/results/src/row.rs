@@ -66,8 +66,8 @@ pub struct MeasuredByRunner {
     pub cpu_use: Option<f64>,
     /// The metrics with thresholds that this runner could not report.
     pub missing_metrics: Vec<String>,
-    /// Whether the runner could count the exceptions in its iterations.
-    pub has_counted_exceptions: bool,
+    /// Whether the runner could not see the exceptions in k6's log. Agents before 0.4 never look for them.
+    pub has_unreadable_log: bool,
 }
 
 impl MeasuredByRunner {
@@ -78,7 +78,7 @@ impl MeasuredByRunner {
             shortages: result.shortages(),
             cpu_use: result.cpu_use,
             missing_metrics: result.missing_metrics.clone(),
-            has_counted_exceptions: result.exceptions.is_some(),
+            has_unreadable_log: result.exceptions.is_none() && result.made_with.is_some(),
             ..Self::default()
         };
         // Use the first of these metrics that has samples, so a test with several kinds of requests shows HTTP.
