@@ -18,8 +18,7 @@ use crate::ClusterOptions;
 pub use containers::{AGENT_MOUNT, PodContainer, containers, containers_of_job, pod_spec};
 pub use job_names::{name_of_run, possible_names};
 pub use remainder::{
-    CONTAINERS_END_WITHIN, Remainder, UNPACKING, containers_with_second_load, ends_with_its_load,
-    remainder,
+    Remainder, UNPACKING, containers_with_second_load, ends_with_its_load, remainder, time_to_end,
 };
 
 /// The environment variable with the index of a Job's first runner. Runners are numbered across all clusters: if the

@@ -7,7 +7,7 @@ use std::time::Duration;
 use k8s_openapi::api::core::v1::Pod;
 use kube::ResourceExt;
 use kubernetes::job_objects::{
-    CONTAINERS_END_WITHIN, Remainder, containers_with_second_load, options_to_find, remainder,
+    Remainder, containers_with_second_load, options_to_find, remainder, time_to_end,
 };
 use kubernetes::jobs::Member;
 use program::terminal::print_error_line;
@@ -37,10 +37,10 @@ pub async fn end_job(member: &Member) -> ExitReason {
         let waited = began.elapsed();
         let what_is_left = remainder(&job, &pods, waited);
         match what_is_left {
-            // The pods may still finish on their own. `remainder` stops returning this after `CONTAINERS_END_WITHIN`.
+            // The pods may still finish on their own. `remainder` stops returning this after `time_to_end`.
             Remainder::MayEnd => {
                 if waited > ANNOUNCE_WAIT_AFTER && !has_announced_wait {
-                    let limit = CONTAINERS_END_WITHIN.as_secs();
+                    let limit = time_to_end(&job, &pods).as_secs();
                     print_error_line(format_args!(
                         "waiting at most {limit} s for the pods to finish"
                     ));

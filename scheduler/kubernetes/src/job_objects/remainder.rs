@@ -15,8 +15,10 @@ use super::{
     is_suspended, phase_of, pods_at_once, replaces_failed_pods, termination,
 };
 
-/// How long the containers may take to exit on their own after the test has ended or was aborted.
-pub const CONTAINERS_END_WITHIN: Duration = Duration::from_secs(10);
+/// How long pods that run only k6 may take to end after the test. They always do, but a busy node can be slow to say so.
+const RUNNERS_END_WITHIN: Duration = Duration::from_secs(40);
+/// The same for pods with other containers, which may never exit.
+const OTHER_PODS_END_WITHIN: Duration = Duration::from_secs(10);
 /// How long Kubernetes may take to mark a Job as finished after its last pod has ended. A Job that takes longer is
 /// about to create more pods.
 const JOB_ENDS_WITHIN: Duration = Duration::from_secs(3);
@@ -71,7 +73,7 @@ pub fn remainder(job: &Job, pods: &[Arc<Pod>], waited: Duration) -> Remainder {
             PodState::Running => running.extend(running_containers(pod)),
         }
     }
-    let is_time_up = waited > CONTAINERS_END_WITHIN;
+    let is_time_up = waited > time_to_end(job, pods);
     // Check this first, because ending the Job deletes running pods and their logs.
     if !running.is_empty() {
         return if is_time_up { Remainder::Runs(running) } else { Remainder::MayEnd };
@@ -95,6 +97,15 @@ pub fn remainder(job: &Job, pods: &[Arc<Pod>], waited: Duration) -> Remainder {
         Remainder::MustBeEnded
     } else {
         Remainder::MayEnd
+    }
+}
+
+/// How long a Job's pods have to end on their own after the test has ended or was aborted.
+pub fn time_to_end(job: &Job, pods: &[Arc<Pod>]) -> Duration {
+    if ends_with_its_load(job, pods) {
+        RUNNERS_END_WITHIN
+    } else {
+        OTHER_PODS_END_WITHIN
     }
 }
 
@@ -221,7 +232,8 @@ mod tests {
     /// A pod whose containers `warmup`, `k6` and `sidecar` are in these states.
     fn pod(phase: &str, warm_up: Value, k6: Value, sidecar: Value) -> Arc<Pod> {
         let status = |name: &str, state: Value| json!({"name": name, "image": "", "imageID": "", "ready": false, "restartCount": 0, "state": state});
-        let pod = json!({"metadata": {}, "status": {
+        let spec = json!({"containers": [{"name": "sidecar", "command": ["proxy"]}]});
+        let pod = json!({"metadata": {}, "spec": spec, "status": {
             "phase": phase,
             "initContainerStatuses": [status(UNPACKING, json!({"running": {}})), status("warmup", warm_up)],
             "containerStatuses": [status("k6", k6), status("sidecar", sidecar)],
@@ -242,6 +254,17 @@ mod tests {
             let pod = json!({"spec": {"initContainers": init, "containers": containers}});
             let pod = Arc::new(serde_json::from_value(pod).expect("it is a pod"));
             assert_eq!(ends_with_its_load(&Job::default(), &[pod]), expected, "{containers}");
+        }
+    }
+
+    #[test]
+    fn a_runner_keeps_its_log_on_a_node_that_is_slow_to_report_its_end() {
+        let k6 = json!({"name": "k6", "args": ["run", "a.js"], "env": [{"name": "TMINUS_RUN"}]});
+        let status = json!({"name": "k6", "image": "", "imageID": "", "ready": false, "restartCount": 0, "state": {"terminated": {"exitCode": 76}}});
+        let pod = json!({"spec": {"containers": [k6]}, "status": {"phase": "Running", "containerStatuses": [status]}});
+        let pods = [Arc::new(serde_json::from_value(pod).expect("it is a pod"))];
+        for (seconds, expected) in [(11, Remainder::MayEnd), (41, Remainder::MustBeEnded)] {
+            assert_eq!(remainder(&Job::default(), &pods, Duration::from_secs(seconds)), expected);
         }
     }
 

@@ -6,8 +6,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread;
 
+use nix::sys::signal::Signal;
 use tminus_tests::job::{kubectl, try_kubectl};
-use tminus_tests::{program, project, until};
+use tminus_tests::{Process, program, project, until};
 
 use super::run;
 
@@ -21,6 +22,8 @@ struct Edge {
     /// Arguments for kubectl, and a part of what it prints then.
     shows: (&'static [&'static str], &'static str),
 }
+
+const CONDITIONS: &str = "jsonpath={.items[*].status.conditions[*].type}";
 
 const EDGES: [Edge; 15] = [
     Edge {
@@ -93,11 +96,10 @@ const EDGES: [Edge; 15] = [
     },
     Edge {
         manifest: "one-fits",
-        options: &["--max-wait=20s"],
+        options: &["--max-wait=5s"],
         code: 75,
-        says: "waiting up to 1 more min",
-        // That of the pod which had a node.
-        shows: (&["logs", "-l", "app=one-fits", "-c", "k6"], "aborted"),
+        says: "not enough runners were ready within 5s",
+        shows: (&["get", "jobs", "-o", CONDITIONS], "Failed"),
     },
     Edge {
         manifest: "failed-warm-up",
@@ -132,8 +134,7 @@ const EDGES: [Edge; 15] = [
         options: &["--limits=cpu=500m", "--replace"],
         code: 75,
         says: "not enough for all runners",
-        // That of a pod for which there was room.
-        shows: (&["logs", "-l", "job-name=small-quota", "-c", "k6"], "aborted"),
+        shows: (&["get", "jobs", "-o", CONDITIONS], "Failed"),
     },
     Edge {
         manifest: "sidecar",
@@ -146,35 +147,59 @@ const EDGES: [Edge; 15] = [
 
 impl Edge {
     fn check(&self) {
-        let directory = project().join("tests/jobs/edges");
-        let file = |name: &str| {
-            directory
-                .join(format!("{name}.yaml"))
-                .to_string_lossy()
-                .into_owned()
-        };
-        let (script, manifest) = (file("script"), file(self.manifest));
         let namespace = self.manifest;
         let name = format!("{namespace} {:?}", self.options);
-        let files = ["-f", &script, "-f", &manifest, "-n", namespace];
-        let output = run(&[&files[..], self.options].concat()).ends_with(self.code);
+        let output = run_edge(self.manifest, namespace, self.options).ends_with(self.code);
         assert!(output.contains(self.says), "{name}: {output}");
         assert!(!output.contains("WARN"), "{name}: {output}");
 
         let (arguments, expected) = self.shows;
-        until(&format!("{expected} in {arguments:?} of {name}"), || {
+        until(&format!("{expected} in {arguments:?} of {name}, after {output}"), || {
             let shown = try_kubectl(&[&["-n", namespace], arguments].concat());
             shown
                 .is_ok_and(|shown| shown.contains(expected))
                 .then_some(())
         });
-        until(&format!("no pod to wait in {name}"), || {
-            let pending = ["get", "pods", "--field-selector=status.phase=Pending", "-o", "name"];
-            kubectl(&[&["-n", namespace], &pending[..]].concat())
-                .is_empty()
-                .then_some(())
-        });
+        wait_until_no_pod_waits(namespace);
     }
+}
+
+fn run_edge(manifest: &str, namespace: &str, options: &[&str]) -> Process {
+    let [script, manifest] = ["script", manifest].map(|name| {
+        let file = project().join(format!("tests/jobs/edges/{name}.yaml"));
+        file.to_string_lossy().into_owned()
+    });
+    run(&[&["-f", &script, "-f", &manifest, "-n", namespace], options].concat())
+}
+
+fn wait_until_no_pod_waits(namespace: &str) {
+    until(&format!("no pod to wait in {namespace}"), || {
+        let pending = ["get", "pods", "--field-selector=status.phase=Pending", "-o", "name"];
+        kubectl(&[&["-n", namespace], &pending[..]].concat())
+            .is_empty()
+            .then_some(())
+    });
+}
+
+#[test]
+fn a_pod_without_a_node_is_removed_and_the_one_that_ran_keeps_its_log() {
+    let namespace = "one-ran";
+    kubectl(&["create", "namespace", namespace]);
+    let mut scheduler = run_edge("one-fits", namespace, &[]);
+    until("the wait for the second runner", || {
+        let is_waiting =
+            |line: &str| line.contains("1 of 2 runners ready") && line.contains("more min");
+        scheduler.output().lines().any(is_waiting).then_some(())
+    });
+    let on_node = ["get", "pods", "--field-selector=spec.nodeName=node", "-o", "name"];
+    let pod = kubectl(&[&["-n", namespace], &on_node[..]].concat());
+    scheduler.signal(Signal::SIGINT);
+    let output = scheduler.ends_with(76);
+
+    wait_until_no_pod_waits(namespace);
+    let log = try_kubectl(&["-n", namespace, "logs", pod.trim(), "-c", "k6"]);
+    assert!(log.as_ref().is_ok_and(|log| log.contains("aborted")), "{log:?} after {output}");
+    kubectl(&["delete", "namespace", namespace, "--wait=false"]);
 }
 
 #[test]
