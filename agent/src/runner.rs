@@ -428,7 +428,7 @@ impl Runner<'_> {
             () = sleep(self.options.stop_after.unwrap_or(Duration::MAX)) => return Err(EndReason::TimeOver),
             hung = self.wait_for_hung_load() => return Err(hung),
             // A runner that started late (`--late join`) stops when the others do.
-            end = self.wait_for_end_of_joined_test() => return Err(end),
+            () = self.wait_for_end_of_joined_test() => return Err(EndReason::TimeOver),
             never = self.keep_learning_metric_types() => match never {},
             threshold = self.wait_for_failed_threshold() => {
                 return Err(EndReason::Threshold(threshold));

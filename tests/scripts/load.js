@@ -33,4 +33,5 @@ export default function (data) {
 
 export function teardown() {
   http.get(url('teardown'));
+  if (__ENV.TEARDOWN === 'throws') throw new Error('an order is lost');
 }

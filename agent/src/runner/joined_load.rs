@@ -8,19 +8,22 @@ use std::time::Duration;
 use protocol::LatePolicy;
 use protocol::measurements::planned_duration;
 use tokio::time::sleep;
+use tracing::warn;
 
 use super::Runner;
-use crate::end::EndReason;
 
 impl Runner<'_> {
-    /// Waits until the other runners' test should end, and returns the reason why this runner then ends. Waits forever
-    /// if this runner started with the others. Call this when the test begins.
-    pub(super) async fn wait_for_end_of_joined_test(&self) -> EndReason {
+    /// Waits until the other runners' test should end. Waits forever if this runner started with the others. Call this
+    /// when the test begins.
+    pub(super) async fn wait_for_end_of_joined_test(&self) {
         let Some(joined) = self.joined_load() else {
             return pending().await;
         };
         sleep(joined.time_left()).await;
-        EndReason::EndedWithOthers(joined.missed)
+        warn!(
+            "stops with the other runners, although it started {:.0?} after them (--late join)",
+            joined.missed
+        );
     }
 
     /// The share of the test's time in which this runner takes part: 1, unless it started late.

@@ -79,11 +79,7 @@ impl Runner<'_> {
             report.result = packed_result;
         };
         // If nothing stopped the runner from outside, there is time to wait for the API server.
-        // `EndedWithOthers` means that the runner started late, and stopped its k6 when the others were due to finish.
-        let has_ended_by_itself = matches!(
-            end,
-            EndReason::K6Exited(_) | EndReason::Threshold(_) | EndReason::EndedWithOthers(_)
-        );
+        let has_ended_by_itself = matches!(end, EndReason::K6Exited(_) | EndReason::Threshold(_));
         let timeout = if has_ended_by_itself {
             TIMEOUT_AFTER_TEST
         } else {

@@ -91,6 +91,21 @@ fn a_late_runner_does_as_it_is_told() {
 }
 
 #[test]
+fn a_runner_that_joined_late_fails_if_its_teardown_does() {
+    let run = Run::default();
+    let mut scheduler = run.start(&["--runners", "1", "--lead", "1s", "--wait"]);
+    let _first = run.agent("first", &["DURATION=12s"]);
+    run.wait_for("first", "running");
+    // A start within a second is still on time.
+    sleep(Duration::from_secs(2));
+    let mut late = run.agent("late", &["--late", "join", "DURATION=12s", "TEARDOWN=throws"]);
+    let output = late.ends_with(107);
+    assert!(output.contains("stops with the other runners"), "{output}");
+    let output = scheduler.ends_with(107);
+    assert!(output.contains("an order is lost"), "{output}");
+}
+
+#[test]
 fn a_runner_that_is_started_again_makes_no_second_load() {
     let run = Run::default();
     let mut scheduler = run.start(&["--runners", "1", "--lead", "1s", "--wait"]);
