@@ -84,7 +84,7 @@ pub struct Series {
     metric_positions: Vec<usize>,
     counted_as: CountedAs,
     source: Source,
-    judged: Option<Box<JudgedSeries>>,
+    judged: Option<JudgedSeries>,
     /// What these samples measure, if they can show when the load began: a request, for example. Otherwise None.
     load_sample: Option<LoadSample>,
 }
@@ -202,7 +202,7 @@ impl Metrics {
             metric_positions,
             counted_as,
             source: self.scenarios.source_of(metric, tags),
-            judged: judged.map(|series| Box::new(JudgedSeries::new(metric, series))),
+            judged: judged.map(|series| JudgedSeries::new(metric, series)),
             load_sample: LoadSample::of(metric, tags),
         }
     }

@@ -1,7 +1,9 @@
 //! With `--skip-first`, the samples after the cut are added up a second time, and these totals become the result. Those
 //! of the whole test are still needed for the charts, the failures and `abortOnFail`.
 
-use protocol::measurements::Scenarios;
+use std::sync::Arc;
+
+use protocol::measurements::{Scenario, Scenarios};
 
 use super::scenario_counts::ScenarioCounts;
 use super::{Metrics, SampleTime, Series};
@@ -13,13 +15,13 @@ pub struct JudgedPart {
     /// The time of the latest request or iteration that began before the cut. All its samples have this time.
     skipped_at: i64,
     /// A sample of `http_reqs`, which comes right before the one that tells when its request began.
-    held_back: Option<(Series, SampleTime, f64)>,
+    held_back: Option<(Arc<Series>, SampleTime, f64)>,
 }
 
 /// The [`Series`] of a sample in the judged part.
 #[derive(Debug, Clone)]
 pub struct JudgedSeries {
-    series: Series,
+    series: Arc<Series>,
     role: Role,
 }
 
@@ -40,7 +42,7 @@ impl JudgedSeries {
             }
             _ => Role::Other,
         };
-        Self { series, role }
+        Self { series: Arc::new(series), role }
     }
 }
 
@@ -66,7 +68,7 @@ impl JudgedPart {
             self.add_unless_skipped(&series, time, value);
         }
         if *role == Role::RequestCount {
-            self.held_back = Some((series.clone(), time, value));
+            self.held_back = Some((Arc::clone(series), time, value));
         } else {
             self.add_unless_skipped(series, time, value);
         }
@@ -92,22 +94,29 @@ pub fn complete_judged_scenarios(
         let Some(whole) = whole.get(name) else {
             continue;
         };
-        let judged_iterations = scenario.completed + scenario.dropped;
-        let finished_early = (whole.completed + whole.dropped).saturating_sub(judged_iterations);
-        // No sample tells when an interrupted iteration began, but an arrival rate tells how many began early.
         let seconds_before_cut = (cut - whole.start).max(0.0);
-        let due_early = plans
+        let due_before_cut = plans
             .plan_of(name)
             .and_then(|plan| plan.arrivals_within(seconds_before_cut));
-        let unfinished_early =
-            (due_early.unwrap_or(0.0).ceil() as u64).saturating_sub(finished_early);
-        let interrupted_early = unfinished_early.min(whole.interrupted);
-        scenario.skipped = finished_early + interrupted_early;
-        scenario.interrupted = whole.interrupted - interrupted_early;
-        scenario.has_long_iterations = whole.has_long_iterations;
-        scenario.end = whole.end;
-        scenario.start = whole.start.max(cut).min(whole.end);
-        let planned_end = whole.planned_end();
-        scenario.planned_seconds = planned_end.map(|end| (end - scenario.start).max(0.0));
+        complete_counts(scenario, whole, due_before_cut.unwrap_or(0.0).ceil() as u64);
+        complete_times(scenario, whole, cut);
     }
+}
+
+/// `due_before_cut`: how many iterations an arrival rate had to begin before the cut. No sample tells when an
+/// interrupted iteration began, so this is the only way to know.
+fn complete_counts(judged: &mut Scenario, whole: &Scenario, due_before_cut: u64) {
+    let judged_iterations = judged.completed + judged.dropped;
+    let finished_early = (whole.completed + whole.dropped).saturating_sub(judged_iterations);
+    let unfinished_early = due_before_cut.saturating_sub(finished_early);
+    let interrupted_early = unfinished_early.min(whole.interrupted);
+    judged.skipped = finished_early + interrupted_early;
+    judged.interrupted = whole.interrupted - interrupted_early;
+}
+
+fn complete_times(judged: &mut Scenario, whole: &Scenario, cut: f64) {
+    judged.has_long_iterations = whole.has_long_iterations;
+    judged.end = whole.end;
+    judged.start = whole.start.max(cut).min(whole.end);
+    judged.planned_seconds = whole.planned_end().map(|end| (end - judged.start).max(0.0));
 }

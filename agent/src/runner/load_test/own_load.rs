@@ -1,0 +1,62 @@
+//! This runner's part of the script's load, and when its iterations are due.
+
+use std::time::Duration;
+
+use protocol::measurements::{
+    Arrivals, first_iteration_due, has_arrival_rate, planned_duration, vus_by_scenario,
+};
+use protocol::{LoadPart, ScaledLoad};
+
+use super::LoadTest;
+use crate::agent_options::RunOptions;
+use crate::k6::arguments::Part;
+
+impl LoadTest {
+    /// Describes this runner's load for `--find-limit`, whose trials each generate a part of the script's load, such as
+    /// 3/16. None without `--find-limit`, or if the load cannot be scaled.
+    pub fn scaled_load(&self, options: &RunOptions) -> Option<ScaledLoad> {
+        let has_own_segment = !self.script.options["executionSegment"].is_null();
+        if has_own_segment {
+            // The agent scales the load with an execution segment, which would replace the user's own.
+            return None;
+        }
+        let part_in_this_trial = options.load?;
+        Some(ScaledLoad {
+            part: part_in_this_trial,
+            has_thresholds: !self.thresholds.is_empty(),
+            has_arrival_rate: has_arrival_rate(&self.script.options),
+            most_vus: vus_by_scenario(&self.script.options).into_iter().max(),
+            planned_milliseconds: planned_duration(&self.script.options)
+                .map(|duration| duration.as_millis() as u64),
+        })
+    }
+
+    /// The options with which a warm-up has at least one VU, however small its part of the load is.
+    pub fn options_with_some_load(&self, options: &RunOptions) -> RunOptions {
+        let mut changed = options.clone();
+        let most_vus = vus_by_scenario(&self.script.options).into_iter().max();
+        if let (true, Some(part), Some(vus)) = (options.is_warm_up, options.load, most_vus) {
+            changed.load = Some(LoadPart::of_vus((part.share() * vus as f64).round(), vus));
+        }
+        changed
+    }
+
+    /// The beat of the arrival rates that must be interleaved with those of other runners.
+    pub fn arrivals(&self, options: &RunOptions) -> Arrivals {
+        if options.split {
+            // k6 interleaves its execution segments itself.
+            return Arrivals::default();
+        }
+        let share_of_load = Part::of_runner(options).map(Part::share);
+        Arrivals::of_script(&self.script.options, share_of_load)
+    }
+
+    /// How long after k6 is resumed its first iteration is due. None if only k6 knows that.
+    pub fn first_iteration_due(&self, options: &RunOptions) -> Option<Duration> {
+        let has_execution_segment = Part::of_runner(options).is_some();
+        if has_execution_segment || self.k6_runs_setup() {
+            return None;
+        }
+        first_iteration_due(&self.script.options)
+    }
+}

@@ -1,0 +1,108 @@
+//! What the agent has to know about the test's thresholds before it starts k6.
+
+use std::io;
+
+use program::K6Command;
+use serde_json::Value;
+use tracing::warn;
+
+use super::LoadTest;
+use crate::agent_options::RunOptions;
+use crate::end::EndReason;
+use crate::k6::archive::Archive;
+use crate::k6::arguments::with_variables;
+use crate::k6::known_metrics::{command_for_kinds, kinds_in_log};
+use crate::k6::script_thresholds::{Threshold, remove_thresholds, thresholds};
+
+impl LoadTest {
+    /// Finds the types of the metrics whose thresholds the agent evaluates. Fails if one of these metrics does not
+    /// exist in the script.
+    pub(super) fn learn_types_of_threshold_metrics(
+        &mut self,
+        options: &RunOptions,
+    ) -> Result<(), EndReason> {
+        // Finding the types needs the script's archive. If `k6 archive` produced none, they stay unknown for now.
+        let Some(archive) = &self.script.archive else {
+            return Ok(());
+        };
+        let mut unknown = Vec::new();
+        for threshold in &self.thresholds {
+            let metric = &threshold.selection.metric;
+            let is_left_to_agent =
+                self.agent_evaluates_thresholds || is_from_command_line(threshold, options);
+            if is_left_to_agent && !self.known_metrics.contains(metric) {
+                unknown.push(metric.clone());
+            }
+        }
+        if unknown.is_empty() {
+            return Ok(());
+        }
+        let k6_command = with_variables(&self.command, &self.variables);
+        match types_in_script(&unknown, &k6_command, archive) {
+            Ok(kinds) => self.known_metrics.add_all(&kinds),
+            // k6 may still report them during the test. If it does not, their thresholds fail at the end.
+            Err(error) => {
+                warn!("the types of {} are unknown: {error}", unknown.join(", "));
+                return Ok(());
+            }
+        }
+        // k6 has logged the type of each metric that exists, so one that is still unknown is not in the script.
+        for name in unknown {
+            if self.known_metrics.contains(&name) {
+                continue;
+            }
+            let is_in_script = |threshold: &Threshold| {
+                threshold.selection.metric == name && !is_from_command_line(threshold, options)
+            };
+            let may_be_of_other_script =
+                options.script.is_some() && !self.thresholds.iter().any(is_in_script);
+            if !may_be_of_other_script {
+                return Err(EndReason::UnknownMetric(name));
+            }
+            remove_thresholds(&mut self.script.options, &name);
+            self.thresholds = thresholds(&self.script.options);
+        }
+        Ok(())
+    }
+
+    /// The thresholds from `--threshold` that the script has too.
+    pub fn repeated_thresholds(&self, options: &RunOptions) -> Vec<String> {
+        let mut repeated = Vec::new();
+        for added in &options.thresholds {
+            let in_test = self
+                .thresholds
+                .iter()
+                .filter(|threshold| threshold.is(added));
+            let on_command_line = options.thresholds.iter().filter(|other| *other == added);
+            if in_test.count() > on_command_line.count() {
+                repeated.push(added.to_string());
+            }
+        }
+        repeated
+    }
+
+    /// Whether a threshold could stop k6 while it generates no load: before the start time, or while it waits for the
+    /// other runners after the test.
+    pub(super) fn may_fail_without_load(&self) -> bool {
+        for threshold in &self.thresholds {
+            let may_fail_before_load = threshold.may_fail_before_load();
+            // The number of VUs drops to 0 after the test, which can fail a threshold on that number.
+            let may_fail_after_load = self.waits_after_load() && threshold.is_about_vus();
+            if may_fail_before_load || may_fail_after_load {
+                return true;
+            }
+        }
+        false
+    }
+}
+
+/// Whether the user added this threshold with `--threshold`. k6 does not know such thresholds.
+fn is_from_command_line(threshold: &Threshold, options: &RunOptions) -> bool {
+    options.thresholds.iter().any(|added| threshold.is(added))
+}
+
+/// Makes k6 run the script's init code, and log the types of these metrics.
+fn types_in_script(metrics: &[String], k6: &K6Command, archive: &Archive) -> io::Result<Value> {
+    let output = command_for_kinds(metrics, k6, archive)?.output()?;
+    kinds_in_log(&output.stderr)
+}

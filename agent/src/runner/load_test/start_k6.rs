@@ -1,0 +1,134 @@
+//! Starts k6 for the test, with a pipe for its samples.
+
+use std::io;
+use std::net::{SocketAddr, ToSocketAddrs};
+
+use protocol::measurements::{planned_scenarios, vus_by_scenario};
+
+use super::LoadTest;
+use crate::agent_options::RunOptions;
+use crate::clock::ResumedAt;
+use crate::end::EndReason;
+use crate::k6::arguments::{AddedArguments, Part, with_variables};
+use crate::k6::named_files::variables_with_name;
+use crate::k6::samples::Samples;
+use crate::k6::script_thresholds::selections;
+use crate::k6::{self, Api, Process, Start, go_runtime};
+use crate::metrics::{JudgedPart, Metrics};
+
+/// With more VUs than this, k6 needs hundreds of megabytes, and its output to the agent can fall behind.
+const MANY_VUS: f64 = 100.0;
+
+impl LoadTest {
+    /// Whether this runner's k6 can have more than [`MANY_VUS`]. True if that is unknown.
+    fn has_many_vus(&self, options: &RunOptions) -> bool {
+        let share_of_load = Part::of_runner(options).map_or(1.0, Part::share);
+        let vus = vus_by_scenario(&self.script.options)
+            .into_iter()
+            .reduce(u64::saturating_add);
+        vus.is_none_or(|vus| vus as f64 * share_of_load > MANY_VUS)
+    }
+
+    /// Creates the pipe for k6's samples, and begins to read from it.
+    pub fn receive_samples(&self, options: &RunOptions) -> io::Result<Samples> {
+        // The marker's name is unique on this machine.
+        let pipe = self.marker.with_added_extension("samples");
+        let metrics_with_thresholds = selections(&self.script.options);
+        let mut scenarios = match Part::of_runner(options) {
+            Some(part) => planned_scenarios(&self.script.options, part.load.share(), part.runners),
+            None => planned_scenarios(&self.script.options, 1.0, 1),
+        };
+        if options.stop_after.is_some() {
+            for plan in &mut scenarios {
+                // They are stopped before they are done, and without a wait for their iterations.
+                plan.scenario.planned = None;
+                plan.patience_seconds = 0.0;
+            }
+        }
+        let new_metrics = || {
+            Metrics::new(
+                metrics_with_thresholds.clone(),
+                scenarios.clone(),
+                self.waits_after_load(),
+            )
+        };
+        let mut metrics = new_metrics();
+        if options.skip_first().is_some() {
+            metrics.judged = Some(Box::new(JudgedPart::new(new_metrics())));
+        }
+        let samples = Samples::receive(pipe, metrics)?;
+        if self.has_many_vus(options) {
+            samples.enlarge_pipe();
+        }
+        Ok(samples)
+    }
+
+    /// Starts k6 with `--paused`, and with what the agent adds to the user's command.
+    ///
+    /// `resumed_at`: empty until k6 is resumed. From then on, the agent also shows k6's progress.
+    pub fn start_k6(
+        &self,
+        options: &RunOptions,
+        samples: &Samples,
+        resumed_at: &ResumedAt,
+    ) -> Result<(Process, Api), EndReason> {
+        let name_in_files = self.name_in_files.as_deref();
+        let added = AddedArguments {
+            k6: &self.command,
+            options: &self.script.options,
+            runner: &options.runner,
+            is_alone: options.is_only_runner(),
+            script: options.script.as_deref(),
+            part: Part::of_runner(options),
+            setup: self.setup,
+            runs_teardown: self.agent_runs_teardown(),
+            judges_thresholds: self.agent_evaluates_thresholds,
+            has_no_summary: self.has_no_summary,
+            k6_version: &self.script.k6_version,
+            name_in_files,
+        };
+        let start = Start {
+            command: &with_variables(&self.command, &self.variables),
+            variables: self.k6_environment(options),
+            output_for_agent: samples.value_of_out_flag(&self.script.k6_version),
+            added_arguments: added.words(),
+            name_in_files,
+            lingers: self.waits_after_load(),
+            has_part_of_load: Part::of_runner(options).is_some(),
+            // Several runners on one machine could not share the user's address, so only a single runner uses it.
+            users_address: if options.is_only_runner() { self.users_address() } else { None },
+            resumed_at: resumed_at.clone(),
+            // With several runners, the terminal only shows their combined metrics.
+            has_terminal: options.is_only_runner() && options.is_on_terminal(),
+        };
+        let cannot_run = |error| EndReason::CannotRun(self.command.words[0].clone(), error);
+        // Unless k6 gets the test on its standard input, it inherits the agent's, because the script may read from it.
+        let input = self.standard_input.or_inherited().map_err(cannot_run)?;
+        k6::start(start, input).map_err(cannot_run)
+    }
+
+    fn k6_environment(&self, options: &RunOptions) -> Vec<(String, String)> {
+        // These limit k6's memory and CPUs, which the runners on one machine share.
+        let runtime_variables =
+            go_runtime::variables(options.runners_here(), self.has_many_vus(options));
+        let mut variables = Vec::new();
+        for (name, value) in self.variables.iter().cloned().chain(runtime_variables) {
+            variables.push((name.to_owned(), value));
+        }
+        if let Some(name) = &self.name_in_files {
+            variables.extend(variables_with_name(name));
+            // Several dashboards cannot share a port. With 0, each uses a free one.
+            variables.push(("K6_WEB_DASHBOARD_PORT".to_owned(), "0".to_owned()));
+        }
+        variables
+    }
+
+    /// The address that the user chose for k6's API, such as `localhost:6565`.
+    fn users_address(&self) -> Option<SocketAddr> {
+        let address = self.command.setting("address")?;
+        let addresses: Vec<_> = address.to_socket_addrs().ok()?.collect();
+        // If a name such as `localhost` has an IPv4 and an IPv6 address, k6 listens on the IPv4 one.
+        let ipv4_address = addresses.iter().find(|address| address.is_ipv4());
+        ipv4_address.or(addresses.first()).copied()
+    }
+}
