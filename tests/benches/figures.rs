@@ -2,11 +2,11 @@
 //! requests a CPU makes, with what tminus itself needs. And how near the percentiles of tminus are to k6's own.
 
 use std::fs;
-use std::path::Path;
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use serde_json::Value;
+use tminus_tests::cost::{Cost, Measured, median};
 use tminus_tests::{Target, k6, program, script};
 
 struct Test {
@@ -20,22 +20,14 @@ const TESTS: [Test; 2] = [
     Test { script: "large.js", requests: 6_000.0, rounds: 3 },
 ];
 
-/// What one k6 has cost.
-#[derive(Clone, Copy)]
-struct Cost {
-    cpu_microseconds: f64,
-    memory_kilobytes: f64,
-    milliseconds: f64,
-}
-
 fn main() {
     let target = Target::start("127.0.0.1:0", |_| Duration::from_millis(1)).expect("it listens");
     for Test { script, requests, rounds } in TESTS {
         let mut alone = Vec::new();
         let mut with_tminus = Vec::new();
         for _ in 0..rounds {
-            alone.push(measure(false, script, &target.url));
-            with_tminus.push(measure(true, script, &target.url));
+            alone.push(measure(Measured::K6Alone, script, &target.url));
+            with_tminus.push(measure(Measured::K6InTminus, script, &target.url));
         }
         println!(
             "\n{script:20} {:>17} {:>11} {:>10}",
@@ -43,8 +35,8 @@ fn main() {
         );
         for (name, costs) in [("k6 alone", alone), ("with tminus", with_tminus)] {
             let cpu = median(&costs, |cost| cost.cpu_microseconds) / requests;
-            let memory = median(&costs, |cost| cost.memory_kilobytes / 1e3);
-            let seconds = median(&costs, |cost| cost.milliseconds / 1e3);
+            let memory = median(&costs, |cost| cost.megabytes);
+            let seconds = median(&costs, |cost| cost.seconds);
             println!("{name:20} {cpu:>17.0} {memory:>11.0} {seconds:>10.1}");
         }
     }
@@ -59,43 +51,19 @@ fn compare_throughput() {
     let mut alone = Vec::new();
     let mut with_tminus = Vec::new();
     for _ in 0..ROUNDS {
-        alone.push(requests_per_cpu_second(&[]));
-        with_tminus.push(requests_per_cpu_second(&["local", "--runners", "1", "--"]));
+        alone.push(requests_per_cpu_second(Measured::K6Alone));
+        with_tminus.push(requests_per_cpu_second(Measured::K6AndTminus));
     }
     println!("\n{:20} {:>24}", "busy.js", "requests a second of CPU");
-    for (name, mut rates) in [("k6 alone", alone), ("with tminus", with_tminus)] {
-        rates.sort_by(f64::total_cmp);
-        println!("{name:20} {:>24.0}", rates[rates.len() / 2]);
+    for (name, rates) in [("k6 alone", alone), ("with tminus", with_tminus)] {
+        println!("{name:20} {:>24.0}", median(&rates, |rate| *rate));
     }
 }
 
-/// `of_tminus`: the words that stand between `tminus` and the command of k6. Empty for k6 alone.
-fn requests_per_cpu_second(of_tminus: &[&str]) -> f64 {
+fn requests_per_cpu_second(measured: Measured) -> f64 {
     let target = Target::start("127.0.0.1:0", |_| Duration::ZERO).expect("it listens");
-    let directory = tempfile::tempdir().expect("there is room");
-    let cost_file = directory.path().join("cost");
-    let mut command = Command::new(program("measured"));
-    if !of_tminus.is_empty() {
-        command.arg(program("tminus")).args(of_tminus);
-    }
-    run(command.arg(k6()), "busy.js", &target.url, &cost_file);
-    let cost = read_cost(&cost_file);
+    let cost = measure(measured, "busy.js", &target.url);
     target.requests("/orders").len() as f64 / (cost.cpu_microseconds / 1e6)
-}
-
-/// Runs a script. `command`: all before `run`.
-fn run(command: &mut Command, script_name: &str, target: &str, cost_file: &Path) {
-    let status = command
-        .args(["run", "--quiet"])
-        .arg(script(script_name))
-        .env("TARGET", target)
-        .env("K6_NO_USAGE_REPORT", "true")
-        .env("MEASURED", cost_file)
-        .current_dir(cost_file.parent().expect("it is in a directory"))
-        .stdout(Stdio::null())
-        .stderr(Stdio::null())
-        .status();
-    assert!(status.expect("it is built").success());
 }
 
 /// Prints some percentiles of 40,000 requests as k6 has calculated them, and as tminus has.
@@ -130,36 +98,7 @@ fn compare_percentiles(target: &str) {
     }
 }
 
-fn median(costs: &[Cost], figure: fn(&Cost) -> f64) -> f64 {
-    let mut figures: Vec<f64> = costs.iter().map(figure).collect();
-    figures.sort_by(f64::total_cmp);
-    figures[figures.len() / 2]
-}
-
-fn measure(with_tminus: bool, script_name: &str, target: &str) -> Cost {
+fn measure(measured: Measured, script_name: &str, target: &str) -> Cost {
     let directory = tempfile::tempdir().expect("there is room");
-    let cost_file = directory.path().join("cost");
-    let mut command = Command::new(program("measured"));
-    if with_tminus {
-        command = Command::new(program("tminus"));
-        command
-            .args(["local", "--runners", "1", "--"])
-            .arg(program("measured"));
-    }
-    run(command.arg(k6()), script_name, target, &cost_file);
-    read_cost(&cost_file)
-}
-
-/// The cost of the last command, as `k6 archive` has run before.
-fn read_cost(file: &Path) -> Cost {
-    let lines = fs::read_to_string(file).expect("it is written");
-    let last_line = lines.lines().last().expect("k6 has run");
-    let mut figures = Vec::new();
-    for figure in last_line.split(' ') {
-        figures.push(figure.parse().expect("it is a number"));
-    }
-    let [cpu_microseconds, memory_kilobytes, milliseconds] = figures[..] else {
-        panic!("{last_line}");
-    };
-    Cost { cpu_microseconds, memory_kilobytes, milliseconds }
+    measured.run(script_name, &[], target, directory.path())
 }

@@ -1,6 +1,7 @@
 //! What the tests need: the programs, a target for the load, and processes that end with their test.
 
 pub mod clusters;
+pub mod cost;
 pub mod daemon;
 pub mod forgetful;
 pub mod job;
