@@ -6,6 +6,7 @@ use std::fs;
 use std::process::Command;
 use std::time::Duration;
 
+use nix::sys::signal::Signal;
 use tminus_tests::job::{kubectl, try_kubectl};
 use tminus_tests::run::summary;
 use tminus_tests::{Process, Target, program, project, until};
@@ -124,6 +125,33 @@ fn several_scripts_run_as_one_load_test() {
     let alone = summary(&run(&["-f", &file, "-n", "mix", "--job", "search"]).ends_with(0));
     assert_eq!(alone["tminus"]["subject"], "Job search in mix");
     kubectl(&["delete", "namespace", "mix", "--wait=false"]);
+}
+
+#[test]
+fn an_abort_of_one_job_stops_the_others_of_its_run_without_the_scheduler() {
+    let target = Target::start(&format!("{NODE}:0"), |_| Duration::ZERO).expect("it listens");
+    kubectl(&["create", "namespace", "abort-mix"]);
+    let directory = tempfile::tempdir().expect("there is room");
+    let [one, other] = ["one.js", "other.js"].map(|name| {
+        let file = directory.path().join(name);
+        fs::copy(tminus_tests::script("load.js"), &file).expect("there is room");
+        file.to_string_lossy().into_owned()
+    });
+    let variable = format!("TARGET={}", target.url);
+    let options = ["-n", "abort-mix", "--runners", "1", "-e", &variable, "-e", "DURATION=10m"];
+    let scheduler = run(&[&[&*one, &*other], &options[..]].concat());
+    until("the start", || scheduler.output().contains("starts at").then_some(()));
+    scheduler.signal(Signal::SIGKILL);
+
+    let mut abort = Command::new(program("tminus"));
+    Process::start(abort.args(["abort", "-n", "abort-mix", "--job", "one"])).ends_with(0);
+    for job in ["job/one", "job/other"] {
+        until(&format!("the abort in {job}"), || {
+            let log = kubectl(&["-n", "abort-mix", "logs", job, "-c", "k6"]);
+            log.contains("the run was aborted").then_some(())
+        });
+    }
+    kubectl(&["delete", "namespace", "abort-mix", "--wait=false"]);
 }
 
 #[test]

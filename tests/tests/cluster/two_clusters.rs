@@ -115,6 +115,16 @@ fn several_scripts_run_in_several_clusters() {
 }
 
 #[test]
+fn the_runners_of_both_clusters_warm_up_together() {
+    let clusters = Clusters::new("warm");
+    let options = ["--runners", "eu=1,us=1", "--warm-up", "50%,1s", "--late-tolerance", "1m"];
+    let output = clusters.run("load.js", &options).ends_with(0);
+    for stage in ["warm-up", "main"] {
+        assert!(output.contains(&format!("{stage}: 2 of 2 runners")), "{output}");
+    }
+}
+
+#[test]
 fn an_abort_in_one_cluster_ends_the_run_in_all() {
     let clusters = Clusters::new("aborted");
     let mut run = clusters.run("load.js", &["-e", "DURATION=90s"]);
