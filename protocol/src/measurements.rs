@@ -157,6 +157,11 @@ impl RunnerResult {
             .is_some_and(|unknown| unknown.metrics.iter().any(|name| name == metric))
     }
 
+    /// Whether the runner's agent is older than 0.4, and so reports neither planned iterations nor exceptions.
+    pub fn is_from_agent_before_0_4(&self) -> bool {
+        self.made_with.is_none()
+    }
+
     /// Whether the result contains any of the errors that k6 logged.
     pub fn lists_errors(&self) -> bool {
         self.live

@@ -26,6 +26,22 @@ impl Summary {
 
     /// Evaluates `--threshold`, `--min-load`, `--skip-first` and `--baseline-fail`.
     pub(crate) fn check_demands(&mut self, results: &[&RunnerResult], context: &Context) {
+        self.check_skipped_thresholds(results);
+        self.check_added_thresholds(results, context);
+        // Missing results fail the run anyway, and fewer runners send fewer requests, however fast the target is.
+        let has_all_results = self.complete_results() >= self.wanted;
+        if has_all_results {
+            self.check_min_load(results, context);
+            self.check_cut(results, context);
+        }
+        let allowed_change = context.allowed_change.filter(|_| has_all_results);
+        let comparison = compare(self, &context.baselines, allowed_change);
+        self.differences = comparison.differences;
+        self.findings.extend(comparison.findings);
+    }
+
+    /// A threshold does not pass if `--skip-first` left out all its samples.
+    fn check_skipped_thresholds(&mut self, results: &[&RunnerResult]) {
         for threshold in &mut self.thresholds {
             let was_skipped =
                 |result: &&RunnerResult| result.skipped_metrics.contains(&threshold.metric);
@@ -36,57 +52,54 @@ impl Summary {
                     .push(Finding::not_evaluated(&threshold.name(), why));
             }
         }
-        // Those about the target are evaluated when its last events have arrived.
-        for added in context
-            .thresholds
-            .iter()
-            .filter(|added| !is_about_target(&added.metric))
-        {
-            let (threshold, finding) = judge_added_threshold(results, added);
-            self.thresholds.extend(threshold);
-            self.findings.extend(finding);
-        }
-        // Missing results fail the run anyway, and fewer runners send fewer requests, however fast the target is.
-        let has_all_results = self.complete_results() >= self.wanted;
-        if has_all_results && context.min_load.is_some() && self.completed_iterations.is_none() {
-            let has_old_agent = results.iter().any(|result| result.made_with.is_none());
-            let why = if has_old_agent {
-                "it needs tminus-agent 0.4 or later"
-            } else {
-                "no scenario plans its iterations"
-            };
-            self.findings
-                .push(Finding::not_evaluated("--min-load", why));
-        }
-        if has_all_results && let Some(why) = self.why_cut_is_invalid(results, context) {
-            self.findings.push(Finding::not_evaluated("the test", why));
-        }
-        let allowed_change = context.allowed_change.filter(|_| has_all_results);
-        let comparison = compare(self, &context.baselines, allowed_change);
-        self.differences = comparison.differences;
-        self.findings.extend(comparison.findings);
     }
 
-    fn why_cut_is_invalid(
-        &self,
-        results: &[&RunnerResult],
-        context: &Context,
-    ) -> Option<&'static str> {
-        let skipped = context.skip_first.unwrap_or(self.merged.skipped());
-        if results.iter().any(|result| result.skipped() != skipped) {
-            return Some(
-                "not all runners applied --skip-first, which needs tminus-agent 0.7 and TMINUS_SKIP_FIRST",
-            );
+    fn check_added_thresholds(&mut self, results: &[&RunnerResult], context: &Context) {
+        for added in context.thresholds {
+            // Those about the target are evaluated when its last events have arrived.
+            if !is_about_target(&added.metric) {
+                let (threshold, finding) = judge_added_threshold(results, added);
+                self.thresholds.extend(threshold);
+                self.findings.extend(finding);
+            }
         }
-        let has_judged_load = |script: &Option<String>| {
+    }
+
+    /// `--min-load` does not pass without a planned load to compare with.
+    fn check_min_load(&mut self, results: &[&RunnerResult], context: &Context) {
+        if context.min_load.is_none() || self.completed_iterations.is_some() {
+            return;
+        }
+        let why = if results
+            .iter()
+            .any(|result| result.is_from_agent_before_0_4())
+        {
+            "it needs tminus-agent 0.4 or later"
+        } else {
+            "no scenario plans its iterations"
+        };
+        self.findings
+            .push(Finding::not_evaluated("--min-load", why));
+    }
+
+    /// With `--skip-first`, all runners must have made the same cut, and each script needs some load after it.
+    fn check_cut(&mut self, results: &[&RunnerResult], context: &Context) {
+        let skipped = context.skip_first.unwrap_or(self.merged.skipped());
+        let why = if results.iter().any(|result| result.skipped() != skipped) {
+            "not all runners applied --skip-first, which needs tminus-agent 0.7 and TMINUS_SKIP_FIRST"
+        } else if !skipped.is_zero() && self.has_script_without_load() {
+            "a script finished no request and no iteration after --skip-first"
+        } else {
+            return;
+        };
+        self.findings.push(Finding::not_evaluated("the test", why));
+    }
+
+    fn has_script_without_load(&self) -> bool {
+        let has_load = |script: &Option<String>| {
             let mut rows = self.scenarios.iter().filter(|row| row.script == *script);
             rows.any(|row| row.load.completed > 0 || row.load.requests > 0)
         };
-        let has_ended_early = self
-            .scenarios
-            .iter()
-            .any(|row| !has_judged_load(&row.script));
-        (!skipped.is_zero() && has_ended_early)
-            .then_some("a script finished no request and no iteration after --skip-first")
+        self.scenarios.iter().any(|row| !has_load(&row.script))
     }
 }

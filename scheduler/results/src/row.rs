@@ -78,7 +78,7 @@ impl MeasuredByRunner {
             shortages: result.shortages(),
             cpu_use: result.cpu_use,
             missing_metrics: result.missing_metrics.clone(),
-            has_unreadable_log: result.exceptions.is_none() && result.made_with.is_some(),
+            has_unreadable_log: result.exceptions.is_none() && !result.is_from_agent_before_0_4(),
             ..Self::default()
         };
         // Use the first of these metrics that has samples, so a test with several kinds of requests shows HTTP.

@@ -8,7 +8,7 @@ use kubernetes::observe::Observation;
 use model::{Error, Outcome, Results, Runner, on_file};
 use program::terminal::print_error_line;
 use program::warn_once;
-use protocol::{RunMessage, ScriptSummary, StageName};
+use protocol::{RunMessage, RunnerResult, ScriptSummary, StageName};
 use results::history::{History, LoadToCompare};
 use results::{
     Assessment, Context, ExitReason, Finding, OutputDirectory, Pipeline, ResultOptions, Summary,
@@ -315,12 +315,9 @@ fn note_on_teardown(runner: &Runner) -> Option<Finding> {
 /// `None` if a runner has an agent from version 0.3, which never reports planned iterations. Its script may then use
 /// an arrival rate, where the number of VUs depends on the target's speed and does not identify the load.
 fn vus_to_compare(assessment: &Assessment) -> Option<f64> {
-    for result in &assessment.results {
-        // Agents have reported `made_with` since version 0.4.
-        let is_from_agent_0_3 = result.made_with.is_none();
-        if is_from_agent_0_3 {
-            return None;
-        }
+    let mut results = assessment.results.iter();
+    if results.any(RunnerResult::is_from_agent_before_0_4) {
+        return None;
     }
     assessment.merged.value("vus_max", "max")
 }
