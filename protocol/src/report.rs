@@ -179,6 +179,12 @@ impl Start {
 }
 
 impl Report {
+    /// Whether the agent is older than 0.7, and so can neither interleave arrivals nor warm up by itself. Ask this only
+    /// about a runner that has started k6.
+    pub fn is_from_agent_before_0_7(&self) -> bool {
+        self.arrivals.is_none()
+    }
+
     pub fn new(stage: &StageName, runner: &RunnerName) -> Self {
         Self {
             version: VERSION.to_owned(),

@@ -94,7 +94,7 @@ pub fn notes_on_old_agents(runners: &[Runner]) -> Vec<String> {
     let mut old_agents = GroupedRunners::default();
     for runner in ready(runners) {
         if let Some(report) = &runner.report
-            && report.arrivals.is_none()
+            && report.is_from_agent_before_0_7()
             && may_share_a_beat(runner, runners)
         {
             let version = &report.version;

@@ -92,6 +92,8 @@ pub struct Run<P> {
     pub supervisor: Option<Rc<dyn Supervisor>>,
     /// What a later scheduler needs in order to give the same verdict. It is stored with each stage.
     pub rules: Option<String>,
+    /// Whether the warm-up comes from `--warm-up`, and so depends on the agents to scale and to end it.
+    pub has_added_warm_up: bool,
     quorum: Quorum,
     signals: Signals,
     /// When this program received the first signal to stop.
@@ -122,6 +124,7 @@ impl<P: Backend> Run<P> {
             options,
             supervisor: None,
             rules: None,
+            has_added_warm_up: false,
             quorum,
             signals,
             stopped_at: None,

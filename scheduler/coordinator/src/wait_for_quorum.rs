@@ -3,7 +3,7 @@
 use std::collections::HashSet;
 use std::time::Duration;
 
-use model::{Error, Runner, Status, Stuck};
+use model::{Error, GroupedRunners, Runner, Status, Stuck};
 use program::warn_once;
 use protocol::{Message, Plan, Published, RENEW_EVERY};
 use tokio::time::sleep;
@@ -138,6 +138,11 @@ impl<P: Backend> Run<P> {
         for note in setup_turns::notes_on_old_agents(&self.outcome.runners, &self.published) {
             self.say(&note);
         }
+        if self.has_added_warm_up && self.outcome.is_warm_up {
+            for note in notes_on_agents_without_warm_up(&self.outcome.runners) {
+                warn_once(note);
+            }
+        }
         if !self.options.no_interleave {
             for note in interleave::notes_on_old_agents(&self.outcome.runners) {
                 // Only once, because this is the same in each trial of `--find-limit`.
@@ -251,6 +256,22 @@ impl<P: Backend> Run<P> {
             GIVE_UP_ENDED_AFTER
         }
     }
+}
+
+fn notes_on_agents_without_warm_up(runners: &[Runner]) -> Vec<String> {
+    let mut old_agents = GroupedRunners::default();
+    for runner in runners {
+        if let Some(report) = &runner.report
+            && report.is_from_agent_before_0_7()
+        {
+            let version = &report.version;
+            let text = format!(
+                "tminus-agent {version} does not know --warm-up, so it may run the whole test, with its thresholds"
+            );
+            old_agents.add(&runner.name, text);
+        }
+    }
+    old_agents.lines()
 }
 
 /// Whether a runner ended before its first report, for example because of an error in the script.

@@ -34,6 +34,8 @@ pub struct JobStart {
     pub options: TestOptions,
     /// What to observe of the system under test.
     pub target: ObserveOptions,
+    /// Whether `--warm-up` has added a stage to the Jobs.
+    pub has_added_warm_up: bool,
     /// The hooks with which `--find-limit` controls a trial. `None` for an ordinary run.
     pub supervisor: Option<Rc<dyn Supervisor>>,
 }
@@ -66,6 +68,7 @@ pub async fn start_jobs(mut start: JobStart, mut signals: Signals) -> Result<Run
     let mut run = Run::new(jobs, quorum, start.options.stage, signals);
     run.rules = Some(rules.to_json());
     run.supervisor = start.supervisor;
+    run.has_added_warm_up = start.has_added_warm_up;
     let options = &start.options.result;
     let end = start_stages(&mut run, options, &stages, &stages_of_job, start.wait, &target).await;
 

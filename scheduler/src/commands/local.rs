@@ -133,6 +133,7 @@ async fn run_stage(
         print_log_directory(runner_count(options)?, directory);
     }
     run.supervisor = supervisor;
+    run.has_added_warm_up = options.before.warm_up.is_some();
     Ok(follow_to_end(run, options.next_stage(), &options.test.result).await)
 }
 

@@ -323,6 +323,7 @@ impl LoadTest {
             wait: true,
             options: self.options.test,
             target: self.options.target,
+            has_added_warm_up: self.options.before.warm_up.is_some(),
             supervisor,
         };
         let ended = start_jobs(start, signals).await;

@@ -73,6 +73,7 @@ pub async fn start(options: StartOptions) -> Result<ExitReason, Error> {
         wait: options.wait,
         options: options.test,
         target: options.target,
+        has_added_warm_up: false,
         // Only the trials of `--find-limit` have a supervisor.
         supervisor: None,
     };

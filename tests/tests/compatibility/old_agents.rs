@@ -5,7 +5,7 @@ use std::io::{self, Write};
 use tminus_tests::run::summary;
 use tminus_tests::{Local, Process, Run, script};
 
-use crate::Version::{self, V0_3, V0_4, V0_6};
+use crate::Version::{self, V0_2, V0_3, V0_4, V0_6};
 use crate::{tested_releases, words};
 
 /// The tested releases that `is_old` accepts.
@@ -73,4 +73,18 @@ fn an_agent_that_cannot_scale_its_load_prevents_a_search() {
     let expected = "runner-1 has tminus-agent 0.3.0, which cannot scale its load";
     assert!(output.contains(expected), "{output}");
     assert!(local.target.requests("/1").is_empty());
+}
+
+#[test]
+fn an_agent_that_does_not_know_the_warm_up_is_named() {
+    // `tminus local` cannot start an agent of 0.2.0.
+    for version in releases(|version| version > V0_2 && version <= V0_6) {
+        let local = Local::default();
+        let options = "--runners 2 --warm-up 50%,1s --agent";
+        let mut command = local.command(&[&script("three-requests.js")], options);
+        let output = Process::start(command.arg(version.program("tminus-agent"))).ends_with(0);
+        let number = version.number().expect("it is released");
+        let note = format!("tminus-agent {number} does not know --warm-up");
+        assert_eq!(output.matches(&note).count(), 1, "{output}");
+    }
 }
