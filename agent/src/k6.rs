@@ -218,7 +218,11 @@ pub fn start(start: Start, standard_input: Stdio) -> io::Result<(Process, Api)> 
     let group_id = child.id().expect("k6 was not waited for yet");
     let group = Group { id: Pid::from_raw(group_id.cast_signed()), lingers: start.lingers };
 
-    let api = Api::new(api_address);
+    let has_secrets = start
+        .command
+        .setting("secret-source")
+        .is_some_and(|source| !source.is_empty());
+    let api = Api::new(api_address, has_secrets);
     let no_errors_yet = || ErrorsInLog::new(start.has_part_of_load);
     let stdout_reader = StdoutReader::new(no_errors_yet(), start.resumed_at.clone());
     let output_task = if let Some(terminal) = terminal {

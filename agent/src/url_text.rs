@@ -13,7 +13,7 @@ const LENGTH_OF_ID: usize = 8;
 /// the script, and keeps its numbers.
 pub fn without_ids(name: &str) -> String {
     let Some((scheme, address)) = name.split_once("://") else {
-        return without_query_values(name);
+        return without_url_secrets(name);
     };
     let without_fragment = address.split('#').next().unwrap_or_default();
     let (host_and_path, query) = without_fragment
@@ -74,24 +74,43 @@ fn is_version(segment: &str) -> bool {
     matches!(after_v.trim_matches(is_in_number), "" | "alpha" | "beta")
 }
 
-/// A text with single spaces between its words, and without the values in any query string.
-pub fn without_query_values(text: &str) -> String {
+/// A text with single spaces between its words, and without the logins and the values of query strings in its URLs.
+pub fn without_url_secrets(text: &str) -> String {
     let mut words = Vec::new();
     for word in text.split_whitespace() {
         // A quote ends a URL too, as in `Get "https://shop/?key=abc": EOF`.
-        let parts: Vec<String> = word.split('"').map(word_without_query_values).collect();
+        let mut parts = Vec::new();
+        for part in word.split('"') {
+            parts.push(without_login(&without_query_values(part)));
+        }
         words.push(parts.join("\""));
     }
     words.join(" ")
 }
 
-fn word_without_query_values(word: &str) -> String {
-    match word.split_once('?') {
-        Some((address, query)) if address.contains('/') || query.contains('=') => {
-            format!("{address}?{}", only_names(query))
-        }
-        _ => word.to_owned(),
+fn without_query_values(word: &str) -> String {
+    if let Some((address, query)) = word.split_once('?')
+        && (address.contains('/') || query.contains('='))
+    {
+        return format!("{address}?{}", only_names(query));
     }
+    // After a value with a space, the query goes on in another word: `?q=red shoes&key=abc`.
+    if let Some((before, query)) = word.split_once('&')
+        && query.contains('=')
+    {
+        return format!("{before}&{}", only_names(query));
+    }
+    word.to_owned()
+}
+
+/// `https://shop/cart` for `https://me:secret@shop/cart`.
+fn without_login(word: &str) -> String {
+    let Some((scheme, address)) = word.split_once("://") else {
+        return word.to_owned();
+    };
+    let login_and_host = address.split('/').next().unwrap_or_default();
+    let start_of_host = login_and_host.rfind('@').map_or(0, |position| position + 1);
+    format!("{scheme}://{}", &address[start_of_host..])
 }
 
 /// `id=…&key=…` for `id=1&id=2&key=abc`.
@@ -138,13 +157,16 @@ mod tests {
     }
 
     #[test]
-    fn the_values_of_query_strings_are_left_out_of_messages() {
+    fn logins_and_the_values_of_query_strings_are_left_out_of_messages() {
         for (text, expected) in [
             (r#"Get "http://a/1?key=secret": EOF"#, r#"Get "http://a/1?key=…": EOF"#),
             (r#"["/a?b=secret","/c?secret"]"#, r#"["/a?b=…","/c?…"]"#),
+            ("/?q=red shoes&key=secret failed", "/?q=… shoes&key=… failed"),
+            ("at http://me:secret@a/@b", "at http://a/@b"),
+            ("R&D && me@a", "R&D && me@a"),
             ("is a?.b \n set?", "is a?.b set?"),
         ] {
-            assert_eq!(without_query_values(text), expected);
+            assert_eq!(without_url_secrets(text), expected);
         }
     }
 }

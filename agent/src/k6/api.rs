@@ -9,6 +9,8 @@ use reqwest::Method;
 use serde_json::value::RawValue;
 use serde_json::{Value, json};
 
+use crate::url_text::without_url_secrets;
+
 /// The status of a k6 process that has created its VUs and waits to be resumed. k6 numbers its statuses in
 /// `lib.ExecutionStatus`; later ones have higher numbers.
 pub const PAUSED_BEFORE_RUN: u64 = 4;
@@ -19,6 +21,7 @@ pub const INTERRUPTED: u64 = 10;
 
 /// How long to wait for a response, except while setup() or teardown() runs.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(2);
+const HIDDEN_MESSAGE: &str = "the error is hidden, because it may contain a secret (--secret-source): `tminus local` with one runner shows it";
 const NO_BODY: Vec<u8> = Vec::new();
 
 /// Whether this k6 status means that the test has begun.
@@ -40,6 +43,8 @@ pub fn has_failed(status: u64) -> bool {
 pub struct Api {
     pub address: SocketAddr,
     http: reqwest::Client,
+    /// Whether the script can use `k6/secrets`. k6 hides their values in its log, but not in the API's errors.
+    has_secrets: bool,
 }
 
 /// Why setup() or teardown() failed.
@@ -55,8 +60,9 @@ pub struct FunctionError {
 }
 
 impl FunctionError {
-    /// `timeout_code`: k6's exit code if this function takes too long.
-    fn new(reason: String, timeout_code: u8) -> Self {
+    /// - `timeout_code`: k6's exit code if this function takes too long.
+    /// - `has_secrets`: whether `reason` may contain values from `k6/secrets`.
+    fn new(reason: &str, timeout_code: u8, has_secrets: bool) -> Self {
         let is_async_exception = reason.starts_with("Uncaught (in promise)");
         // k6 uses Go's word "marshaling" if it cannot convert setup()'s return value to JSON.
         let is_data_not_json = reason.contains("marshaling");
@@ -72,12 +78,18 @@ impl FunctionError {
         };
         // setup() is not init code, but k6 uses the same message for APIs that are unavailable while it is paused.
         let needs_running_test = reason.contains("in the init context is not supported");
+        let is_from_script = exit_code != timeout_code;
+        let reason = if has_secrets && is_from_script {
+            HIDDEN_MESSAGE.to_owned()
+        } else {
+            Vec::from_iter(reason.lines().map(without_url_secrets)).join("\n")
+        };
         Self { reason, exit_code, needs_running_test }
     }
 }
 
 impl Api {
-    pub fn new(address: SocketAddr) -> Self {
+    pub fn new(address: SocketAddr, has_secrets: bool) -> Self {
         let http = reqwest::Client::builder()
             // k6 is on this machine, so ignore any proxy that the environment sets.
             .no_proxy()
@@ -85,7 +97,7 @@ impl Api {
             .pool_idle_timeout(None)
             .build()
             .expect("a client without TLS has nothing to load");
-        Self { address, http }
+        Self { address, http, has_secrets }
     }
 
     /// k6's `lib.ExecutionStatus`. None while k6 does not respond, for example before it has read its script.
@@ -122,7 +134,9 @@ impl Api {
         let response = self
             .call(Method::POST, "setup", NO_BODY)
             .await
-            .map_err(|reason| FunctionError::new(reason, exit::SETUP_TIMED_OUT))?;
+            .map_err(|reason| {
+                FunctionError::new(&reason, exit::SETUP_TIMED_OUT, self.has_secrets)
+            })?;
         Ok(setup_data(&response).unwrap_or_default().to_vec())
     }
 
@@ -142,7 +156,9 @@ impl Api {
     pub async fn tear_down(&self) -> Result<(), FunctionError> {
         self.call(Method::POST, "teardown", NO_BODY)
             .await
-            .map_err(|reason| FunctionError::new(reason, exit::TEARDOWN_TIMED_OUT))?;
+            .map_err(|reason| {
+                FunctionError::new(&reason, exit::TEARDOWN_TIMED_OUT, self.has_secrets)
+            })?;
         Ok(())
     }
 

@@ -7,7 +7,7 @@ use program::terminal_text::without_terminal_commands;
 use protocol::ErrorSource;
 use serde_json::Value;
 
-use crate::url_text::without_query_values;
+use crate::url_text::without_url_secrets;
 
 /// The fields that can follow a message. On a terminal, k6 does not quote the message, so they mark its end.
 const FIELDS_AFTER_MESSAGE: [&str; 5] =
@@ -99,9 +99,9 @@ pub fn logged_message(line: &str) -> String {
     message.chars().take(LONGEST_MESSAGE).collect()
 }
 
-/// Removes line breaks, the colours that a script can log, and the values in the query strings of URLs.
+/// Removes line breaks, the colours that a script can log, and the secrets in URLs.
 fn plain_line(text: &str) -> String {
-    without_query_values(&without_terminal_commands(text))
+    without_url_secrets(&without_terminal_commands(text))
 }
 
 /// Where the fields begin in an entry for a terminal. They follow the last line of the message. None if it has none.

@@ -5,7 +5,7 @@ use protocol::{Shortage, WEBSOCKET_METHOD};
 
 use super::Tags;
 use crate::health::shortage_of_error;
-use crate::url_text::{without_ids, without_query_values};
+use crate::url_text::{without_ids, without_url_secrets};
 
 /// How many characters of a name, and of a reason, are kept.
 const LONGEST_TEXT: usize = 200;
@@ -47,7 +47,7 @@ pub fn failure(tags: &impl Tags) -> Failure {
         // word, because the local port changes each time, and would give every failure a different reason.
         let mut words: Vec<&str> = error.split_whitespace().collect();
         words.retain(|word| !word.contains("->"));
-        shortened(&without_query_values(&words.join(" ")), LONGEST_TEXT)
+        shortened(&without_url_secrets(&words.join(" ")), LONGEST_TEXT)
     };
     Failure { reason, shortage: shortage_of_error(error) }
 }

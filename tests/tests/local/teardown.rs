@@ -1,10 +1,11 @@
 //! teardown() runs after the load of all runners, and its failure is that of the test, as in one big k6.
 
+use std::fs;
 use std::process::Command;
 use std::time::{Duration, Instant};
 
 use tempfile::TempDir;
-use tminus_tests::{Process, Target, k6, k6_has, program, script};
+use tminus_tests::{Local, Process, Target, k6, k6_has, program, script};
 
 struct Run {
     scheduler: Process,
@@ -65,6 +66,28 @@ fn its_failure_has_the_exit_code_of_k6() {
         let mut run = Run::start(&["--setup", setup], variable);
         let output = run.scheduler.ends_with(code);
         assert!(output.contains(reason), "{setup} {variable}: {output}");
+    }
+}
+
+#[test]
+fn its_error_and_that_of_setup_take_no_secrets_into_the_result() {
+    let mut cases = vec![("WHO=guest", "no login at http://shop/?key=… for guest")];
+    if k6_has("k6/secrets", [1, 0]) {
+        cases.push(("WHO=hunter2 K6_SECRET_SOURCE=mock=key=hunter2", "the error is hidden"));
+    }
+    for (variables, says) in cases {
+        for function in ["setup", "teardown"] {
+            let local = Local::default();
+            let options = format!("--runners 2 --late-tolerance 1m IN={function} {variables}");
+            local
+                .start(&[&script("leaks-in-setup.js")], &options)
+                .ends_with(107);
+            for file in ["summary.md", "summary.json", "junit.xml", "report.html"] {
+                let text = fs::read_to_string(local.directory.path().join("out").join(file));
+                let text = text.expect("it is written");
+                assert!(text.contains(says) && !text.contains("hunter2"), "{options}: {text}");
+            }
+        }
     }
 }
 
