@@ -1,4 +1,5 @@
 // The target is slow for the warm-up, and for the first requests of the main test if COLD_ITERATIONS says so.
+import { sleep } from 'k6';
 import http from 'k6/http';
 import exec from 'k6/execution';
 
@@ -21,5 +22,9 @@ export default function () {
 }
 
 export function teardown() {
+  for (let left = Number(__ENV.CLEAN_UPS || 0); left > 0; left--) {
+    http.get(`${__ENV.TARGET}/teardown`);
+    sleep(1 / 8);
+  }
   if (__ENV.TEARDOWN === 'throws') throw new Error('an order is lost');
 }

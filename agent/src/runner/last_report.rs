@@ -153,7 +153,8 @@ impl Runner<'_> {
             return;
         };
         result.live.get_or_insert_default().timeline.skipped = skipped;
-        result.setup_seconds = 0.0;
+        // setup() ran before the cut, and teardown() after it.
+        result.setup_seconds -= self.setup_took.get().as_secs_f64();
         let judged_exceptions = k6_exit
             .exceptions_by_time
             .range(judged.cut / NANOSECONDS_PER_TENTH..);

@@ -202,7 +202,8 @@ pub fn load_seconds(runners: &[&RunnerResult]) -> f64 {
 /// The time by which a Counter's count is divided to get its rate. As in k6, it includes setup() and teardown().
 pub fn seconds_of_counters(runners: &[&RunnerResult]) -> f64 {
     let by_runner = runners.iter().map(|runner| {
-        runner.load_seconds() + runner.setup_seconds - runner.skipped().as_secs_f64()
+        let judged_seconds = (runner.load_seconds() - runner.skipped().as_secs_f64()).max(0.0);
+        judged_seconds + runner.setup_seconds
     });
     by_runner.fold(SHORTEST_TIME, f64::max)
 }

@@ -4,7 +4,7 @@ use std::fs;
 use std::time::Duration;
 
 use serde_json::Value;
-use tminus_tests::{Local, script};
+use tminus_tests::{Local, number, script};
 
 fn cold_target() -> Local {
     Local::with_latency(|path| match path.rsplit('/').next() {
@@ -71,6 +71,22 @@ fn the_summary_of_a_single_runner_covers_only_the_judged_part() {
     let [own, merged] = ["own.json", "out/summary.json"].map(|file| metrics(&local, file));
     assert_eq!(own["http_reqs"]["count"], merged["http_reqs"]["count"]);
     assert_eq!(own["http_req_duration"]["thresholds"]["p(95)<1500"], false);
+}
+
+#[test]
+fn a_rate_counts_both_the_requests_and_the_time_of_teardown() {
+    // Each runner sends 8 requests a second, in the test and in its teardown() alike.
+    for (runners, rate) in [(1, 8.0), (2, 16.0)] {
+        let local = cold_target();
+        let options =
+            format!("CLEAN_UPS=16 --runners {runners} --skip-first 3s --late-tolerance 1m");
+        local
+            .start(&[&script("cold-target.js")], &options)
+            .ends_with(0);
+        let requests = &metrics(&local, "out/summary.json")["http_reqs"];
+        assert!(number(&requests["count"]) > 2.0 * rate, "{requests}");
+        assert!(number(&requests["rate"]) < 1.5 * rate, "{requests}");
+    }
 }
 
 #[test]
