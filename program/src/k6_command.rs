@@ -10,7 +10,7 @@ use std::ffi::OsString;
 pub use added_flags::{ADDED_FLAGS, add_flags_of_variable};
 pub use paths::{
     Piece, WRITING_FLAGS, WRITING_SETTINGS_WITHOUT_FLAG, path_of_runner, pieces,
-    rewrite_path_in_value,
+    rewrite_path_in_value, with_default_path,
 };
 
 pub use words::first_argument;

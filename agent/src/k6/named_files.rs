@@ -5,7 +5,7 @@ use std::env;
 
 use program::k6_command::{
     WRITING_FLAGS, WRITING_SETTINGS_WITHOUT_FLAG, path_of_runner, rewrite_path_in_value,
-    variable_for_flag,
+    variable_for_flag, with_default_path,
 };
 
 /// `tminus local` sets this environment variable to the runner's name if it starts several runners.
@@ -39,7 +39,8 @@ fn dashboard_port_setting(value: &str) -> Option<&str> {
 
 /// Adds the runner's name to the file names in a flag's value. None if the value stays unchanged.
 fn with_named_files(flag: &str, value: &str, runner: &str) -> Option<String> {
-    let changed = rewrite_path_in_value(flag, value, |path| path_of_runner(path, runner))?;
+    let value = with_default_path(flag, value);
+    let changed = rewrite_path_in_value(flag, &value, |path| path_of_runner(path, runner))?;
     Some(changed.to_string_lossy().into_owned())
 }
 

@@ -1,5 +1,6 @@
 //! The paths in the values of k6's flags, as in `--out csv=rows.csv`.
 
+use std::env;
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
@@ -71,6 +72,24 @@ pub fn rewrite_path_in_value<P: Into<OsString>>(
         }
     }
     has_changed.then_some(new_value)
+}
+
+/// Adds the path that k6 chooses for an output that names none: `csv=fileName=file.csv` for `--out csv`. Any other
+/// value stays as it is.
+pub fn with_default_path(flag: &str, value: &str) -> String {
+    let has_path = pieces(flag, value)
+        .iter()
+        .any(|piece| matches!(piece, Piece::Path(_)));
+    if flag != "out" || has_path {
+        return value.to_owned();
+    }
+    let csv_file = env::var("K6_CSV_FILENAME").unwrap_or("file.csv".to_owned());
+    match value.split_once('=').unwrap_or((value, "")) {
+        ("json", "") => "json=-".to_owned(),
+        ("csv", "") => format!("csv=fileName={csv_file}"),
+        ("csv", _settings) => format!("{value},fileName={csv_file}"),
+        _ => value.to_owned(),
+    }
 }
 
 /// Splits a flag's value into its paths and the text around them.

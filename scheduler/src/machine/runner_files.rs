@@ -9,7 +9,7 @@ use std::time::SystemTime;
 
 use program::guessed_k6::read_command;
 use program::k6_command::{
-    Piece, WRITING_FLAGS, WRITING_SETTINGS_WITHOUT_FLAG, path_of_runner, pieces,
+    Piece, WRITING_FLAGS, WRITING_SETTINGS_WITHOUT_FLAG, path_of_runner, pieces, with_default_path,
 };
 use program::terminal::print_error_line;
 use tracing::warn;
@@ -26,6 +26,8 @@ enum Format {
     JsonLines,
     /// Begins with a line that names the columns.
     Csv,
+    /// Samples on standard output, which end up in each runner's log.
+    InLog,
     /// Cannot be joined.
     Other,
 }
@@ -45,6 +47,7 @@ pub fn runner_files(command: &[OsString], directory: &Path) -> Vec<RunnerFile> {
             values.extend(k6.setting(setting));
         }
         for value in values {
+            let value = with_default_path(setting, &value);
             let mut format = Format::Other;
             for piece in pieces(setting, &value) {
                 match piece {
@@ -54,6 +57,9 @@ pub fn runner_files(command: &[OsString], directory: &Path) -> Vec<RunnerFile> {
                         format = Format::Other
                     }
                     Piece::Other(_) => {}
+                    Piece::Path(path @ ("-" | "/dev/stdout")) if format != Format::Other => {
+                        files.push(RunnerFile { path: path.into(), format: Format::InLog });
+                    }
                     // `-` is standard output.
                     Piece::Path("" | "-") => {}
                     Piece::Path(path) => {
@@ -71,6 +77,13 @@ pub fn runner_files(command: &[OsString], directory: &Path) -> Vec<RunnerFile> {
 impl RunnerFile {
     /// Joins the files of these runners if that is possible, and says where they are.
     pub fn join_or_name(&self, runners: &[&str]) {
+        if self.format == Format::InLog {
+            warn!(
+                "the samples are in the runners' logs, not on standard output. To get them in one file: --out \
+                 json=FILE, or csv=FILE"
+            );
+            return;
+        }
         let own_paths = runners
             .iter()
             .filter_map(|runner| path_of_runner(&self.path, runner));
@@ -124,7 +137,11 @@ mod tests {
             ("--out=csv=a.csv.gz", Some(Format::Other)),
             ("--out=web-dashboard=export=a.html", Some(Format::Other)),
             ("--console-output=a.log", Some(Format::Other)),
-            ("--out=json=-", None),
+            ("--out=csv", Some(Format::Csv)),
+            ("--out=csv=saveInterval=1s", Some(Format::Csv)),
+            ("--out=json", Some(Format::InLog)),
+            ("--out=csv=/dev/stdout", Some(Format::InLog)),
+            ("--summary-export=-", None),
         ] {
             let files =
                 runner_files(&["k6", "run", flag, "a.js"].map(OsString::from), Path::new("load"));

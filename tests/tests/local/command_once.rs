@@ -184,6 +184,22 @@ fn the_exit_code_and_the_files_are_those_of_the_command() {
 }
 
 #[test]
+fn an_output_without_a_path_is_joined_or_named() {
+    let local = project();
+    let line = "k6 run --out csv --out json orders.js >samples.json";
+    let output = Process::start(&mut shell(&local, "--runners 2 --split", line)).ends_with(0);
+    let rows = read(&local, "file.csv");
+    assert_eq!(
+        rows.lines()
+            .filter(|row| row.starts_with("orders,"))
+            .count(),
+        6,
+        "{rows}"
+    );
+    assert!(output.contains("the samples are in the runners' logs"), "{output}");
+}
+
+#[test]
 fn a_signal_stops_the_test_once_and_ends_the_command() {
     for (signal, is_for_group, code) in [
         (Signal::SIGTERM, false, 76),
