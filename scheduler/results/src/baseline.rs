@@ -1,6 +1,7 @@
 //! The results of earlier runs, to compare a result with.
 
 use std::fs;
+use std::path::Path;
 use std::time::Duration;
 
 use protocol::ProtocolCounts;
@@ -15,6 +16,8 @@ pub struct Baseline {
     summary: Value,
     /// Whether the user chose this run with `--baseline`. Otherwise, it is from the `--history` directory.
     is_chosen_by_user: bool,
+    /// Whether it is known to be the result of another test of the same command.
+    is_of_other_test: bool,
 }
 
 /// Whether these earlier runs are a good enough basis for failing a new run that is worse. Two runs can differ by
@@ -27,18 +30,26 @@ pub(super) fn can_be_judged_by(baselines: &[&Baseline]) -> bool {
 impl Baseline {
     /// `summary`: a `summary.json` in the `--history` directory.
     pub fn from_history(summary: Value) -> Self {
-        Self { summary, is_chosen_by_user: false }
+        Self { summary, is_chosen_by_user: false, is_of_other_test: false }
     }
 
     /// Reads a file that the user chose.
     pub fn read(path: &str) -> Result<Self, String> {
         let json = fs::read(path).map_err(|error| error.to_string())?;
         let summary: Value = serde_json::from_slice(&json).map_err(|error| error.to_string())?;
-        if summary["metrics"].is_object() {
-            Ok(Self { summary, is_chosen_by_user: true })
-        } else {
-            Err("it is not a summary.json from an earlier run".to_owned())
+        if !summary["metrics"].is_object() {
+            return Err("it is not a summary.json from an earlier run".to_owned());
         }
+        let has_several_tests = summary["tminus"]["tests"][1].is_object();
+        if has_several_tests {
+            let files = Path::new(path).with_file_name("test-*/summary.json");
+            return Err(format!("it only lists the tests of a command: use {}", files.display()));
+        }
+        Ok(Self { summary, is_chosen_by_user: true, is_of_other_test: false })
+    }
+
+    pub fn mark_as_other_test(&mut self) {
+        self.is_of_other_test = true;
     }
 
     /// Whether this is a result of the test with this name.
@@ -87,11 +98,12 @@ impl Baseline {
         Some(tminus_fields["interleaved"] == true)
     }
 
-    /// Whether this is the result of a stage with this name and this `--skip-first`. k6's own files name no stage.
+    /// Whether this is the result of this test's stage with this name and `--skip-first`. k6's own files name no stage.
     pub fn is_of_part(&self, stage: &str, skipped: Duration) -> bool {
         let fields = &self.summary["tminus"];
         let skipped_before = fields["skippedSeconds"].as_f64().unwrap_or(0.0);
-        fields["stage"].as_str().is_none_or(|name| name == stage)
+        !self.is_of_other_test
+            && fields["stage"].as_str().is_none_or(|name| name == stage)
             && skipped_before == skipped.as_secs_f64()
     }
 }

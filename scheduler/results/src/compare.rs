@@ -144,11 +144,11 @@ pub(super) fn compare(
     } else if runs == 0 && allowed_change.is_some() {
         findings.push(Finding::not_evaluated(
             CHECK,
-            "--baseline is from another test stage, or has another --skip-first",
+            "--baseline is from another test or stage, or has another --skip-first",
         ));
     } else if runs < baselines.len() {
         findings.push(Finding::note(
-            "some --baseline runs were not compared, because they are from another test stage, or have another --skip-first",
+            "some --baseline runs were not compared, because they are from another test or stage, or have another --skip-first",
         ));
     }
     let other_kind = Some(!summary.is_interleaved);
@@ -204,6 +204,11 @@ pub(super) fn compare(
     }
     let differences_by_request = compare_requests(&merged.requests, &baselines_of_stage);
     comparison.differences.extend(differences_by_request);
+
+    if enforced_change.is_some() && comparison.differences.is_empty() && lost.is_empty() {
+        let why = "--baseline has no metrics to compare with";
+        comparison.findings.push(Finding::not_evaluated(CHECK, why));
+    }
 
     if needs_more_runs_to_fail && runs > 0 {
         comparison.findings.push(Finding::note(format!(

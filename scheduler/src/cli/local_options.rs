@@ -179,22 +179,29 @@ fn k6_run(flags: &[OsString], script: &OsString) -> Vec<OsString> {
     words
 }
 
-/// The script's name without its directory, or the last word of a command such as `npm run load`.
+/// The name that a command gives its test, or else the name of its program, such as `sh` for `sh -c LINE`.
 pub fn name_of_test(command: &[OsString]) -> String {
-    let script = command.iter().find(|word| is_script(word));
-    let Some(word) = script.or(command.last()) else {
-        return String::new();
-    };
-    let file_name = Path::new(word).file_name().unwrap_or_default();
-    file_name.to_string_lossy().into_owned()
+    name_in_command(command).unwrap_or_else(|| command.first().map(file_name).unwrap_or_default())
 }
 
-/// Like [`name_of_test`], but `sh` for `sh -c LINE`.
-pub fn name_of_command(command: &[OsString]) -> String {
-    let has_line = command
+/// The script's name without its directory, or the last word of a command such as `npm run load`.
+pub fn name_in_command(command: &[OsString]) -> Option<String> {
+    let script = command
         .iter()
-        .any(|word| word.as_encoded_bytes().contains(&b' '));
-    name_of_test(if has_line { &command[..1] } else { command })
+        .find(|word| is_script(word) && can_be_name(word));
+    let last_word = command.last().filter(|word| can_be_name(word));
+    script.or(last_word).map(file_name)
+}
+
+/// A line for a shell, or a value such as `TOKEN=abc`, may be secret, and may differ from run to run.
+fn can_be_name(word: &OsString) -> bool {
+    let is_line_or_value = word.to_string_lossy().contains([' ', '\n', '=', '?']);
+    !is_line_or_value || Path::new(word).is_file()
+}
+
+fn file_name(word: &OsString) -> String {
+    let name = Path::new(word).file_name().unwrap_or_default();
+    name.to_string_lossy().into_owned()
 }
 
 /// Reads `NAME=VALUE`, or `NAME` for a variable of this process.

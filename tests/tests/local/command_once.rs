@@ -200,6 +200,45 @@ fn an_output_without_a_path_is_joined_or_named() {
 }
 
 #[test]
+fn the_name_of_a_test_has_no_values_from_the_command() {
+    for (command, name) in [
+        (
+            &["sh", "-c", "k6 run -e PASSWORD=hunter2 orders.js >/dev/null"][..],
+            "orders.js",
+        ),
+        (&["sh", "-c", "k6 run orders.js # $TMINUS_INDEX hunter2"], "sh"),
+        (&["sh", "load.sh", "PASSWORD=hunter2"], "orders.js"),
+        (&["sh", "load.sh"], "load.sh"),
+    ] {
+        let local = project();
+        fs::write(local.directory.path().join("load.sh"), "k6 run orders.js")
+            .expect("there is room");
+        Process::start(local.command(&[], "").arg("--").args(command)).ends_with(0);
+        assert_eq!(json(&local, "out/summary.json")["tminus"]["subject"], name, "{command:?}");
+    }
+}
+
+#[test]
+fn no_test_of_a_command_passes_baseline_fail_without_a_comparison() {
+    let local = project();
+    let line = "k6 run orders.js && k6 run with-report.js";
+    Process::start(&mut shell(&local, "--results old", line)).ends_with(0);
+    fs::write(local.directory.path().join("empty.json"), r#"{"metrics": {}}"#)
+        .expect("there is room");
+    for (baselines, code, says) in [
+        ("old/test-1/summary.json old/test-2/summary.json", 0, "passed: 2 tests"),
+        ("old/test-1/summary.json", 99, "--baseline is from another test"),
+        ("old/summary.json", 64, "use old/test-*/summary.json"),
+        ("empty.json", 99, "--baseline has no metrics"),
+    ] {
+        // The tests take milliseconds, so their times vary a lot.
+        let options = format!("--baseline {baselines} --baseline-fail 100000000%");
+        let output = Process::start(&mut shell(&local, &options, line)).ends_with(code);
+        assert!(output.contains(says), "{baselines}: {output}");
+    }
+}
+
+#[test]
 fn a_signal_stops_the_test_once_and_ends_the_command() {
     for (signal, is_for_group, code) in [
         (Signal::SIGTERM, false, 76),

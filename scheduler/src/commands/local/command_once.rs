@@ -19,7 +19,7 @@ use tokio::time::sleep;
 
 use super::command_directory::{CommandDirectory, Invocation, TestEnd, TestRecord};
 use super::command_signals::{pass_on, pause_after_tests};
-use crate::cli::{LocalOptions, name_of_command};
+use crate::cli::{LocalOptions, name_of_test};
 
 /// How often to look whether the tests that outlive the command have ended.
 const POLL_EVERY: Duration = Duration::from_millis(100);
@@ -162,5 +162,5 @@ fn result_of(command: &[OsString], end: CommandEnd, records: Vec<TestRecord>) ->
         let TestEnd { exit_code, verdict } = end.unwrap_or_else(killed);
         tests.push(TestOfCommand { script, exit_code, verdict });
     }
-    CommandResult { name: name_of_command(command), exit_code, problem, tests }
+    CommandResult { name: name_of_test(command), exit_code, problem, tests }
 }

@@ -19,12 +19,12 @@ use program::terminal::print_error_line;
 use program::{Output, Signals};
 use protocol::exit;
 use report::command_result::directory_of_test;
-use results::{ExitReason, OutputDirectory};
+use results::{Baseline, ExitReason, OutputDirectory};
 use tokio::time::sleep;
 
 use super::command_directory::{CommandDirectory, Invocation, TestEnd, TestRecord};
 use super::{prepare_directories, run_test};
-use crate::cli::{InCommand, LocalOptions, name_of_command, name_of_test};
+use crate::cli::{InCommand, LocalOptions, name_in_command, name_of_test};
 use crate::commands::stages::RunEnd;
 
 /// How often to look whether `tminus local` was stopped.
@@ -34,6 +34,8 @@ const POLL_EVERY: Duration = Duration::from_millis(250);
 pub struct K6Call {
     /// Such as `k6 run script.js`.
     words: Vec<OsString>,
+    /// Such as `script.js`.
+    script: String,
     /// Where the command has started k6.
     working_directory: PathBuf,
     shared: CommandDirectory,
@@ -75,10 +77,12 @@ impl K6Call {
                 unsafe { env::set_var(name, value) };
             }
         }
+        // This looks for the script's file, so it comes before the directory changes.
+        let script = name_of_test(&words);
         let working_directory = env::current_dir().map_err(on_file("the working directory"))?;
         env::set_current_dir(&invocation.working_directory)
             .map_err(on_file(&invocation.working_directory))?;
-        Ok(Some(Self { words, working_directory, shared, invocation }))
+        Ok(Some(Self { words, script, working_directory, shared, invocation }))
     }
 
     /// The command line of the `tminus local` that runs the user's command.
@@ -95,11 +99,8 @@ impl K6Call {
             .shared
             .begin_test()
             .map_err(on_file(&self.shared.path))?;
-        let mut record = TestRecord {
-            process: Some(process::id()),
-            script: name_of_test(&self.words),
-            end: None,
-        };
+        let mut record =
+            TestRecord { process: Some(process::id()), script: self.script.clone(), end: None };
         test.write(&record).map_err(on_file(&self.shared.path))?;
 
         let directory = self.adapt_options(&mut options, test.number);
@@ -120,19 +121,19 @@ impl K6Call {
     /// the test's logs.
     fn adapt_options(&self, options: &mut LocalOptions, number: usize) -> OutputDirectory {
         // `--history` finds earlier runs by name, so the first test has the name that it would have as the only one.
-        let mut test_name = name_of_test(&options.command);
+        let mut test_name = name_in_command(&options.command).unwrap_or(self.script.clone());
         if number > 1 {
-            let command = name_of_command(&options.command);
-            test_name = format!("{command}, test {number}, {}", name_of_test(&self.words));
+            test_name =
+                format!("{}, test {number}, {}", name_of_test(&options.command), self.script);
             options.test.stage.at = None;
         }
         let baselines = &mut options.test.result.baselines;
-        if number > 1
-            || baselines
-                .iter()
-                .any(|baseline| baseline.is_of_test(&test_name))
-        {
-            baselines.retain(|baseline| baseline.is_of_test(&test_name));
+        let is_of_test = |baseline: &Baseline| baseline.is_of_test(&test_name);
+        if baselines.iter().any(is_of_test) {
+            baselines.retain(is_of_test);
+        } else if number > 1 {
+            // Without any, `--baseline-fail` would pass as it does when a history begins.
+            baselines.iter_mut().for_each(Baseline::mark_as_other_test);
         }
         options.in_command =
             Some(InCommand { test_name, working_directory: self.working_directory.clone() });
