@@ -71,6 +71,11 @@ impl Scenario {
         Some((self.planned? - self.skipped as f64).max(0.0))
     }
 
+    /// Whether any of its iterations became due. With a small part of the load, k6 may give it no VU.
+    pub fn has_run(&self) -> bool {
+        [self.completed, self.dropped, self.interrupted, self.skipped, self.requests] != [0; 5]
+    }
+
     /// When it stops starting iterations.
     pub fn planned_end(&self) -> Option<f64> {
         Some(self.start + self.planned_seconds?)

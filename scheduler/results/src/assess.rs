@@ -13,7 +13,7 @@ use protocol::{ExitMeaning, Plan, RunnerName, RunnerResult};
 use crate::group::results_of;
 use crate::merge::metrics_of_mixed_types;
 use crate::row::{lateness, was_aborted_because_of_another};
-use crate::scenario_rows::scenario_rows;
+use crate::scenario_rows::{idle_scenarios, scenario_rows};
 use crate::thresholds::{confirms_failed_threshold, failed_aborting_thresholds};
 use crate::unfinished::{UnfinishedRunner, add_partial_results};
 use crate::unknown_types::findings_about_types;
@@ -95,6 +95,11 @@ pub fn assess_runners(
         let results = assessment.results_of_script(script);
         let rows = scenario_rows(script, &results, outcome.wanted_for(script));
         assessment.scenarios.extend(rows);
+    }
+    let idle = idle_scenarios(&assessment.scenarios);
+    if outcome.is_warm_up && !idle.is_empty() {
+        let text = format!("the warm-up was too light or too short to run {}", idle.join(", "));
+        assessment.findings.push(Finding::note(text));
     }
     let all_results: Vec<&RunnerResult> = assessment.results.iter().collect();
     for metric in metrics_of_mixed_types(&all_results) {

@@ -53,6 +53,21 @@ pub fn scenario_rows(
     rows
 }
 
+/// The names of the scenarios that did not run, although others did.
+pub fn idle_scenarios(rows: &[ScenarioRow]) -> Vec<String> {
+    if !rows.iter().any(|row| row.load.has_run()) {
+        return Vec::new();
+    }
+    let mut names = Vec::new();
+    for row in rows.iter().filter(|row| !row.load.has_run()) {
+        names.push(match &row.script {
+            Some(script) => format!("{script} {}", row.name).trim_end().to_owned(),
+            None => row.name.clone(),
+        });
+    }
+    names
+}
+
 /// The iterations of all scenarios that plan a number of them.
 #[derive(Debug, Clone, Copy, PartialEq, Serialize)]
 pub struct CompletedIterations {

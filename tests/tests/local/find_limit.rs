@@ -156,6 +156,25 @@ fn a_search_reports_the_loads_that_arrived_and_notices_requests_without_an_answe
 }
 
 #[test]
+fn a_scenario_without_a_vu_is_named_and_passes_no_threshold() {
+    for (options, code, says) in [
+        (
+            "--find-limit CHECKS=checks{scenario:pay}",
+            78,
+            "not all thresholds were checked",
+        ),
+        ("--find-limit CHECKS=checks", 0, "the load that holds lacks pay"),
+        ("--warm-up 25% CHECKS=checks", 99, "too light or too short to run pay"),
+    ] {
+        let local = Local::default();
+        let output = local
+            .start(&[&script("small-scenario.js")], options)
+            .ends_with(code);
+        assert!(output.contains(says), "{options}: {output}");
+    }
+}
+
+#[test]
 fn a_runner_that_can_open_no_more_connections_says_nothing_about_the_target() {
     let directory = TempDir::new().expect("there is room");
     let target = Limited::new(10_000.0, Overload::Queue);

@@ -57,6 +57,14 @@ pub fn answer_text(search: &Search) -> String {
         }
         (None, None) => "nothing is known yet".to_owned(),
     };
+    if !search.missing_scenarios().is_empty() {
+        let scenarios = search.missing_scenarios().join(", ");
+        text +=
+            &format!("; the load that holds lacks {scenarios}, which has too few VUs to divide");
+    }
+    if search.holds_unchecked() {
+        text += ", so not all thresholds were checked: give it more VUs";
+    }
     if let Some(before) = &answer.held_before {
         let load = load_text(search.unit, before.load);
         text += &format!("; {load} held at first, but not later");
@@ -173,15 +181,9 @@ pub fn note(search: &Search) -> Option<&'static str> {
 pub(crate) fn answer_mark(search: &Search) -> Mark {
     let answer = search.answer();
     let no_load_holds = search.ending == Some(Ending::Complete) && answer.holds.is_none();
-    let is_conclusive = match &answer.fails {
-        // The target must have caused the failure, not the runners.
-        Some(fails) => matches!(fails.verdict, Verdict::Fails(_)),
-        // No load failed.
-        None => true,
-    };
     if search.misses_baseline() || no_load_holds {
         Mark::Bad
-    } else if search.ending == Some(Ending::Complete) && is_conclusive {
+    } else if search.limit().is_some() {
         Mark::Good
     } else {
         Mark::Unsure

@@ -3,6 +3,8 @@
 //! The search runs *trials*, each with a part of the script's load. A load *holds* if the target sustains it, and the
 //! *limit* is the highest such load.
 
+use protocol::LoadPart;
+
 use super::bounds::Bounds;
 use super::{Search, Trial, Verdict, Weakness};
 use crate::ExitReason;
@@ -33,7 +35,7 @@ pub struct Answer {
     pub fails: Option<Bound>,
     /// The highest load that held at first, but was ruled out by a later failure.
     pub held_before: Option<Bound>,
-    /// The script's full load, extrapolated from `holds`. `None` if no load holds.
+    /// The script's full load, extrapolated from `holds`. `None` if no load holds, or a scenario was missing from it.
     pub whole_load: Option<f64>,
     /// How many runners could generate the full load. `None` unless the runners of this search were too weak for it.
     pub runners_needed: Option<u64>,
@@ -55,6 +57,22 @@ impl Search {
         lower_bound.filter(|trial| trial.verdict == Verdict::Holds)
     }
 
+    /// The scenarios that were missing from the highest load that holds, because their share of it was less than a VU.
+    pub fn missing_scenarios(&self) -> &[String] {
+        match self.best_trial() {
+            Some(best) if best.part != LoadPart::WHOLE => &best.measured.idle_scenarios,
+            _ => &[],
+        }
+    }
+
+    /// Whether the highest load that holds may do so only because a threshold is about a missing scenario.
+    pub fn holds_unchecked(&self) -> bool {
+        let has_unchecked_threshold = self
+            .best_trial()
+            .is_some_and(|best| best.measured.has_unchecked_threshold);
+        has_unchecked_threshold && !self.missing_scenarios().is_empty()
+    }
+
     /// The trial with the lowest load that does not hold.
     pub fn failed_trial(&self) -> Option<&Trial> {
         Bounds::of(&self.trials).high
@@ -66,7 +84,9 @@ impl Search {
         let failed_trial = bounds.high;
         let mut whole_load = None;
         let mut runners_needed = None;
-        if let Some(best) = best_trial {
+        if let Some(best) = best_trial
+            && self.missing_scenarios().is_empty()
+        {
             // For example, 0.25 if the trial generated a quarter of the script's load.
             let share_of_whole_load = best.part.share();
             whole_load = Some(self.load(best) / share_of_whole_load);
@@ -94,7 +114,7 @@ impl Search {
         let Answer { holds, fails, .. } = self.answer();
         let is_conclusive = fails.is_none_or(|fails| matches!(fails.verdict, Verdict::Fails(_)));
         let is_complete = self.ending == Some(Ending::Complete);
-        Some(holds?.load).filter(|_| is_complete && is_conclusive)
+        Some(holds?.load).filter(|_| is_complete && is_conclusive && !self.holds_unchecked())
     }
 
     /// Whether `--baseline-fail` fails the search.
@@ -121,6 +141,9 @@ impl Search {
         let answer = self.answer();
         if let Some(Bound { verdict: Verdict::RunnersTooWeak(_), .. }) = answer.fails {
             // The runners reached their limit before the target did.
+            return ExitReason::Incomplete;
+        }
+        if self.holds_unchecked() {
             return ExitReason::Incomplete;
         }
         if answer.holds.is_none() || self.misses_baseline() {

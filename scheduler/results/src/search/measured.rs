@@ -4,7 +4,10 @@ use protocol::measurements::{Scenario, peak_rate};
 use protocol::{ExitMeaning, Kind, RunnerName, Shortage};
 
 use super::failures::{FailedShares, Failure};
-use crate::{EventKind, MeasuredByRunner, RunnerRow, Summary, TargetActivity, Threshold};
+use crate::scenario_rows::idle_scenarios;
+use crate::{
+    EventKind, MeasuredByRunner, RunnerRow, Summary, TargetActivity, Threshold, ThresholdVerdict,
+};
 
 /// If k6 uses more than this share of the CPU time, a CPU shortage is blamed on the load, not on other programs.
 const HIGH_CPU_SHARE: f64 = 0.4;
@@ -31,6 +34,10 @@ pub struct Measurements {
     pub p95: Option<f64>,
     /// Why the test failed according to its thresholds or the script itself. `None` if it passed.
     pub failed_test: Option<Failure>,
+    /// The scenarios that did not run, although others did.
+    pub idle_scenarios: Vec<String>,
+    /// Whether a threshold passed only because it had no samples.
+    pub has_unchecked_threshold: bool,
     /// The share of iterations that k6 dropped because no VU was free.
     pub left_out_share: f64,
     /// The share of the started iterations that k6 cut off.
@@ -116,6 +123,11 @@ impl Measurements {
             median: value(duration_metric, "med"),
             p95: value(duration_metric, "p(95)"),
             failed_test: failed_test(summary),
+            idle_scenarios: idle_scenarios(&summary.scenarios),
+            has_unchecked_threshold: summary
+                .thresholds
+                .iter()
+                .any(|threshold| threshold.verdict == ThresholdVerdict::NoSamples),
             left_out_share: dropped / (iterations + interrupted + dropped).max(1.0),
             interrupted_share: interrupted / (iterations + interrupted).max(1.0),
             has_long_iterations: iterations == 0.0
