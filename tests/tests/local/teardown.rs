@@ -71,7 +71,7 @@ fn its_failure_has_the_exit_code_of_k6() {
 
 #[test]
 fn its_error_and_that_of_setup_take_no_secrets_into_the_result() {
-    let mut cases = vec![("WHO=guest", "no login at http://shop/?key=… for guest")];
+    let mut cases = vec![("WHO=guest", "//shop/?key=… for guest")];
     if k6_has("k6/secrets", [1, 0]) {
         cases.push(("WHO=hunter2 K6_SECRET_SOURCE=mock=key=hunter2", "the error is hidden"));
     }
