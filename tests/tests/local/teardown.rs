@@ -71,9 +71,9 @@ fn its_failure_has_the_exit_code_of_k6() {
 
 #[test]
 fn its_error_and_that_of_setup_take_no_secrets_into_the_result() {
-    let mut cases = vec![("WHO=guest", "//shop/?key=… for guest")];
+    let mut cases = vec![("", "//shop/?key=… for guest")];
     if k6_has("k6/secrets", [1, 0]) {
-        cases.push(("WHO=hunter2 K6_SECRET_SOURCE=mock=key=hunter2", "the error is hidden"));
+        cases.push(("K6_SECRET_SOURCE=mock=key=hunter2", "the error is hidden"));
     }
     for (variables, says) in cases {
         for function in ["setup", "teardown"] {
@@ -81,7 +81,7 @@ fn its_error_and_that_of_setup_take_no_secrets_into_the_result() {
             let options = format!("--runners 2 --late-tolerance 1m IN={function} {variables}");
             local
                 .start(&[&script("leaks-in-setup.js")], &options)
-                .ends_with(107);
+                .ends_with(255);
             for file in ["summary.md", "summary.json", "junit.xml", "report.html"] {
                 let text = fs::read_to_string(local.directory.path().join("out").join(file));
                 let text = text.expect("it is written");
