@@ -182,10 +182,10 @@ pub fn peak_rate(scenarios: &[Scenario], count: impl Fn(&Scenario) -> f64) -> f6
     let mut peak = 0.0_f64;
     for first in scenarios {
         // Look at the middle of each scenario, because those that follow each other overlap by some milliseconds.
-        let moment = first.start + first.sending_seconds() / 2.0;
+        let moment = first.start + seconds_of_rate(first) / 2.0;
         let mut rate = 0.0;
         for scenario in scenarios {
-            let seconds = scenario.sending_seconds();
+            let seconds = seconds_of_rate(scenario);
             if (scenario.start..scenario.start + seconds).contains(&moment) {
                 rate += count(scenario) / seconds;
             }
@@ -193,6 +193,14 @@ pub fn peak_rate(scenarios: &[Scenario], count: impl Fn(&Scenario) -> f64) -> f6
         peak = peak.max(rate);
     }
     peak
+}
+
+/// A single request that takes 5 ms is not a load of 200 requests/s, so a number of iterations counts for at least 1 s.
+fn seconds_of_rate(scenario: &Scenario) -> f64 {
+    match scenario.planned_seconds {
+        Some(_) => scenario.sending_seconds(),
+        None => scenario.sending_seconds().max(1.0),
+    }
 }
 
 #[cfg(test)]
@@ -219,6 +227,10 @@ mod tests {
             (vec![timed(0.0, 2.01, 0.0, 12), timed(2.0, 2.0, 0.0, 120)], 60.0),
             (vec![timed(0.0, 10.0, 0.0, 100), timed(8.0, 2.0, 0.0, 120)], 70.0),
             (vec![timed(0.0, 10.0, 0.0, 100), counted], 35.0),
+            (
+                vec![timed(0.0, 10.0, 0.0, 100), Scenario { end: 0.005, requests: 1, ..counted }],
+                11.0,
+            ),
         ] {
             let rate = peak_rate(&scenarios, |scenario| scenario.requests as f64);
             assert_eq!(rate, expected, "{scenarios:?}");
