@@ -158,11 +158,8 @@ fn a_search_reports_the_loads_that_arrived_and_notices_requests_without_an_answe
 #[test]
 fn a_scenario_without_a_vu_is_named_and_passes_no_threshold() {
     for (options, code, says) in [
-        (
-            "--find-limit CHECKS=checks{scenario:pay}",
-            78,
-            "not all thresholds were checked",
-        ),
+        ("--find-limit CHECKS=checks{scenario:pay}", 78, "were not checked"),
+        ("--find-limit CHECKS=checks{typo:1}", 78, "were not checked"),
         ("--find-limit CHECKS=checks", 0, "the load that holds lacks pay"),
         ("--warm-up 25% CHECKS=checks", 99, "too light or too short to run pay"),
     ] {

@@ -63,7 +63,7 @@ pub fn answer_text(search: &Search) -> String {
             &format!("; the load that holds lacks {scenarios}, which has too few VUs to divide");
     }
     if search.holds_unchecked() {
-        text += ", so not all thresholds were checked: give it more VUs";
+        text += "; thresholds without samples were not checked at the load that holds";
     }
     if let Some(before) = &answer.held_before {
         let load = load_text(search.unit, before.load);

@@ -65,12 +65,15 @@ impl Search {
         }
     }
 
-    /// Whether the highest load that holds may do so only because a threshold is about a missing scenario.
+    /// Whether the highest load that holds proves too little: no threshold had samples, or one may be about a missing
+    /// scenario.
     pub fn holds_unchecked(&self) -> bool {
-        let has_unchecked_threshold = self
-            .best_trial()
-            .is_some_and(|best| best.measured.has_unchecked_threshold);
-        has_unchecked_threshold && !self.missing_scenarios().is_empty()
+        let Some(Trial { measured, .. }) = self.best_trial() else {
+            return false;
+        };
+        let may_be_about_missing_scenario =
+            measured.has_threshold_without_samples && !self.missing_scenarios().is_empty();
+        measured.has_checked_nothing || may_be_about_missing_scenario
     }
 
     /// The trial with the lowest load that does not hold.

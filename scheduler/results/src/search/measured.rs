@@ -7,6 +7,7 @@ use super::failures::{FailedShares, Failure};
 use crate::scenario_rows::idle_scenarios;
 use crate::{
     EventKind, MeasuredByRunner, RunnerRow, Summary, TargetActivity, Threshold, ThresholdVerdict,
+    is_about_target,
 };
 
 /// If k6 uses more than this share of the CPU time, a CPU shortage is blamed on the load, not on other programs.
@@ -36,8 +37,10 @@ pub struct Measurements {
     pub failed_test: Option<Failure>,
     /// The scenarios that did not run, although others did.
     pub idle_scenarios: Vec<String>,
-    /// Whether a threshold passed only because it had no samples.
-    pub has_unchecked_threshold: bool,
+    /// Whether a threshold passed without any samples. On a Counter, that can be a measurement.
+    pub has_threshold_without_samples: bool,
+    /// Whether the thresholds all passed without anything to measure, as when no gRPC call is answered.
+    pub has_checked_nothing: bool,
     /// The share of iterations that k6 dropped because no VU was free.
     pub left_out_share: f64,
     /// The share of the started iterations that k6 cut off.
@@ -107,6 +110,11 @@ impl Measurements {
         let planned = summary.completed_iterations.map(|load| load.planned);
         // k6 counts its active VUs once a second, which a very short trial can miss.
         let active_vus = value("vus", "max").filter(|vus| *vus > 0.0);
+        let lacks_samples = |threshold: &Threshold| {
+            !is_about_target(&threshold.metric)
+                && !summary.merged_for(threshold).has_samples(&threshold.metric)
+        };
+        let is_unchecked = |threshold: &Threshold| threshold.verdict == ThresholdVerdict::NoSamples;
         Self {
             iterations,
             planned_iterations: planned.map(|planned| planned / summary.wanted as f64),
@@ -124,10 +132,8 @@ impl Measurements {
             p95: value(duration_metric, "p(95)"),
             failed_test: failed_test(summary),
             idle_scenarios: idle_scenarios(&summary.scenarios),
-            has_unchecked_threshold: summary
-                .thresholds
-                .iter()
-                .any(|threshold| threshold.verdict == ThresholdVerdict::NoSamples),
+            has_threshold_without_samples: summary.thresholds.iter().any(lacks_samples),
+            has_checked_nothing: summary.thresholds.iter().all(is_unchecked),
             left_out_share: dropped / (iterations + interrupted + dropped).max(1.0),
             interrupted_share: interrupted / (iterations + interrupted).max(1.0),
             has_long_iterations: iterations == 0.0
