@@ -70,6 +70,8 @@ pub struct MetricTotals {
     pub selection: Selection,
     pub count: u64,
     pub last: f64,
+    /// When `last` was measured, in ns since 1970.
+    pub last_at: i64,
     pub min: f64,
     pub max: f64,
     /// How many samples are not 0. For a Rate, these are the true ones.
@@ -245,7 +247,7 @@ impl Metrics {
             }
         }
         for position in &series.metric_positions {
-            self.metrics[*position].add(value);
+            self.metrics[*position].add(value, time);
         }
         match &series.counted_as {
             CountedAs::Nothing => {}
@@ -368,6 +370,7 @@ impl MetricTotals {
             selection,
             count: 0,
             last: 0.0,
+            last_at: 0,
             min: f64::INFINITY,
             max: f64::NEG_INFINITY,
             nonzero: 0,
@@ -375,9 +378,10 @@ impl MetricTotals {
         }
     }
 
-    fn add(&mut self, value: f64) {
+    fn add(&mut self, value: f64, time: SampleTime) {
         self.count += 1;
         self.last = value;
+        self.last_at = time.nanoseconds_since_1970;
         self.min = self.min.min(value);
         self.max = self.max.max(value);
         self.nonzero += u64::from(value != 0.0);

@@ -210,12 +210,16 @@ pub struct Metric {
     pub samples: Vec<f64>,
     /// The values in k6's summary, by their names there:
     /// - a Counter has `count` and `rate`,
-    /// - a Gauge has `value`, `min` and `max`,
+    /// - a Gauge has `value`, `min` and `max`, and [`SET_AT`],
     /// - a Rate has `passes`, `fails` and `value`,
     /// - a Trend has `avg`, `min`, `med`, `max`, `count` and some percentiles, such as `p(95)`.
     #[serde(flatten)]
     pub fields: BTreeMap<String, f64>,
 }
+
+/// The field of a Gauge that says when it got its `value`, in seconds after the runner's start. Agents up to 0.6.0 do
+/// not report it.
+pub const SET_AT: &str = "set_at";
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "lowercase")]

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use protocol::measurements::{FEW_SAMPLES, UnknownTypes};
+use protocol::measurements::{FEW_SAMPLES, SET_AT, UnknownTypes};
 use protocol::{Condition, Kind, LiveMetrics, Metric, RunnerResult, has_failed, percent_of};
 use serde_json::Value;
 use tracing::warn;
@@ -84,7 +84,12 @@ fn result_of(
             continue;
         };
         if measured.distribution.sum.is_finite() {
-            let metric = reported_metric(measured, kind, measured_seconds, &exact_percentiles);
+            let mut metric = reported_metric(measured, kind, measured_seconds, &exact_percentiles);
+            if kind == Kind::Gauge {
+                metric
+                    .fields
+                    .insert(SET_AT.to_owned(), time.seconds_until(measured.last_at));
+            }
             result.metrics.insert(name, metric);
         } else {
             // Nothing can be calculated from a sample such as `Infinity`.

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use protocol::measurements::{in_one_group, is_in_one_group};
+use protocol::measurements::{SET_AT, in_one_group, is_in_one_group};
 use protocol::{
     Kind, LiveMetrics, Metric, RunnerResult, Timeline, checks, keep_worst_checks, percent_of,
 };
@@ -95,16 +95,22 @@ fn vus_value(runners: &[&RunnerResult], statistic: &str) -> f64 {
 }
 
 fn gauge_value(by_runner: &[&Metric], statistic: &str) -> Option<Estimate> {
-    // Each runner reports one number for this statistic. Find the lowest and the highest of these numbers.
-    let lowest = min(by_runner, statistic);
-    let highest = max(by_runner, statistic);
     match statistic {
-        // Each runner has its own last value of a Gauge. The highest one is shown, and the bounds cover all of them.
-        "value" => Some(Estimate { low: lowest, value: highest, high: highest }),
-        "min" => Some(Estimate::exact(lowest)),
-        "max" => Some(Estimate::exact(highest)),
+        "value" => Some(last_value(by_runner)),
+        "min" => Some(Estimate::exact(min(by_runner, "min"))),
+        "max" => Some(Estimate::exact(max(by_runner, "max"))),
         _ => None,
     }
+}
+
+/// As in k6, a Gauge has the value that was set last. Within a second, the order of the runners is chance, so the
+/// highest of those values is shown, and the bounds cover all of them.
+fn last_value(by_runner: &[&Metric]) -> Estimate {
+    let last_second = max(by_runner, SET_AT) - 1.0;
+    let mut latest = by_runner.to_vec();
+    latest.retain(|gauge| gauge.get(SET_AT).is_none_or(|set_at| set_at >= last_second));
+    let highest = max(&latest, "value");
+    Estimate { low: min(&latest, "value"), value: highest, high: highest }
 }
 
 pub fn trend_value(by_runner: &[&Metric], statistic: &str) -> Option<Estimate> {

@@ -258,8 +258,8 @@ fn judge_threshold(runners: &[&RunnerResult], metric: &str, expression: &str) ->
 
     let mut judged_value = measured.value;
     if kind == Kind::Gauge && !condition.holds(measured.low) {
-        // Each runner has its own value for a Gauge, and the condition must hold for all of them. `measured.value` is
-        // the highest, and `measured.low` is the lowest.
+        // Several runners may have set a Gauge last, and the condition must hold for all their values.
+        // `measured.value` is the highest, and `measured.low` is the lowest.
         judged_value = measured.low;
     }
     // Without samples, k6 passes any threshold on a Rate, and evaluates any other with the value 0. That is a

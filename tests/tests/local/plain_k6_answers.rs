@@ -26,7 +26,7 @@ const fn case(
     Case { script, flags, code, says }
 }
 
-const CASES: [Case; 46] = [
+const CASES: [Case; 48] = [
     case(
         "handlesummary-hides-threshold",
         &["-eREPORT=as-it-is"],
@@ -138,6 +138,8 @@ const CASES: [Case; 46] = [
     case("many-checks", &[], 0, "10000 out of 10000"),
     case("many-checks", &[], 0, "its result was too large"),
     case("setup-asks-for-the-instance", &[], 0, "passed"),
+    case("gauge-set-last", &["--split", "-eLAST=10"], 0, "✓ stock value>5"),
+    case("gauge-set-last", &["--split", "-eLAST=0"], 99, "value of stock is 0"),
     case("gauge-of-one-runner", &["--split"], 0, "✓ stock value>10"),
     case("exit-codes-of-setup", &["-eEND=timeout"], 100, "timed out"),
     case("exit-codes-of-setup", &["-eEND=abort"], 108, "closed today"),
