@@ -4,7 +4,6 @@ mod added_thresholds;
 pub mod api;
 pub mod archive;
 pub mod arguments;
-mod config;
 mod errors_in_log;
 pub mod flags;
 pub mod go_runtime;

@@ -1,6 +1,7 @@
 //! The command that starts k6, as the user wrote it: which of its words are k6's program, its flags and the script.
 
 mod added_flags;
+mod outputs;
 mod paths;
 mod words;
 
@@ -8,6 +9,7 @@ use std::env;
 use std::ffi::OsString;
 
 pub use added_flags::{ADDED_FLAGS, add_flags_of_variable};
+pub use outputs::outputs_without_flag;
 pub use paths::{
     Piece, WRITING_FLAGS, WRITING_SETTINGS_WITHOUT_FLAG, path_of_runner, pieces,
     rewrite_path_in_value, with_default_path,

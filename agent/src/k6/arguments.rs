@@ -6,13 +6,14 @@
 //! the user's choice must stay in effect, the agent repeats it as a flag.
 
 use std::ffi::OsString;
+use std::path::Path;
 
 use program::K6Command;
+use program::k6_command::outputs_without_flag;
 use protocol::LoadPart;
 use protocol::measurements::USUAL_STATS;
 use serde_json::Value;
 
-use super::config::outputs_without_flag;
 use super::named_files::value_with_name;
 use super::script_facts::is_older_than;
 use super::script_thresholds::selections;
@@ -106,7 +107,7 @@ pub fn with_variables(k6: &K6Command, variables: &Variables) -> K6Command {
 impl AddedArguments<'_> {
     /// The arguments to add after the user's command.
     pub fn words(&self) -> Vec<OsString> {
-        let outputs_to_repeat = outputs_without_flag(self.k6);
+        let outputs_to_repeat = outputs_without_flag(self.k6, Path::new("."));
         let has_out_flag = !self.k6.values("out").is_empty();
         let user_has_outputs = has_out_flag || !outputs_to_repeat.is_empty();
         let mut arguments = Vec::new();

@@ -9,7 +9,8 @@ use std::time::SystemTime;
 
 use program::guessed_k6::read_command;
 use program::k6_command::{
-    Piece, WRITING_FLAGS, WRITING_SETTINGS_WITHOUT_FLAG, path_of_runner, pieces, with_default_path,
+    Piece, WRITING_FLAGS, WRITING_SETTINGS_WITHOUT_FLAG, outputs_without_flag, path_of_runner,
+    pieces, with_default_path,
 };
 use program::terminal::print_error_line;
 use tracing::warn;
@@ -32,7 +33,7 @@ enum Format {
     Other,
 }
 
-/// The files that a k6 command names in its flags, or in variables such as `K6_OUT`.
+/// The files that a k6 command names in its flags, in variables such as `K6_OUT`, or in its config file.
 ///
 /// `directory`: where k6 runs.
 pub fn runner_files(command: &[OsString], directory: &Path) -> Vec<RunnerFile> {
@@ -43,7 +44,9 @@ pub fn runner_files(command: &[OsString], directory: &Path) -> Vec<RunnerFile> {
         .chain(WRITING_SETTINGS_WITHOUT_FLAG)
     {
         let mut values = Vec::from_iter(k6.values(setting).into_iter().map(str::to_owned));
-        if values.is_empty() {
+        if setting == "out" {
+            values.extend(outputs_without_flag(&k6, directory));
+        } else if values.is_empty() {
             values.extend(k6.setting(setting));
         }
         for value in values {

@@ -184,19 +184,23 @@ fn the_exit_code_and_the_files_are_those_of_the_command() {
 }
 
 #[test]
-fn an_output_without_a_path_is_joined_or_named() {
-    let local = project();
-    let line = "k6 run --out csv --out json orders.js >samples.json";
-    let output = Process::start(&mut shell(&local, "--runners 2 --split", line)).ends_with(0);
-    let rows = read(&local, "file.csv");
-    assert_eq!(
-        rows.lines()
-            .filter(|row| row.starts_with("orders,"))
-            .count(),
-        6,
-        "{rows}"
-    );
-    assert!(output.contains("the samples are in the runners' logs"), "{output}");
+fn an_output_is_joined_or_named_wherever_it_is_set() {
+    for flags in ["--out csv --out json", "--config k6.json"] {
+        let local = project();
+        let line = format!(
+            r#"mkdir load && cd load && echo '{{"out": ["csv", "json"]}}' >k6.json && k6 run {flags} ../orders.js"#
+        );
+        let output = Process::start(&mut shell(&local, "--runners 2 --split", &line)).ends_with(0);
+        let rows = read(&local, "load/file.csv");
+        assert_eq!(
+            rows.lines()
+                .filter(|row| row.starts_with("orders,"))
+                .count(),
+            6,
+            "{output}"
+        );
+        assert!(output.contains("the samples are in the runners' logs"), "{output}");
+    }
 }
 
 #[test]

@@ -1,16 +1,17 @@
 //! The k6 outputs that the user set in an environment variable or in k6's config file.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::{env, fs};
 
-use program::K6Command;
 use serde_json::Value;
 
+use super::K6Command;
+
 /// Reads the user's config file. Null if there is none, or if it is not valid JSON.
-fn read_config(k6: &K6Command) -> Value {
+fn read_config(k6: &K6Command, directory: &Path) -> Value {
     // k6 v1 falls back to the path that k6 used before 2025.
     let old_file = config_directory().join("loadimpact/k6/config.json");
-    let content = fs::read(config_file(k6)).or_else(|_no_file| fs::read(old_file));
+    let content = fs::read(directory.join(config_file(k6))).or_else(|_no_file| fs::read(old_file));
     let Ok(json) = content else {
         return Value::Null;
     };
@@ -38,7 +39,9 @@ fn config_directory() -> PathBuf {
 
 /// The outputs that the user set without an `--out` flag, such as `json=samples.json`. k6 takes them from the first of
 /// these that is set: `-e K6_OUT=…`, the environment variable `K6_OUT`, the config file.
-pub fn outputs_without_flag(k6: &K6Command) -> Vec<String> {
+///
+/// `directory`: where k6 runs.
+pub fn outputs_without_flag(k6: &K6Command, directory: &Path) -> Vec<String> {
     let has_flag = !k6.values("out").is_empty();
     if has_flag {
         // An `--out` flag makes k6 ignore all three.
@@ -49,7 +52,7 @@ pub fn outputs_without_flag(k6: &K6Command) -> Vec<String> {
     let k6_out = k6_out_in_env_flags(k6).or(k6.setting("out"));
     if let Some(list) = k6_out {
         outputs.extend(list.split(',').map(str::to_owned));
-    } else if let Some(outputs_in_file) = read_config(k6)["out"].as_array() {
+    } else if let Some(outputs_in_file) = read_config(k6, directory)["out"].as_array() {
         let texts = outputs_in_file.iter().filter_map(Value::as_str);
         outputs.extend(texts.map(str::to_owned));
     }
