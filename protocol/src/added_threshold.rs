@@ -40,6 +40,24 @@ impl fmt::Display for AddedThreshold {
     }
 }
 
+/// The names and values of the tags that a metric such as `http_reqs{status:200}` selects.
+pub fn tags_of_metric(metric: &str) -> Vec<(String, String)> {
+    let (_name, tags_and_brace) = metric.split_once('{').unwrap_or_default();
+    // Strip only one brace, because the last tag may end in a brace of its own, as in `{name:/orders/${}}`.
+    let list = tags_and_brace.strip_suffix('}').unwrap_or(tags_and_brace);
+    let mut tags = Vec::new();
+    for tag in list.trim().split(',').filter(|tag| !tag.is_empty()) {
+        // In k6, a tag without a value selects the samples that do not have this tag.
+        let (name, value) = tag.split_once(':').unwrap_or((tag, ""));
+        tags.push((without_quotes(name), without_quotes(value)));
+    }
+    tags
+}
+
+fn without_quotes(text: &str) -> String {
+    text.trim().trim_matches(['"', '\'']).to_owned()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

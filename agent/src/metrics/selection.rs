@@ -1,6 +1,8 @@
 //! Selects the samples that a threshold applies to: all samples of a metric, or those of a submetric such as
 //! `http_req_duration{name:login}`.
 
+use protocol::tags_of_metric;
+
 /// The tags of a sample.
 pub trait Tags {
     /// The value of one of k6's system tags, such as `status`. Empty if the sample does not have it.
@@ -33,16 +35,10 @@ impl Selection {
         // Strip only one brace, because the last tag may end in a brace of its own, as in `{name:/orders/${}}`.
         let between_braces = tags_and_brace.strip_suffix('}').unwrap_or(tags_and_brace);
         let tag_list = between_braces.trim();
-        let mut tags = Vec::new();
-        for tag in tag_list.split(',').filter(|tag| !tag.is_empty()) {
-            // In k6, a tag without a value selects the samples that do not have this tag.
-            let (name, value) = tag.split_once(':').unwrap_or((tag, ""));
-            tags.push((without_quotes(name), without_quotes(value)));
-        }
         Self {
             name: format!("{metric}{{{tag_list}}}"),
             metric: metric.to_owned(),
-            tags,
+            tags: tags_of_metric(text),
         }
     }
 
@@ -64,10 +60,6 @@ impl Selection {
 }
 
 /// k6 allows spaces and quotes around a tag's name and its value.
-fn without_quotes(text: &str) -> String {
-    text.trim().trim_matches(['"', '\'']).to_owned()
-}
-
 #[cfg(test)]
 mod tests {
     use std::collections::BTreeMap;

@@ -1,7 +1,8 @@
 //! Evaluates what the user demands in addition to the script's thresholds. Each check passes, fails, or is a finding
 //! that says why it was not evaluated.
 
-use protocol::RunnerResult;
+use protocol::measurements::ALL_SCENARIOS;
+use protocol::{RunnerResult, tags_of_metric};
 
 use crate::compare::compare;
 use crate::thresholds::judge_added_threshold;
@@ -58,11 +59,27 @@ impl Summary {
         for added in context.thresholds {
             // Those about the target are evaluated when its last events have arrived.
             if !is_about_target(&added.metric) {
-                let (threshold, finding) = judge_added_threshold(results, added);
+                let selects_nothing = self.names_absent_part(&added.metric);
+                let (threshold, finding) = judge_added_threshold(results, added, selects_nothing);
                 self.thresholds.extend(threshold);
                 self.findings.extend(finding);
             }
         }
+    }
+
+    /// Whether a metric such as `errors{script:typo}` names a script or a scenario that the test does not have.
+    fn names_absent_part(&self, metric: &str) -> bool {
+        tags_of_metric(metric).iter().any(|(tag, value)| {
+            let mut rows = self.scenarios.iter();
+            match tag.as_str() {
+                // With a single script, only the script itself can set this tag.
+                "script" => {
+                    rows.all(|row| row.script.as_ref().is_some_and(|script| script != value))
+                }
+                "scenario" => rows.all(|row| row.name != *value && row.name != ALL_SCENARIOS),
+                _ => false,
+            }
+        })
     }
 
     /// `--min-load` does not pass without a planned load to compare with.

@@ -157,16 +157,20 @@ pub fn judge_own_thresholds(
 }
 
 /// Evaluates a threshold from `--threshold` over all runners. The finding says why it could not be evaluated.
+///
+/// `selects_nothing`: whether its tags name something that the test lacks. Then even a Counter's 0 is no measurement.
 pub fn judge_added_threshold(
     runners: &[&RunnerResult],
     AddedThreshold { metric, expression }: &AddedThreshold,
+    selects_nothing: bool,
 ) -> (Option<Threshold>, Option<Finding>) {
     let mut threshold = judge_threshold(runners, metric, expression);
     let is_reported = runners
         .iter()
         .any(|runner| runner.metrics.contains_key(metric));
+    let counts_nothing = selects_nothing && metrics_with_samples(runners, metric).is_empty();
     let why = match &mut threshold {
-        Some(threshold) if threshold.verdict == ThresholdVerdict::NoSamples => {
+        Some(threshold) if threshold.verdict == ThresholdVerdict::NoSamples || counts_nothing => {
             threshold.verdict = ThresholdVerdict::NotEvaluated;
             "the metric has no samples"
         }

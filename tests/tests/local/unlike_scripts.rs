@@ -56,6 +56,9 @@ fn an_added_threshold_is_evaluated_over_the_scripts_that_have_its_metric_or_fail
         ("errors{script:browse}: rate<0.1", "\"verdict\":\"passed\""),
         ("errors: rate<0.01", "the metric's type differs between the scripts"),
         ("wait{script:typo}: max<100", "the metric has no samples"),
+        ("iterations{script:typo}: count==0", "the metric has no samples"),
+        ("iterations{scenario:typo}: count==0", "the metric has no samples"),
+        ("iterations{script:pay,kind:lost}: count==0", "\"verdict\":\"passed\""),
         ("typo: max<100", "the metric was not measured"),
     ];
     let options = cases.map(|(threshold, _)| ["--threshold", threshold]);
