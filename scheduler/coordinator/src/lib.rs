@@ -386,6 +386,7 @@ pub fn outcome_before_start<P: Backend>(backend: &P, stage: StageName, wanted: u
         stage,
         is_warm_up: false,
         is_old: false,
+        was_under_way: false,
         shows_stage: backend.has_stages(),
         wanted,
         scripts: backend.scripts(),

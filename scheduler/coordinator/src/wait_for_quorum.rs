@@ -63,8 +63,12 @@ impl<P: Backend> Run<P> {
         // now, so that later polls can tell fresh reports from old ones.
         self.update_runners_and_messages().await?;
         // The single runner of a `tminus local` does not wait for this program, so it may have ended already.
-        self.outcome.is_old =
-            has_run_to_its_end(&self.outcome.runners) && !self.backend.has_single_runner();
+        let runners = &self.outcome.runners;
+        let has_begun = runners
+            .iter()
+            .any(|runner| runner.reported_start().is_some());
+        self.outcome.was_under_way = has_begun && !self.backend.has_single_runner();
+        self.outcome.is_old = self.outcome.was_under_way && !runners.iter().any(is_active);
         // The message `MaxWait` tells the runners how long this scheduler waits, and each answers with a fresh report.
         // The `select!` below sends it, and keeps resending it in case the ConfigMap that contains it is deleted.
         let mut sending_max_wait = self.send_max_wait_after(Duration::ZERO);
@@ -293,11 +297,9 @@ impl Gathering {
     }
 }
 
-/// Whether these runners have run a test, and none of them is still at it.
-fn has_run_to_its_end(runners: &[Runner]) -> bool {
-    let has_started = |runner: &Runner| runner.reported_start().is_some();
-    let is_active = |runner: &Runner| matches!(runner.status, Status::Armed | Status::Running);
-    runners.iter().any(has_started) && !runners.iter().any(is_active)
+/// Whether a runner is generating load, or is about to.
+fn is_active(runner: &Runner) -> bool {
+    matches!(runner.status, Status::Armed | Status::Running)
 }
 
 /// How long to wait for stuck runners.

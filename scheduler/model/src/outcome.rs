@@ -13,6 +13,8 @@ pub struct Outcome {
     pub is_warm_up: bool,
     /// Whether the stage had already ended when this command first saw it.
     pub is_old: bool,
+    /// Whether the test had begun before this program followed it.
+    pub was_under_way: bool,
     /// Whether messages name the stage. `tminus local` omits the name, because it has only one stage.
     pub shows_stage: bool,
     /// How many runners the user asked for.

@@ -42,6 +42,7 @@ pub fn outcome(runners: Vec<Runner>) -> Outcome {
         stage: StageName::main(),
         is_warm_up: false,
         is_old: false,
+        was_under_way: false,
         shows_stage: true,
         wanted: runners.len(),
         scripts: Vec::new(),

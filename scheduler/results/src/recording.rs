@@ -9,6 +9,9 @@ use crate::Query;
 pub struct Recording {
     /// When the observation began, by this machine's clock.
     pub began_at: i64,
+    /// Whether the test had begun by then, as it may have for `start --wait`. Comparing times would not show that,
+    /// because this machine's clock may be wrong.
+    pub has_missed_start: bool,
     /// One for each `--observe` in each cluster.
     pub observed: Vec<ObservedPods>,
     /// One for each `--query` in each cluster, after the test.
@@ -58,6 +61,15 @@ impl ObservedPods {
 }
 
 impl Recording {
+    /// For how many seconds at the beginning of a test the pods were not watched.
+    pub fn seconds_missed(&self, test: &Range<i64>) -> i64 {
+        if self.has_missed_start {
+            (self.began_at.min(test.end) - test.start).max(1)
+        } else {
+            0
+        }
+    }
+
     /// Whether some pods or their metrics up to this time are still missing, and can be expected.
     pub fn awaits_metrics(&self, wanted_until: i64) -> bool {
         for observed in &self.observed {

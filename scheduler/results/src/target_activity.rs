@@ -44,15 +44,18 @@ impl TargetActivity {
                 }
             }
         }
-        let workloads = pods_by_workload.into_iter();
+        let mut workloads = Vec::new();
+        for (name, pods) in pods_by_workload {
+            let mut workload = Workload::new(name, &pods, test);
+            workload.pods.forget_until(recording.seconds_missed(test));
+            workloads.push(workload);
+        }
         let windows = recording
             .observed
             .iter()
             .map(|observed| observed.window_seconds);
         Self {
-            workloads: workloads
-                .map(|(name, pods)| Workload::new(name, &pods, test))
-                .collect(),
+            workloads,
             are_all_events_known: are_all_events_known(recording, test),
             window_seconds: windows.max().unwrap_or_default(),
             queries: recording.queries.clone(),

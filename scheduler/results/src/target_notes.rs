@@ -6,8 +6,6 @@ use program::units::clock_text;
 
 use crate::{ObservedPods, Recording};
 
-/// How far this machine's clock may be ahead of the runners' clocks without causing a note.
-const CLOCK_TOLERANCE_SECONDS: i64 = 10;
 /// By default, metrics-server measures once a minute, so a much longer time without any reading is worth a note.
 const LONGEST_USUAL_GAP_SECONDS: i64 = 90;
 
@@ -32,12 +30,10 @@ pub fn are_all_events_known(recording: &Recording, test: &Range<i64>) -> bool {
 
 /// `start --wait` can attach to a test that is already running.
 fn late_start_note(recording: &Recording, test: &Range<i64>) -> Option<String> {
-    let seconds_missed = recording.began_at.min(test.end) - test.start;
-    let is_late = seconds_missed > CLOCK_TOLERANCE_SECONDS || recording.began_at > test.end;
-    if !is_late || recording.observed.is_empty() {
+    if !recording.has_missed_start || recording.observed.is_empty() {
         return None;
     }
-    let began = clock_text(seconds_missed);
+    let began = clock_text(recording.seconds_missed(test));
     Some(format!(
         "the target was not observed before {began}, so earlier events may be missing"
     ))

@@ -57,4 +57,11 @@ impl PodHistory {
         };
         Self { counts, redeployed }
     }
+
+    /// Drops the changes up to this second. A pod that was gone before the watch began is unknown, so its replacement
+    /// would look like scaling.
+    pub fn forget_until(&mut self, second: i64) {
+        let unwatched = self.counts.partition_point(|count| count.second <= second);
+        self.counts.drain(..unwatched.saturating_sub(1));
+    }
 }

@@ -51,11 +51,10 @@ pub fn judge_target_thresholds(summary: &mut Summary, added: &[AddedThreshold]) 
 
 /// The error says why the number is unknown.
 fn count_restarts(target: Option<&TargetActivity>, metric: &str) -> Result<f64, &'static str> {
-    let Some(target) =
-        target.filter(|target| target.are_all_events_known && !target.workloads.is_empty())
-    else {
-        return Err("it needs --observe, and the target's pods must be watched for the whole test");
-    };
+    let target = target.ok_or("it needs --observe")?;
+    if !target.are_all_events_known || target.workloads.is_empty() {
+        return Err("--observe has not watched the target's pods for the whole test");
+    }
     let Some(name) = tagged_workload(metric) else {
         return Ok(target
             .workloads

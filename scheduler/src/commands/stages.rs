@@ -219,6 +219,7 @@ async fn add_target_activity(
         run.wait_unless_stopped("waiting for the target's last metrics", fetch_last_metrics)
             .await;
     }
+    target.recording().has_missed_start = run.outcome.was_under_way;
     let activity = TargetActivity::new(&target.recording(), &test_period);
     if run.is_trial() {
         // The log does not show a trial's result, so its notes would go unseen.

@@ -235,10 +235,18 @@ fn what_was_not_observed_gets_a_note() {
             measured(),
             -480..30,
             "the CPU and memory of shop are unknown from 0:00 to 7:36",
+            true,
+        ),
+        // This machine's clock is ahead.
+        (Recording { began_at: 20, ..measured() }, TEST, "", true),
+        (
+            Recording { began_at: 0, has_missed_start: true, ..measured() },
+            TEST,
+            "the target was not observed before 0:01",
             false,
         ),
         (
-            Recording { began_at: 20, ..measured() },
+            Recording { began_at: 20, has_missed_start: true, ..measured() },
             TEST,
             "the target was not observed before 0:20",
             false,
@@ -250,6 +258,14 @@ fn what_was_not_observed_gets_a_note() {
         assert!(notes.starts_with(note) && notes.is_empty() == note.is_empty(), "{notes}");
         assert_eq!(target.are_all_events_known, are_all_events_known, "{notes}");
     }
+}
+
+#[test]
+fn a_pod_that_was_replaced_before_the_watch_began_is_no_scaling() {
+    let pods = vec![pod(&[], &[(Added, 3, None)]), pod(&[], &[(Added, 40, None)])];
+    let late = Recording { began_at: 20, has_missed_start: true, ..recording(pods) };
+    let target = TargetActivity::new(&late, &TEST);
+    assert_eq!(pod_numbers(&target.workloads[0]), ["1", "2"]);
 }
 
 #[test]
