@@ -48,7 +48,7 @@ pub fn target_lines(summary: &Summary) -> Vec<String> {
     lines
 }
 
-/// For the verdict: the first time that the target was restarted, evicted or redeployed.
+/// For the verdict: the first time that the target was restarted or redeployed, or lost a pod.
 pub fn target_warning(summary: &Summary) -> Option<String> {
     let mut warnings = changes(summary.target.as_ref()?);
     warnings.retain(|change| change.is_warning);
@@ -124,7 +124,7 @@ fn event_changes(workload: &Workload) -> Vec<Change> {
             let period = period_text(first.second, same_kind[count - 1].second);
             format!("{} ({count} times) {period}", kind_text(first.kind))
         };
-        let is_warning = first.kind.is_restart() || first.kind == EventKind::Evicted;
+        let is_warning = first.kind != EventKind::NotReady;
         changes.push(Change { second: first.second, text, is_warning });
     }
     changes
@@ -166,7 +166,12 @@ fn pods_change(workload: &Workload) -> Option<Change> {
     let first_change = counts.get(1)?.second;
     let period = period_text(first_change, counts.last()?.second);
     let numbers = pod_numbers(workload).join(" to ");
-    Some(Change::new(first_change, format!("scaled from {numbers} pods {period}")))
+    let has_lost_all_pods = counts[1..].iter().any(|count| count.pods == 0);
+    Some(Change {
+        second: first_change,
+        text: format!("scaled from {numbers} pods {period}"),
+        is_warning: has_lost_all_pods,
+    })
 }
 
 /// The number of pods at the start, at its highest or lowest in between, and at the end, without repetitions.

@@ -138,7 +138,8 @@ fn only_changes_get_a_sentence_and_only_some_make_the_verdict_amber() {
             vec![pod(&[0, 0, 200, 200], &[]), pod(&[1; 4], &[]), pod(&[0, 0, 30, 30], &[])],
             "cart reached its CPU limit of 100m by 0:21; cart had 1 idle pod while others were busy",
         ),
-        (vec![removed(20), added(21)], "cart had a pod removed at 0:20"),
+        (vec![removed(20), added(21)], "!cart had a pod removed at 0:20"),
+        (vec![removed(20)], "!cart scaled from 1 to 0 pods at 0:20"),
         (
             vec![removed(31), removed(36), new(26), new(31)],
             "!cart was redeployed between 0:26 and 0:36",
