@@ -286,7 +286,7 @@ fn assess_end(
     result: &Result<RunnerResult, String>,
 ) -> Option<Finding> {
     if runner.status.is_lost() {
-        return Some(assess_loss(runner, plan, outcome));
+        return Some(assess_loss(runner, plan, outcome, result.is_ok()));
     }
     if runner.ended_by_threshold() {
         let shows_details = count_ended_by_threshold(outcome) <= MAX_RUNNERS_WITH_DETAILS;
@@ -418,7 +418,7 @@ fn time_of_loss(runner: &Runner) -> Option<DateTime<Utc>> {
 /// Evaluates a lost runner: one that was killed, or stopped reporting.
 ///
 /// The finding has a text such as `lost 9 s after the start, with 33.3% of the load (exit code 137: OOMKilled)`.
-fn assess_loss(runner: &Runner, plan: &Plan, outcome: &Outcome) -> Finding {
+fn assess_loss(runner: &Runner, plan: &Plan, outcome: &Outcome, has_result: bool) -> Finding {
     let mut seconds = 0;
     if let Some(lost_at) = time_of_loss(runner) {
         // The last report may predate the start time.
@@ -436,7 +436,10 @@ fn assess_loss(runner: &Runner, plan: &Plan, outcome: &Outcome) -> Finding {
         format!("lost {seconds} s after the start, with {percent:.1}% of {load} ({status})");
     // With `--setup once`, one runner runs teardown() for all.
     if plan.runner_for_teardown.as_ref() == Some(&runner.name) {
-        text += "; teardown() did not run, because this runner was supposed to run it for all";
+        // One that had the time to report a result has run teardown() if the others finished soon enough.
+        let did_not = if has_result { "may not have run" } else { "did not run" };
+        text +=
+            &format!("; teardown() {did_not}, because this runner was supposed to run it for all");
     }
     let reason = match status {
         Status::Ended(end) => ExitReason::of_runner(end.code),
