@@ -1,14 +1,23 @@
 //! `--warm-up`: a copy of the main test's container becomes the last init container, which makes it a warm-up stage.
 
+use std::path::Path;
+
 use model::{Error, check};
+use program::guessed_k6::k6_in_shell;
 use protocol::WARM_UP;
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::Manifest;
 use super::lists::append;
 use super::prepare::override_variable;
 use super::stage_containers::find_stages;
-use crate::{JobOptions, job_objects};
+use crate::JobOptions;
+use crate::job_objects::{self, PodContainer};
+
+/// Makes `k6 run` replace the shell, so that the steps after it, such as `&& ./release`, follow only the main test.
+const END_WITH_K6: &str =
+    r#"k6() { if [ "$1" = run ]; then exec k6 "$@"; else command k6 "$@"; fi; }; "#;
+const SHELLS: [&str; 5] = ["sh", "ash", "bash", "dash", "zsh"];
 
 impl Manifest {
     /// `agent_variables`: tell the agent how to warm up.
@@ -46,11 +55,26 @@ impl Manifest {
                 fields.remove(field);
             }
         }
+        end_shell_with_k6(&main_test.container, &mut container);
         override_variable(&mut container, &json!({"name": "TMINUS_STAGE", "value": WARM_UP}));
         for (name, value) in agent_variables {
             override_variable(&mut container, &json!({"name": name, "value": value}));
         }
         append(&mut pod["initContainers"], container);
         Ok(())
+    }
+}
+
+/// `json`: the copy of `original`. It stays as it is unless it is a shell with a line that starts k6.
+fn end_shell_with_k6(original: &PodContainer, json: &mut Value) {
+    let mut is_after_shell = false;
+    for (position, word) in original.command().words.iter().enumerate() {
+        let text = word.to_string_lossy();
+        if is_after_shell && !k6_in_shell(&text).is_empty() {
+            let (field, index) = original.place_of_word(position);
+            json[field][index] = json!(format!("{END_WITH_K6}{text}"));
+            return;
+        }
+        is_after_shell |= SHELLS.iter().any(|shell| Path::new(word).ends_with(shell));
     }
 }

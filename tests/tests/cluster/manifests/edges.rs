@@ -25,7 +25,7 @@ struct Edge {
 
 const CONDITIONS: &str = "jsonpath={.items[*].status.conditions[*].type}";
 
-const EDGES: [Edge; 15] = [
+const EDGES: [Edge; 16] = [
     Edge {
         manifest: "second-k6",
         options: &[],
@@ -114,6 +114,13 @@ const EDGES: [Edge; 15] = [
         code: 99,
         says: r#""stage":"main""#,
         shows: (&["logs", "job/failed-warm-up", "-c", "k6"], "X is"),
+    },
+    Edge {
+        manifest: "steps-after-k6",
+        options: &["--warm-up=100%"],
+        code: 0,
+        says: r#""stage":"main""#,
+        shows: (&["logs", "job/steps-after-k6", "-c", "warm-up"], "X is set"),
     },
     Edge {
         manifest: "first-day",
