@@ -40,13 +40,18 @@ impl fmt::Display for AddedThreshold {
     }
 }
 
-/// The names and values of the tags that a metric such as `http_reqs{status:200}` selects.
-pub fn tags_of_metric(metric: &str) -> Vec<(String, String)> {
+/// `status:200` for `http_reqs{ status:200 }`.
+pub fn tag_list(metric: &str) -> &str {
     let (_name, tags_and_brace) = metric.split_once('{').unwrap_or_default();
     // Strip only one brace, because the last tag may end in a brace of its own, as in `{name:/orders/${}}`.
-    let list = tags_and_brace.strip_suffix('}').unwrap_or(tags_and_brace);
+    let between_braces = tags_and_brace.strip_suffix('}').unwrap_or(tags_and_brace);
+    between_braces.trim()
+}
+
+/// The names and values of the tags that a metric such as `http_reqs{status:200}` selects.
+pub fn tags_of_metric(metric: &str) -> Vec<(String, String)> {
     let mut tags = Vec::new();
-    for tag in list.trim().split(',').filter(|tag| !tag.is_empty()) {
+    for tag in tag_list(metric).split(',').filter(|tag| !tag.is_empty()) {
         // In k6, a tag without a value selects the samples that do not have this tag.
         let (name, value) = tag.split_once(':').unwrap_or((tag, ""));
         tags.push((without_quotes(name), without_quotes(value)));
@@ -54,6 +59,7 @@ pub fn tags_of_metric(metric: &str) -> Vec<(String, String)> {
     tags
 }
 
+/// k6 allows spaces and quotes around a tag's name and its value.
 fn without_quotes(text: &str) -> String {
     text.trim().trim_matches(['"', '\'']).to_owned()
 }

@@ -30,7 +30,7 @@ mod shortage;
 pub mod store;
 mod timeline;
 
-pub use added_threshold::{AddedThreshold, tags_of_metric};
+pub use added_threshold::{AddedThreshold, tag_list, tags_of_metric};
 pub use condition::{Condition, has_failed};
 pub use exit::ExitMeaning;
 pub use latency_histogram::LatencyHistogram;

@@ -1,7 +1,7 @@
 //! Selects the samples that a threshold applies to: all samples of a metric, or those of a submetric such as
 //! `http_req_duration{name:login}`.
 
-use protocol::tags_of_metric;
+use protocol::{tag_list, tags_of_metric};
 
 /// The tags of a sample.
 pub trait Tags {
@@ -29,14 +29,11 @@ pub struct Selection {
 impl Selection {
     /// Parses the name that a script uses for a metric in its option `thresholds`.
     pub fn parse(text: &str) -> Self {
-        let Some((metric, tags_and_brace)) = text.split_once('{') else {
+        let Some((metric, _tags)) = text.split_once('{') else {
             return Self { name: text.to_owned(), metric: text.to_owned(), tags: Vec::new() };
         };
-        // Strip only one brace, because the last tag may end in a brace of its own, as in `{name:/orders/${}}`.
-        let between_braces = tags_and_brace.strip_suffix('}').unwrap_or(tags_and_brace);
-        let tag_list = between_braces.trim();
         Self {
-            name: format!("{metric}{{{tag_list}}}"),
+            name: format!("{metric}{{{}}}", tag_list(text)),
             metric: metric.to_owned(),
             tags: tags_of_metric(text),
         }
@@ -59,7 +56,6 @@ impl Selection {
     }
 }
 
-/// k6 allows spaces and quotes around a tag's name and its value.
 #[cfg(test)]
 mod tests {
     use std::collections::BTreeMap;

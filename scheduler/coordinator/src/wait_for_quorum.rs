@@ -62,11 +62,11 @@ impl<P: Backend> Run<P> {
         // The start time depends on the runners' clocks, and only a fresh report shows what time it is there. Poll once
         // now, so that later polls can tell fresh reports from old ones.
         self.update_runners_and_messages().await?;
-        // The single runner of a `tminus local` does not wait for this program, so it may have ended already.
         let runners = &self.outcome.runners;
         let has_begun = runners
             .iter()
             .any(|runner| runner.reported_start().is_some());
+        // The single runner of a `tminus local` does not wait for this program, so it may have ended already.
         self.outcome.was_under_way = has_begun && !self.backend.has_single_runner();
         self.outcome.is_old = self.outcome.was_under_way && !runners.iter().any(is_active);
         // The message `MaxWait` tells the runners how long this scheduler waits, and each answers with a fresh report.
