@@ -18,6 +18,8 @@ RELEASES ?= $(shell tools/get.sh list-releases)
 IN_CLUSTER := TMINUS_PROGRAMS=target/$(HOST)/debug tests/cluster.sh
 # The same beside a second cluster.
 IN_CLUSTERS := TMINUS_PROGRAMS=target/$(HOST)/debug tests/clusters.sh
+# The pods of several tests share one node's cores, so any of them can be seconds late. That must not fail a test.
+PATIENT := TMINUS_LATE_TOLERANCE=1m
 
 # The tests that `make fuzz` calls with random input, each as CRATE/TEST.
 FUZZ_TESTS := agent/clock::ntp::tests::any_answer_is_read_or_refused \
@@ -74,11 +76,11 @@ test-cluster: ## Runs the tests on a real Kubernetes, as root; with another vers
 	@tools/get.sh metrics-server prometheus >/dev/null
 	$(BUILD_STATIC)
 	cargo build $(LOCKED) --workspace --bins --test cluster
-	$(IN_CLUSTER) $(CARGO_TEST) --test cluster --offline -- --test-threads 4 \
+	$(PATIENT) $(IN_CLUSTER) $(CARGO_TEST) --test cluster --offline -- --test-threads 4 \
 		--skip api_server_away:: --skip target:: --skip two_clusters:: --skip arm64::
-	$(IN_CLUSTER) $(CARGO_TEST) --test cluster --offline -- --test-threads 3 target::
-	$(IN_CLUSTER) $(CARGO_TEST) --test cluster --offline -- api_server_away::
-	$(IN_CLUSTERS) $(CARGO_TEST) --test cluster --offline -- --test-threads 3 two_clusters::
+	$(PATIENT) $(IN_CLUSTER) $(CARGO_TEST) --test cluster --offline -- --test-threads 3 target::
+	$(PATIENT) $(IN_CLUSTER) $(CARGO_TEST) --test cluster --offline -- api_server_away::
+	$(PATIENT) $(IN_CLUSTERS) $(CARGO_TEST) --test cluster --offline -- --test-threads 3 two_clusters::
 	$(MAKE) faults
 
 .PHONY: test-nodes

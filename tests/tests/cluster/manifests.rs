@@ -16,6 +16,8 @@ const NODE: &str = "10.89.0.1";
 /// `tminus run`, as somebody who may do everything.
 fn run(options: &[&str]) -> Process {
     let mut command = Command::new(program("tminus"));
+    // Without a request, a pod gets almost no CPU time while those of other tests are busy.
+    command.env("TMINUS_REQUESTS", "cpu=50m");
     Process::start(
         command
             .args(["run", "--ntp", NODE, "--lead", "2s", "--output", "json"])
@@ -161,7 +163,7 @@ fn a_script_warms_up_in_its_own_pods_and_skips_its_beginning() {
     create_strict_namespace("warm");
     let script = project().join("tests/scripts/cold-target.js");
     let options = format!(
-        "--runners 2 -n warm -e TARGET={} -e COLD_ITERATIONS=4 --warm-up 25%,3s --skip-first 2s --late-tolerance 1m",
+        "--runners 2 -n warm -e TARGET={} -e COLD_ITERATIONS=4 --warm-up 25%,3s --skip-first 2s",
         target.url
     );
     let mut words = vec![script.to_str().expect("it has a plain name")];

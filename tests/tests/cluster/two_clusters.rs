@@ -117,7 +117,7 @@ fn several_scripts_run_in_several_clusters() {
 #[test]
 fn the_runners_of_both_clusters_warm_up_together() {
     let clusters = Clusters::new("warm");
-    let options = ["--runners", "eu=1,us=1", "--warm-up", "50%,1s", "--late-tolerance", "1m"];
+    let options = ["--runners", "eu=1,us=1", "--warm-up", "50%,1s"];
     let output = clusters.run("load.js", &options).ends_with(0);
     for stage in ["warm-up", "main"] {
         assert!(output.contains(&format!("{stage}: 2 of 2 runners")), "{output}");
