@@ -20,8 +20,7 @@ pub fn without_ids(name: &str) -> String {
         .split_once('?')
         .unwrap_or((without_fragment, ""));
     let mut segments = host_and_path.split('/');
-    let login_and_host = segments.next().unwrap_or_default();
-    let host = login_and_host.rsplit('@').next().unwrap_or_default();
+    let host = address_without_login(segments.next().unwrap_or_default());
     let mut url = format!("{scheme}://{host}");
     for segment in segments {
         url.push('/');
@@ -105,12 +104,19 @@ fn without_query_values(word: &str) -> String {
 
 /// `https://shop/cart` for `https://me:secret@shop/cart`.
 fn without_login(word: &str) -> String {
-    let Some((scheme, address)) = word.split_once("://") else {
-        return word.to_owned();
-    };
+    match word.split_once("://") {
+        Some((scheme, address)) => format!("{scheme}://{}", address_without_login(address)),
+        None => word.to_owned(),
+    }
+}
+
+/// `shop/cart` for `me:secret@shop/cart`.
+fn address_without_login(address: &str) -> &str {
     let login_and_host = address.split('/').next().unwrap_or_default();
-    let start_of_host = login_and_host.rfind('@').map_or(0, |position| position + 1);
-    format!("{scheme}://{}", &address[start_of_host..])
+    match login_and_host.rfind('@') {
+        Some(end_of_login) => &address[end_of_login + 1..],
+        None => address,
+    }
 }
 
 /// `id=…&key=…` for `id=1&id=2&key=abc`.

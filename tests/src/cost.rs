@@ -52,14 +52,19 @@ impl Measured {
     /// The words before k6.
     fn command(self) -> Command {
         let (measured, tminus) = (program("measured"), program("tminus"));
-        let mut command =
-            Command::new(if let Self::K6InTminus = self { &tminus } else { &measured });
         match self {
-            Self::K6Alone => &mut command,
-            Self::K6InTminus => command.args(IN_ONE_RUNNER).arg(measured),
-            Self::K6AndTminus => command.arg(tminus).args(IN_ONE_RUNNER),
-        };
-        command
+            Self::K6Alone => Command::new(measured),
+            Self::K6InTminus => {
+                let mut command = Command::new(tminus);
+                command.args(IN_ONE_RUNNER).arg(measured);
+                command
+            }
+            Self::K6AndTminus => {
+                let mut command = Command::new(measured);
+                command.arg(tminus).args(IN_ONE_RUNNER);
+                command
+            }
+        }
     }
 }
 

@@ -69,17 +69,27 @@ impl Summary {
 
     /// Whether a metric such as `errors{script:typo}` names a script or a scenario that the test does not have.
     fn names_absent_part(&self, metric: &str) -> bool {
-        tags_of_metric(metric).iter().any(|(tag, value)| {
-            let mut rows = self.scenarios.iter();
-            match tag.as_str() {
-                // With a single script, only the script itself can set this tag.
-                "script" => {
-                    rows.all(|row| row.script.as_ref().is_some_and(|script| script != value))
-                }
-                "scenario" => rows.all(|row| row.name != *value && row.name != ALL_SCENARIOS),
-                _ => false,
+        for (tag, value) in tags_of_metric(metric) {
+            if tag == "script" && !self.may_have_script(&value) {
+                return true;
             }
-        })
+            if tag == "scenario" && !self.may_have_scenario(&value) {
+                return true;
+            }
+        }
+        false
+    }
+
+    /// A test's only script has no name, and may set the tag `script` itself.
+    fn may_have_script(&self, name: &str) -> bool {
+        let mut scripts = self.scenarios.iter().map(|row| row.script.as_deref());
+        scripts.any(|script| script.is_none() || script == Some(name))
+    }
+
+    /// Runners that cannot tell scenarios apart report them as `ALL_SCENARIOS`.
+    fn may_have_scenario(&self, name: &str) -> bool {
+        let mut rows = self.scenarios.iter();
+        rows.any(|row| row.name == name || row.name == ALL_SCENARIOS)
     }
 
     /// `--min-load` does not pass without a planned load to compare with.

@@ -39,7 +39,7 @@ pub struct Measurements {
     pub idle_scenarios: Vec<String>,
     /// Whether a threshold passed without any samples. On a Counter, that can be a measurement.
     pub has_threshold_without_samples: bool,
-    /// Whether the thresholds all passed without anything to measure, as when no gRPC call is answered.
+    /// Whether the thresholds all passed without samples, for example because no gRPC call was answered.
     pub has_checked_nothing: bool,
     /// The share of iterations that k6 dropped because no VU was free.
     pub left_out_share: f64,
