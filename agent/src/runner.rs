@@ -27,7 +27,6 @@ use std::time::Duration;
 use humantime::format_duration;
 use nix::sys::signal::Signal;
 use program::{K6Command, Signals};
-use protocol::measurements::longest_load;
 use protocol::{Phase, Plan, Published, Report, Store, exit};
 use tokio::sync::watch;
 use tokio::task::spawn_blocking;
@@ -139,7 +138,7 @@ async fn run_k6(
         // With `--find-limit`, the scheduler needs to know which part of the script's load this runner generates.
         report.scaled_load = test.scaled_load(options);
         report.arrivals = Some(test.arrivals(options));
-        report.max_duration = longest_load(&test.script.options).map(format_like_k6);
+        report.max_duration = test.script.load.longest_duration().map(format_like_k6);
     });
     // A single local runner waits before it starts k6, so that k6 is barely paused and behaves as without tminus.
     if options.is_only_runner()

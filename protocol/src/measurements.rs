@@ -6,12 +6,13 @@
 
 mod arrivals;
 mod checks;
-mod longest_load;
+mod executor;
 mod made_with;
 mod packing;
 mod planned_load;
 mod received;
 mod scenario;
+mod script_load;
 mod trend_stats;
 
 use std::collections::BTreeMap;
@@ -20,16 +21,14 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-pub use arrivals::{Arrivals, first_iteration_due};
+pub use arrivals::Arrivals;
 pub use checks::{Check, checks, in_one_group, is_in_one_group, keep_worst_checks};
-pub use longest_load::{longest_load, planned_duration};
+pub use executor::seconds;
 pub use made_with::MadeWith;
 pub use packing::{deflate, inflate};
-pub use planned_load::{
-    PlannedLoad, PlannedScenario, has_arrival_rate, planned_scenarios, seconds, vus_by_scenario,
-    vus_in_part,
-};
+pub use planned_load::{PlannedLoad, PlannedScenario};
 pub use scenario::{ALL_SCENARIOS, Scenario, Scenarios, peak_rate};
+pub use script_load::{ScenarioLoad, ScriptLoad, vus_in_part};
 pub use trend_stats::{FEW_SAMPLES, USUAL_STATS, percent_of, percentiles, quantiles};
 
 use crate::{LiveMetrics, RunnerName, Shortage};

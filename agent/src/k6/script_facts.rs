@@ -15,6 +15,7 @@ use nix::sys::signal::Signal;
 use program::k6_command::FLAGS_NOT_FOR_ARCHIVE;
 use program::{K6Command, StandardInput, signals, unnamed_file};
 use protocol::AddedThreshold;
+use protocol::measurements::ScriptLoad;
 use serde_json::Value;
 use tar::Entry;
 use tracing::warn;
@@ -44,6 +45,8 @@ const WORDS_OF_INSTANCE: [&str; 6] = [
 pub struct Script {
     /// The options that k6 uses, and the thresholds that the user added. Null if k6 cannot provide them.
     pub options: Value,
+    /// The load that `options` ask for.
+    pub load: ScriptLoad,
     /// Such as `2.2.0`. Empty if it is unknown.
     pub k6_version: String,
     /// Whether the code mentions the function handleSummary(), and so probably has one.
@@ -108,6 +111,7 @@ pub fn read(
             if !is_older_than(&script.k6_version, 2, 1) {
                 let_vus_replace_scenarios(&mut script.options);
             }
+            script.load = ScriptLoad::of_options(&script.options);
             script
         }
         Err(reason) => {

@@ -79,7 +79,10 @@ impl ScenarioCounts {
 
     pub fn source_of(&self, metric: &str, tags: &impl Tags) -> Source {
         let name = tags.get("scenario");
-        let position = self.named.iter().position(|(plan, _)| plan.name == name);
+        let position = self
+            .named
+            .iter()
+            .position(|(plan, _)| plan.load.name == name);
         let outermost_group = tags.get("group").split("::").nth(1);
         let part = match (metric, position, outermost_group) {
             ("vus" | "vus_max", _, _) => Part::K6Itself,
@@ -120,7 +123,7 @@ impl ScenarioCounts {
             let mut scenario = plan.scenario;
             scenario.start += setup_seconds;
             counts.add_to(&mut scenario, plan.patience_seconds, time);
-            scenarios.insert(plan.name.clone(), scenario);
+            scenarios.insert(plan.load.name.clone(), scenario);
         }
         let are_told_apart = has_tag("scenario") && self.unnamed.completed == 0;
         if are_told_apart && !scenarios.is_empty() {
@@ -144,7 +147,7 @@ impl ScenarioCounts {
         self.named
             .iter()
             .map(|(plan, _)| plan)
-            .find(|plan| plan.name == name)
+            .find(|plan| plan.load.name == name)
     }
 
     pub fn has_interrupted_iterations(&self) -> bool {

@@ -5,7 +5,6 @@ use std::future::pending;
 use std::time::Duration;
 
 use chrono::{DateTime, TimeDelta, Utc};
-use protocol::measurements;
 use tokio::time::sleep;
 
 use super::Runner;
@@ -81,7 +80,7 @@ impl Runner<'_> {
 
     /// The longest time that this runner's test can take. None if that is unknown, or if the test never ends by itself.
     pub(super) fn max_duration(&self) -> Option<Duration> {
-        measurements::longest_load(&self.test.script.options)
+        self.test.script.load.longest_duration()
     }
 
     /// How much longer the load of any runner can last. All started at the same time: if the test takes at most 10

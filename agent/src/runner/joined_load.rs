@@ -6,7 +6,6 @@ use std::future::pending;
 use std::time::Duration;
 
 use protocol::LatePolicy;
-use protocol::measurements::planned_duration;
 use tokio::time::sleep;
 use tracing::warn;
 
@@ -53,7 +52,7 @@ impl Runner<'_> {
         // A runner that started slightly early missed nothing: the negative difference converts to None.
         let due_at = plan.start_at + self.reporter.offset();
         let missed = (began_at - due_at).to_std().ok()?;
-        let test_duration = planned_duration(&self.test.script.options)?;
+        let test_duration = self.test.script.load.planned_duration()?;
         let is_late = missed > plan.late_tolerance;
         // Exclude a duration of zero, because `share_of_time` divides by it.
         if is_late && !test_duration.is_zero() {

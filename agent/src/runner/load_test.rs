@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use program::{K6Command, StandardInput};
-use protocol::measurements::{MadeWith, longest_load};
+use protocol::measurements::MadeWith;
 use tracing::info;
 
 use crate::agent_options::{RunOptions, Setup, Variables};
@@ -151,7 +151,7 @@ impl LoadTest {
             return false;
         }
         // None means that the test never ends by itself.
-        let longest = longest_load(&self.script.options);
+        let longest = self.script.load.longest_duration();
         if longest.is_some_and(|duration| duration <= LONGEST_TEST_WITH_SAMPLES) {
             return false;
         }

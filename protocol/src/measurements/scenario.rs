@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Kind, RunnerResult};
+use super::{Kind, RunnerResult, is_zero};
 use crate::ScaledLoad;
 use crate::clean::{clean_count, clean_number};
 
@@ -24,6 +24,9 @@ pub struct Scenario {
     pub planned_seconds: Option<f64>,
     /// How many iterations it plans. None if its VUs run as many as they can.
     pub planned: Option<f64>,
+    /// How many of `planned` are due just when the time is over. It is chance whether k6 starts them.
+    #[serde(skip_serializing_if = "is_zero")]
+    pub due_at_end: f64,
     /// How many VUs it plans at most. None for an arrival rate, whose load does not depend on them.
     pub looping_vus: Option<f64>,
 
@@ -50,6 +53,7 @@ impl Scenario {
         self.start = self.start.min(other.start);
         self.planned_seconds = planned_ends.map(|(a, b)| a.max(b) - self.start);
         self.planned = add_known(self.planned, other.planned);
+        self.due_at_end += other.due_at_end;
         self.looping_vus = add_known(self.looping_vus, other.looping_vus);
         self.end = self.end.max(other.end);
         self.requests = self.requests.saturating_add(other.requests);
@@ -63,12 +67,16 @@ impl Scenario {
     /// Multiplies what is planned, for example to include runners that could not report their part.
     pub fn scale_plan(&mut self, factor: f64) {
         self.planned = self.planned.map(|planned| planned * factor);
+        self.due_at_end *= factor;
         self.looping_vus = self.looping_vus.map(|vus| vus * factor);
     }
 
     /// How many of the planned iterations belong to the judged part of the test.
     pub fn judged_plan(&self) -> Option<f64> {
-        Some((self.planned? - self.skipped as f64).max(0.0))
+        let planned = (self.planned? - self.skipped as f64).max(0.0);
+        let due = self.completed as f64 + self.dropped as f64 + self.interrupted as f64;
+        let never_due = (planned - due).clamp(0.0, self.due_at_end.round());
+        Some(planned - never_due)
     }
 
     /// Whether any of its iterations became due. With a small part of the load, k6 may give it no VU.
@@ -111,6 +119,7 @@ impl Scenario {
         for number in optional.into_iter().flatten() {
             *number = clean_number(*number).max(0.0);
         }
+        self.due_at_end = clean_number(self.due_at_end).max(0.0);
         self.start = clean_number(self.start).max(0.0);
         self.end = clean_number(self.end).max(self.start);
         for count in [
@@ -206,6 +215,23 @@ fn seconds_of_rate(scenario: &Scenario) -> f64 {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn an_iteration_at_the_very_end_is_planned_only_if_k6_started_it() {
+        for (completed, dropped, expected) in
+            [(56, 0, 56.0), (55, 0, 55.0), (54, 1, 55.0), (40, 0, 54.0)]
+        {
+            let ramp = Scenario {
+                planned: Some(60.0),
+                due_at_end: 2.0,
+                skipped: 4,
+                completed,
+                dropped,
+                ..Scenario::default()
+            };
+            assert_eq!(ramp.judged_plan(), Some(expected), "{ramp:?}");
+        }
+    }
 
     #[test]
     fn only_scenarios_at_the_same_time_add_up() {

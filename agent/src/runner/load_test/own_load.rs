@@ -2,9 +2,7 @@
 
 use std::time::Duration;
 
-use protocol::measurements::{
-    Arrivals, first_iteration_due, has_arrival_rate, planned_duration, vus_by_scenario,
-};
+use protocol::measurements::Arrivals;
 use protocol::{LoadPart, ScaledLoad};
 
 use super::LoadTest;
@@ -15,8 +13,8 @@ impl LoadTest {
     /// Describes this runner's load for `--find-limit`, whose trials each generate a part of the script's load, such as
     /// 3/16. None without `--find-limit`, or if the load cannot be scaled.
     pub fn scaled_load(&self, options: &RunOptions) -> Option<ScaledLoad> {
-        let has_own_segment = !self.script.options["executionSegment"].is_null();
-        if has_own_segment {
+        let load = &self.script.load;
+        if load.segment.is_some() {
             // The agent scales the load with an execution segment, which would replace the user's own.
             return None;
         }
@@ -24,9 +22,10 @@ impl LoadTest {
         Some(ScaledLoad {
             part: part_in_this_trial,
             has_thresholds: !self.thresholds.is_empty(),
-            has_arrival_rate: has_arrival_rate(&self.script.options),
-            most_vus: vus_by_scenario(&self.script.options).into_iter().max(),
-            planned_milliseconds: planned_duration(&self.script.options)
+            has_arrival_rate: load.has_arrival_rate(),
+            most_vus: load.vus_of_largest_scenario(),
+            planned_milliseconds: load
+                .planned_duration()
                 .map(|duration| duration.as_millis() as u64),
         })
     }
@@ -34,7 +33,7 @@ impl LoadTest {
     /// The options with which a warm-up has at least one VU, however small its part of the load is.
     pub fn options_with_some_load(&self, options: &RunOptions) -> RunOptions {
         let mut changed = options.clone();
-        let most_vus = vus_by_scenario(&self.script.options).into_iter().max();
+        let most_vus = self.script.load.vus_of_largest_scenario();
         if let (true, Some(part), Some(vus)) = (options.is_warm_up, options.load, most_vus) {
             changed.load = Some(LoadPart::of_vus((part.share() * vus as f64).round(), vus));
         }
@@ -48,7 +47,7 @@ impl LoadTest {
             return Arrivals::default();
         }
         let share_of_load = Part::of_runner(options).map(Part::share);
-        Arrivals::of_script(&self.script.options, share_of_load)
+        Arrivals::of_script(&self.script.load, share_of_load)
     }
 
     /// How long after k6 is resumed its first iteration is due. None if only k6 knows that.
@@ -57,6 +56,6 @@ impl LoadTest {
         if has_execution_segment || self.k6_runs_setup() {
             return None;
         }
-        first_iteration_due(&self.script.options)
+        self.script.load.first_iteration_due()
     }
 }

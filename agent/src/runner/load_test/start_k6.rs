@@ -3,8 +3,6 @@
 use std::io;
 use std::net::{SocketAddr, ToSocketAddrs};
 
-use protocol::measurements::{planned_scenarios, vus_by_scenario};
-
 use super::LoadTest;
 use crate::agent_options::RunOptions;
 use crate::clock::ResumedAt;
@@ -23,9 +21,7 @@ impl LoadTest {
     /// Whether this runner's k6 can have more than [`MANY_VUS`]. True if that is unknown.
     fn has_many_vus(&self, options: &RunOptions) -> bool {
         let share_of_load = Part::of_runner(options).map_or(1.0, Part::share);
-        let vus = vus_by_scenario(&self.script.options)
-            .into_iter()
-            .reduce(u64::saturating_add);
+        let vus = self.script.load.most_vus();
         vus.is_none_or(|vus| vus as f64 * share_of_load > MANY_VUS)
     }
 
@@ -35,8 +31,8 @@ impl LoadTest {
         let pipe = self.marker.with_added_extension("samples");
         let metrics_with_thresholds = selections(&self.script.options);
         let mut scenarios = match Part::of_runner(options) {
-            Some(part) => planned_scenarios(&self.script.options, part.load.share(), part.runners),
-            None => planned_scenarios(&self.script.options, 1.0, 1),
+            Some(part) => self.script.load.plan(part.load.share(), part.runners),
+            None => self.script.load.plan(1.0, 1),
         };
         if options.stop_after.is_some() {
             for plan in &mut scenarios {

@@ -1,0 +1,319 @@
+//! What each of k6's executors does with its options. No other file knows them.
+
+use serde::de::Error;
+use serde::{Deserialize, Deserializer};
+use serde_json::Value;
+
+/// k6's default for `gracefulStop` and `gracefulRampDown`.
+pub(super) const DEFAULT_GRACE: Seconds = Seconds(30.0);
+const DEFAULT_MAX_DURATION: Seconds = Seconds(600.0);
+const DEFAULT_TIME_UNIT: Seconds = Seconds(1.0);
+/// A number of iterations that is this close to a whole number differs from it only by a rounding error.
+const ROUNDING_ERROR: f64 = 1e-6;
+
+/// An executor with its options. None stands for k6's default.
+#[derive(Debug, Clone, Deserialize)]
+#[serde(
+    tag = "executor",
+    rename_all = "kebab-case",
+    rename_all_fields = "camelCase"
+)]
+pub(super) enum Executor {
+    SharedIterations {
+        vus: Option<u64>,
+        iterations: Option<u64>,
+        max_duration: Option<Seconds>,
+    },
+    PerVuIterations {
+        vus: Option<u64>,
+        iterations: Option<u64>,
+        max_duration: Option<Seconds>,
+    },
+    ConstantVus {
+        vus: Option<u64>,
+        duration: Seconds,
+    },
+    RampingVus {
+        #[serde(rename = "startVUs")]
+        start_vus: Option<u64>,
+        stages: Vec<Stage>,
+        graceful_ramp_down: Option<Seconds>,
+    },
+    ConstantArrivalRate {
+        rate: u64,
+        time_unit: Option<Seconds>,
+        duration: Seconds,
+        #[serde(flatten)]
+        pool: VuPool,
+    },
+    RampingArrivalRate {
+        start_rate: Option<u64>,
+        time_unit: Option<Seconds>,
+        stages: Vec<Stage>,
+        #[serde(flatten)]
+        pool: VuPool,
+    },
+    ExternallyControlled {
+        vus: Option<u64>,
+        #[serde(rename = "maxVUs")]
+        max_vus: Option<u64>,
+        /// With 0, it runs until a user stops it.
+        duration: Seconds,
+    },
+    /// That of an extension, or of a later k6.
+    #[serde(other)]
+    Unknown,
+}
+
+#[derive(Debug, Clone, Deserialize)]
+pub(super) struct Stage {
+    duration: Option<Seconds>,
+    target: Option<u64>,
+}
+
+/// The VUs of an arrival rate.
+#[derive(Debug, Clone, Copy, Deserialize)]
+pub(super) struct VuPool {
+    #[serde(rename = "preAllocatedVUs")]
+    pre_allocated: Option<u64>,
+    #[serde(rename = "maxVUs")]
+    max: Option<u64>,
+}
+
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Seconds(pub f64);
+
+/// How many iterations a scenario plans.
+#[derive(Debug, Clone, Copy, PartialEq)]
+pub(super) struct PlannedIterations {
+    pub count: f64,
+    /// Whether the last one is due just when the time is over. It is chance whether k6 starts it.
+    pub is_last_due_at_end: bool,
+}
+
+impl Executor {
+    /// The most VUs that it can have, and at least 1.
+    pub fn most_vus(&self) -> u64 {
+        let most = match self {
+            Self::SharedIterations { vus, .. }
+            | Self::PerVuIterations { vus, .. }
+            | Self::ConstantVus { vus, .. } => *vus,
+            Self::RampingVus { start_vus, stages, .. } => highest_target(stages).max(*start_vus),
+            Self::ConstantArrivalRate { pool, .. } | Self::RampingArrivalRate { pool, .. } => {
+                pool.max.max(pool.pre_allocated)
+            }
+            Self::ExternallyControlled { vus, max_vus, .. } => *vus.max(max_vus),
+            Self::Unknown => None,
+        };
+        most.unwrap_or(1).max(1)
+    }
+
+    /// Whether k6 adds VUs while it runs. It does so when an iteration finds no free one, and drops that iteration.
+    pub fn can_add_vus(&self) -> bool {
+        match self {
+            Self::ConstantArrivalRate { pool, .. } | Self::RampingArrivalRate { pool, .. } => {
+                pool.max > pool.pre_allocated
+            }
+            _ => false,
+        }
+    }
+
+    /// For how many seconds it starts iterations. None if it ends after a number of them, or when a user stops it.
+    pub fn planned_seconds(&self) -> Option<f64> {
+        match self {
+            Self::ConstantVus { duration, .. } | Self::ConstantArrivalRate { duration, .. } => {
+                Some(duration.0)
+            }
+            Self::RampingVus { stages, .. } | Self::RampingArrivalRate { stages, .. } => {
+                Some(stages.iter().map(Stage::seconds).sum())
+            }
+            Self::ExternallyControlled { duration, .. } => (duration.0 > 0.0).then_some(duration.0),
+            Self::SharedIterations { .. } | Self::PerVuIterations { .. } | Self::Unknown => None,
+        }
+    }
+
+    /// For how many seconds it starts iterations at most. None if there is no limit.
+    pub fn most_seconds(&self) -> Option<f64> {
+        match self {
+            Self::SharedIterations { max_duration, .. }
+            | Self::PerVuIterations { max_duration, .. } => {
+                Some(max_duration.unwrap_or(DEFAULT_MAX_DURATION).0)
+            }
+            _ => self.planned_seconds(),
+        }
+    }
+
+    /// How many seconds a VU that a ramp takes away gets to finish its iteration. None if it takes none away.
+    pub fn ramp_down_seconds(&self) -> Option<f64> {
+        match self {
+            Self::RampingVus { graceful_ramp_down, .. } => {
+                Some(graceful_ramp_down.unwrap_or(DEFAULT_GRACE).0)
+            }
+            _ => None,
+        }
+    }
+
+    /// The most iterations that it starts per second. None if it has no arrival rate.
+    pub fn peak_rate(&self) -> Option<f64> {
+        match self {
+            Self::ConstantArrivalRate { rate, time_unit, .. } => {
+                Some(per_second(*rate, *time_unit))
+            }
+            Self::RampingArrivalRate { start_rate, time_unit, stages, .. } => {
+                let peak = highest_target(stages).max(*start_rate);
+                Some(per_second(peak.unwrap_or(0), *time_unit))
+            }
+            _ => None,
+        }
+    }
+
+    pub fn is_ramping_rate(&self) -> bool {
+        matches!(self, Self::RampingArrivalRate { .. })
+    }
+
+    /// Whether it runs an iteration as soon as it starts.
+    pub fn begins_with_iteration(&self) -> bool {
+        match self {
+            Self::SharedIterations { vus, .. }
+            | Self::PerVuIterations { vus, .. }
+            | Self::ConstantVus { vus, .. }
+            | Self::RampingVus { start_vus: vus, .. } => *vus != Some(0),
+            Self::ConstantArrivalRate { .. } => true,
+            // A ramping rate waits for one interval, even if it has a `startRate`.
+            Self::RampingArrivalRate { .. } | Self::ExternallyControlled { .. } | Self::Unknown => {
+                false
+            }
+        }
+    }
+
+    /// None if its VUs run as many iterations as they can.
+    pub fn planned_iterations(&self) -> Option<PlannedIterations> {
+        let count = match self {
+            Self::SharedIterations { iterations, .. } => iterations.unwrap_or(1) as f64,
+            Self::PerVuIterations { vus, iterations, .. } => {
+                vus.unwrap_or(1) as f64 * iterations.unwrap_or(1) as f64
+            }
+            _ => self.arrivals_within(f64::INFINITY)?,
+        };
+        let planned_seconds = self.planned_seconds().unwrap_or(0.0);
+        let is_last_due_at_end = self.is_ramping_rate()
+            && count >= 1.0
+            && self.area_under_rate(planned_seconds)? < count + ROUNDING_ERROR;
+        Some(PlannedIterations { count, is_last_due_at_end })
+    }
+
+    /// How many iterations an arrival rate starts in its first seconds. None for any other executor.
+    pub fn arrivals_within(&self, seconds: f64) -> Option<f64> {
+        let area = self.area_under_rate(seconds)?;
+        if self.begins_with_iteration() {
+            Some((area - ROUNDING_ERROR).ceil().abs())
+        } else {
+            Some((area + ROUNDING_ERROR).floor())
+        }
+    }
+
+    /// The arrival rate times its first seconds: a number of iterations that need not be whole.
+    fn area_under_rate(&self, seconds: f64) -> Option<f64> {
+        match self {
+            Self::ConstantArrivalRate { rate, time_unit, duration, .. } => {
+                Some(per_second(*rate, *time_unit) * duration.0.min(seconds))
+            }
+            Self::RampingArrivalRate { start_rate, time_unit, stages, .. } => {
+                let mut rate = per_second(start_rate.unwrap_or(0), *time_unit);
+                let mut seconds_left = seconds;
+                let mut area = 0.0;
+                for stage in stages {
+                    let target = per_second(stage.target.unwrap_or(0), *time_unit);
+                    let duration = stage.seconds().min(seconds_left);
+                    if duration > 0.0 {
+                        // k6 changes the rate linearly from the old one to the target.
+                        let last_rate = rate + (target - rate) * duration / stage.seconds();
+                        area += (rate + last_rate) / 2.0 * duration;
+                    }
+                    rate = target;
+                    seconds_left -= duration;
+                }
+                Some(area)
+            }
+            _ => None,
+        }
+    }
+}
+
+impl Stage {
+    fn seconds(&self) -> f64 {
+        self.duration.map_or(0.0, |duration| duration.0)
+    }
+}
+
+fn highest_target(stages: &[Stage]) -> Option<u64> {
+    stages.iter().filter_map(|stage| stage.target).max()
+}
+
+fn per_second(rate: u64, time_unit: Option<Seconds>) -> f64 {
+    rate as f64 / time_unit.unwrap_or(DEFAULT_TIME_UNIT).0
+}
+
+impl<'de> Deserialize<'de> for Seconds {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        let duration = Value::deserialize(deserializer)?;
+        let parsed = seconds(&duration).ok_or_else(|| D::Error::custom("expected a duration"))?;
+        Ok(Self(parsed))
+    }
+}
+
+/// Reads a duration as k6 writes it, such as `1m30s` or `1.5s`.
+pub fn seconds(duration: &Value) -> Option<f64> {
+    // k6 writes microseconds as `µs`. Give humantime the ASCII spelling, `us`.
+    let text = duration.as_str()?.replace('µ', "u");
+    let parsed = humantime::parse_duration(&text).ok()?;
+    Some(parsed.as_secs_f64())
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    fn constant(rate: u64, time_unit: &str, duration: &str) -> Executor {
+        let options = json!({
+            "executor": "constant-arrival-rate", "rate": rate, "timeUnit": time_unit, "duration": duration,
+        });
+        Executor::deserialize(options).expect("it is an executor")
+    }
+
+    fn ramp(stages: &[(&str, u64)]) -> Executor {
+        let as_json =
+            |(duration, target): &(&str, u64)| json!({"duration": duration, "target": target});
+        let stages = Vec::from_iter(stages.iter().map(as_json));
+        let options =
+            json!({"executor": "ramping-arrival-rate", "timeUnit": null, "stages": stages});
+        Executor::deserialize(options).expect("it is an executor")
+    }
+
+    #[test]
+    fn a_constant_rate_is_rounded_up_and_a_ramp_down() {
+        for (executor, count, is_last_due_at_end) in [
+            (constant(90, "1m0s", "1m30s"), 135.0, false),
+            (constant(30, "1m0s", "3s"), 2.0, false),
+            (constant(1, "1h0m0s", "1s"), 1.0, false),
+            (constant(1, "100ms", "1.1s"), 11.0, false),
+            // 4.5, 6, 0 and 5 iterations.
+            (ramp(&[("1s", 9), ("1s", 3), ("0s", 20), ("500ms", 0)]), 15.0, false),
+            (ramp(&[("4s", 8)]), 16.0, true),
+            (ramp(&[("4s", 0)]), 0.0, false),
+        ] {
+            let expected = PlannedIterations { count, is_last_due_at_end };
+            assert_eq!(executor.planned_iterations(), Some(expected), "{executor:?}");
+        }
+    }
+
+    #[test]
+    fn a_ramp_has_few_arrivals_at_first() {
+        let executor = ramp(&[("4s", 8), ("2s", 8)]);
+        for (seconds, expected) in [(0.0, 0.0), (2.0, 4.0), (5.0, 24.0), (60.0, 32.0)] {
+            assert_eq!(executor.arrivals_within(seconds), Some(expected), "{seconds}");
+        }
+    }
+}

@@ -1,0 +1,338 @@
+//! The load that a script asks for. It is read once from the script's options, as k6 writes them to an archive.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use serde::Deserialize;
+use serde_json::Value;
+
+use super::executor::{DEFAULT_GRACE, Executor, Seconds, Stage};
+
+/// The name of the scenario of a script without `scenarios`.
+const DEFAULT_SCENARIO: &str = "default";
+
+/// The default is an unknown load, such as that of a script that k6 cannot read.
+#[derive(Debug, Clone, Default)]
+pub struct ScriptLoad {
+    /// Empty if the load is unknown.
+    pub scenarios: Vec<ScenarioLoad>,
+    /// The option `executionSegment`, such as `1/4:1/2`.
+    pub segment: Option<String>,
+}
+
+/// The load of one scenario. All numbers are those of the whole script, and not of a runner's part.
+#[derive(Debug, Clone)]
+pub struct ScenarioLoad {
+    pub name: String,
+    /// Its `startTime`.
+    pub start_seconds: f64,
+    graceful_stop_seconds: f64,
+    pub(super) executor: Executor,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct LoadOptions {
+    scenarios: Option<BTreeMap<String, Value>>,
+    vus: Option<u64>,
+    iterations: Option<u64>,
+    duration: Option<Seconds>,
+    stages: Option<Vec<Stage>>,
+    execution_segment: Option<String>,
+}
+
+/// The options that all executors have.
+#[derive(Default, Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct Timing {
+    start_time: Option<Seconds>,
+    graceful_stop: Option<Seconds>,
+}
+
+impl ScriptLoad {
+    pub fn of_options(options: &Value) -> Self {
+        let Ok(options) = LoadOptions::deserialize(options) else {
+            return Self::default();
+        };
+        let mut scenarios = Vec::new();
+        for (name, scenario) in options.scenarios.iter().flatten() {
+            let timing = Timing::deserialize(scenario).unwrap_or_default();
+            let executor = Executor::deserialize(scenario).unwrap_or(Executor::Unknown);
+            scenarios.push(ScenarioLoad::new(name, timing, executor));
+        }
+        if scenarios.is_empty() {
+            let executor = options.executor_of_shortcuts();
+            scenarios.push(ScenarioLoad::new(DEFAULT_SCENARIO, Timing::default(), executor));
+        }
+        Self { scenarios, segment: options.execution_segment }
+    }
+
+    /// Whether any scenario starts iterations at its own rate, no matter how long responses take.
+    pub fn has_arrival_rate(&self) -> bool {
+        self.scenarios.iter().any(ScenarioLoad::has_rate)
+    }
+
+    /// Whether any scenario's VUs decide when its iterations start. True if the load is unknown.
+    pub fn has_scenario_without_rate(&self) -> bool {
+        self.scenarios.is_empty() || !self.scenarios.iter().all(ScenarioLoad::has_rate)
+    }
+
+    /// The most VUs that any one scenario can have. None if the load is unknown.
+    pub fn vus_of_largest_scenario(&self) -> Option<u64> {
+        self.scenarios.iter().map(ScenarioLoad::most_vus).max()
+    }
+
+    /// An upper bound for the VUs of all scenarios together. None if the load is unknown.
+    pub fn most_vus(&self) -> Option<u64> {
+        let vus = self.scenarios.iter().map(ScenarioLoad::most_vus);
+        vus.reduce(u64::saturating_add)
+    }
+
+    /// The iterations of all scenarios together. None if any scenario runs as many as it can, or if the load is unknown.
+    pub fn most_iterations(&self) -> Option<f64> {
+        let mut sum = None;
+        for scenario in &self.scenarios {
+            *sum.get_or_insert(0.0) += scenario.iterations()?;
+        }
+        sum
+    }
+
+    /// An upper bound for the test's duration, like the "max duration" that k6 prints. None if a scenario runs until a
+    /// user stops it, or if the load is unknown.
+    pub fn longest_duration(&self) -> Option<Duration> {
+        self.latest(ScenarioLoad::latest_end)
+    }
+
+    /// How long k6 keeps starting new iterations. None if any scenario has no fixed duration, because it ends after a
+    /// number of iterations, or when a user stops it.
+    pub fn planned_duration(&self) -> Option<Duration> {
+        self.latest(ScenarioLoad::planned_end)
+    }
+
+    fn latest(&self, end_of: fn(&ScenarioLoad) -> Option<f64>) -> Option<Duration> {
+        let mut latest = end_of(self.scenarios.first()?)?;
+        for scenario in &self.scenarios {
+            latest = latest.max(end_of(scenario)?);
+        }
+        Duration::try_from_secs_f64(latest).ok()
+    }
+
+    /// How long after k6 is resumed its first iteration is due. None if only k6 knows that: the test begins with a ramp
+    /// from zero, or has an execution segment.
+    pub fn first_iteration_due(&self) -> Option<Duration> {
+        if self.segment.is_some() {
+            return None;
+        }
+        let mut first_start = f64::INFINITY;
+        let mut first_iteration = f64::INFINITY;
+        for scenario in &self.scenarios {
+            first_start = first_start.min(scenario.start_seconds);
+            if scenario.executor.begins_with_iteration() {
+                first_iteration = first_iteration.min(scenario.start_seconds);
+            }
+        }
+        let may_ramp_come_first = first_start < first_iteration;
+        if may_ramp_come_first {
+            return None;
+        }
+        Duration::try_from_secs_f64(first_iteration).ok()
+    }
+
+    /// The part of the load that the option `executionSegment` makes k6 generate: 0.25 for `1/4:1/2`.
+    pub(super) fn share_of_segment(&self) -> Option<f64> {
+        let (from, to) = self.segment.as_ref()?.split_once(':')?;
+        Some(fraction(to)? - fraction(from)?)
+    }
+}
+
+impl LoadOptions {
+    /// The executor that k6 creates for a script without `scenarios`.
+    fn executor_of_shortcuts(&self) -> Executor {
+        let Self { vus, iterations, duration, .. } = *self;
+        let stages = self.stages.clone().unwrap_or_default();
+        if iterations.is_some() {
+            Executor::SharedIterations { vus, iterations, max_duration: duration }
+        } else if let Some(duration) = duration {
+            Executor::ConstantVus { vus, duration }
+        } else if !stages.is_empty() {
+            Executor::RampingVus { start_vus: vus, stages, graceful_ramp_down: None }
+        } else {
+            Executor::PerVuIterations { vus: None, iterations: None, max_duration: None }
+        }
+    }
+}
+
+impl ScenarioLoad {
+    fn new(name: &str, timing: Timing, executor: Executor) -> Self {
+        Self {
+            name: name.to_owned(),
+            start_seconds: timing.start_time.map_or(0.0, |start| start.0),
+            graceful_stop_seconds: timing.graceful_stop.unwrap_or(DEFAULT_GRACE).0,
+            executor,
+        }
+    }
+
+    pub fn has_rate(&self) -> bool {
+        self.executor.peak_rate().is_some()
+    }
+
+    /// The time between two iterations of an arrival rate. A ramp counts with its peak. None without a rate, or if it
+    /// starts no iterations.
+    ///
+    /// `part`: the part of the script's load that the runner generates, such as 0.25.
+    pub fn period(&self, part: f64) -> Option<Duration> {
+        let rate = self.executor.peak_rate()? * self.share_in_part(part);
+        Duration::try_from_secs_f64(1.0 / rate).ok()
+    }
+
+    pub fn most_vus(&self) -> u64 {
+        self.executor.most_vus()
+    }
+
+    /// Whether k6 adds VUs while it runs. It does so when an iteration finds no free one, and drops that iteration.
+    pub fn can_add_vus(&self) -> bool {
+        self.executor.can_add_vus()
+    }
+
+    /// How many iterations it plans. None if its VUs run as many as they can.
+    pub fn iterations(&self) -> Option<f64> {
+        Some(self.executor.planned_iterations()?.count)
+    }
+
+    /// How many seconds k6 gives its iterations to finish before it interrupts them.
+    pub(super) fn patience_seconds(&self) -> f64 {
+        let in_ramp = self.executor.ramp_down_seconds().unwrap_or(f64::INFINITY);
+        self.graceful_stop_seconds.min(in_ramp)
+    }
+
+    /// When it stops starting iterations, in seconds after the start of the test. None if it has no fixed duration.
+    fn planned_end(&self) -> Option<f64> {
+        Some(self.start_seconds + self.executor.planned_seconds()?)
+    }
+
+    /// The latest time at which its last iteration can finish, in seconds after the start of the test. None if it runs
+    /// until a user stops it.
+    pub fn latest_end(&self) -> Option<f64> {
+        Some(self.start_seconds + self.executor.most_seconds()? + self.graceful_stop_seconds)
+    }
+
+    /// The share of its load that k6 generates for an execution segment of this size. k6 divides the VUs first, and then
+    /// the rate or the iterations in the same proportion. So a sixteenth of four VUs is a quarter of the load.
+    pub fn share_in_part(&self, part: f64) -> f64 {
+        let all_vus = self.most_vus() as f64;
+        vus_in_part(all_vus, part) / all_vus
+    }
+}
+
+/// How many of these VUs k6 gives to an execution segment of this size, if one other segment has the rest.
+pub fn vus_in_part(all_vus: f64, part: f64) -> f64 {
+    // The larger segment gets the first VU, and the others are dealt out evenly. The margin covers rounding errors.
+    let share_of_other_vus = (all_vus - 1.0) * part;
+    if part >= 0.5 {
+        1.0 + (share_of_other_vus + 1e-9).floor()
+    } else {
+        (share_of_other_vus - 1e-9).ceil().abs()
+    }
+}
+
+/// Reads `1/4` or `1`.
+fn fraction(text: &str) -> Option<f64> {
+    let (numerator, denominator) = text.split_once('/').unwrap_or((text, "1"));
+    let dividend: f64 = numerator.parse().ok()?;
+    let divisor: f64 = denominator.parse().ok()?;
+    Some(dividend / divisor)
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn each_kind_of_scenario_has_its_end() {
+        let stages = json!([{"duration": "1m0s", "target": 3}, {"duration": "5s", "target": 0}]);
+        let by_time = json!({"executor": "constant-vus", "duration": "3s", "gracefulStop": "1s"});
+        let by_rate = json!({"executor": "constant-arrival-rate", "rate": 1, "duration": "3s", "startTime": "1m0s"});
+        let by_count =
+            json!({"executor": "per-vu-iterations", "maxDuration": "10s", "gracefulStop": "0s"});
+        let by_stages = json!({"executor": "ramping-vus", "stages": stages, "gracefulStop": "5s"});
+        let by_rates =
+            json!({"executor": "ramping-arrival-rate", "stages": stages, "gracefulStop": "5s"});
+        let by_others = json!({"executor": "externally-controlled", "duration": "0s"});
+        for (options, planned, longest) in [
+            (json!({}), None, Some(630)),
+            (json!({"stages": [], "scenarios": {}}), None, Some(630)),
+            (json!({"iterations": 5, "duration": "20s", "stages": []}), None, Some(50)),
+            (json!({"vus": 2, "duration": "3s", "scenarios": null}), Some(3), Some(33)),
+            (json!({"stages": stages}), Some(65), Some(95)),
+            (json!({"scenarios": {"a": by_time}}), Some(3), Some(4)),
+            (json!({"scenarios": {"a": by_rate, "b": by_time}}), Some(63), Some(93)),
+            (json!({"scenarios": {"a": by_count}}), None, Some(10)),
+            (json!({"scenarios": {"a": by_stages}}), Some(65), Some(70)),
+            (json!({"scenarios": {"a": by_rates}}), Some(65), Some(70)),
+            (json!({"scenarios": {"a": by_time, "b": by_others}}), None, None),
+            (json!({"scenarios": {"a": {"executor": "of-an-extension"}}}), None, None),
+            (Value::Null, None, None),
+        ] {
+            let load = ScriptLoad::of_options(&options);
+            assert_eq!(load.planned_duration(), planned.map(Duration::from_secs), "{options}");
+            assert_eq!(load.longest_duration(), longest.map(Duration::from_secs), "{options}");
+        }
+    }
+
+    #[test]
+    fn a_scenario_has_as_many_vus_as_it_can_reach() {
+        let stages = json!([{"target": 900}, {"target": 0}]);
+        let rate = json!({"executor": "ramping-arrival-rate", "stages": stages, "preAllocatedVUs": 5, "maxVUs": 20});
+        let ramp = json!({"executor": "ramping-vus", "stages": stages});
+        for (options, expected) in [
+            (json!(null), None),
+            (json!({}), Some(1)),
+            (json!({"vus": 50, "duration": "1s"}), Some(50)),
+            (json!({"stages": stages}), Some(900)),
+            (json!({"scenarios": {"a": rate, "b": ramp}}), Some(920)),
+        ] {
+            assert_eq!(ScriptLoad::of_options(&options).most_vus(), expected, "{options}");
+        }
+    }
+
+    #[test]
+    fn a_part_of_the_load_is_that_of_whole_vus() {
+        // The last column is what k6 prints as "max VUs".
+        for (vus, part, own_vus) in [
+            (4.0, 1.0 / 16.0, 1.0),
+            (2.0, 1.0 / 16.0, 1.0),
+            (1.0, 1.0 / 4.0, 0.0),
+            (17.0, 1.0 / 16.0, 1.0),
+            (100.0, 3.0 / 17.0, 18.0),
+            (5.0, 1.0 / 2.0, 3.0),
+            (4.0, 1.0 / 2.0, 2.0),
+            (5.0, 3.0 / 4.0, 4.0),
+            (10.0, 5.0 / 7.0, 7.0),
+            (7.0, 1.0, 7.0),
+        ] {
+            assert_eq!(vus_in_part(vus, part), own_vus, "{part} of {vus} VUs");
+        }
+    }
+
+    #[test]
+    fn the_first_iteration_is_due_when_the_first_scenario_starts() {
+        let later = json!({"executor": "constant-vus", "duration": "1s", "startTime": "4s"});
+        let ramp = json!({"executor": "ramping-vus", "startVUs": 0, "stages": []});
+        let rate = json!({"executor": "constant-arrival-rate", "rate": 1, "duration": "1s"});
+        for (options, seconds) in [
+            (json!({}), Some(0)),
+            (json!({"scenarios": {"a": later}}), Some(4)),
+            (json!({"scenarios": {"a": later, "b": rate}}), Some(0)),
+            (json!({"scenarios": {"a": ramp, "b": rate}}), Some(0)),
+            (json!({"scenarios": {"a": ramp, "b": later}}), None),
+            (json!({"vus": 0, "stages": [{"duration": "1s", "target": 3}]}), None),
+            (json!({"executionSegment": "1/2:1"}), None),
+            (Value::Null, None),
+        ] {
+            let due = ScriptLoad::of_options(&options).first_iteration_due();
+            assert_eq!(due, seconds.map(Duration::from_secs), "{options}");
+        }
+    }
+}
