@@ -41,7 +41,7 @@ impl LivePage {
         let results = results_so_far(&outcome.reported, &outcome.runners);
         let mut summary = summarize_so_far(outcome, progress, &results);
         if self.target.is_wanted()
-            && let Some(test_period) = summary.time_of_test()
+            && let Some(test_period) = summary.time_so_far()
         {
             summary.target = Some(TargetActivity::new(&self.target.recording(), &test_period));
         }

@@ -51,7 +51,7 @@ fn check_result_of_run(directory: &Path) {
     let outcome = Outcome { wanted: 2, plan: published.plan, ..samples::outcome(runners) };
 
     let summary = samples::summary(&outcome);
-    assert_eq!(summary.reason.exit_code(), 0, "{version}: {:?}", summary.findings);
+    assert_eq!(summary.verdict().exit_code(), 0, "{version}: {:?}", summary.findings);
     let today = report::json::render(&summary);
     let released: Value = serde_json::from_str(&read("summary.json")).expect("it is JSON");
     for metric in ["http_reqs", "http_req_duration", "iterations"] {

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use chrono::{DateTime, Utc};
-use protocol::{StageName, StoreError};
+use protocol::StoreError;
 
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
@@ -41,9 +41,6 @@ pub enum Error {
 
     // The remaining errors say why a test stage (a warm-up or the main test) did not start, or why tminus stopped
     // waiting for its end.
-    /// This stage failed, so the stages after it never started.
-    #[error("stage {0} failed")]
-    EarlierStage(StageName),
     #[error("not enough runners were ready within {0:?} (--max-wait)")]
     TimedOut(Duration),
     /// Too many runners ended before the start.

@@ -1,41 +1,32 @@
 //! The result of a command such as `make load`, in which each `k6 run` is a test.
 //!
 //! Each test writes its own files: the first in the directory of the results, and the others in `test-2` and so on.
-//! If that is not the whole story, the command's files replace those of the first test, and include what they said.
+//! If that is not the whole story, the first test's files move to `test-1`, and the command's take their place.
 
 use std::fs;
 
 use anyhow::Result;
-use maud::PreEscaped;
 use program::Output;
+use program::posing::K6_IS_OUT_OF_REACH;
 use program::terminal::{print_error_line, print_json};
 use program::units::counted;
-use quick_junit::{NonSuccessKind, Report, TestCase, TestCaseStatus, TestSuite};
-use results::OutputDirectory;
+use results::command::{CommandEnd, CommandFinding, judge_command};
+use results::{OutputDirectory, Severity, Verdict};
 use serde_json::{Value, json};
 use tracing::warn;
 
 use crate::document::{Document, Part, Row, Table, VerdictKind};
 use crate::html::STYLES_FILE;
-use crate::junit::valid_text;
-use crate::marks::{FAILED, PASSED};
+use crate::junit_file::{Case, CaseStatus, Suite};
 use crate::result_files::{HTML_REPORT_FILE, JSON, JUNIT, MARKDOWN, remove_old, write_rendered};
-use crate::{html, markdown};
+use crate::test_of_command::TestOfCommand;
+use crate::{html, junit_file, markdown};
 
 pub struct CommandResult {
-    pub name: String,
-    pub exit_code: u8,
-    /// Why the command failed, if tminus knows more than its exit code.
-    pub problem: Option<String>,
+    name: String,
+    findings: Vec<CommandFinding>,
     /// In the order in which they began.
-    pub tests: Vec<TestOfCommand>,
-}
-
-pub struct TestOfCommand {
-    pub script: String,
-    /// What its `k6 run` returned to the command.
-    pub exit_code: u8,
-    pub verdict: String,
+    tests: Vec<TestOfCommand>,
 }
 
 /// The directory in which a test writes its files. Tests are numbered from 1.
@@ -54,80 +45,65 @@ fn subdirectory(number: usize) -> String {
 
 /// Writes the files of a command that has ended, and prints the list of its tests.
 pub fn show(command: &CommandResult, directory: &OutputDirectory, output: Output) {
-    let mut files_of_tests = Vec::new();
-    for number in 1..=command.tests.len() {
-        files_of_tests.push(Files::read(&directory_of_test(directory, number)));
-    }
-    remove_tests_of_earlier_run(directory, command.tests.len());
-    let is_told_by_only_test = match (&command.tests[..], &files_of_tests[..]) {
-        ([test], [files]) => test.exit_code == command.exit_code && files.json.is_object(),
-        _ => false,
-    };
-    let mut json_lines = Vec::from_iter(files_of_tests.iter().map(|files| files.json.clone()));
-    if !is_told_by_only_test {
-        let json = command.json(&files_of_tests);
-        match write(command, &files_of_tests, &json, directory) {
+    let mut json_lines = Vec::from_iter(command.tests.iter().map(|test| test.json.clone()));
+    if command.is_told_by_only_test() {
+        remove_tests_from(1, directory);
+    } else {
+        remove_tests_from(command.tests.len() + 1, directory);
+        let json = command.json();
+        match write(command, &json, directory) {
             Ok(()) => {
                 let page = directory.path().join(HTML_REPORT_FILE);
                 print_error_line(format_args!("report: {}", page.display()));
             }
             Err(error) => warn!("some files of the result could not be written: {error:#}"),
         }
-        if !command.has_several_tests() {
+        if command.tests.len() == 1 {
             // The command's JSON contains that of its only test.
             json_lines.clear();
         }
         json_lines.push(json);
     }
     if output == Output::Json {
-        json_lines
-            .iter()
-            .filter(|json| json.is_object())
-            .for_each(print_json);
+        for json in json_lines.iter().filter(|json| json.is_object()) {
+            print_json(json);
+        }
     }
 
     print_error_line("");
-    for (index, test) in command.tests.iter().enumerate() {
-        let (mark, number) = (test.mark(), index + 1);
-        print_error_line(format_args!("  {mark} test {number}, {}: {}", test.script, test.verdict));
+    for test in &command.tests {
+        print_error_line(format_args!("  {} {}: {}", test.mark(), test.heading(), test.sentence));
     }
-    if !is_told_by_only_test {
-        let mark = command.verdict_kind().symbol();
-        print_error_line(format_args!("  {mark} {}: {}", command.name, command.verdict()));
+    if !command.is_told_by_only_test() {
+        let mark = VerdictKind::from(command.verdict()).symbol();
+        print_error_line(format_args!("  {mark} {}: {}", command.name, command.sentence()));
     }
 }
 
-/// Removes the results in `test-N` that this command's tests will not replace.
-fn remove_tests_of_earlier_run(directory: &OutputDirectory, tests: usize) {
-    // A single test has no directory of its own.
-    let first_unused = if tests > 1 { tests + 1 } else { 1 };
-    for number in first_unused.. {
+/// Removes an earlier run's results in `test-N`, from this number on.
+fn remove_tests_from(first: usize, directory: &OutputDirectory) {
+    for number in first.. {
         let old = directory.join(subdirectory(number));
         if !old.path().exists() || remove_old(&old).is_err() {
             return;
         }
+        // This fails if the directory has other files, which must stay.
+        let _ = fs::remove_dir(old.path());
     }
 }
 
-fn write(
-    command: &CommandResult,
-    files_of_tests: &[Files],
-    json: &Value,
-    directory: &OutputDirectory,
-) -> Result<()> {
-    let mut document = command.document();
+fn write(command: &CommandResult, json: &Value, directory: &OutputDirectory) -> Result<()> {
+    if command.tests.is_empty() {
+        remove_old(directory)?;
+    } else {
+        move_first_test(directory)?;
+    }
+    let document = command.document();
     let mut markdown = markdown::render(&document);
-    for files in files_of_tests {
-        markdown += &format!("\n{}", files.markdown);
+    for test in &command.tests {
+        markdown += &format!("\n{}", test.markdown);
     }
-    match files_of_tests {
-        [] => remove_old(directory)?,
-        [only] => document
-            .parts
-            .push(Part::Charts(PreEscaped(only.body_of_page().to_owned()))),
-        _ => move_first_test(directory)?,
-    }
-    let junit = command.junit(files_of_tests).to_string()?;
+    let junit = junit_file::render(&command.name, &command.suites())?;
     write_rendered(directory, &html::render(&document), markdown, junit, json)
 }
 
@@ -148,93 +124,105 @@ fn move_first_test(directory: &OutputDirectory) -> Result<()> {
     Ok(())
 }
 
-/// What a test has written. Missing files are empty.
-struct Files {
-    page: String,
-    markdown: String,
-    junit: String,
-    json: Value,
-}
-
-impl Files {
-    fn read(directory: &OutputDirectory) -> Self {
-        let read = |name| fs::read_to_string(directory.path().join(name)).unwrap_or_default();
-        let json: Value = serde_json::from_str(&read(JSON)).unwrap_or_default();
-        if !json["tminus"].is_object() {
-            // The test was killed, or could not start. Any files of these names are not its result.
-            let empty = String::new;
-            return Self { page: empty(), markdown: empty(), junit: empty(), json: Value::Null };
-        }
-        Self {
-            page: read(HTML_REPORT_FILE),
-            markdown: read(MARKDOWN),
-            junit: read(JUNIT),
-            json,
-        }
-    }
-
-    fn body_of_page(&self) -> &str {
-        let (_head, rest) = self.page.split_once("<body>").unwrap_or_default();
-        let (body, _end) = rest.rsplit_once("</body>").unwrap_or_default();
-        body
-    }
-}
-
-impl TestOfCommand {
-    fn mark(&self) -> &'static str {
-        if self.exit_code == 0 { PASSED } else { FAILED }
-    }
-}
-
 impl CommandResult {
-    fn has_several_tests(&self) -> bool {
-        self.tests.len() > 1
+    pub fn new(name: String, end: CommandEnd, tests: Vec<TestOfCommand>) -> Self {
+        let judged = Vec::from_iter(tests.iter().map(|test| test.judged));
+        Self { name, findings: judge_command(end, &judged), tests }
+    }
+
+    pub fn verdict(&self) -> Verdict {
+        Verdict::of_command(&self.findings)
+    }
+
+    /// Whether the files of the only test already have the command's verdict.
+    fn is_told_by_only_test(&self) -> bool {
+        let [test] = &self.tests[..] else {
+            return false;
+        };
+        test.judged.verdict.exit_code() == self.verdict().exit_code() && test.json.is_object()
+    }
+
+    fn sentence(&self) -> String {
+        let verdict = self.verdict();
+        if let Some(failure) = self.failure_text() {
+            return format!("failed with exit code {}: {failure}", verdict.exit_code());
+        }
+        let mut sentence = match self.failed_tests_text() {
+            Some(failed) => format!("passed, because the command ignored that {failed}"),
+            None => format!("passed: {}", counted(self.tests.len(), "test")),
+        };
+        let mut doubtful = Vec::new();
+        for finding in &self.findings {
+            if let CommandFinding::DoubtfulTest { test } = finding {
+                doubtful.push(&self.tests[*test]);
+            }
+        }
+        if let Some(first) = doubtful.first() {
+            sentence += &match &first.warnings {
+                Some(warnings) => format!(", but in {}, {warnings}", first.heading()),
+                None => format!(", but {} has warnings", first.heading()),
+            };
+        }
+        if doubtful.len() > 1 {
+            sentence += &format!(" ({} with warnings)", counted(doubtful.len() - 1, "more test"));
+        }
+        sentence
+    }
+
+    /// Why the command failed. None if it did not.
+    fn failure_text(&self) -> Option<String> {
+        let failure = Severity::Failure(self.verdict().reason());
+        let deciding = self
+            .findings
+            .iter()
+            .find(|finding| finding.severity() == failure)?;
+        Some(match deciding {
+            CommandFinding::CannotRun { error, .. } => error.clone(),
+            CommandFinding::Stopped(signal) => format!("stopped by {signal}"),
+            CommandFinding::NoTest => format!(
+                "the command ended without starting `k6`. If it did start one: {K6_IS_OUT_OF_REACH}"
+            ),
+            CommandFinding::K6OutOfReach => K6_IS_OUT_OF_REACH.to_owned(),
+            CommandFinding::FailedBeforeTest(_) => {
+                "the command failed before its first test".to_owned()
+            }
+            CommandFinding::Failed(_) => self
+                .failed_tests_text()
+                .unwrap_or("the command failed, but none of its tests did".to_owned()),
+            CommandFinding::IgnoredGate { test, .. } => format!(
+                "the command exited with 0, but {} did not pass the checks that were given to tminus",
+                self.tests[*test].heading()
+            ),
+            CommandFinding::IgnoredFailure { .. } | CommandFinding::DoubtfulTest { .. } => {
+                return None;
+            }
+        })
     }
 
     /// Such as `1 of 2 tests failed`. None if none did.
-    fn failed_tests(&self) -> Option<String> {
-        let failed = self.tests.iter().filter(|test| test.exit_code != 0).count();
+    fn failed_tests_text(&self) -> Option<String> {
+        let failed = self
+            .tests
+            .iter()
+            .filter(|test| test.judged.verdict.has_failed())
+            .count();
         (failed > 0).then(|| format!("{failed} of {} failed", counted(self.tests.len(), "test")))
     }
 
-    fn verdict(&self) -> String {
-        let code = self.exit_code;
-        if code != 0 {
-            let known_reason = self.problem.clone().or(self.failed_tests());
-            let reason =
-                known_reason.unwrap_or("the command failed, but none of its tests did".to_owned());
-            return format!("failed with exit code {code}: {reason}");
-        }
-        match self.failed_tests() {
-            Some(failed) => format!("passed, because the command ignored that {failed}"),
-            None => format!("passed: {}", counted(self.tests.len(), "test")),
-        }
-    }
-
-    fn verdict_kind(&self) -> VerdictKind {
-        if self.exit_code != 0 {
-            VerdictKind::Failed
-        } else if self.failed_tests().is_some() {
-            VerdictKind::Doubtful
-        } else {
-            VerdictKind::Passed
-        }
-    }
-
+    /// An index with a link to each test's own page.
     fn document(&self) -> Document {
         let mut rows = Vec::new();
-        if self.has_several_tests() {
-            for (index, test) in self.tests.iter().enumerate() {
-                let mut row =
-                    Row::new(test.mark(), vec![test.script.clone(), test.verdict.clone()]);
-                row.link = Some(format!("{}/{HTML_REPORT_FILE}", subdirectory(index + 1)));
-                rows.push(row);
+        for test in &self.tests {
+            let mut row = Row::new(test.mark(), vec![test.script.clone(), test.sentence.clone()]);
+            if test.json.is_object() {
+                row.link = Some(format!("{}/{HTML_REPORT_FILE}", subdirectory(test.number)));
             }
+            rows.push(row);
         }
         Document {
             name: self.name.clone(),
-            verdict: self.verdict(),
-            verdict_kind: self.verdict_kind(),
+            verdict: self.sentence(),
+            verdict_kind: self.verdict().into(),
             lines: Vec::new(),
             target: None,
             facts: Vec::new(),
@@ -242,9 +230,9 @@ impl CommandResult {
         }
     }
 
-    /// The JSON of the only test, or else one without metrics, with the command's exit code and its list of tests.
-    fn json(&self, files_of_tests: &[Files]) -> Value {
-        let mut json = match files_of_tests {
+    /// The JSON of the only test, or else one without metrics, with the command's verdict and its list of tests.
+    fn json(&self) -> Value {
+        let mut json = match &self.tests[..] {
             [only] if only.json.is_object() => only.json.clone(),
             _ => json!({
                 "root_group": {},
@@ -253,60 +241,47 @@ impl CommandResult {
             }),
         };
         let mut tests = Vec::new();
-        for (index, test) in self.tests.iter().enumerate() {
-            let directory = if self.has_several_tests() {
-                subdirectory(index + 1)
-            } else {
-                ".".to_owned()
-            };
+        for test in &self.tests {
             tests.push(json!({
                 "script": test.script,
-                "k6ExitCode": test.exit_code,
-                "verdict": test.verdict,
-                "directory": directory,
+                "k6ExitCode": test.judged.verdict.exit_code(),
+                "verdict": test.sentence,
+                "directory": subdirectory(test.number),
             }));
         }
+        let verdict = self.verdict();
         let fields = &mut json["tminus"];
-        fields["exitCode"] = self.exit_code.into();
+        fields["exitCode"] = verdict.exit_code().into();
+        fields["verdict"] = self.sentence().into();
         fields["tests"] = tests.into();
-        let list = if self.exit_code == 0 { "notes" } else { "problems" };
-        if self.verdict_kind() != VerdictKind::Passed {
+        if verdict != Verdict::Passed {
+            let list = if verdict.has_failed() { "problems" } else { "notes" };
             let mut lines = fields[list].as_array().cloned().unwrap_or_default();
-            lines.push(self.verdict().into());
+            lines.push(self.sentence().into());
             fields[list] = lines.into();
         }
         json
     }
 
-    /// The suites of all tests, and one for the command.
-    fn junit(&self, files_of_tests: &[Files]) -> Report {
-        let mut report = Report::new(valid_text(&self.name));
-        for (index, files) in files_of_tests.iter().enumerate() {
-            let Ok(of_test) = Report::deserialize_from_str(&files.junit) else {
-                continue;
-            };
-            for mut suite in of_test.test_suites {
+    /// The JUnit suites of all tests, and one for the command.
+    fn suites(&self) -> Vec<Suite> {
+        let mut suites = Vec::new();
+        for test in &self.tests {
+            for mut suite in test.suites.iter().cloned() {
                 // The first test keeps its names, and those of the others must differ from them.
-                if index > 0 {
-                    let name = format!("{}.{}", subdirectory(index + 1), suite.name.as_str());
-                    for case in &mut suite.test_cases {
-                        case.set_classname(&name);
-                    }
-                    suite.name = name.into();
+                if test.number > 1 {
+                    suite.name = format!("{}.{}", subdirectory(test.number), suite.name);
                 }
-                report.add_test_suite(suite);
+                suites.push(suite);
             }
         }
-        let mut status = match self.exit_code {
-            0 => TestCaseStatus::success(),
-            _ => TestCaseStatus::non_success(NonSuccessKind::Failure),
+        let status = if self.verdict().has_failed() {
+            CaseStatus::Failed
+        } else {
+            CaseStatus::Passed
         };
-        status.set_message(valid_text(&self.verdict()));
-        let mut case = TestCase::new("the command succeeded", status);
-        case.set_classname("command");
-        let mut suite = TestSuite::new("command");
-        suite.add_test_case(case);
-        report.add_test_suite(suite);
-        report
+        let case = Case::new("the command succeeded", status, self.sentence());
+        suites.push(Suite::new("command", vec![case]));
+        suites
     }
 }

@@ -2,6 +2,7 @@
 //! of it. The log (the text on the terminal) and the Markdown summary show the most important parts.
 
 use maud::Markup;
+use results::Verdict;
 
 use crate::facts::Fact;
 use crate::key_metrics::KeyMetric;
@@ -85,6 +86,16 @@ pub fn shown_count(all: usize, most: usize) -> usize {
         all
     } else {
         all.min(most)
+    }
+}
+
+impl From<Verdict> for VerdictKind {
+    fn from(verdict: Verdict) -> Self {
+        match verdict {
+            Verdict::Passed => Self::Passed,
+            Verdict::Doubtful => Self::Doubtful,
+            Verdict::Failed(_) => Self::Failed,
+        }
     }
 }
 

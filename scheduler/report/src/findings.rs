@@ -1,57 +1,183 @@
 //! Lists what went wrong in a test stage, and what else the user should know.
 
-use results::{Finding, StageProblem, Summary, lines_of};
+use program::units::counted;
+use protocol::RunnerName;
+use results::{ENOUGH_RUNS, Finding, RunnerFinding, Summary};
 
-use crate::errors::uncounted_note;
+use crate::obstacle_text::{not_evaluated_text, ruled_out_text};
+use crate::runner_text::{line_of_finding, runner_lines};
+use crate::verdict::verdict;
+use crate::warnings::with_name;
 
 /// The problems, as lines for people to read. An error of the whole stage is omitted if the runners' problems already
 /// explain it.
 pub fn problems(summary: &Summary) -> Vec<String> {
-    let mut lines = lines_of(&summary.findings, Finding::is_problem);
-    if let Some(problem) = &summary.stage_problem
-        && !problem.is_explained_by_runners
-    {
-        // `shows_stage` is false for `tminus local`, which has only one stage and does not name it.
-        let line = if summary.shows_stage {
-            line_with_stage(summary, problem)
-        } else if problem.had_start_time {
-            // The error came after the start time was set, so the test may have started.
-            problem.error.clone()
-        } else {
-            format!("the test did not start: {}", problem.error)
-        };
-        lines.push(line);
-    }
-    lines
+    let is_shown = |finding: &Finding| match finding {
+        Finding::StageFailed(problem) => !problem.is_explained_by_runners,
+        _ => finding.is_failure(),
+    };
+    lines(summary, is_shown, summary.shows_stage)
 }
 
 /// The problems, for JSON and JUnit. Unlike [`problems`], this always includes an error of the whole stage, with the
 /// stage's name, because programs may search for that line.
 pub(crate) fn complete_problems(summary: &Summary) -> Vec<String> {
-    let mut lines = lines_of(&summary.findings, Finding::is_problem);
-    if let Some(problem) = &summary.stage_problem {
-        lines.push(line_with_stage(summary, problem));
-    }
-    lines
+    let names_stage = true;
+    lines(summary, Finding::is_failure, names_stage)
 }
 
 /// Remarks that do not fail the run.
 pub fn notes(summary: &Summary) -> Vec<String> {
-    let mut notes = lines_of(&summary.findings, |finding| !finding.is_problem());
-    notes.extend(uncounted_note(summary));
-    notes
+    lines(summary, |finding| !finding.is_failure(), summary.shows_stage)
 }
 
-/// Returns a text such as `main did not start: the Job was deleted`. Once a start time was set, the test may have
-/// started, so the text is `main: the Job was deleted`.
-fn line_with_stage(summary: &Summary, problem: &StageProblem) -> String {
-    let stage = &summary.stage;
-    let error = &problem.error;
-    if problem.had_start_time {
-        format!("{stage}: {error}")
-    } else {
-        format!("{stage} did not start: {error}")
+/// The line of one finding, with all runners of which the same can be said. None if it has no line.
+///
+/// `known_code`: an exit code that the line need not repeat.
+pub fn line_of(summary: &Summary, finding: &Finding, known_code: Option<u8>) -> Option<String> {
+    match finding {
+        Finding::Runner(_, of_runner) => {
+            line_of_finding(of_runner, about_runners(summary.findings.iter()), known_code)
+        }
+        _ => line(summary, finding, summary.shows_stage),
     }
+}
+
+/// First the lines about individual runners, then those about all runners together.
+fn lines(
+    summary: &Summary,
+    is_wanted: impl Fn(&Finding) -> bool,
+    names_stage: bool,
+) -> Vec<String> {
+    let wanted = summary.findings.iter().filter(|finding| is_wanted(finding));
+    let mut lines = runner_lines(about_runners(wanted.clone()), None);
+    lines.extend(wanted.filter_map(|finding| line(summary, finding, names_stage)));
+    lines
+}
+
+fn about_runners<'a>(
+    findings: impl Iterator<Item = &'a Finding>,
+) -> impl Iterator<Item = (&'a RunnerName, &'a RunnerFinding)> {
+    findings.filter_map(|finding| match finding {
+        Finding::Runner(runner, finding) => Some((runner, finding)),
+        _ => None,
+    })
+}
+
+/// `names_stage`: false for `tminus local`, which does not name its main test.
+fn line(summary: &Summary, finding: &Finding, names_stage: bool) -> Option<String> {
+    let stage = if names_stage { &summary.stage } else { "the test" };
+    Some(match finding {
+        Finding::EarlierStage(earlier) if finding.is_failure() => {
+            format!("stage {}: {}", earlier.stage, verdict(earlier))
+        }
+        Finding::NotStarted { failed_stage } => {
+            format!("{stage} did not start: stage {failed_stage} failed")
+        }
+        // Once there is a start time, the test may have started.
+        Finding::StageFailed(problem) if problem.had_start_time => {
+            with_name(names_stage.then_some(stage), problem.error.clone())
+        }
+        Finding::StageFailed(problem) => format!("{stage} did not start: {}", problem.error),
+        Finding::SecondTest { pod, container } => format!(
+            "the container {container} of {pod} starts k6 more than once, but only the first test ran: move every \
+             test except the last to an init container of its own"
+        ),
+        Finding::Progress(text) | Finding::TargetNotObserved(text) => text.clone(),
+        Finding::NeverAppeared { runners } => {
+            format!("{} never appeared", counted(*runners, "runner"))
+        }
+        Finding::AbortedFor(cause) => format!("aborted: {cause}"),
+        Finding::ScriptWithoutPlan(script) => {
+            format!("--min-load does not apply to {script}, which plans no number of iterations")
+        }
+        Finding::NotEvaluated(demand, obstacle) => not_evaluated_text(demand, obstacle),
+        Finding::NeedsWait(option) => format!("{option} was not evaluated, because it needs --wait"),
+        Finding::OptionsNotApplied { options, .. } => {
+            format!("{stage}: {}", options_not_applied_text(options))
+        }
+        Finding::EmptyHistory => {
+            "the history has no earlier run yet, so --baseline-fail has nothing to compare with"
+                .to_owned()
+        }
+        Finding::HistoryRuledOut(mismatches) => ruled_out_text(mismatches),
+        Finding::SomeBaselinesIgnored => {
+            "some --baseline runs were not compared, because they are from another test or stage, or have another \
+             --skip-first"
+                .to_owned()
+        }
+        Finding::OtherInterleaving => {
+            "latencies may differ from --baseline because only one of the runs interleaved its runners' arrivals"
+                .to_owned()
+        }
+        Finding::TooFewRuns { runs, has_baseline_fail } => {
+            let advice = if *has_baseline_fail {
+                ", so --baseline-fail takes effect only"
+            } else {
+                ": compare"
+            };
+            format!(
+                "a change cannot be distinguished from noise with only {}{advice} with {ENOUGH_RUNS} or more",
+                counted(*runs, "earlier run")
+            )
+        }
+        Finding::NoisyBaselines(percent) => format!(
+            "the earlier runs vary too much for a comparison: by {percent:.0}% in p(95) of http_req_duration"
+        ),
+        Finding::LoadIncomplete(part) => {
+            let load = part.iterations;
+            let text = format!("completed {} of {} planned iterations", load.made, load.planned);
+            with_name(part.name.as_deref(), text)
+        }
+        Finding::Interrupted(count) => format!(
+            "k6 interrupted {}: requests that were still waiting for a response are in no metric",
+            counted(*count as usize, "iteration")
+        ),
+        Finding::UnreadableLogs { runners } => format!(
+            "{} could not count exceptions and errors: that needs k6's --log-output stderr or stdout, and a \
+             --log-format other than raw",
+            counted(*runners, "runner")
+        ),
+        Finding::UnreachableLocalhost(address) => format!(
+            "all requests to {address} failed: in a cluster, that is the runner's own pod. Set the target's address in \
+             the script, or with -e if the script reads it from a variable"
+        ),
+        Finding::IdleScenarios(names) => {
+            format!("the warm-up was too light or too short to run {}", names.join(", "))
+        }
+        Finding::MixedTypes(metric) => {
+            format!("{metric} is not added up, because its type differs between the scripts")
+        }
+        // `runner_lines` groups these.
+        Finding::Runner(..) => return None,
+        // The verdict and the tables show these.
+        Finding::EarlierStage(_)
+        | Finding::OldResult(_)
+        | Finding::ThresholdFailed(_)
+        | Finding::NoSamples(_)
+        | Finding::LoadTooSmall(_)
+        | Finding::Regression(_)
+        | Finding::PossibleRegression { .. }
+        | Finding::Stuck(_)
+        | Finding::Exceptions { .. }
+        | Finding::FailedChecks { .. }
+        | Finding::FailedRequests { .. }
+        | Finding::Outage(_)
+        | Finding::TargetDisrupted => return None,
+    })
+}
+
+/// `--threshold was not applied, because it is only for the last stage`
+pub(crate) fn options_not_applied_text(options: &[&str]) -> String {
+    let (was, it_is) = if options.len() == 1 {
+        ("was", "it is")
+    } else {
+        ("were", "they are")
+    };
+    format!(
+        "{} {was} not applied, because {it_is} only for the last stage",
+        options.join(", ")
+    )
 }
 
 #[cfg(test)]

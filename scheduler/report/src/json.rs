@@ -8,6 +8,7 @@ use serde_json::{Map, Value, json};
 use crate::findings::{complete_problems, notes};
 use crate::key_metrics::{KeyMetric, key_metrics};
 use crate::target_json::target_fields;
+use crate::verdict::verdict;
 
 pub fn render(summary: &Summary) -> Value {
     json!({
@@ -85,7 +86,8 @@ fn tminus_fields(summary: &Summary) -> Value {
         "notes": notes(summary),
         // The runners that ended without reporting a result.
         "unfinished": summary.unfinished,
-        "exitCode": summary.reason.exit_code(),
+        "exitCode": summary.verdict().exit_code(),
+        "verdict": verdict(summary),
         "thresholds": summary.thresholds,
         "baseline": summary.differences,
         "tested": summary.run_metadata,

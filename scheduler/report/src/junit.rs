@@ -5,128 +5,64 @@
 
 use std::time::Duration;
 
-use program::terminal::printable;
 use protocol::checks;
-use quick_junit::{NonSuccessKind, Report, SerializeError, TestCase, TestCaseStatus, TestSuite};
-use results::{Summary, ThresholdVerdict};
+use quick_junit::SerializeError;
+use results::{Finding, Summary, ThresholdVerdict};
 
 use crate::errors;
 use crate::facts::{Fact, facts};
 use crate::findings::complete_problems;
+use crate::junit_file::CaseStatus::{Failed, Passed, Warning};
+use crate::junit_file::{self, Case, Suite};
 use crate::key_metrics::{KeyMetric, key_metrics};
 use crate::runners_line::runners_line_with_stage;
 use crate::target_lines::target_warning;
 use crate::values::{compared_value_text, comparison_text, measured_text, missing_runners_text};
-use crate::verdict::old_result_text;
-
-/// One test in the file.
-struct Case {
-    name: String,
-    status: TestCaseStatus,
-    /// What was measured or what went wrong.
-    text: String,
-}
+use crate::verdict::verdict;
+use crate::warnings::{old_result_text, warning_text};
 
 pub fn render(summary: &Summary) -> Result<String, SerializeError> {
-    let mut report = Report::new(valid_text(&summary.test_name));
-    // The first suite also carries what applies to the whole load test: its duration and its key metrics.
-    let mut runners_suite = build_suite(summary, "runners", runners_cases(summary));
-    add_time(&mut runners_suite, summary);
-    for KeyMetric { name, text, .. } in key_metrics(summary) {
-        runners_suite.add_property((name, valid_text(&text).as_str()));
-    }
-    if let Some(text) = old_result_text(summary) {
-        runners_suite.add_property(("old result", text.as_str()));
-    }
-    report.add_test_suite(runners_suite);
-    for (name, cases) in [
-        ("thresholds", threshold_cases(summary)),
-        ("checks", check_cases(summary)),
-        ("compared with earlier runs", comparison_cases(summary)),
-    ] {
-        report.add_test_suite(build_suite(summary, name, cases));
-    }
-    report.to_string()
+    junit_file::render(&summary.test_name, &suites(summary))
 }
 
-/// Gives the suite and its first test the duration of the load test. All other tests keep a duration of 0, because
-/// build servers add up the durations.
-fn add_time(suite: &mut TestSuite, summary: &Summary) {
-    if !summary.has_results() {
-        return;
-    }
+pub(crate) fn suites(summary: &Summary) -> Vec<Suite> {
+    // The first suite also carries what applies to the whole load test: its duration, verdict and key metrics.
+    let mut runners = build_suite(summary, "runners", runners_cases(summary));
     // A damaged result may have a time that is too long for a `Duration`.
-    let time = Duration::try_from_secs_f64(summary.merged.load_seconds).unwrap_or_default();
-    suite.set_time(time);
-    if let Some(first) = suite.test_cases.first_mut() {
-        first.set_time(time);
+    runners.time =
+        Some(Duration::try_from_secs_f64(summary.merged.load_seconds).unwrap_or_default());
+    runners.add_property("verdict", verdict(summary));
+    for KeyMetric { name, text, .. } in key_metrics(summary) {
+        runners.add_property(name, text);
     }
+    for finding in &summary.findings {
+        if let Finding::OldResult(start_at) = finding {
+            runners.add_property("old result", old_result_text(*start_at));
+        }
+    }
+    vec![
+        runners,
+        build_suite(summary, "thresholds", threshold_cases(summary)),
+        build_suite(summary, "checks", check_cases(summary)),
+        build_suite(summary, "compared with earlier runs", comparison_cases(summary)),
+    ]
 }
 
 /// Makes a suite of tests. `name`: what the tests are about, such as `thresholds`.
-fn build_suite(summary: &Summary, name: &str, cases: Vec<Case>) -> TestSuite {
+fn build_suite(summary: &Summary, name: &str, cases: Vec<Case>) -> Suite {
     // The full name starts with the stage, because a warm-up may have the same tests.
-    let full_name = valid_text(&format!("{}.{name}", summary.stage));
-    let mut suite = TestSuite::new(&full_name);
-    suite.set_time(Duration::ZERO);
+    let mut suite = Suite::new(format!("{}.{name}", summary.stage), cases);
+    suite.time = Some(Duration::ZERO);
     // Each suite lists what was tested and with what, such as the hosts and the versions of k6.
     for Fact { name: fact_name, text, .. } in facts(&summary.run_metadata) {
-        suite.add_property((fact_name, valid_text(&text).as_str()));
-    }
-    for case in cases {
-        let text = valid_text(&case.text);
-        let mut status = case.status;
-        // A passed test ignores this message, so the text also goes into `system-out` below.
-        status.set_message(&text);
-        let mut test = TestCase::new(valid_text(&case.name), status);
-        test.set_classname(&full_name);
-        test.set_time(Duration::ZERO);
-        test.set_system_out(&text);
-        suite.add_test_case(test);
+        suite.add_property(fact_name, text);
     }
     suite
 }
 
-fn passed() -> TestCaseStatus {
-    TestCaseStatus::success()
-}
-
-fn failed() -> TestCaseStatus {
-    TestCaseStatus::non_success(NonSuccessKind::Failure)
-}
-
-/// The status of something that did not pass but does not fail the run, such as a failed check. It is "skipped",
-/// because JUnit has no warnings.
-fn warning() -> TestCaseStatus {
-    TestCaseStatus::skipped()
-}
-
-/// Removes the characters that XML forbids.
-pub(crate) fn valid_text(text: &str) -> String {
-    let without_control_characters = printable(text);
-    let noncharacters = ['\u{fffe}', '\u{ffff}'];
-    without_control_characters.replace(noncharacters, "")
-}
-
 fn runners_cases(summary: &Summary) -> Vec<Case> {
     let mut cases = vec![problems_case(summary)];
-    // `completed_iterations` compares the completed iterations with the planned ones, if the script plans a fixed number.
-    if let Some(load) = summary.completed_iterations {
-        let misses_min_load = load.is_too_small();
-        let status = if misses_min_load {
-            failed()
-        } else if load.is_complete() {
-            passed()
-        } else {
-            // Some iterations are missing, but `--min-load` does not require them.
-            warning()
-        };
-        cases.push(Case {
-            name: "the planned load was made".to_owned(),
-            status,
-            text: format!("{} of {} planned iterations", load.made, load.planned),
-        });
-    }
+    cases.extend(load_case(summary));
     cases.extend(exceptions_case(summary));
     if let Some(target) = &summary.target
         && !target.workloads.is_empty()
@@ -135,9 +71,9 @@ fn runners_cases(summary: &Summary) -> Vec<Case> {
         cases.push(Case {
             name: "the target kept running".to_owned(),
             status: if text.is_none() && target.are_all_events_known {
-                passed()
+                Passed
             } else {
-                warning()
+                Warning
             },
             text: text.unwrap_or_else(|| target.notes.join("; ")),
         });
@@ -146,21 +82,46 @@ fn runners_cases(summary: &Summary) -> Vec<Case> {
     cases
 }
 
+/// None if the scripts plan no number of iterations.
+fn load_case(summary: &Summary) -> Option<Case> {
+    let load = summary.completed_iterations?;
+    let mut status = Passed;
+    let mut text = format!("{} of {} planned iterations", load.made, load.planned);
+    for finding in &summary.findings {
+        let (Finding::LoadTooSmall(part) | Finding::LoadIncomplete(part)) = finding else {
+            continue;
+        };
+        if finding.is_failure() {
+            status = Failed;
+        } else if status == Passed {
+            status = Warning;
+        }
+        if let (Finding::LoadIncomplete(_), Some(name)) = (finding, &part.name) {
+            text += &format!("; {name}: {} of {}", part.iterations.made, part.iterations.planned);
+        }
+    }
+    Some(Case::new("the planned load was made", status, text))
+}
+
 /// None if no runner has looked for exceptions.
 fn exceptions_case(summary: &Summary) -> Option<Case> {
     let name = "no iteration threw an exception".to_owned();
-    if let Some(text) = errors::exceptions_text(summary) {
-        return Some(Case { name, status: warning(), text });
+    for finding in &summary.findings {
+        if let Finding::Exceptions { .. } | Finding::UnreadableLogs { .. } = finding
+            && let Some(text) = warning_text(summary, finding)
+        {
+            return Some(Case { name, status: Warning, text });
+        }
     }
     let count = summary.iterations_that_threw?;
-    Some(Case { name, status: passed(), text: format!("{count} threw an exception") })
+    Some(Case { name, status: Passed, text: format!("{count} threw an exception") })
 }
 
 /// The test that lists the errors in k6's log. None if there are none, because then the log may not have been read.
 fn errors_case(summary: &Summary) -> Option<Case> {
     let lines = errors::lines(summary);
     let name = "no error was logged".to_owned();
-    (!lines.is_empty()).then(|| Case { name, status: warning(), text: lines.join("\n") })
+    (!lines.is_empty()).then(|| Case { name, status: Warning, text: lines.join("\n") })
 }
 
 /// The test that fails if any runner, or the stage as a whole, had a problem.
@@ -168,9 +129,9 @@ fn problems_case(summary: &Summary) -> Case {
     let problems = complete_problems(summary);
     let name = "all runners ran".to_owned();
     if problems.is_empty() {
-        Case { name, status: passed(), text: runners_line_with_stage(summary) }
+        Case { name, status: Passed, text: runners_line_with_stage(summary) }
     } else {
-        Case { name, status: failed(), text: problems.join("; ") }
+        Case { name, status: Failed, text: problems.join("; ") }
     }
 }
 
@@ -186,9 +147,9 @@ fn threshold_cases(summary: &Summary) -> Vec<Case> {
         let case = Case {
             name: threshold.name(),
             status: match threshold.verdict {
-                ThresholdVerdict::Passed => passed(),
-                ThresholdVerdict::Failed | ThresholdVerdict::NotEvaluated => failed(),
-                ThresholdVerdict::NoSamples => warning(),
+                ThresholdVerdict::Passed => Passed,
+                ThresholdVerdict::Failed | ThresholdVerdict::NotEvaluated => Failed,
+                ThresholdVerdict::NoSamples => Warning,
             },
             text,
         };
@@ -203,8 +164,8 @@ impl Case {
     fn note_missing_runners(mut self, summary: &Summary, metric: &str) -> Self {
         if let Some(missing) = missing_runners_text(summary, metric) {
             self.text += &format!(" ({missing})");
-            if let TestCaseStatus::Success { .. } = self.status {
-                self.status = warning();
+            if self.status == Passed {
+                self.status = Warning;
             }
         }
         self
@@ -216,7 +177,7 @@ fn check_cases(summary: &Summary) -> Vec<Case> {
     for check in checks(&summary.merged.root_group) {
         let case = Case {
             name: check.name(),
-            status: if check.fails == 0 { passed() } else { warning() },
+            status: if check.fails == 0 { Passed } else { Warning },
             text: format!("{} of {} failed", check.fails, check.total()),
         };
         cases.push(case.note_missing_runners(summary, "checks"));
@@ -236,7 +197,7 @@ fn comparison_cases(summary: &Summary) -> Vec<Case> {
         let change = comparison_text(difference);
         let case = Case {
             name: format!("{metric} {statistic}"),
-            status: if difference.fails { failed() } else { passed() },
+            status: if difference.fails { Failed } else { Passed },
             text: format!("{now}, before {before}: {change}"),
         };
         cases.push(case.note_missing_runners(summary, metric));

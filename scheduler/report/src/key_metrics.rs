@@ -2,10 +2,9 @@
 
 use program::units::number_text;
 use protocol::Protocol;
-use results::{State, Summary};
+use results::{Finding, MANY_FAILED_REQUESTS, State, Summary};
 
-use crate::values::GOOD_REQUESTS;
-use crate::verdict::has_many_failed_requests;
+use crate::values::{GOOD_REQUESTS, failed_share};
 
 pub struct KeyMetric {
     pub name: &'static str,
@@ -37,7 +36,7 @@ pub fn key_metrics(summary: &Summary) -> Vec<KeyMetric> {
     for (name, metric, statistic) in METRICS {
         let text = summary.merged.text(metric, statistic);
         let was_measured = !text.is_empty();
-        let is_redundant = metric == GOOD_REQUESTS && !has_many_failed_requests(summary);
+        let is_redundant = metric == GOOD_REQUESTS && failed_share(summary) < MANY_FAILED_REQUESTS;
         if !was_measured || is_redundant {
             continue;
         }
@@ -63,7 +62,8 @@ pub fn key_metrics(summary: &Summary) -> Vec<KeyMetric> {
     if let Some(load) = summary.completed_iterations {
         // Round down, because 99.6% must not look like 100%.
         let percent = (100.0 * load.made_share()).floor();
-        let misses_min_load = load.is_too_small();
+        let mut findings = summary.findings.iter();
+        let misses_min_load = findings.any(|finding| matches!(finding, Finding::LoadTooSmall(_)));
         key_metrics.push(KeyMetric {
             name: "Iterations completed",
             text: format!("{percent}% of {}", number_text(load.planned)),

@@ -8,6 +8,7 @@
 pub mod html;
 pub mod json;
 pub mod junit;
+mod junit_file;
 pub mod limit;
 pub mod markdown;
 pub mod text;
@@ -24,6 +25,8 @@ mod facts;
 pub mod findings;
 mod key_metrics;
 mod marks;
+mod obstacle_text;
+mod runner_text;
 mod runners_line;
 mod stretches;
 mod tables;
@@ -33,11 +36,13 @@ mod target_table;
 mod threshold_limits;
 mod values;
 mod verdict;
+mod warnings;
 
 // The directory with the files of a result.
 mod result_files;
 // The result of a command that starts k6, such as `make load`.
 pub mod command_result;
+pub mod test_of_command;
 // What the script's handleSummary() returns.
 mod script_files;
 
@@ -81,6 +86,19 @@ pub fn keep_in_history(history: &mut History, summary: impl FnOnce() -> Value) {
             warn!("the result cannot be saved in {}: {error}", directory.path().display());
         }
     }
+}
+
+/// Prints a result's problems to standard error.
+pub fn print_problems(summary: &Summary) {
+    for problem in findings::problems(summary) {
+        print_error_line(format_args!("  {} {problem}", marks::FAILED));
+    }
+}
+
+/// Prints a result's verdict to standard error, for a run whose last lines would otherwise not have it.
+pub fn print_verdict_line(summary: &Summary) {
+    let mark = document::VerdictKind::from(summary.verdict()).symbol();
+    print_error_line(format_args!("  {mark} {}", verdict(summary)));
 }
 
 pub fn print_result(summary: &Summary, format: Output) {

@@ -5,7 +5,7 @@
 pub mod answer_text;
 pub(crate) mod chart;
 pub mod search_json;
-mod search_junit;
+pub(crate) mod search_junit;
 pub mod search_table;
 
 pub use answer_text::answer_text;

@@ -179,7 +179,7 @@ fn may_be_markup(before: Option<char>, char: char, after: Option<char>) -> bool 
 #[cfg(test)]
 mod tests {
     use comrak::{Options, markdown_to_html};
-    use results::{ExitReason, Finding, samples};
+    use results::{Finding, samples};
     use serde_json::json;
 
     use super::*;
@@ -213,7 +213,7 @@ mod tests {
             let outcome = samples::outcome(vec![samples::finished("a", 0, metrics)]);
             let mut summary = samples::summary(&outcome);
             name.clone_into(&mut summary.test_name);
-            summary.findings = vec![Finding::note(name)];
+            summary.findings.push(Finding::Progress(name.to_owned()));
             let html = html(&render(&document(&summary)));
 
             let as_text = name
@@ -242,10 +242,12 @@ mod tests {
         let outcome = samples::outcome(vec![samples::finished("a", 0, metrics)]);
         let mut summary = samples::summary(&outcome);
         for number in 0..100 {
-            let why = format!("reason {number}");
-            summary.findings.push(Finding::note(&why));
-            let problem = Finding::about_all(ExitReason::Incomplete, why);
-            summary.findings.push(problem);
+            summary
+                .findings
+                .push(Finding::MixedTypes(format!("metric {number}")));
+            summary
+                .findings
+                .push(Finding::NeverAppeared { runners: number });
         }
         let text = render(&document(&summary));
         assert!(text.lines().count() < 40, "{text}");

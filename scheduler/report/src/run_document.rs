@@ -1,6 +1,6 @@
 //! Builds the content of a run's report, which is then rendered as HTML, Markdown or terminal text.
 
-use results::{ExitReason, State, Summary};
+use results::{State, Summary};
 
 use crate::document::{Document, Line, Part, Target, VerdictKind};
 use crate::facts::{Fact, facts};
@@ -11,7 +11,7 @@ use crate::marks::{FAILED, NOTE};
 use crate::runners_line::{runners_line, runners_line_with_stage};
 use crate::target_lines::target_lines;
 use crate::target_table::target_table;
-use crate::verdict::{verdict, warnings};
+use crate::verdict::verdict;
 use crate::{PAGE_RENEWED_EVERY, errors, tables};
 
 pub fn document(summary: &Summary) -> Document {
@@ -45,21 +45,10 @@ fn target(summary: &Summary) -> Option<Target> {
 
 /// The kind of verdict, which determines its colour and its symbol.
 fn verdict_kind(summary: &Summary) -> VerdictKind {
-    // A runner that was short of CPU or memory may have measured latencies that are too high.
-    let mut had_shortage = false;
-    for runner in &summary.runners {
-        if let Some(measured) = &runner.measured {
-            had_shortage |= !measured.shortages.is_empty();
-        }
-    }
-    if summary.state != State::Ended {
-        VerdictKind::Unfinished
-    } else if summary.reason != ExitReason::Passed {
-        VerdictKind::Failed
-    } else if had_shortage || !warnings(summary).is_empty() {
-        VerdictKind::Doubtful
+    if summary.state == State::Ended {
+        summary.verdict().into()
     } else {
-        VerdictKind::Passed
+        VerdictKind::Unfinished
     }
 }
 

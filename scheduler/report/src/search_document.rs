@@ -4,6 +4,7 @@
 use std::path::Path;
 
 use program::units::{counted, duration_text, number_text};
+use results::Verdict;
 use results::search::{Search, Trial};
 
 use crate::HTML_REPORT_FILE;
@@ -69,7 +70,7 @@ fn verdict_kind(search: &Search) -> VerdictKind {
         return VerdictKind::Unfinished;
     }
     match answer_mark(search) {
-        Mark::Good => VerdictKind::Passed,
+        Mark::Good => Verdict::of_search(search).into(),
         Mark::Bad => VerdictKind::Failed,
         Mark::Unsure => VerdictKind::Unknown,
     }

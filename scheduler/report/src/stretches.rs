@@ -1,35 +1,10 @@
-//! Finds the times of a test at which something was wrong, which its totals do not show.
+//! Puts the times at which something was wrong into words.
 
 use std::ops::Range;
 
 use program::units::clock_text;
-use protocol::{Interval, Timeline};
-
-/// An outage lasts at least this long, and at least this many requests fail in it.
-const SHORTEST_OUTAGE_SECONDS: i64 = 3;
-const FEWEST_FAILURES_OF_OUTAGE: u64 = 5;
-
-/// The uninterrupted times for which a condition held, in seconds after the start.
-///
-/// `condition`: returns `None` for an interval without requests, which does not interrupt a time.
-pub fn stretches(
-    timeline: &Timeline,
-    condition: impl Fn(&Interval) -> Option<bool>,
-) -> Vec<Range<i64>> {
-    let mut stretches = Vec::new();
-    let mut current: Option<Range<i64>> = None;
-    for (index, interval) in timeline.intervals.iter().enumerate() {
-        let start = (index * timeline.step) as i64;
-        let end = start + timeline.step as i64;
-        match condition(interval) {
-            Some(true) => current.get_or_insert(start..end).end = end,
-            Some(false) => stretches.extend(current.take()),
-            None => {}
-        }
-    }
-    stretches.extend(current);
-    stretches
-}
+use protocol::Timeline;
+use results::Outage;
 
 /// `from 0:02 to 0:11 and from 0:14 to the end`, or `7 times from 0:02 to 1:30, longest from 0:25 to 0:50`. `None` if
 /// there are no stretches.
@@ -55,35 +30,17 @@ pub fn stretches_text(stretches: &[Range<i64>], timeline: &Timeline) -> Option<S
     }
 }
 
-/// `all requests failed from 12:10 to 12:40`. `None` if there was no such time, or if the totals show it.
-pub fn outage_text(timeline: &Timeline) -> Option<String> {
-    let whole_test = timeline.total();
-    for (how_many, least_share) in [("all", 1.0), ("most", 0.6)] {
-        if whole_test.failed_share() >= least_share / 2.0 {
-            continue;
-        }
-        let mut outages = stretches(timeline, |interval| {
-            (interval.requests > 0).then(|| interval.failed_share() >= least_share)
-        });
-        outages.retain(|time| is_large_enough(time, timeline));
-        if let Some(when) = stretches_text(&outages, timeline) {
-            return Some(format!("{how_many} requests failed {when}"));
-        }
-    }
-    None
-}
-
-fn is_large_enough(outage: &Range<i64>, timeline: &Timeline) -> bool {
-    let indexes = outage.start as usize / timeline.step..outage.end as usize / timeline.step;
-    let failures = timeline.intervals[indexes]
-        .iter()
-        .map(|interval| interval.failed);
-    outage.end - outage.start >= SHORTEST_OUTAGE_SECONDS
-        && failures.fold(0, u64::saturating_add) >= FEWEST_FAILURES_OF_OUTAGE
+/// `all requests failed from 12:10 to 12:40`
+pub fn outage_text(outage: &Outage, timeline: &Timeline) -> Option<String> {
+    let how_many = if outage.have_all_failed { "all" } else { "most" };
+    let when = stretches_text(&outage.times, timeline)?;
+    Some(format!("{how_many} requests failed {when}"))
 }
 
 #[cfg(test)]
 mod tests {
+    use protocol::Interval;
+
     use super::*;
 
     #[test]
@@ -116,7 +73,8 @@ mod tests {
                 });
             }
             let timeline = Timeline { step: 2, intervals, ..Timeline::default() };
-            assert_eq!(outage_text(&timeline).as_deref(), expected, "{failures}");
+            let text = Outage::find(&timeline).and_then(|outage| outage_text(&outage, &timeline));
+            assert_eq!(text.as_deref(), expected, "{failures}");
         }
     }
 }

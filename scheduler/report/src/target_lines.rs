@@ -101,19 +101,18 @@ impl Change {
 /// One change for each kind of event.
 fn event_changes(workload: &Workload) -> Vec<Change> {
     let mut changes = Vec::new();
-    let (earlier, mut events): (Vec<&Event>, Vec<&Event>) =
-        workload.events.iter().partition(|event| event.second < 0);
-    if !earlier.is_empty() {
-        let text = format!("already had {} before the test", counted(earlier.len(), "unready pod"));
+    let unready_before = workload
+        .events
+        .iter()
+        .filter(|event| event.second < 0)
+        .count();
+    if unready_before > 0 {
+        let text =
+            format!("already had {} before the test", counted(unready_before, "unready pod"));
         changes.push(Change::new(BEFORE_TEST, text));
     }
     // Scaling and redeploying have sentences of their own.
-    let explains_removals = pods_change(workload).is_some();
-    events.retain(|event| match event.kind {
-        EventKind::Added => false,
-        EventKind::Removed => !explains_removals,
-        _ => true,
-    });
+    let mut events = workload.unexplained_events();
     events.sort_by_key(|event| event.kind);
     for same_kind in events.chunk_by(|one, other| one.kind == other.kind) {
         let first = same_kind[0];
@@ -124,7 +123,7 @@ fn event_changes(workload: &Workload) -> Vec<Change> {
             let period = period_text(first.second, same_kind[count - 1].second);
             format!("{} ({count} times) {period}", kind_text(first.kind))
         };
-        let is_warning = first.kind != EventKind::NotReady;
+        let is_warning = first.kind.is_disruption();
         changes.push(Change { second: first.second, text, is_warning });
     }
     changes
@@ -158,19 +157,19 @@ fn kind_text(kind: EventKind) -> String {
 
 /// `was redeployed between 0:26 and 0:36`, or `scaled from 1 to 3 pods at 0:40`
 fn pods_change(workload: &Workload) -> Option<Change> {
+    let is_warning = workload.pods.was_disrupted();
     if let Some(time) = &workload.pods.redeployed {
         let text = format!("was redeployed {}", period_text(time.start, time.end));
-        return Some(Change { second: time.start, text, is_warning: true });
+        return Some(Change { second: time.start, text, is_warning });
     }
     let counts = &workload.pods.counts;
     let first_change = counts.get(1)?.second;
     let period = period_text(first_change, counts.last()?.second);
     let numbers = pod_numbers(workload).join(" to ");
-    let has_lost_all_pods = counts[1..].iter().any(|count| count.pods == 0);
     Some(Change {
         second: first_change,
         text: format!("scaled from {numbers} pods {period}"),
-        is_warning: has_lost_all_pods,
+        is_warning,
     })
 }
 

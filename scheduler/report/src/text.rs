@@ -333,7 +333,7 @@ mod tests {
     fn lines_that_are_left_out_are_counted() {
         let mut summary = samples::summary(&samples::outcome(Vec::new()));
         for number in 0..13 {
-            let note = Finding::note(format!("note {number}"));
+            let note = Finding::MixedTypes(format!("metric {number}"));
             summary.findings.push(note);
         }
         let text = render(&summary);

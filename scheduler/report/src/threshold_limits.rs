@@ -4,9 +4,7 @@ use std::ops::Range;
 
 use program::units::{duration_text, number_text};
 use protocol::{Condition, Interval, LatencyHistogram, Timeline};
-use results::Threshold;
-
-use crate::stretches::stretches;
+use results::{Threshold, stretches};
 
 /// A threshold on the latency or on the failures of requests.
 pub struct Limit<'a> {

@@ -1,23 +1,27 @@
 //! Evaluates each runner of a test stage: did it start, how did it end, and what does that mean for the exit code?
 //!
 //! The input is an [`Outcome`], which contains the last known status of each runner. Each problem or note becomes a
-//! [`Finding`], whose [`ExitReason`] is `Passed` if it is only a note.
+//! [`Finding`].
 
 use std::collections::HashMap;
+use std::ops::Range;
 
 use chrono::{DateTime, TimeDelta, Utc};
 use model::{Outcome, Results, Runner, RunnerEnd, Status};
-use program::units::counted;
 use protocol::{ExitMeaning, Plan, RunnerName, RunnerResult};
 
 use crate::group::results_of;
 use crate::merge::metrics_of_mixed_types;
 use crate::row::{lateness, was_aborted_because_of_another};
 use crate::scenario_rows::{idle_scenarios, scenario_rows};
+use crate::summary::unix_seconds;
 use crate::thresholds::{confirms_failed_threshold, failed_aborting_thresholds};
 use crate::unfinished::{UnfinishedRunner, add_partial_results};
 use crate::unknown_types::findings_about_types;
-use crate::{ExitReason, Finding, MergedResult, RunnerRow, ScenarioRow, Threshold};
+use crate::{
+    AbortingThreshold, Finding, Loss, MergedResult, RunnerFinding, RunnerRow, ScenarioRow,
+    TargetActivity, Threshold,
+};
 
 /// If a threshold with abortOnFail stopped at most this many runners, each one's message shows when it stopped, and at
 /// which value. With more runners, the messages omit that, so that they are identical and can be shown as one line.
@@ -35,6 +39,8 @@ pub struct Assessment {
     /// What all runners measured together.
     pub merged: MergedResult,
     pub findings: Vec<Finding>,
+    /// What the target did meanwhile. The caller adds this, if it was observed.
+    pub target: Option<TargetActivity>,
 }
 
 /// Evaluates a stage's runners.
@@ -61,7 +67,7 @@ pub fn assess_runners(
         // A runner gets at most one finding here: the first case that applies decides.
         let finding = if runner.status == Status::Unexpected {
             // This report does not come from any of the test's runners, so it may be forged.
-            Some(Finding::about(&runner.name, ExitReason::Invented, runner.status.to_string()))
+            Some(RunnerFinding::Unexpected)
         } else if was_aborted_because_of_another(runner, outcome) {
             // Only the runner that caused the abort has a problem.
             None
@@ -72,6 +78,12 @@ pub fn assess_runners(
             assess_missing_start(runner, outcome)
         } else if followed_to_end && let Some(plan) = &outcome.plan {
             assess_end(runner, plan, outcome, &result)
+        } else if let [only_runner] = &outcome.runners[..]
+            && let Status::Ended(end) = &only_runner.status
+            && end.meaning() != ExitMeaning::Passed
+        {
+            // A single runner's exit code counts even if `tminus` did not wait for it.
+            Some(RunnerFinding::Failed(end.clone()))
         } else {
             // The runner is still running, or the start plan was deleted.
             None
@@ -98,29 +110,42 @@ pub fn assess_runners(
     }
     let idle = idle_scenarios(&assessment.scenarios);
     if outcome.is_warm_up && !idle.is_empty() {
-        let text = format!("the warm-up was too light or too short to run {}", idle.join(", "));
-        assessment.findings.push(Finding::note(text));
+        assessment.findings.push(Finding::IdleScenarios(idle));
     }
     let all_results: Vec<&RunnerResult> = assessment.results.iter().collect();
     for metric in metrics_of_mixed_types(&all_results) {
-        let text =
-            format!("{metric} is not added up, because its type differs between the scripts");
-        assessment.findings.push(Finding::note(text));
+        assessment
+            .findings
+            .push(Finding::MixedTypes(metric.to_owned()));
     }
     assessment.merged = MergedResult::new(&all_results);
     assessment
 }
 
 impl Assessment {
-    fn add_runner(&mut self, runner: &Runner, outcome: &Outcome, finding: Option<Finding>) {
+    /// The time of the test, in Unix seconds. None if no runner started.
+    pub fn time_of_test(&self, outcome: &Outcome) -> Option<Range<i64>> {
+        let plan = outcome.plan.as_ref()?;
+        (outcome.count_started() > 0).then(|| unix_seconds(plan.start_at, self.merged.load_seconds))
+    }
+
+    fn add_finding(&mut self, runner: &RunnerName, finding: RunnerFinding) {
+        self.findings.push(Finding::Runner(runner.clone(), finding));
+    }
+
+    fn add_runner(&mut self, runner: &Runner, outcome: &Outcome, finding: Option<RunnerFinding>) {
         let mut row = RunnerRow::new(runner, outcome);
         if let Some(finding) = finding {
-            if finding.is_problem() {
-                row.has_problem = true;
-            }
-            self.findings.push(finding);
+            let about_runner = Finding::Runner(runner.name.clone(), finding);
+            row.has_problem |= about_runner.is_failure();
+            self.findings.push(about_runner);
         }
         self.runners.push(row);
+        if let Some(report) = &runner.report
+            && let Some(note) = &report.note_on_teardown
+        {
+            self.add_finding(&runner.name, RunnerFinding::Remark(note.clone()));
+        }
     }
 
     /// Adds a finding if some of the wanted runners never appeared at all.
@@ -137,38 +162,30 @@ impl Assessment {
             }
         }
         if appeared < outcome.wanted {
-            let text = format!("{} never appeared", counted(outcome.wanted - appeared, "runner"));
             self.findings
-                .push(Finding::about_all(ExitReason::Incomplete, text));
+                .push(Finding::NeverAppeared { runners: outcome.wanted - appeared });
         }
     }
 
     /// Adds a runner's result, and a finding for each remark in it.
     fn add_result(&mut self, runner: &Runner, result: RunnerResult, outcome: &Outcome) {
-        let mut remarks = Vec::new();
-        if let Some(live_metrics) = &result.live {
-            // For instance, that the runner was short of memory.
-            remarks.extend(live_metrics.remarks.clone());
+        let mut findings =
+            Vec::from_iter(result.shortages().into_iter().map(RunnerFinding::Shortage));
+        for remark in result.live.iter().flat_map(|live| &live.remarks) {
+            findings.push(RunnerFinding::Remark(remark.clone()));
         }
-        if let Some(remark_on_missing_parts) = &result.left_out {
-            // The result was too large for a status report, so parts are missing.
-            remarks.push(remark_on_missing_parts.clone());
-        }
-        for remark in remarks {
-            self.findings
-                .push(Finding::about(&runner.name, ExitReason::Passed, remark));
-        }
+        // If the result was too large for a status report, parts are missing.
+        findings.extend(result.left_out.clone().map(RunnerFinding::Remark));
         // A threshold that cannot be evaluated over all runners fails the run. But if a script has only one runner,
         // that runner's k6 has all samples, and its own evaluation is enough.
         let runners_of_script = outcome.wanted_for(runner.script.as_deref());
         if runners_of_script > 1 {
-            for why in why_thresholds_cannot_be_merged(&result) {
-                self.findings
-                    .push(Finding::about(&runner.name, ExitReason::ThresholdFailed, why));
-            }
+            findings.extend(why_thresholds_cannot_be_merged(&result));
         }
-        self.findings
-            .extend(findings_about_types(&runner.name, &result));
+        findings.extend(findings_about_types(&result));
+        for finding in findings {
+            self.add_finding(&runner.name, finding);
+        }
         self.results.push(result);
     }
 
@@ -177,15 +194,10 @@ impl Assessment {
         // This adds their partial results to `results`, and returns a description of each of these runners.
         self.unfinished = add_partial_results(&mut self.results, runners, &outcome.reported);
         for runner in &self.unfinished {
-            let text = if runner.has_partial_result {
-                "ended without a result: only its requests, failures, latencies and iterations up to its last report \
-                are included"
-            } else {
-                "ended without a result, and none of its measurements are known"
-            };
-            // This is only a note, because `assess_end` has already decided what the runner's end means for the run.
+            let finding =
+                RunnerFinding::Unfinished { has_partial_result: runner.has_partial_result };
             self.findings
-                .push(Finding::about(&runner.name, ExitReason::Passed, text));
+                .push(Finding::Runner(runner.name.clone(), finding));
         }
     }
 
@@ -226,40 +238,30 @@ fn has_stage_failed(outcome: &Outcome) -> bool {
 }
 
 /// Why thresholds cannot be evaluated over all runners. Empty if they can.
-fn why_thresholds_cannot_be_merged(result: &RunnerResult) -> Vec<String> {
+fn why_thresholds_cannot_be_merged(result: &RunnerResult) -> Vec<RunnerFinding> {
     let mut reasons = Vec::new();
     if let Some(reason) = &result.thresholds_unknown {
-        reasons.push(format!(
-            "its thresholds were evaluated for this runner only, and not for all together, because `k6 archive` failed: {reason}"
-        ));
+        reasons.push(RunnerFinding::ThresholdsUnknown(reason.clone()));
     }
     // An agent leaves out a metric of a known type only if it has infinite samples, which JSON cannot hold.
     for metric in &result.missing_metrics {
-        if result.is_type_unknown(metric) {
-            continue;
+        if !result.is_type_unknown(metric) {
+            reasons.push(RunnerFinding::InfiniteValues(metric.clone()));
         }
-        reasons.push(format!(
-            "the thresholds on {metric} cannot be evaluated for all runners together, because it has infinite values"
-        ));
     }
     reasons
 }
 
 /// Evaluates a runner that was needed but did not start.
-fn assess_missing_start(runner: &Runner, outcome: &Outcome) -> Option<Finding> {
+fn assess_missing_start(runner: &Runner, outcome: &Outcome) -> Option<RunnerFinding> {
     // An `Armed` runner is ready, and also knows the start time.
     let was_ready = matches!(runner.status, Status::Ready | Status::Armed);
     if has_stage_failed(outcome) && was_ready {
         // This runner is not the reason why the stage failed.
         return None;
     }
-    let why = if runner.status == Status::Ready {
-        "it was ready, but never received the start time".to_owned()
-    } else {
-        runner.status.text_if_not_started()
-    };
-    let text = format!("did not start: {why}");
-    Some(Finding::about(&runner.name, ExitReason::Incomplete, text))
+    let is_alone = outcome.runners.len() == 1;
+    Some(RunnerFinding::DidNotStart { status: runner.status.clone(), is_alone })
 }
 
 /// Why a runner reported no result.
@@ -284,37 +286,28 @@ fn assess_end(
     plan: &Plan,
     outcome: &Outcome,
     result: &Result<RunnerResult, String>,
-) -> Option<Finding> {
+) -> Option<RunnerFinding> {
     if runner.status.is_lost() {
-        return Some(assess_loss(runner, plan, outcome, result.is_ok()));
+        return Some(RunnerFinding::Lost(assess_loss(runner, plan, outcome, result.is_ok())));
     }
     if runner.ended_by_threshold() {
         let shows_details = count_ended_by_threshold(outcome) <= MAX_RUNNERS_WITH_DETAILS;
-        let text = early_end_text(result, shows_details);
-        let finding = Finding::about(&runner.name, ExitReason::ThresholdFailed, text);
-        // With `is_failed_test`, `--find-limit` blames the target, and not the runner.
-        return Some(Finding { is_failed_test: true, ..finding });
+        return Some(early_end(result, shows_details));
     }
     if let Status::Ended(end) = &runner.status
         && end.meaning() != ExitMeaning::Passed
         && !failed_only_by_thresholds(end, result)
     {
-        let reason = ExitReason::of_runner(end.code);
-        let finding = Finding::about(&runner.name, reason, end.to_string());
-        // If the script itself failed the test, the target is to blame, and not the runner.
-        let is_failed_test = end.meaning() == ExitMeaning::FailedByScript;
-        return Some(Finding { is_failed_test, ..finding });
+        return Some(RunnerFinding::Failed(end.clone()));
     }
 
     if let Some(lateness) = too_late_by(runner, plan, outcome) {
         // Until this runner started, the target got less load than intended.
-        let text = format!("started {:.1} s late", lateness.as_seconds_f64());
-        return Some(Finding::about(&runner.name, ExitReason::Incomplete, text));
+        return Some(RunnerFinding::Late { seconds: lateness.as_seconds_f64() });
     }
 
     if let Err(why) = result {
-        let text = format!("no result: {why}");
-        return Some(Finding::about(&runner.name, ExitReason::Incomplete, text));
+        return Some(RunnerFinding::NoResult(why.clone()));
     }
 
     if let Status::Ended(end) = &runner.status
@@ -323,8 +316,7 @@ fn assess_end(
         && !result.as_ref().is_ok_and(RunnerResult::lists_errors)
     {
         // Agents up to 0.6.0 report only the last error that k6 logged, as the reason of a runner that passed.
-        let text = format!("k6 logged errors: {errors}");
-        return Some(Finding::about(&runner.name, ExitReason::Passed, text));
+        return Some(RunnerFinding::LoggedError(errors.clone()));
     }
     None
 }
@@ -341,7 +333,7 @@ fn failed_only_by_thresholds(end: &RunnerEnd, result: &Result<RunnerResult, Stri
     }
 }
 
-/// Counts the runners that get the message of [`early_end_text`]: a threshold with abortOnFail stopped them, and they
+/// Counts the runners that get the finding of [`early_end`]: a threshold with abortOnFail stopped them, and they
 /// were neither lost nor aborted because of another runner.
 fn count_ended_by_threshold(outcome: &Outcome) -> usize {
     let mut count = 0;
@@ -357,33 +349,24 @@ fn count_ended_by_threshold(outcome: &Outcome) -> usize {
     count
 }
 
-/// Returns a text such as `ended early after 2.5 s by checks rate>0.9, which was 60.00%`.
+/// The finding for a runner that a threshold with abortOnFail stopped.
 ///
 /// - `result`: what this runner measured, or why that is unknown.
 /// - `shows_details`: whether to include the time and the measured value.
-fn early_end_text(result: &Result<RunnerResult, String>, shows_details: bool) -> String {
-    let mut time = String::new();
+fn early_end(result: &Result<RunnerResult, String>, shows_details: bool) -> RunnerFinding {
+    let mut seconds = None;
     let mut thresholds = Vec::new();
     if let Ok(result) = result {
         let only_this_runner = MergedResult::new(&[result]);
-        if shows_details {
-            time = format!(" after {:.1} s", only_this_runner.load_seconds);
-        }
+        seconds = shows_details.then_some(only_this_runner.load_seconds);
         for threshold in failed_aborting_thresholds(result) {
             let Threshold { metric, statistic, expression, judged_value, .. } = threshold;
-            let mut text = format!("{metric} {expression}");
-            if shows_details {
-                let value = only_this_runner.format(&metric, &statistic, judged_value);
-                text += &format!(", which was {value}");
-            }
-            thresholds.push(text);
+            let value =
+                shows_details.then(|| only_this_runner.format(&metric, &statistic, judged_value));
+            thresholds.push(AbortingThreshold { metric, expression, value });
         }
     }
-    // The list is empty if the runner has no result, or if its last samples made the threshold pass again.
-    if thresholds.is_empty() {
-        return "ended early by a threshold with abortOnFail".to_owned();
-    }
-    format!("ended early{time} by {}", thresholds.join(", and "))
+    RunnerFinding::EndedByThreshold { seconds, thresholds }
 }
 
 /// How much later than it was due a runner started. None if that was not too late.
@@ -416,9 +399,7 @@ fn time_of_loss(runner: &Runner) -> Option<DateTime<Utc>> {
 }
 
 /// Evaluates a lost runner: one that was killed, or stopped reporting.
-///
-/// The finding has a text such as `lost 9 s after the start, with 33.3% of the load (exit code 137: OOMKilled)`.
-fn assess_loss(runner: &Runner, plan: &Plan, outcome: &Outcome, has_result: bool) -> Finding {
+fn assess_loss(runner: &Runner, plan: &Plan, outcome: &Outcome, has_result: bool) -> Loss {
     let mut seconds = 0;
     if let Some(lost_at) = time_of_loss(runner) {
         // The last report may predate the start time.
@@ -426,27 +407,14 @@ fn assess_loss(runner: &Runner, plan: &Plan, outcome: &Outcome, has_result: bool
     }
     // All runners of a script generate an equal load.
     let runners_of_script = outcome.wanted_for(runner.script.as_deref());
-    let percent = 100.0 / runners_of_script.max(1) as f64;
-    let load = match &runner.script {
-        Some(script) => format!("the load of {script}"),
-        None => "the load".to_owned(),
-    };
-    let status = &runner.status;
-    let mut text =
-        format!("lost {seconds} s after the start, with {percent:.1}% of {load} ({status})");
-    // With `--setup once`, one runner runs teardown() for all.
-    if plan.runner_for_teardown.as_ref() == Some(&runner.name) {
-        // One that had the time to report a result has run teardown() if the others finished soon enough.
-        let did_not = if has_result { "may not have run" } else { "did not run" };
-        text +=
-            &format!("; teardown() {did_not}, because this runner was supposed to run it for all");
+    Loss {
+        status: runner.status.clone(),
+        seconds_after_start: seconds,
+        script: runner.script.clone(),
+        percent_of_load: 100.0 / runners_of_script.max(1) as f64,
+        had_teardown: plan.runner_for_teardown.as_ref() == Some(&runner.name),
+        has_result,
     }
-    let reason = match status {
-        Status::Ended(end) => ExitReason::of_runner(end.code),
-        // The runner no longer reports, so it has no exit code.
-        _ => ExitReason::Incomplete,
-    };
-    Finding::about(&runner.name, reason, text)
 }
 
 #[cfg(test)]
@@ -457,7 +425,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::{Baseline, Context, lines_of, samples};
+    use crate::{Baseline, Context, ExitReason, samples};
 
     /// A runner that started 5 s before the others.
     fn first_runner() -> Runner {
@@ -467,6 +435,16 @@ mod tests {
         let start = start.as_mut().expect("it has started");
         start.at -= TimeDelta::seconds(5);
         first
+    }
+
+    fn findings_about_runners(outcome: &Outcome) -> Vec<RunnerFinding> {
+        let mut findings = Vec::new();
+        for finding in samples::summary(outcome).findings {
+            if let Finding::Runner(_, finding) = finding {
+                findings.push(finding);
+            }
+        }
+        findings
     }
 
     #[test]
@@ -498,19 +476,16 @@ mod tests {
         let requests = |count: u64| json!({"http_reqs": {"count": count, "rate": count}});
         let earlier = json!({"metrics": requests(20), "tminus": {"stage": "main"}});
         let context = Context {
-            baselines: vec![Baseline::from_history(earlier); 3],
+            baselines: vec![Baseline::from_history(earlier); 3].into(),
             allowed_change: Some(0.1),
             ..Context::default()
         };
-        for (wanted, findings, reason) in [
-            (1, vec![], ExitReason::ThresholdFailed),
-            (2, vec!["1 runner never appeared"], ExitReason::Incomplete),
-        ] {
+        for (wanted, reason) in [(1, ExitReason::ThresholdFailed), (2, ExitReason::Incomplete)] {
             let mut outcome = samples::outcome(vec![samples::finished("a", 0, requests(10))]);
             outcome.wanted = wanted;
             let summary = samples::summary_in(&context, &outcome);
-            assert_eq!(lines_of(&summary.findings, |_| true), findings);
-            assert_eq!(summary.reason, reason);
+            assert_eq!(summary.findings.len(), 1, "{:?}", summary.findings);
+            assert_eq!(summary.verdict().reason(), reason);
         }
     }
 
@@ -519,7 +494,7 @@ mod tests {
         let trend = |count: u64| json!({"count": count, "avg": 1, "min": 1, "max": 1, "p(95)": 1, "distribution": [1, 1, 1, 1, 1]});
         let earlier = json!({"metrics": {"pay": trend(5)}, "tminus": {"stage": "main"}});
         let context = Context {
-            baselines: vec![Baseline::from_history(earlier); 3],
+            baselines: vec![Baseline::from_history(earlier); 3].into(),
             allowed_change: Some(0.1),
             ..Context::default()
         };
@@ -529,7 +504,7 @@ mod tests {
             (json!({}), ExitReason::ThresholdFailed),
         ] {
             let outcome = samples::outcome(vec![samples::finished("a", 0, metrics)]);
-            assert_eq!(samples::summary_in(&context, &outcome).reason, reason);
+            assert_eq!(samples::summary_in(&context, &outcome).verdict().reason(), reason);
         }
     }
 
@@ -539,13 +514,12 @@ mod tests {
         for (code, metrics) in [(0, json!({})), (exit::THRESHOLDS, orders)] {
             let runners = vec![first_runner(), samples::finished("a", code, metrics)];
             let mut outcome = samples::outcome(runners);
-            assert!(samples::summary(&outcome).findings.is_empty());
+            assert_eq!(findings_about_runners(&outcome), []);
 
             // An earlier start time makes the runner late.
             let plan = outcome.plan.as_mut().expect("there is a plan");
             plan.start_at -= TimeDelta::seconds(5);
-            let finding = Finding::about(&"a".into(), ExitReason::Incomplete, "started 5.0 s late");
-            assert_eq!(samples::summary(&outcome).findings, [finding]);
+            assert_eq!(findings_about_runners(&outcome), [RunnerFinding::Late { seconds: 5.0 }]);
         }
     }
 }

@@ -5,7 +5,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use protocol::ProtocolCounts;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 /// How many earlier runs it takes to know how much results usually vary.
 pub const ENOUGH_RUNS: usize = 3;
@@ -55,6 +55,13 @@ impl Baseline {
     /// Whether this is a result of the test with this name.
     pub fn is_of_test(&self, name: &str) -> bool {
         self.summary["tminus"]["subject"] == name
+    }
+
+    /// The metrics of one of this run's several scripts. None if it has no such script.
+    pub(super) fn of_script(&self, name: &str) -> Option<Self> {
+        let scripts = self.summary["tminus"]["scripts"].as_array()?;
+        let script = scripts.iter().find(|script| script["script"] == name)?;
+        Some(Self { summary: json!({"metrics": script["metrics"]}), ..*self })
     }
 
     pub(super) fn metric_names(&self) -> Vec<&str> {

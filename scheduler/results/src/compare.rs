@@ -1,14 +1,15 @@
 //! Compares a stage's result with earlier runs (`--baseline`). With `--baseline-fail`, a metric that got too much worse
 //! fails the run.
 
-use program::units::counted;
+use protocol::clean::clean_text;
 use protocol::{Attempts, Kind, Protocol, duration_metric};
 use serde::Serialize;
 
 use crate::baseline::{ENOUGH_RUNS, can_be_judged_by};
+use crate::history::Baselines;
 use crate::percentile::exact_percentile;
 use crate::unit::Unit;
-use crate::{Baseline, Finding, MergedResult, RequestRow, Summary};
+use crate::{Baseline, Demand, Finding, Group, MergedResult, Obstacle, RequestRow, Summary};
 
 /// To get a relative change, the difference is divided by the earlier value, but by no less than this. For example, if
 /// 0% of the requests failed before and 0.2% fail now, the change is 0.002 / 0.01 = 20%, and not infinite.
@@ -21,12 +22,25 @@ const SMALLEST_CHANGE: f64 = 0.05;
 /// may be chance.
 const NOTICEABLE_CHANGE: f64 = 0.1;
 
-const CHECK: &str = "--baseline-fail";
-const COMPARED_RATES: [(&str, Worse); 4] = [
+/// k6's own Counters and Rates for which it is known which direction is worse.
+const COMPARED_RATES: [(&str, Worse); 11] = [
     ("http_reqs", Worse::Lower),
     ("http_req_failed", Worse::Higher),
     ("iterations", Worse::Lower),
     ("checks", Worse::Lower),
+    ("browser_http_req_failed", Worse::Higher),
+    ("grpc_streams", Worse::Lower),
+    ("grpc_streams_msgs_received", Worse::Lower),
+    ("grpc_streams_msgs_sent", Worse::Lower),
+    ("ws_sessions", Worse::Lower),
+    ("ws_msgs_received", Worse::Lower),
+    ("ws_msgs_sent", Worse::Lower),
+];
+/// What is also compared for each of several scripts, because a small script hides in the sum.
+const COMPARED_BY_SCRIPT: [(&str, &str, Worse); 3] = [
+    ("http_req_duration", "p(95)", Worse::Higher),
+    ("http_req_failed", "rate", Worse::Higher),
+    ("checks", "rate", Worse::Lower),
 ];
 
 /// How many request names are compared at most.
@@ -117,7 +131,7 @@ impl Worse {
 #[derive(Default)]
 pub(super) struct Comparison {
     pub differences: Vec<Difference>,
-    /// Notes on why the comparison is incomplete or unreliable.
+    /// What got too much worse, and why the comparison is incomplete or unreliable.
     pub findings: Vec<Finding>,
 }
 
@@ -127,104 +141,155 @@ pub(super) struct Comparison {
 /// run.
 pub(super) fn compare(
     summary: &Summary,
-    baselines: &[Baseline],
+    baselines: &Baselines,
     allowed_change: Option<f64>,
 ) -> Comparison {
-    let Summary { stage, merged, .. } = summary;
-    let mut comparison = Comparison::default();
-    let mut baselines_of_stage = Vec::from_iter(baselines);
-    baselines_of_stage.retain(|baseline| baseline.is_of_part(stage, merged.skipped()));
-    let runs = baselines_of_stage.len();
-    let findings = &mut comparison.findings;
-    if baselines.is_empty() && allowed_change.is_some() {
-        // This must pass, or a history could never begin.
-        findings.push(Finding::note(
-            "no earlier run of this test passed with the same load, so --baseline-fail has nothing to compare with",
-        ));
-    } else if runs == 0 && allowed_change.is_some() {
-        findings.push(Finding::not_evaluated(
-            CHECK,
-            "--baseline is from another test or stage, or has another --skip-first",
-        ));
-    } else if runs < baselines.len() {
-        findings.push(Finding::note(
-            "some --baseline runs were not compared, because they are from another test or stage, or have another --skip-first",
-        ));
-    }
+    let mut runs = Vec::from_iter(&baselines.runs);
+    runs.retain(|run| run.is_of_part(&summary.stage, summary.merged.skipped()));
+    let has_baseline_fail = allowed_change.is_some();
+    let mut findings = Vec::from_iter(unused_runs(baselines, runs.len(), has_baseline_fail));
     let other_kind = Some(!summary.is_interleaved);
     if baselines
+        .runs
         .iter()
-        .any(|baseline| baseline.is_interleaved() == other_kind)
+        .any(|run| run.is_interleaved() == other_kind)
     {
-        findings.push(Finding::note(
-            "latencies may differ from --baseline because only one of the runs interleaved its runners' arrivals",
-        ));
+        findings.push(Finding::OtherInterleaving);
     }
-    // With too few earlier runs, a worse number may be chance. It then fails the run only if the user chose those runs.
-    let can_fail = can_be_judged_by(&baselines_of_stage);
-    let needs_more_runs_to_fail = allowed_change.is_some() && !can_fail;
-    let enforced_change = if can_fail { allowed_change } else { None };
-
-    let lost = lost_metrics(merged, &baselines_of_stage);
-    if enforced_change.is_some() && !lost.is_empty() {
-        let why =
-            format!("unlike the earlier runs, this one has no samples of {}", lost.join(", "));
-        findings.push(Finding::not_evaluated(CHECK, &why));
+    if runs.is_empty() {
+        return Comparison { differences: Vec::new(), findings };
     }
 
-    for compared in compared_metrics(merged) {
-        let now = merged.value(&compared.metric, compared.statistic);
-        let Some(now) = now.filter(|_| merged.has_samples(&compared.metric)) else {
-            continue;
-        };
-        let value_in = |run: &&Baseline| run.value(&compared.metric, compared.statistic);
-        let before = Vec::from_iter(baselines_of_stage.iter().filter_map(value_in));
-        if before.is_empty() {
-            continue;
+    let mut differences = compare_totals(&summary.merged, &runs, allowed_change);
+    let mut lost = lost_metrics(&summary.merged, &runs);
+    for script in &summary.scripts {
+        let runs_of_script =
+            Vec::from_iter(runs.iter().filter_map(|run| run.of_script(&script.name)));
+        let runs_of_script = Vec::from_iter(&runs_of_script);
+        differences.extend(compare_script(script, &runs_of_script, allowed_change));
+        for metric in lost_metrics(&script.merged, &runs_of_script) {
+            if !lost.contains(&metric) {
+                lost.push(with_script(&metric, script));
+            }
         }
-        // A Rate, such as `http_req_failed`, is a share from 0 to 1.
-        let is_share = merged.kind(&compared.metric) == Some(Kind::Rate);
-        let difference = Difference::new(compared, now, before, enforced_change);
-        comparison
-            .differences
-            .push(if is_share { difference.with_points() } else { difference });
+    }
+    differences.extend(compare_requests(&summary.merged.requests, &runs));
+
+    if !has_baseline_fail {
+        findings.extend(doubt(&differences, runs.len()));
+    } else if can_be_judged_by(&runs) {
+        findings.extend(failures(&differences, lost));
+        findings.extend(doubt(&differences, runs.len()));
+    } else {
+        // With too few earlier runs, a worse number may be chance.
+        let runs = runs.len();
+        findings.push(Finding::TooFewRuns { runs, has_baseline_fail });
+        if let Some(difference) = differences
+            .iter()
+            .find(|difference| difference.fails)
+            .cloned()
+        {
+            findings.push(Finding::PossibleRegression { difference, runs });
+        }
+        for difference in &mut differences {
+            difference.fails = false;
+        }
+    }
+    Comparison { differences, findings }
+}
+
+/// Says why some or all earlier runs are not compared. `usable`: how many of the `baselines` are.
+fn unused_runs(baselines: &Baselines, usable: usize, has_baseline_fail: bool) -> Option<Finding> {
+    if usable > 0 || !has_baseline_fail {
+        (usable < baselines.runs.len()).then_some(Finding::SomeBaselinesIgnored)
+    } else if !baselines.runs.is_empty() {
+        Some(Finding::NotEvaluated(Demand::BaselineFail, Obstacle::BaselineOfOtherTest))
+    } else if baselines.ruled_out.is_empty() {
+        // This must pass, or a history could never begin.
+        Some(Finding::EmptyHistory)
+    } else {
+        Some(Finding::HistoryRuledOut(baselines.ruled_out.clone()))
+    }
+}
+
+/// What fails `--baseline-fail`. `lost`: the metrics that only the earlier runs have.
+fn failures(differences: &[Difference], lost: Vec<String>) -> Vec<Finding> {
+    let regressions = differences.iter().filter(|difference| difference.fails);
+    let mut findings = Vec::from_iter(regressions.cloned().map(Finding::Regression));
+    if !lost.is_empty() {
+        findings.push(Finding::NotEvaluated(Demand::BaselineFail, Obstacle::LostMetrics(lost)));
+    } else if differences.is_empty() {
+        findings
+            .push(Finding::NotEvaluated(Demand::BaselineFail, Obstacle::BaselineWithoutMetrics));
+    }
+    findings
+}
+
+/// Compares what all runners measured together.
+fn compare_totals(
+    merged: &MergedResult,
+    runs: &[&Baseline],
+    allowed_change: Option<f64>,
+) -> Vec<Difference> {
+    let mut differences = Vec::new();
+    for compared in compared_metrics(merged) {
+        differences.extend(compare_metric(compared, merged, runs, allowed_change));
     }
     for protocol in Protocol::ALL {
         let now = merged.live_metrics.protocols.of(protocol).failed_share();
-        let earlier = baselines_of_stage
-            .iter()
-            .map(|run| run.protocols().of(protocol));
+        let earlier = runs.iter().map(|run| run.protocols().of(protocol));
         let before = Vec::from_iter(earlier.filter_map(Attempts::failed_share));
         if let Some(now) = now.filter(|_| !before.is_empty()) {
             let metric = format!("failed {}", protocol.requests_noun());
             let compared = ComparedMetric { metric, statistic: "rate", worse: Worse::Higher };
-            let difference = Difference::new(compared, now, before, enforced_change);
-            comparison.differences.push(difference.with_points());
+            differences.push(Difference::new(compared, now, before, allowed_change).with_points());
         }
     }
-    let differences_by_request = compare_requests(&merged.requests, &baselines_of_stage);
-    comparison.differences.extend(differences_by_request);
+    differences
+}
 
-    if enforced_change.is_some() && comparison.differences.is_empty() && lost.is_empty() {
-        let why = "--baseline has no metrics to compare with";
-        comparison.findings.push(Finding::not_evaluated(CHECK, why));
+/// `runs`: this script's part of the earlier runs.
+fn compare_script(
+    script: &Group,
+    runs: &[&Baseline],
+    allowed_change: Option<f64>,
+) -> Vec<Difference> {
+    let mut differences = Vec::new();
+    for (metric, statistic, worse) in COMPARED_BY_SCRIPT {
+        let compared = ComparedMetric { metric: metric.to_owned(), statistic, worse };
+        if let Some(difference) = compare_metric(compared, &script.merged, runs, allowed_change) {
+            differences.push(Difference { metric: with_script(metric, script), ..difference });
+        }
     }
+    differences
+}
 
-    if needs_more_runs_to_fail && runs > 0 {
-        comparison.findings.push(Finding::note(format!(
-            "a change cannot be distinguished from noise with only {}, so --baseline-fail takes effect only with \
-             {ENOUGH_RUNS} or more",
-            counted(runs, "earlier run")
-        )));
-    } else if let Some(note) = doubt(&comparison.differences, runs) {
-        // The note warns that the comparison is unreliable.
-        comparison.findings.push(note);
+/// As in a threshold: `checks{script:pay}`.
+fn with_script(metric: &str, script: &Group) -> String {
+    format!("{metric}{{script:{}}}", script.name)
+}
+
+/// None if this run or all earlier ones have no samples of the metric.
+fn compare_metric(
+    compared: ComparedMetric,
+    merged: &MergedResult,
+    runs: &[&Baseline],
+    allowed_change: Option<f64>,
+) -> Option<Difference> {
+    let now = merged.value(&compared.metric, compared.statistic)?;
+    let value_in = |run: &&Baseline| run.value(&compared.metric, compared.statistic);
+    let before = Vec::from_iter(runs.iter().filter_map(value_in));
+    if before.is_empty() || !merged.has_samples(&compared.metric) {
+        return None;
     }
-    comparison
+    // A Rate, such as `http_req_failed`, is a share from 0 to 1.
+    let is_share = merged.kind(&compared.metric) == Some(Kind::Rate);
+    let difference = Difference::new(compared, now, before, allowed_change);
+    Some(if is_share { difference.with_points() } else { difference })
 }
 
 /// The metrics that could fail the run, and that all earlier runs have, but this one lacks.
-fn lost_metrics<'a>(merged: &MergedResult, baselines: &[&'a Baseline]) -> Vec<&'a str> {
+fn lost_metrics(merged: &MergedResult, baselines: &[&Baseline]) -> Vec<String> {
     let mut lost = baselines
         .first()
         .map_or(Vec::new(), |first| first.metric_names());
@@ -236,7 +301,7 @@ fn lost_metrics<'a>(merged: &MergedResult, baselines: &[&'a Baseline]) -> Vec<&'
             .all(|run| run.value(metric, statistic).is_some());
         was_measured && !is_detail(metric) && !merged.has_samples(metric)
     });
-    lost
+    lost.into_iter().map(clean_text).collect()
 }
 
 /// Submetrics and the phases of a request, such as `http_req_waiting`, say less than its whole duration.
@@ -276,16 +341,11 @@ fn doubt(differences: &[Difference], runs: usize) -> Option<Finding> {
     // The spread of the earlier runs, relative to their median.
     let percent = 100.0 * (highest - lowest) / nonzero_median;
     if percent > MAX_SPREAD_PERCENT {
-        return Some(Finding::note(format!(
-            "the earlier runs vary too much for a comparison: by {percent:.0}% in p(95) of http_req_duration"
-        )));
+        return Some(Finding::NoisyBaselines(percent));
     }
     let has_changed = latency.change.abs() > NOTICEABLE_CHANGE;
     if runs < ENOUGH_RUNS && has_changed {
-        return Some(Finding::note(format!(
-            "a change cannot be distinguished from noise with only {}: compare with {ENOUGH_RUNS} or more",
-            counted(runs, "earlier run")
-        )));
+        return Some(Finding::TooFewRuns { runs, has_baseline_fail: false });
     }
     None
 }
@@ -294,7 +354,9 @@ fn doubt(differences: &[Difference], runs: usize) -> Option<Finding> {
 fn compared_metrics(merged: &MergedResult) -> Vec<ComparedMetric> {
     let mut metrics = Vec::new();
     for (metric, worse) in COMPARED_RATES {
-        metrics.push(ComparedMetric { metric: metric.to_owned(), statistic: "rate", worse });
+        if merged.kind(metric).is_some() {
+            metrics.push(ComparedMetric { metric: metric.to_owned(), statistic: "rate", worse });
+        }
     }
     for (metric, kind) in merged.metrics() {
         if kind != Kind::Trend || is_detail(metric) {
@@ -388,7 +450,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::{Context, ExitReason, samples};
+    use crate::{Context, ExitReason, Verdict, samples};
 
     #[test]
     fn only_what_is_worse_than_all_earlier_runs_fails() {
@@ -428,16 +490,15 @@ mod tests {
         ] {
             let outcome = samples::outcome(vec![samples::finished("a", 0, requests(80))]);
             let runs = baselines.len();
-            let context = Context { baselines, allowed_change: Some(0.1), ..Context::default() };
-            let summary = samples::summary_in(&context, &outcome);
-            assert_eq!(summary.reason == ExitReason::ThresholdFailed, fails, "{runs}");
-            let takes_effect_later = |finding: &Finding| {
-                finding
-                    .text
-                    .contains("--baseline-fail takes effect only with")
+            let context = Context {
+                baselines: baselines.into(),
+                allowed_change: Some(0.1),
+                ..Context::default()
             };
-            let waits = summary.findings.iter().any(takes_effect_later);
-            assert_eq!(waits, !fails, "{runs}");
+            let summary = samples::summary_in(&context, &outcome);
+            let failed = Verdict::Failed(ExitReason::ThresholdFailed);
+            assert_eq!(summary.verdict(), if fails { failed } else { Verdict::Doubtful }, "{runs}");
+            assert_eq!(summary.differences[0].fails, fails, "{runs}");
         }
     }
 
@@ -449,7 +510,8 @@ mod tests {
         summary.merged.live_metrics.protocols =
             serde_json::from_value(protocols(20)).expect("they are counts");
         let before = Baseline::from_history(json!({"tminus": {"protocols": protocols(0)}}));
-        let differences = compare(&summary, &vec![before; ENOUGH_RUNS], Some(0.1)).differences;
+        let differences =
+            compare(&summary, &vec![before; ENOUGH_RUNS].into(), Some(0.1)).differences;
         assert_eq!((differences[0].points, differences[0].fails), (Some(50.0), true));
     }
 
@@ -460,59 +522,63 @@ mod tests {
             "metrics": {
                 "http_req_duration": trend, "http_req_waiting": trend, "login_time": trend,
                 "login_time{page:a}": trend, "items_sold": trend, "orders": {"count": 1, "rate": 1},
+                "ws_msgs_received": {"count": 1, "rate": 1},
             },
             "units": {"http_req_duration": "time", "login_time": "time"},
         }))
         .expect("it is a result");
         let mut directions = BTreeMap::new();
         for compared in compared_metrics(&MergedResult::new(&[&runner])) {
-            directions
-                .insert(format!("{} {}", compared.metric, compared.statistic), compared.worse);
+            let name = format!("{} {}", compared.metric, compared.statistic);
+            directions.insert(name, compared.worse);
         }
         let expected = [
-            ("checks rate", Worse::Lower),
             ("http_req_duration med", Worse::Neither),
             ("http_req_duration p(95)", Worse::Higher),
             ("http_req_duration p(99)", Worse::Neither),
-            ("http_req_failed rate", Worse::Higher),
-            ("http_reqs rate", Worse::Lower),
             ("items_sold med", Worse::Neither),
             ("items_sold p(95)", Worse::Neither),
             ("items_sold p(99)", Worse::Neither),
-            ("iterations rate", Worse::Lower),
             ("login_time med", Worse::Neither),
             ("login_time p(95)", Worse::Higher),
             ("login_time p(99)", Worse::Neither),
+            ("ws_msgs_received rate", Worse::Lower),
         ];
         let expected = expected.map(|(compared, worse)| (compared.to_owned(), worse));
         assert_eq!(directions, BTreeMap::from(expected));
     }
 
     #[test]
+    fn a_small_script_does_not_hide_in_the_sum() {
+        let checks = |good: u64, bad: u64| json!({"checks": {"passes": good, "fails": bad, "value": good as f64 / (good + bad) as f64}});
+        let pay = json!({"script": "pay", "metrics": checks(3, 0)});
+        let before = json!({"metrics": checks(1003, 0), "tminus": {"scripts": [pay]}});
+        let baselines = vec![Baseline::from_history(before); ENOUGH_RUNS].into();
+        let context = Context { baselines, allowed_change: Some(0.1), ..Context::default() };
+        for (pay, has_passed) in [(checks(3, 0), true), (checks(0, 3), false), (json!({}), false)] {
+            let outcome = samples::outcome_of_scripts(vec![
+                samples::finished("browse", 0, checks(1000, 0)),
+                samples::finished("pay", 0, pay.clone()),
+            ]);
+            let summary = samples::summary_in(&context, &outcome);
+            assert_eq!(summary.has_passed_gates(), has_passed, "{pay}");
+        }
+    }
+
+    #[test]
     fn earlier_runs_that_say_little_are_told() {
-        for (now, before, expected) in [
-            (100.0, vec![100.0], None),
-            (
-                150.0,
-                vec![100.0],
-                Some(
-                    "a change cannot be distinguished from noise with only 1 earlier run: compare with 3 or more",
-                ),
-            ),
-            (150.0, vec![100.0, 105.0, 110.0], None),
-            (
-                100.0,
-                vec![100.0, 60.0, 120.0],
-                Some(
-                    "the earlier runs vary too much for a comparison: by 60% in p(95) of http_req_duration",
-                ),
-            ),
-        ] {
-            let runs = before.len();
+        let doubt_about = |now: f64, before: &[f64]| {
             let metric = "http_req_duration".to_owned();
             let compared = ComparedMetric { metric, statistic: "p(95)", worse: Worse::Higher };
-            let difference = Difference::new(compared, now, before, None);
-            assert_eq!(doubt(&[difference], runs), expected.map(Finding::note));
-        }
+            doubt(&[Difference::new(compared, now, before.to_vec(), None)], before.len())
+        };
+        assert!(doubt_about(100.0, &[100.0]).is_none());
+        assert!(doubt_about(150.0, &[100.0, 105.0, 110.0]).is_none());
+        assert!(matches!(
+            doubt_about(150.0, &[100.0]),
+            Some(Finding::TooFewRuns { runs: 1, .. })
+        ));
+        let noisy = doubt_about(100.0, &[100.0, 60.0, 120.0]);
+        assert!(matches!(noisy, Some(Finding::NoisyBaselines(60.0))), "{noisy:?}");
     }
 }

@@ -2,40 +2,66 @@
 //! that says why it was not evaluated.
 
 use protocol::measurements::ALL_SCENARIOS;
-use protocol::{RunnerResult, tags_of_metric};
+use protocol::{AddedThreshold, RunnerResult, tags_of_metric};
 
 use crate::compare::compare;
+use crate::finding::is_named_as_warm_up;
+use crate::scenario_rows::too_small_parts;
+use crate::target_threshold::judge_target_threshold;
 use crate::thresholds::judge_added_threshold;
-use crate::{Context, ExitReason, Finding, Summary, Threshold, ThresholdVerdict, is_about_target};
+use crate::{
+    CompletedIterations, Context, Demand, Finding, Obstacle, Summary, Threshold, ThresholdVerdict,
+    is_about_target,
+};
+
+/// Evaluates `--threshold`, `--min-load`, `--skip-first` and `--baseline-fail`, and adds a finding for each threshold
+/// that has failed.
+pub(crate) fn check_demands(summary: &mut Summary, results: &[&RunnerResult], context: &Context) {
+    if summary.complete_results() > 0 {
+        summary.check_skipped_thresholds(results);
+        summary.check_added_thresholds(results, context);
+        summary.check_min_load(results, context);
+        summary.check_cut(results, context);
+        summary.check_baselines(context);
+        if !context.options_not_applied.is_empty() {
+            summary.findings.push(Finding::OptionsNotApplied {
+                options: context.options_not_applied.clone(),
+                is_named_as_warm_up: is_named_as_warm_up(&summary.stage),
+            });
+        }
+    } else if !summary.verdict().has_failed() {
+        // A run passes without results only if `--wait` is not set, because `tminus` then exits before the test ends.
+        for (option, is_given) in [
+            ("--min-load", context.min_load.is_some()),
+            ("--threshold", !context.thresholds.is_empty()),
+            ("--baseline-fail", context.allowed_change.is_some()),
+        ] {
+            if is_given {
+                summary.findings.push(Finding::NeedsWait(option));
+            }
+        }
+    }
+    if summary.has_results() {
+        // The target's restarts are known even if all runners were killed.
+        summary.check_target_thresholds(context);
+    }
+    for threshold in &summary.thresholds {
+        if threshold.verdict == ThresholdVerdict::Failed {
+            summary
+                .findings
+                .push(Finding::ThresholdFailed(threshold.clone()));
+        }
+    }
+}
 
 impl Summary {
-    /// The one place that turns all checks and problems into a verdict.
-    pub(crate) fn reason_of_checks(&self) -> ExitReason {
-        let has_failed_check = self.thresholds.iter().any(Threshold::has_failed)
-            || self
-                .completed_iterations
-                .is_some_and(|load| load.is_too_small())
-            || self.differences.iter().any(|difference| difference.fails);
-        let of_checks = if has_failed_check {
-            ExitReason::ThresholdFailed
-        } else {
-            ExitReason::Passed
-        };
-        let of_findings = self.findings.iter().map(|finding| finding.reason);
-        of_findings.fold(of_checks, ExitReason::or_worse)
+    /// Missing results fail the run anyway, and fewer runners send fewer requests, however fast the target is.
+    fn has_all_results(&self) -> bool {
+        self.complete_results() >= self.wanted
     }
 
-    /// Evaluates `--threshold`, `--min-load`, `--skip-first` and `--baseline-fail`.
-    pub(crate) fn check_demands(&mut self, results: &[&RunnerResult], context: &Context) {
-        self.check_skipped_thresholds(results);
-        self.check_added_thresholds(results, context);
-        // Missing results fail the run anyway, and fewer runners send fewer requests, however fast the target is.
-        let has_all_results = self.complete_results() >= self.wanted;
-        if has_all_results {
-            self.check_min_load(results, context);
-            self.check_cut(results, context);
-        }
-        let allowed_change = context.allowed_change.filter(|_| has_all_results);
+    fn check_baselines(&mut self, context: &Context) {
+        let allowed_change = context.allowed_change.filter(|_| self.has_all_results());
         let comparison = compare(self, &context.baselines, allowed_change);
         self.differences = comparison.differences;
         self.findings.extend(comparison.findings);
@@ -48,22 +74,46 @@ impl Summary {
                 |result: &&RunnerResult| result.skipped_metrics.contains(&threshold.metric);
             if threshold.verdict == ThresholdVerdict::NoSamples && results.iter().any(was_skipped) {
                 threshold.verdict = ThresholdVerdict::NotEvaluated;
-                let why = "--skip-first left out all its samples";
+                let demand = Demand::Threshold(threshold.name());
                 self.findings
-                    .push(Finding::not_evaluated(&threshold.name(), why));
+                    .push(Finding::NotEvaluated(demand, Obstacle::AllSamplesSkipped));
             }
         }
     }
 
     fn check_added_thresholds(&mut self, results: &[&RunnerResult], context: &Context) {
         for added in context.thresholds {
-            // Those about the target are evaluated when its last events have arrived.
             if !is_about_target(&added.metric) {
                 let selects_nothing = self.names_absent_part(&added.metric);
-                let (threshold, finding) = judge_added_threshold(results, added, selects_nothing);
-                self.thresholds.extend(threshold);
-                self.findings.extend(finding);
+                let (threshold, obstacle) = judge_added_threshold(results, added, selects_nothing);
+                self.record_added_threshold(added, threshold, obstacle);
             }
+        }
+    }
+
+    fn check_target_thresholds(&mut self, context: &Context) {
+        for added in context.thresholds {
+            if is_about_target(&added.metric) {
+                let (threshold, obstacle) = judge_target_threshold(self.target.as_ref(), added);
+                self.record_added_threshold(added, threshold, obstacle);
+            }
+        }
+    }
+
+    fn record_added_threshold(
+        &mut self,
+        added: &AddedThreshold,
+        threshold: Option<Threshold>,
+        obstacle: Option<Obstacle>,
+    ) {
+        if let Some(threshold) = threshold {
+            self.thresholds
+                .push(Threshold { is_added: true, ..threshold });
+        }
+        if let Some(obstacle) = obstacle {
+            let name = format!("{} {}", added.metric, added.expression);
+            self.findings
+                .push(Finding::NotEvaluated(Demand::AddedThreshold(name), obstacle));
         }
     }
 
@@ -92,34 +142,57 @@ impl Summary {
         rows.any(|row| row.name == name || row.name == ALL_SCENARIOS)
     }
 
-    /// `--min-load` does not pass without a planned load to compare with.
+    /// `--min-load` applies to each script, and does not pass without a planned load to compare with.
     fn check_min_load(&mut self, results: &[&RunnerResult], context: &Context) {
-        if context.min_load.is_none() || self.completed_iterations.is_some() {
+        if context.min_load.is_none() {
             return;
         }
-        let why = if results
-            .iter()
-            .any(|result| result.is_from_agent_before_0_4())
-        {
-            "it needs tminus-agent 0.4 or later"
-        } else {
-            "no scenario plans its iterations"
-        };
+        let too_small = too_small_parts(&self.scenarios, self.completed_iterations);
         self.findings
-            .push(Finding::not_evaluated("--min-load", why));
+            .extend(too_small.into_iter().map(Finding::LoadTooSmall));
+        if !self.has_all_results() {
+            return;
+        }
+        if self.completed_iterations.is_none() {
+            let has_old_agent = results
+                .iter()
+                .any(|result| result.is_from_agent_before_0_4());
+            let obstacle = if has_old_agent {
+                Obstacle::AgentCountsNoPlan
+            } else {
+                Obstacle::NoPlan
+            };
+            self.findings
+                .push(Finding::NotEvaluated(Demand::MinLoad, obstacle));
+            return;
+        }
+        for script in &self.scripts {
+            let rows = self
+                .scenarios
+                .iter()
+                .filter(|row| row.script.as_ref() == Some(&script.name));
+            if CompletedIterations::of(rows, None).is_none() {
+                self.findings
+                    .push(Finding::ScriptWithoutPlan(script.name.clone()));
+            }
+        }
     }
 
     /// With `--skip-first`, all runners must have made the same cut, and each script needs some load after it.
     fn check_cut(&mut self, results: &[&RunnerResult], context: &Context) {
+        if !self.has_all_results() {
+            return;
+        }
         let skipped = context.skip_first.unwrap_or(self.merged.skipped());
-        let why = if results.iter().any(|result| result.skipped() != skipped) {
-            "not all runners applied --skip-first, which needs tminus-agent 0.7 and TMINUS_SKIP_FIRST"
+        let obstacle = if results.iter().any(|result| result.skipped() != skipped) {
+            Obstacle::CutNotApplied
         } else if !skipped.is_zero() && self.has_script_without_load() {
-            "a script finished no request and no iteration after --skip-first"
+            Obstacle::NoLoadAfterCut
         } else {
             return;
         };
-        self.findings.push(Finding::not_evaluated("the test", why));
+        self.findings
+            .push(Finding::NotEvaluated(Demand::SkipFirst, obstacle));
     }
 
     fn has_script_without_load(&self) -> bool {

@@ -1,61 +1,248 @@
-//! A finding is a problem or a note for the user, about an individual runner or about the result as a whole.
+//! A finding is a fact about a test stage that the user should know. The [`Verdict`](crate::Verdict) follows from the
+//! findings alone, and the crate `report` puts them into words.
 
-use model::GroupedRunners;
-use protocol::RunnerName;
+use std::rc::Rc;
 
-use crate::ExitReason;
+use chrono::{DateTime, Utc};
+use protocol::{Protocol, RunnerName, StageName};
 
-#[derive(Debug, Clone, PartialEq)]
-pub struct Finding {
-    /// None if the finding is about all runners together.
-    pub runner: Option<RunnerName>,
-    /// How this finding affects the run's exit code: the worst reason of all findings wins. `Passed` for a mere note.
+use crate::history::Mismatch;
+use crate::{
+    Difference, ExitReason, Outage, PartOfLoad, RunnerFinding, Summary, Threshold, Verdict,
+};
+
+/// What a finding means for the verdict.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Severity {
+    /// It changes nothing.
+    Note,
+    /// The test can pass, but its numbers may be unreliable, or hide something.
+    Warning,
+    Failure(ExitReason),
+}
+
+#[derive(Debug, Clone)]
+pub enum Finding {
+    // The run.
+    /// The result of a stage before this one. Only a run's last stage has these, so its verdict is the run's.
+    EarlierStage(Rc<Summary>),
+    NotStarted {
+        failed_stage: StageName,
+    },
+    StageFailed(StageProblem),
+    /// A container started k6 again, and the agent refused to run that test.
+    SecondTest {
+        pod: String,
+        container: String,
+    },
+    /// The test, which began at this time, had ended before this command.
+    OldResult(DateTime<Utc>),
+    /// The progress line of a stage that is still running.
+    Progress(String),
+
+    // The runners.
+    Runner(RunnerName, RunnerFinding),
+    NeverAppeared {
+        runners: usize,
+    },
+    /// One runner's end aborted the others. Contains its name, and what happened to it.
+    AbortedFor(String),
+
+    // What the script and the user demand.
+    ThresholdFailed(Threshold),
+    /// These thresholds passed without any samples, as in k6.
+    NoSamples(Vec<Threshold>),
+    /// Fewer iterations completed than `--min-load` requires.
+    LoadTooSmall(PartOfLoad),
+    /// `--min-load` covers only the other scripts, because this one plans no iterations.
+    ScriptWithoutPlan(String),
+    NotEvaluated(Demand, Obstacle),
+    /// `tminus start` has this option, but does not wait for the result.
+    NeedsWait(&'static str),
+    /// These options judge only the main test.
+    OptionsNotApplied {
+        options: Vec<&'static str>,
+        is_named_as_warm_up: bool,
+    },
+
+    // The comparison with earlier runs.
+    /// A number is worse than `--baseline-fail` allows.
+    Regression(Difference),
+    /// The same, but there are too few earlier runs to fail the test.
+    PossibleRegression {
+        difference: Difference,
+        runs: usize,
+    },
+    EmptyHistory,
+    /// The history has earlier runs, but these differences rule out all of them.
+    HistoryRuledOut(Vec<Mismatch>),
+    SomeBaselinesIgnored,
+    OtherInterleaving,
+    TooFewRuns {
+        runs: usize,
+        has_baseline_fail: bool,
+    },
+    /// The latencies of the earlier runs differ from each other by this percentage.
+    NoisyBaselines(f64),
+
+    // What was measured.
+    LoadIncomplete(PartOfLoad),
+    /// k6 cut off this many iterations.
+    Interrupted(u64),
+    /// k6 cut off this many iterations that normally finish in time.
+    Stuck(u64),
+    Exceptions {
+        count: u64,
+        are_all_counted: bool,
+    },
+    /// This many runners could not see the exceptions in k6's log.
+    UnreadableLogs {
+        runners: usize,
+    },
+    FailedChecks {
+        failed: u64,
+        all: u64,
+    },
+    /// `script`: None for all runners together. `protocol`: None for HTTP.
+    FailedRequests {
+        script: Option<String>,
+        protocol: Option<Protocol>,
+        failed: u64,
+        all: u64,
+    },
+    Outage(Outage),
+    /// All requests to this address failed, which in a cluster is the runner's own pod.
+    UnreachableLocalhost(String),
+    /// These scenarios did not run in a warm-up.
+    IdleScenarios(Vec<String>),
+    /// The scripts have metrics of different types with this name.
+    MixedTypes(String),
+
+    // The target.
+    /// The target was restarted or redeployed, or lost a pod.
+    TargetDisrupted,
+    /// What could not be observed, in the words of the observer.
+    TargetNotObserved(String),
+}
+
+/// An error that prevented the start of a stage, or ended it early.
+#[derive(Debug, Clone)]
+pub struct StageProblem {
+    pub error: String,
     pub reason: ExitReason,
-    pub text: String,
-    /// Whether the target is to blame, and not the runner: a threshold with abortOnFail stopped k6, or the script
-    /// itself marked the test as failed.
-    pub is_failed_test: bool,
+    /// Whether the runners already knew when to start.
+    pub had_start_time: bool,
+    /// Whether the findings about runners say the same in more detail. Reports for people then omit the error.
+    pub is_explained_by_runners: bool,
+}
+
+/// Something that a test must satisfy.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Demand {
+    /// A script's own threshold with this name.
+    Threshold(String),
+    /// A `--threshold` with this name.
+    AddedThreshold(String),
+    MinLoad,
+    BaselineFail,
+    SkipFirst,
+}
+
+/// Why a [`Demand`] could not be evaluated.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Obstacle {
+    NoSamples,
+    AllSamplesSkipped,
+    NoSuchStatistic,
+    MixedTypes,
+    NotMeasured,
+    TagsNotMeasured,
+    NotObserved,
+    NotObservedThroughout,
+    NoSuchWorkload,
+    AgentCountsNoPlan,
+    NoPlan,
+    CutNotApplied,
+    NoLoadAfterCut,
+    BaselineOfOtherTest,
+    BaselineWithoutMetrics,
+    /// All earlier runs have these metrics, and this one has no samples of them.
+    LostMetrics(Vec<String>),
 }
 
 impl Finding {
-    pub fn about(runner: &RunnerName, reason: ExitReason, text: impl Into<String>) -> Self {
-        Self { runner: Some(runner.clone()), ..Self::about_all(reason, text) }
+    pub fn severity(&self) -> Severity {
+        match self {
+            Self::EarlierStage(stage) => severity_of_earlier_stage(stage),
+            Self::Runner(_, finding) => finding.severity(),
+            Self::StageFailed(problem) => Severity::Failure(problem.reason),
+
+            Self::NotStarted { .. }
+            | Self::SecondTest { .. }
+            | Self::NeverAppeared { .. }
+            | Self::AbortedFor(_) => Severity::Failure(ExitReason::Incomplete),
+
+            Self::ThresholdFailed(_)
+            | Self::LoadTooSmall(_)
+            | Self::Regression(_)
+            | Self::NotEvaluated(..) => Severity::Failure(ExitReason::ThresholdFailed),
+
+            Self::OptionsNotApplied { is_named_as_warm_up: false, .. }
+            | Self::OldResult(_)
+            | Self::NoSamples(_)
+            | Self::PossibleRegression { .. }
+            | Self::HistoryRuledOut(_)
+            | Self::LoadIncomplete(_)
+            | Self::Stuck(_)
+            | Self::Exceptions { .. }
+            | Self::UnreadableLogs { .. }
+            | Self::FailedChecks { .. }
+            | Self::FailedRequests { .. }
+            | Self::Outage(_)
+            | Self::TargetDisrupted => Severity::Warning,
+
+            Self::OptionsNotApplied { is_named_as_warm_up: true, .. }
+            | Self::Progress(_)
+            | Self::ScriptWithoutPlan(_)
+            | Self::NeedsWait(_)
+            | Self::EmptyHistory
+            | Self::SomeBaselinesIgnored
+            | Self::OtherInterleaving
+            | Self::TooFewRuns { .. }
+            | Self::NoisyBaselines(_)
+            | Self::Interrupted(_)
+            | Self::UnreachableLocalhost(_)
+            | Self::IdleScenarios(_)
+            | Self::MixedTypes(_)
+            | Self::TargetNotObserved(_) => Severity::Note,
+        }
     }
 
-    pub fn about_all(reason: ExitReason, text: impl Into<String>) -> Self {
-        Self { runner: None, reason, text: text.into(), is_failed_test: false }
+    pub fn is_failure(&self) -> bool {
+        matches!(self.severity(), Severity::Failure(_))
     }
 
-    /// A note about all runners together, which does not fail the run.
-    pub fn note(text: impl Into<String>) -> Self {
-        Self::about_all(ExitReason::Passed, text)
-    }
-
-    /// Something that the user asked for could not be checked. Like a failed check, that fails the run.
-    pub fn not_evaluated(check: &str, why: &str) -> Self {
-        Self::about_all(ExitReason::ThresholdFailed, format!("{check} was not evaluated: {why}"))
-    }
-
-    pub fn is_problem(&self) -> bool {
-        self.reason != ExitReason::Passed
+    /// Whether this is a failure of `--threshold`, `--min-load` or `--baseline-fail`.
+    pub fn fails_gate(&self) -> bool {
+        match self {
+            Self::ThresholdFailed(threshold) => threshold.is_added,
+            Self::LoadTooSmall(_) | Self::Regression(_) => true,
+            Self::NotEvaluated(demand, _) => !matches!(demand, Demand::Threshold(_)),
+            _ => false,
+        }
     }
 }
 
-/// Formats the findings that `is_wanted` selects: first those about individual runners, then those about all runners
-/// together. Runners with the same text share a line.
-pub fn lines_of(findings: &[Finding], is_wanted: impl Fn(&Finding) -> bool) -> Vec<String> {
-    let mut about_runners = GroupedRunners::default();
-    let mut about_all = Vec::new();
-    for finding in findings {
-        if !is_wanted(finding) {
-            continue;
-        }
-        match &finding.runner {
-            Some(runner) => about_runners.add(runner, &finding.text),
-            None => about_all.push(finding.text.clone()),
-        }
+fn severity_of_earlier_stage(stage: &Summary) -> Severity {
+    match stage.verdict() {
+        Verdict::Failed(reason) => Severity::Failure(reason),
+        Verdict::Doubtful if !is_named_as_warm_up(&stage.stage) => Severity::Warning,
+        Verdict::Doubtful | Verdict::Passed => Severity::Note,
     }
-    let mut lines = about_runners.lines();
-    lines.extend(about_all);
-    lines
+}
+
+/// A stage before the main test is either a warm-up, in which a cold target may struggle, or a test of its own. Only
+/// its name tells which.
+pub(crate) fn is_named_as_warm_up(stage: &StageName) -> bool {
+    stage.contains("warm")
 }

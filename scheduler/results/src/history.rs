@@ -2,16 +2,20 @@
 
 mod level;
 mod past_run;
+mod test_id;
 
+use std::collections::BTreeSet;
 use std::{fs, io};
 
+use protocol::clean::clean_text;
 use serde_json::Value;
 use tracing::warn;
 
 pub use level::{Level, levels};
-pub use past_run::{LoadToCompare, PastRun, RunStatus};
+pub use past_run::{LoadToCompare, Mismatch, PastRun, RunStatus};
+pub use test_id::TestId;
 
-use crate::{Baseline, OutputDirectory, ResultOptions};
+use crate::{Baseline, ENOUGH_RUNS, OutputDirectory, ResultOptions};
 
 /// How many earlier runs a new run is compared with, unless the user chooses them with `--baseline`.
 const RUNS_IN_BASELINE: usize = 10;
@@ -23,6 +27,20 @@ pub struct History {
     pub directory: Option<OutputDirectory>,
     /// The runs of all tests, oldest first.
     pub runs: Vec<PastRun>,
+}
+
+/// The earlier runs to compare a new run with.
+#[derive(Default)]
+pub struct Baselines {
+    pub runs: Vec<Baseline>,
+    /// Why none of the history's runs can be used. Empty if one can, or if there are none.
+    pub ruled_out: Vec<Mismatch>,
+}
+
+impl From<Vec<Baseline>> for Baselines {
+    fn from(runs: Vec<Baseline>) -> Self {
+        Self { runs, ruled_out: Vec::new() }
+    }
 }
 
 impl History {
@@ -51,21 +69,42 @@ impl History {
         test_name: &str,
         stage: &str,
         load: &LoadToCompare,
-    ) -> Vec<Baseline> {
-        if !options.baselines.is_empty() {
-            return options.baselines.clone();
+    ) -> Baselines {
+        if options.baselines.is_empty() {
+            self.comparable_runs(&TestId::of(test_name), stage, load)
+        } else {
+            options.baselines.clone().into()
         }
-        let mut baselines = Vec::new();
-        let newest_first = self.runs.iter().rev();
+    }
+
+    fn comparable_runs(&self, test: &TestId, stage: &str, load: &LoadToCompare) -> Baselines {
+        let mut comparable = Vec::new();
+        let mut mismatches = BTreeSet::new();
+        let mut other_test = None;
+        // Other stages do not count as earlier runs, because this run's own warm-up is one of them.
+        let newest_first = self.runs.iter().rev().filter(|run| run.stage == stage);
         for run in newest_first {
-            let is_same_test = run.is_of(test_name, stage);
-            let passed_with_similar_load =
-                run.status() == RunStatus::Passed && run.is_comparable(load);
-            if is_same_test && passed_with_similar_load && baselines.len() < RUNS_IN_BASELINE {
-                baselines.push(Baseline::from_history(run.summary.clone()));
+            if run.test != *test {
+                other_test.get_or_insert(&run.test_name);
+            } else if let Some(mismatch) = run.mismatch(load) {
+                mismatches.insert(mismatch);
+            } else {
+                comparable.push(run);
             }
         }
-        baselines
+        if comparable.is_empty() {
+            if mismatches.is_empty() {
+                mismatches.extend(other_test.map(|name| Mismatch::OtherTest(clean_text(name))));
+            }
+            return Baselines { runs: Vec::new(), ruled_out: Vec::from_iter(mismatches) };
+        }
+        // A run that fell short of its plan may have been overloaded, and would set the bar too low.
+        let is_complete = |run: &&PastRun| run.status() == RunStatus::Passed;
+        if comparable.iter().copied().filter(is_complete).count() >= ENOUGH_RUNS {
+            comparable.retain(is_complete);
+        }
+        let latest = comparable.iter().take(RUNS_IN_BASELINE);
+        Vec::from_iter(latest.map(|run| Baseline::from_history(run.summary.clone()))).into()
     }
 
     /// Saves a `summary.json`, unless the test never started and so measured nothing.
@@ -103,4 +142,65 @@ fn read_runs(directory: &OutputDirectory) -> io::Result<Vec<PastRun>> {
     }
     runs.sort_by_key(|run| run.start_at);
     Ok(runs)
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    fn scenarios(planned: u64) -> Value {
+        json!([{"name": "shop", "planned": planned}])
+    }
+
+    /// A run of `Job shop` that passed, and completed its 100 iterations, except for these `changes`.
+    fn run(changes: Value) -> PastRun {
+        let mut fields = json!({
+            "subject": "Job shop in old", "stage": "main", "startAt": "2026-12-22T19:00:00Z", "exitCode": 0,
+            "scenarios": scenarios(100), "load": {"planned": 100, "made": 100},
+        });
+        for (name, value) in changes.as_object().expect("they are fields") {
+            fields[name] = value.clone();
+        }
+        PastRun::read(json!({"tminus": fields})).expect("it has started")
+    }
+
+    #[test]
+    fn earlier_runs_are_used_or_the_difference_is_named() {
+        let same = || json!({});
+        let made = |made: u64| json!({"load": {"planned": 100, "made": made}});
+        let other_test = || json!({"subject": "Job cart in old"});
+        for (runs, made_now, used, ruled_out) in [
+            (vec![], 100, 0, vec![]),
+            (vec![json!({"stage": "warm-up"})], 100, 0, vec![]),
+            (vec![same(), other_test()], 100, 1, vec![]),
+            (vec![same(); 12], 100, RUNS_IN_BASELINE, vec![]),
+            (vec![made(87), made(86), made(88)], 87, 3, vec![]),
+            (vec![made(87), made(86), made(88)], 50, 3, vec![]),
+            (vec![same(), same(), same(), made(95)], 100, 3, vec![]),
+            (vec![made(50)], 100, 0, vec![Mismatch::FewerIterations]),
+            (
+                vec![other_test()],
+                100,
+                0,
+                vec![Mismatch::OtherTest("Job cart in old".to_owned())],
+            ),
+            (vec![other_test(), json!({"exitCode": 99})], 100, 0, vec![Mismatch::Failed]),
+            (
+                vec![json!({"skippedSeconds": 5}), json!({"scenarios": scenarios(200)})],
+                100,
+                0,
+                vec![Mismatch::OtherLoad, Mismatch::OtherCut],
+            ),
+        ] {
+            let history =
+                History { directory: None, runs: runs.iter().cloned().map(run).collect() };
+            let rows = json!([{"name": "shop", "planned": 100, "completed": made_now}]);
+            let scenarios = serde_json::from_value(rows).expect("they are scenarios");
+            let load = LoadToCompare { scenarios, ..LoadToCompare::default() };
+            let found = history.comparable_runs(&TestId::of("Job shop in new"), "main", &load);
+            assert_eq!((found.runs.len(), found.ruled_out), (used, ruled_out), "{runs:?}");
+        }
+    }
 }

@@ -4,9 +4,10 @@ use std::io::ErrorKind;
 
 use model::{Error, Runner, Status};
 use protocol::{ExitMeaning, exit};
+use serde::{Deserialize, Serialize};
 
 /// Why a run ends with its exit code.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ExitReason {
     Passed,
     WrongUsage,
@@ -48,15 +49,11 @@ impl ExitReason {
     /// Returns the worse of two reasons. If they are equally bad, it is `self`.
     #[must_use]
     pub fn or_worse(self, other: Self) -> Self {
-        if other.is_worse_than(self) { other } else { self }
-    }
-
-    pub fn is_worse_than(self, other: Self) -> bool {
-        self.severity() > other.severity()
+        if other.rank() > self.rank() { other } else { self }
     }
 
     /// How bad a reason is: 0 for the best.
-    fn severity(self) -> u8 {
+    fn rank(self) -> u8 {
         match self {
             Self::Passed => 0,
             Self::Incomplete => 1,
@@ -115,8 +112,7 @@ impl ExitReason {
             // Too many runners cannot become ready.
             Error::Stuck => Self::NoQuorum,
             // Any other reason why the test did not start gets the same exit code.
-            Error::EarlierStage(_)
-            | Error::TimedOut(_)
+            Error::TimedOut(_)
             | Error::DifferentClocks(_)
             | Error::JobDeleted
             | Error::TooSoon(..) => Self::NoQuorum,

@@ -153,6 +153,11 @@ pub enum EventKind {
 }
 
 impl EventKind {
+    /// Whether the target did not stay up, or did not stay the same.
+    pub fn is_disruption(self) -> bool {
+        !matches!(self, Self::NotReady | Self::Added)
+    }
+
     pub fn is_restart(self) -> bool {
         matches!(self, Self::KilledForMemory | Self::Exited(_))
     }

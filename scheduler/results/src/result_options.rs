@@ -59,6 +59,21 @@ impl ResultOptions {
             .any(|threshold| is_about_target(&threshold.metric))
     }
 
+    /// The names of the given options that can fail a test.
+    pub fn gates(&self) -> Vec<&'static str> {
+        let mut names = Vec::new();
+        for (name, is_given) in [
+            ("--threshold", !self.thresholds.is_empty()),
+            ("--min-load", self.min_load.is_some()),
+            ("--baseline-fail", self.baseline_fail.is_some()),
+        ] {
+            if is_given {
+                names.push(name);
+            }
+        }
+        names
+    }
+
     /// Creates the `OutputDirectory` for another output directory, such as `--history`. Symbolic links inside `--results`
     /// are refused, and that also applies to this directory if it is in there.
     pub fn output_directory(&self, path: PathBuf) -> OutputDirectory {

@@ -1,5 +1,7 @@
 //! The load of a test, scenario by scenario, and how much of the planned load was completed.
 
+use std::collections::BTreeSet;
+
 use protocol::RunnerResult;
 use protocol::measurements::{Scenario, Scenarios};
 use serde::{Deserialize, Serialize};
@@ -18,6 +20,16 @@ pub struct ScenarioRow {
     pub name: String,
     #[serde(flatten)]
     pub load: Scenario,
+}
+
+impl ScenarioRow {
+    /// Its name, after that of its script if there are several.
+    fn full_name(&self) -> String {
+        match &self.script {
+            Some(script) => format!("{script} {}", self.name).trim_end().to_owned(),
+            None => self.name.clone(),
+        }
+    }
 }
 
 /// Adds up the scenarios of one script.
@@ -58,14 +70,8 @@ pub fn idle_scenarios(rows: &[ScenarioRow]) -> Vec<String> {
     if !rows.iter().any(|row| row.load.has_run()) {
         return Vec::new();
     }
-    let mut names = Vec::new();
-    for row in rows.iter().filter(|row| !row.load.has_run()) {
-        names.push(match &row.script {
-            Some(script) => format!("{script} {}", row.name).trim_end().to_owned(),
-            None => row.name.clone(),
-        });
-    }
-    names
+    let idle = rows.iter().filter(|row| !row.load.has_run());
+    idle.map(ScenarioRow::full_name).collect()
 }
 
 /// The iterations of all scenarios that plan a number of them.
@@ -81,7 +87,10 @@ pub struct CompletedIterations {
 
 impl CompletedIterations {
     /// None if no scenario plans any.
-    pub fn of(scenarios: &[ScenarioRow], required_share: Option<f64>) -> Option<Self> {
+    pub fn of<'a>(
+        scenarios: impl IntoIterator<Item = &'a ScenarioRow>,
+        required_share: Option<f64>,
+    ) -> Option<Self> {
         let mut sum = Self { planned: 0.0, made: 0.0, required_share };
         for ScenarioRow { load, .. } in scenarios {
             let planned = load.judged_plan().unwrap_or(0.0);
@@ -108,6 +117,73 @@ impl CompletedIterations {
     }
 }
 
+/// The iterations of the whole test, of a script, or of a scenario.
+#[derive(Debug, Clone, PartialEq)]
+pub struct PartOfLoad {
+    /// None for the whole test.
+    pub name: Option<String>,
+    pub iterations: CompletedIterations,
+}
+
+/// What misses `--min-load`: the whole test, or else single scripts. `total`: the sum of all `rows`.
+pub fn too_small_parts(
+    rows: &[ScenarioRow],
+    total: Option<CompletedIterations>,
+) -> Vec<PartOfLoad> {
+    let Some(iterations) = total else {
+        return Vec::new();
+    };
+    if iterations.is_too_small() {
+        return vec![PartOfLoad { name: None, iterations }];
+    }
+    let mut scripts = load_by_script(rows, iterations.required_share);
+    scripts.retain(|script| script.iterations.is_too_small());
+    scripts
+}
+
+/// What falls short of its plan: the whole test, or else single scripts, or else single scenarios.
+pub fn incomplete_parts(
+    rows: &[ScenarioRow],
+    total: Option<CompletedIterations>,
+) -> Vec<PartOfLoad> {
+    let Some(iterations) = total else {
+        return Vec::new();
+    };
+    if !iterations.is_complete() {
+        return vec![PartOfLoad { name: None, iterations }];
+    }
+    let mut parts = load_by_script(rows, iterations.required_share);
+    parts.retain(|script| !script.iterations.is_complete());
+    if !parts.is_empty() {
+        return parts;
+    }
+    for row in rows {
+        // A small scenario can also miss its plan by rounding.
+        let has_lost_iterations = row.load.dropped > 0 || row.load.interrupted > 0;
+        if let Some(iterations) = CompletedIterations::of([row], None)
+            && !iterations.is_complete()
+            && has_lost_iterations
+        {
+            parts.push(PartOfLoad { name: Some(row.full_name()), iterations });
+        }
+    }
+    parts
+}
+
+/// The scripts that plan iterations. Empty if all runners have the same script.
+fn load_by_script(rows: &[ScenarioRow], required_share: Option<f64>) -> Vec<PartOfLoad> {
+    let mut parts = Vec::new();
+    for script in BTreeSet::from_iter(rows.iter().filter_map(|row| row.script.as_ref())) {
+        let own_rows = rows
+            .iter()
+            .filter(|row| row.script.as_ref() == Some(script));
+        if let Some(iterations) = CompletedIterations::of(own_rows, required_share) {
+            parts.push(PartOfLoad { name: Some(script.clone()), iterations });
+        }
+    }
+    parts
+}
+
 #[cfg(test)]
 mod tests {
     use serde_json::{Value, json};
@@ -116,6 +192,31 @@ mod tests {
 
     fn result(json: Value) -> RunnerResult {
         serde_json::from_value(json).expect("it is a result")
+    }
+
+    #[test]
+    fn a_small_part_does_not_hide_in_the_sum() {
+        let row = |script: &str, name: &str, planned: u64, completed: u64| json!({"script": script, "name": name, "planned": planned, "completed": completed, "dropped": planned - completed});
+        let names = |parts: Vec<PartOfLoad>| {
+            Vec::from_iter(
+                parts
+                    .into_iter()
+                    .map(|part| part.name.unwrap_or("all".to_owned())),
+            )
+        };
+        for (small, incomplete, too_small) in [
+            (row("pay", "b", 5, 5), vec![], vec![]),
+            (row("pay", "b", 5, 0), vec!["pay"], vec!["pay"]),
+            (row("pay", "b", 100, 97), vec!["pay"], vec![]),
+            (row("pay", "b", 500, 0), vec!["all"], vec!["all"]),
+            (row("browse", "b", 5, 0), vec!["browse b"], vec![]),
+        ] {
+            let rows = json!([row("browse", "a", 1000, 1000), small]);
+            let rows: Vec<ScenarioRow> = serde_json::from_value(rows).expect("they are rows");
+            let total = CompletedIterations::of(&rows, Some(0.95));
+            assert_eq!(names(incomplete_parts(&rows, total)), incomplete, "{rows:?}");
+            assert_eq!(names(too_small_parts(&rows, total)), too_small, "{rows:?}");
+        }
     }
 
     #[test]

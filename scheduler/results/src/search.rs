@@ -36,6 +36,7 @@ pub use recovery::RecoveryGoal;
 pub use trial_verdict::{Verdict, Weakness};
 
 use crate::Difference;
+use crate::history::Mismatch;
 
 /// The state of a search.
 pub struct Search {
@@ -56,6 +57,8 @@ pub struct Search {
     pub difference: Option<Difference>,
     /// Whether `--baseline-fail` could not be evaluated, because no `--baseline` has a load in this unit.
     pub lacks_baseline: bool,
+    /// Why `--baseline-fail` could use none of the earlier searches in the history. Empty if it could, or there are none.
+    pub history_ruled_out: Vec<Mismatch>,
 }
 
 /// The unit of a load.

@@ -1,24 +1,29 @@
 //! Evaluates a test stage (a warm-up or the main test), and collects everything that the reports show about it.
 
 use std::ops::Range;
+use std::rc::Rc;
 use std::time::Duration;
 
 use chrono::{DateTime, SubsecRound, Utc};
-use model::{Error, Outcome, Status};
-use program::units::counted;
+use model::{Error, Outcome};
 use protocol::{AddedThreshold, RunnerResult, StageName};
 
+use crate::demands::check_demands;
+use crate::doubts::doubts;
 use crate::group::{groups_by_cluster, groups_by_script};
+use crate::history::Baselines;
 use crate::run_metadata::unreachable_localhost;
 use crate::start_spread::{Spread, spread};
 use crate::thresholds::judge_own_thresholds;
 use crate::unfinished::UnfinishedRunner;
+use crate::verdict::deciding_finding;
 use crate::{
-    Assessment, Baseline, CompletedIterations, Difference, ExitReason, Finding, Group,
-    MeasuredByRunner, MergedResult, Pipeline, RunMetadata, RunnerRow, ScenarioRow, TargetActivity,
-    Threshold, lines_of,
+    Assessment, CompletedIterations, Difference, ExitReason, Finding, Group, MeasuredByRunner,
+    MergedResult, Pipeline, RunMetadata, RunnerRow, ScenarioRow, StageProblem, TargetActivity,
+    Threshold, Verdict,
 };
 
+#[derive(Debug)]
 pub struct Summary {
     /// The name of the load test, for people: `Job checkout in load-test`, or the name of a script.
     pub test_name: String,
@@ -47,12 +52,8 @@ pub struct Summary {
     pub spread: Option<Spread>,
     /// Whether offsets spread the runners' arrivals.
     pub is_interleaved: bool,
-    /// What the user should know about the runners and the result.
+    /// What the user should know. The [`verdict`](Self::verdict) follows from these alone.
     pub findings: Vec<Finding>,
-    /// What went wrong with the stage as a whole.
-    pub stage_problem: Option<StageProblem>,
-    /// The reason for the exit code.
-    pub reason: ExitReason,
     /// What all runners measured together.
     pub merged: MergedResult,
     /// The runners that started, but ended without reporting a result, for instance when killed.
@@ -81,17 +82,22 @@ pub enum State {
     Ended,
 }
 
-/// An error that prevented the start of a stage, or ended it early.
-#[derive(Debug, Clone)]
-pub struct StageProblem {
-    pub error: String,
-    /// Whether the runners already knew when to start.
-    pub had_start_time: bool,
-    /// Whether [`Summary::findings`] say the same in more detail. Reports for people then omit the error.
-    pub is_explained_by_runners: bool,
-}
-
 impl Summary {
+    /// For a run's last stage, this is the verdict of the whole run.
+    pub fn verdict(&self) -> Verdict {
+        Verdict::of_findings(&self.findings)
+    }
+
+    /// The finding that is the reason for the exit code. None if that is 0.
+    pub fn deciding_finding(&self) -> Option<&Finding> {
+        deciding_finding(&self.findings)
+    }
+
+    /// Whether `--threshold`, `--min-load` and `--baseline-fail` have seen all runners' results, and none failed.
+    pub fn has_passed_gates(&self) -> bool {
+        self.complete_results() >= self.wanted && !self.findings.iter().any(Finding::fails_gate)
+    }
+
     /// Whether thresholds limit this metric in all runners that measure it.
     pub fn has_threshold_on(&self, metric: &str) -> bool {
         let is_in = |script: Option<&str>| {
@@ -105,20 +111,13 @@ impl Summary {
         is_in(None) || (!self.scripts.is_empty() && self.scripts.iter().all(is_covered))
     }
 
-    /// The time that the test has covered so far, in Unix seconds. `None` if no runner started.
-    pub fn time_of_test(&self) -> Option<Range<i64>> {
-        if self.started == 0 {
-            return None;
-        }
-        let start = self.start_at?.round_subsecs(0).timestamp();
+    /// The time that a running test has covered so far, in Unix seconds. `None` if no runner started.
+    pub fn time_so_far(&self) -> Option<Range<i64>> {
+        let start_at = self.start_at.filter(|_| self.started > 0)?;
+        // Runners report their test's duration only at its end. Until then, add up the timeline's intervals, each of
+        // which is `step` seconds long.
         let timeline = &self.merged.live_metrics.timeline;
-        let seconds = match self.state {
-            State::Ended => self.merged.load_seconds.ceil() as u32,
-            // Runners report their test's duration only at its end. Until then, add up the timeline's intervals, each
-            // of which is `step` seconds long.
-            State::Gathering | State::Running => (timeline.intervals.len() * timeline.step) as u32,
-        };
-        Some(start..start + i64::from(seconds))
+        Some(unix_seconds(start_at, (timeline.intervals.len() * timeline.step) as f64))
     }
 
     /// Whether any runner has a result, which may be partial.
@@ -150,28 +149,6 @@ impl Summary {
         thresholds.retain(|threshold| threshold.script.as_deref() == script);
         thresholds
     }
-
-    /// The finding that is the reason for the exit code. None if the reason is something else.
-    pub fn worst_finding(&self) -> Option<&Finding> {
-        for finding in &self.findings {
-            let is_about_one_runner = finding.runner.is_some();
-            if is_about_one_runner && self.stage_problem.is_some() {
-                // The whole stage's problem has priority over that of one runner.
-                continue;
-            }
-            if finding.is_problem() && finding.reason == self.reason {
-                return Some(finding);
-            }
-        }
-        None
-    }
-
-    /// The line of a finding, with the names of all runners that it applies to.
-    pub fn line_of(&self, finding: &Finding) -> String {
-        // `lines_of` merges findings with the same text, so their line is the first one.
-        let mut lines = lines_of(&self.findings, |other| other.text == finding.text);
-        lines.remove(0)
-    }
 }
 
 /// What is needed besides the runners to evaluate a result.
@@ -183,8 +160,12 @@ pub struct Context<'a> {
     pub min_load: Option<f64>,
     /// How much of the test's beginning the runners should have left out (`--skip-first`).
     pub skip_first: Option<Duration>,
+    /// The options that the user gave, but that judge only the main test, which this stage is not.
+    pub options_not_applied: Vec<&'static str>,
+    /// The results of the stages before this one, if it is the run's last.
+    pub earlier_stages: &'a [Rc<Summary>],
     /// Earlier runs to compare the result with.
-    pub baselines: Vec<Baseline>,
+    pub baselines: Baselines,
     /// How much worse a number may be than in earlier runs, as a share of the earlier value (`--baseline-fail`).
     pub allowed_change: Option<f64>,
     /// The pipeline that started tminus. The result names its commit and its address.
@@ -196,110 +177,98 @@ pub struct Context<'a> {
 /// `outcome` is how the stage and its runners ended, and `assessment` is what the runners measured and reported.
 pub fn judge(outcome: &Outcome, assessment: Assessment, context: &Context) -> Summary {
     let thresholds = judge_own_thresholds(outcome, &assessment, context.thresholds);
-    let Assessment { mut runners, results, unfinished, scenarios, merged, mut findings } =
+    let Assessment { mut runners, results, unfinished, scenarios, merged, findings, target } =
         assessment;
-
-    // In a cluster, failed requests to localhost suggest a wrong address. With `tminus local`, it is a valid target.
-    let is_local_run = outcome.share_a_clock;
-    if !is_local_run && let Some(address) = unreachable_localhost(&merged.live_metrics) {
-        findings.push(Finding::note(format!(
-            "all requests to {address} failed: in a cluster, that is the runner's own pod. Set the target's address in the \
-             script, or with -e if the script reads it from a variable"
-        )));
-    }
-
     let seconds_per_interval = merged.live_metrics.timeline.step;
     for runner in &mut runners {
         let result = results.iter().find(|result| result.runner == runner.runner);
         runner.measured = result.map(|result| MeasuredByRunner::new(result, seconds_per_interval));
     }
     let mut summary = Summary {
-        stage_problem: stage_problem(outcome, &findings),
         clusters: groups_by_cluster(&runners, &results),
         scripts: groups_by_script(&runners, &results),
-        findings,
+        findings: findings_of_run(outcome, findings, context.earlier_stages),
+        target,
         run_metadata: RunMetadata::new(&results, &merged.live_metrics, context.pipeline.clone()),
         iterations_that_threw: add_up_exceptions(&results),
         merged,
         unfinished,
         thresholds,
-        completed_iterations: CompletedIterations::of(&scenarios, context.min_load),
+        completed_iterations: completed_iterations(outcome, &scenarios, context.min_load),
         scenarios,
         // The names, the times and the runners are known without results.
         ..summary_without_results(outcome, State::Ended, runners)
     };
-    if summary.complete_results() > 0 {
-        summary.check_demands(&Vec::from_iter(&results), context);
-    } else if exit_reason(outcome, &summary) == ExitReason::Passed {
-        // A run passes without results only if `--wait` is not set, because `tminus` then exits before the test ends.
-        if context.min_load.is_some() {
-            summary.add_note("--min-load was not checked, because it needs --wait");
-        }
-        if !context.thresholds.is_empty() {
-            summary.add_note("--threshold was not evaluated, because it needs --wait");
-        }
+    check_demands(&mut summary, &Vec::from_iter(&results), context);
+    // In a cluster, failed requests to localhost suggest a wrong address. With `tminus local`, it is a valid target.
+    let is_local_run = outcome.share_a_clock;
+    if !is_local_run && let Some(address) = unreachable_localhost(&summary.merged.live_metrics) {
+        summary
+            .findings
+            .push(Finding::UnreachableLocalhost(address));
     }
-    summary.add_notes_on_iterations();
-    summary.reason = exit_reason(outcome, &summary);
+    summary.findings.extend(doubts(&summary));
     summary
 }
 
-impl Summary {
-    fn add_note(&mut self, text: impl Into<String>) {
-        self.findings.push(Finding::note(text));
-    }
-
-    fn add_notes_on_iterations(&mut self) {
-        if let Some(load) = self.completed_iterations
-            && !load.is_complete()
-        {
-            self.add_note(format!(
-                "completed {} of {} planned iterations",
-                load.made, load.planned
-            ));
-        }
-        let interrupted = self.scenarios.iter().map(|row| row.load.interrupted);
-        let interrupted = interrupted.fold(0, u64::saturating_add) as usize;
-        if interrupted > 0 {
-            self.add_note(format!(
-                "k6 interrupted {}: requests that were still waiting for a response are in no metric",
-                counted(interrupted, "iteration")
-            ));
+/// None if no scenario plans a number of iterations, or if a script's plan is unknown because it has no result.
+fn completed_iterations(
+    outcome: &Outcome,
+    scenarios: &[ScenarioRow],
+    min_load: Option<f64>,
+) -> Option<CompletedIterations> {
+    for script in outcome.script_names() {
+        if !scenarios.iter().any(|row| row.script.as_deref() == script) {
+            return None;
         }
     }
+    CompletedIterations::of(scenarios, min_load)
 }
 
-fn exit_reason(outcome: &Outcome, summary: &Summary) -> ExitReason {
+/// Puts the findings about the runners between those about earlier stages and about this stage as a whole.
+fn findings_of_run(
+    outcome: &Outcome,
+    of_runners: Vec<Finding>,
+    earlier_stages: &[Rc<Summary>],
+) -> Vec<Finding> {
+    let has_failed_runner = of_runners.iter().any(Finding::is_failure);
+    let mut findings = Vec::from_iter(earlier_stages.iter().cloned().map(Finding::EarlierStage));
+    findings.extend(of_runners);
     if let Some(error) = &outcome.error {
-        // The error ended the stage for all runners, so it has priority over problems of single runners.
+        // `Impossible` says that too few runners are left, and `Stuck` that too few can become ready. Neither says why.
+        let says_only_that_runners_failed = matches!(error, Error::Impossible | Error::Stuck);
         let had_start_time = outcome.plan.is_some();
-        return ExitReason::of_stage(error, had_start_time, &outcome.runners);
-    }
-    let mut reason = summary.reason_of_checks();
-    if let [only_runner] = &outcome.runners[..]
-        && let Status::Ended(end) = &only_runner.status
+        findings.push(Finding::StageFailed(StageProblem {
+            error: error.to_string(),
+            reason: ExitReason::of_stage(error, had_start_time, &outcome.runners),
+            had_start_time,
+            is_explained_by_runners: says_only_that_runners_failed && has_failed_runner,
+        }));
+    } else if let Some(cause) = &outcome.aborted_for
+        && !has_failed_runner
     {
-        // With a single runner, use its exit code, even if it failed before the start.
-        reason = reason.or_worse(ExitReason::of_runner(end.code));
+        findings.push(Finding::AbortedFor(cause.clone()));
     }
-    // `aborted_for` is set if one runner caused an abort. The others then did not complete their load.
-    let is_load_missing = outcome.count_started() < outcome.wanted || outcome.aborted_for.is_some();
-    if is_load_missing {
-        reason = reason.or_worse(ExitReason::Incomplete);
-    }
-    reason
+    findings
 }
 
-fn stage_problem(outcome: &Outcome, findings: &[Finding]) -> Option<StageProblem> {
-    let error = outcome.error.as_ref()?;
-    // `Impossible` says that too few runners are left, and `Stuck` that too few can become ready. Neither says why.
-    let says_only_that_runners_failed = matches!(error, Error::Impossible | Error::Stuck);
-    let has_problems = findings.iter().any(Finding::is_problem);
-    Some(StageProblem {
-        error: error.to_string(),
-        had_start_time: outcome.plan.is_some(),
-        is_explained_by_runners: says_only_that_runners_failed && has_problems,
-    })
+/// The result of a stage that never started, so that a pipeline which shows its files finds them.
+///
+/// `outcome` has an error if that is the reason. Otherwise, the last of the `earlier_stages` has failed.
+pub fn summarize_not_started(outcome: &Outcome, earlier_stages: &[Rc<Summary>]) -> Summary {
+    let mut findings = findings_of_run(outcome, Vec::new(), earlier_stages);
+    if outcome.error.is_none()
+        && let Some(failed) = earlier_stages.last()
+    {
+        findings.push(Finding::NotStarted { failed_stage: failed.stage.clone() });
+    }
+    Summary { findings, ..summary_without_results(outcome, State::Ended, Vec::new()) }
+}
+
+/// The time of a test that lasted this many seconds.
+pub(crate) fn unix_seconds(start_at: DateTime<Utc>, seconds: f64) -> Range<i64> {
+    let start = start_at.round_subsecs(0).timestamp();
+    start..start + i64::from(seconds.ceil() as u32)
 }
 
 /// Summarizes an unfinished stage. It has no thresholds and checks yet, because runners report them at the end.
@@ -313,7 +282,7 @@ pub fn summarize_so_far(outcome: &Outcome, progress: &str, results: &[RunnerResu
         runners.push(RunnerRow::new(runner, outcome));
     }
     Summary {
-        findings: vec![Finding::note(progress)],
+        findings: vec![Finding::Progress(progress.to_owned())],
         merged: MergedResult::new(&Vec::from_iter(results)),
         scripts: groups_by_script(&runners, results),
         // The names, the times and the runners are known without results.
@@ -340,8 +309,6 @@ fn summary_without_results(outcome: &Outcome, state: State, runners: Vec<RunnerR
         clusters: Vec::new(),
         scripts: Vec::new(),
         findings: Vec::new(),
-        stage_problem: None,
-        reason: ExitReason::Passed,
         merged: MergedResult::default(),
         unfinished: Vec::new(),
         thresholds: Vec::new(),

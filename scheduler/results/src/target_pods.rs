@@ -58,6 +58,11 @@ impl PodHistory {
         Self { counts, redeployed }
     }
 
+    /// Whether the workload was redeployed, or lost all its pods.
+    pub fn was_disrupted(&self) -> bool {
+        self.redeployed.is_some() || self.counts.iter().skip(1).any(|count| count.pods == 0)
+    }
+
     /// Drops the changes up to this second. A pod that was gone before the watch began is unknown, so its replacement
     /// would look like scaling.
     pub fn forget_until(&mut self, second: i64) {

@@ -4,7 +4,7 @@ use protocol::{AddedThreshold, Condition};
 
 use crate::percentile::Estimate;
 use crate::unit::without_tags;
-use crate::{Finding, Summary, TargetActivity, Threshold, ThresholdVerdict};
+use crate::{Obstacle, TargetActivity, Threshold, ThresholdVerdict};
 
 const TARGET_RESTARTS: &str = "target_restarts";
 
@@ -22,38 +22,30 @@ pub fn check_target_threshold(metric: &str, statistic: &str) -> Result<(), Strin
     Ok(())
 }
 
-/// Evaluates those of these thresholds that are about the target, once `summary.target` is known.
-pub fn judge_target_thresholds(summary: &mut Summary, added: &[AddedThreshold]) {
-    for AddedThreshold { metric, expression } in
-        added.iter().filter(|added| is_about_target(&added.metric))
-    {
-        let Some(condition) = Condition::parse(expression) else {
-            continue;
-        };
-        let restarts = count_restarts(summary.target.as_ref(), metric);
-        let verdict = match restarts {
-            Ok(count) if condition.holds(count) => ThresholdVerdict::Passed,
-            Ok(_) => ThresholdVerdict::Failed,
-            Err(why) => {
-                summary
-                    .findings
-                    .push(Finding::not_evaluated(&format!("{metric} {expression}"), why));
-                ThresholdVerdict::NotEvaluated
-            }
-        };
-        let measured = Estimate::exact(restarts.unwrap_or_default());
-        summary
-            .thresholds
-            .push(Threshold::new(metric, expression, &condition, measured, verdict));
-        summary.reason = summary.reason.or_worse(summary.reason_of_checks());
-    }
+/// Evaluates a threshold about the target. The obstacle says why it could not be evaluated.
+pub fn judge_target_threshold(
+    target: Option<&TargetActivity>,
+    AddedThreshold { metric, expression }: &AddedThreshold,
+) -> (Option<Threshold>, Option<Obstacle>) {
+    let Some(condition) = Condition::parse(expression) else {
+        return (None, Some(Obstacle::NoSuchStatistic));
+    };
+    let (verdict, restarts, obstacle) = match count_restarts(target, metric) {
+        Ok(count) if condition.holds(count) => (ThresholdVerdict::Passed, count, None),
+        Ok(count) => (ThresholdVerdict::Failed, count, None),
+        Err(obstacle) => (ThresholdVerdict::NotEvaluated, 0.0, Some(obstacle)),
+    };
+    let measured = Estimate::exact(restarts);
+    (
+        Some(Threshold::new(metric, expression, &condition, measured, verdict)),
+        obstacle,
+    )
 }
 
-/// The error says why the number is unknown.
-fn count_restarts(target: Option<&TargetActivity>, metric: &str) -> Result<f64, &'static str> {
-    let target = target.ok_or("it needs --observe")?;
+fn count_restarts(target: Option<&TargetActivity>, metric: &str) -> Result<f64, Obstacle> {
+    let target = target.ok_or(Obstacle::NotObserved)?;
     if !target.are_all_events_known || target.workloads.is_empty() {
-        return Err("--observe has not watched the target's pods for the whole test");
+        return Err(Obstacle::NotObservedThroughout);
     }
     let Some(name) = tagged_workload(metric) else {
         return Ok(target
@@ -65,7 +57,7 @@ fn count_restarts(target: Option<&TargetActivity>, metric: &str) -> Result<f64, 
     let workload = target
         .workloads_and_containers()
         .find(|workload| workload.name == name);
-    Ok(workload.ok_or("--observe found no such workload")?.restarts as f64)
+    Ok(workload.ok_or(Obstacle::NoSuchWorkload)?.restarts as f64)
 }
 
 /// `cart` for `target_restarts{workload:cart}`.
@@ -81,7 +73,7 @@ mod tests {
     use super::*;
     use crate::ThresholdVerdict::{Failed, NotEvaluated, Passed};
     use crate::thresholds::parse_threshold;
-    use crate::{Workload, samples};
+    use crate::{Context, Workload, assess_runners, judge, samples};
 
     #[test]
     fn a_threshold_on_restarts_passes_only_if_they_were_counted() {
@@ -99,17 +91,19 @@ mod tests {
             ("target_restarts: count<3", Some(false), NotEvaluated),
             ("target_restarts: count<3", None, NotEvaluated),
         ] {
-            let mut summary =
-                samples::summary(&samples::outcome(vec![samples::finished("a", 0, json!({}))]));
-            summary.target = were_watched.map(|are_all_events_known| TargetActivity {
+            let outcome = samples::outcome(vec![samples::finished("a", 0, json!({}))]);
+            let mut assessment = assess_runners(&outcome, outcome.reported.results.clone(), true);
+            assessment.target = were_watched.map(|are_all_events_known| TargetActivity {
                 workloads: vec![workload("cart", 2), workload("db", 0)],
                 are_all_events_known,
                 ..TargetActivity::default()
             });
-            judge_target_thresholds(&mut summary, &[parse_threshold(text).expect("it is valid")]);
+            let thresholds = &[parse_threshold(text).expect("it is valid")];
+            let summary =
+                judge(&outcome, assessment, &Context { thresholds, ..Context::default() });
             assert_eq!(summary.thresholds[0].verdict, verdict, "{text}");
             assert_eq!(
-                summary.reason.exit_code(),
+                summary.verdict().exit_code(),
                 if verdict == Passed { 0 } else { 99 },
                 "{text}"
             );

@@ -73,6 +73,24 @@ impl Workload {
         self.events.iter().any(|event| event.kind == kind)
     }
 
+    /// The events during the test, without those that only show scaling or redeploying.
+    pub fn unexplained_events(&self) -> Vec<&Event> {
+        let explains_removals = self.pods.redeployed.is_some() || self.pods.counts.len() > 1;
+        let mut events = Vec::from_iter(self.events.iter().filter(|event| event.second >= 0));
+        events.retain(|event| match event.kind {
+            EventKind::Added => false,
+            EventKind::Removed => !explains_removals,
+            _ => true,
+        });
+        events
+    }
+
+    /// Whether it was restarted or redeployed during the test, or lost a pod.
+    pub fn was_disrupted(&self) -> bool {
+        let events = self.unexplained_events();
+        self.pods.was_disrupted() || events.iter().any(|event| event.kind.is_disruption())
+    }
+
     fn add_usage(&mut self, pod: &str, usage: &UsageRecord, test: &Range<i64>) {
         self.cpu.add(pod, &usage.cpu, test);
         self.memory.add(pod, &usage.memory, test);

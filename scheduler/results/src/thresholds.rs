@@ -9,7 +9,7 @@ use serde::Serialize;
 use crate::merge::{merged_value, metric_kind, metrics_with_samples};
 use crate::percentile::Estimate;
 use crate::target_threshold::check_target_threshold;
-use crate::{Assessment, Finding};
+use crate::{Assessment, Obstacle};
 
 /// The statistics for thresholds in k6, except percentiles.
 const STATISTICS: [&str; 7] = ["count", "rate", "value", "avg", "min", "med", "max"];
@@ -41,6 +41,9 @@ pub struct Threshold {
     /// The number of runners in which k6 reported the threshold as failed, based on that runner's samples alone.
     #[serde(rename = "failed_alone")]
     pub failing_runners: usize,
+    /// Whether it is from `--threshold`.
+    #[serde(skip)]
+    pub is_added: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
@@ -76,6 +79,7 @@ impl Threshold {
             judged_value: measured.value,
             verdict,
             failing_runners: 0,
+            is_added: false,
         }
     }
 
@@ -156,14 +160,14 @@ pub fn judge_own_thresholds(
     thresholds
 }
 
-/// Evaluates a threshold from `--threshold` over all runners. The finding says why it could not be evaluated.
+/// Evaluates a threshold from `--threshold` over all runners. The obstacle says why it could not be evaluated.
 ///
 /// `selects_nothing`: whether its tags name something that the test lacks. Then even a Counter's 0 is no measurement.
 pub fn judge_added_threshold(
     runners: &[&RunnerResult],
     AddedThreshold { metric, expression }: &AddedThreshold,
     selects_nothing: bool,
-) -> (Option<Threshold>, Option<Finding>) {
+) -> (Option<Threshold>, Option<Obstacle>) {
     let mut threshold = judge_threshold(runners, metric, expression);
     let is_reported = runners
         .iter()
@@ -172,18 +176,15 @@ pub fn judge_added_threshold(
     let why = match &mut threshold {
         Some(threshold) if threshold.verdict == ThresholdVerdict::NoSamples || counts_nothing => {
             threshold.verdict = ThresholdVerdict::NotEvaluated;
-            "the metric has no samples"
+            Obstacle::NoSamples
         }
         Some(_) => return (threshold, None),
-        None if metric_kind(runners, metric).is_some() => "the metric has no such statistic",
-        None if is_reported => "the metric's type differs between the scripts",
-        None if metric.contains('{') => {
-            "the metric was not measured. Metrics with tags are measured only for the script's own thresholds, and \
-             for --threshold of `run` and `local` with tminus-agent 0.4 or later"
-        }
-        None => "the metric was not measured",
+        None if metric_kind(runners, metric).is_some() => Obstacle::NoSuchStatistic,
+        None if is_reported => Obstacle::MixedTypes,
+        None if metric.contains('{') => Obstacle::TagsNotMeasured,
+        None => Obstacle::NotMeasured,
     };
-    (threshold, Some(Finding::not_evaluated(&format!("{metric} {expression}"), why)))
+    (threshold, Some(why))
 }
 
 /// Evaluates each threshold that any runner has.
@@ -329,15 +330,16 @@ mod tests {
             // The runner reported it like a script's own.
             ("orders: count>5", ExitReason::Passed, 1, 0),
             ("orders: count>8", ExitReason::Passed, 2, 0),
-            ("orders: count>9", ExitReason::ThresholdFailed, 2, 0),
+            ("orders: count>9", ExitReason::ThresholdFailed, 2, 1),
             ("orders{page:a}: count>1", ExitReason::ThresholdFailed, 1, 1),
         ] {
             let threshold = parse_threshold(added).expect("it is a threshold");
             let context = Context { thresholds: &[threshold], ..Context::default() };
             let summary = samples::summary_in(&context, &outcome);
-            assert_eq!(summary.reason, reason, "{added}");
+            assert_eq!(summary.verdict().reason(), reason, "{added}");
             assert_eq!(summary.thresholds.len(), thresholds, "{added}");
             assert_eq!(summary.findings.len(), problems, "{added}");
+            assert_eq!(summary.has_passed_gates(), problems == 0, "{added}");
         }
     }
 
@@ -354,7 +356,7 @@ mod tests {
             samples::finished("b", 99, with_samples),
         ]);
         let summary = samples::summary(&outcome);
-        assert_eq!(summary.reason, ExitReason::ThresholdFailed);
+        assert_eq!(summary.verdict().reason(), ExitReason::ThresholdFailed);
         assert_eq!(summary.thresholds.len(), 1);
     }
 

@@ -1,38 +1,29 @@
 //! What it means for a run if a runner could not learn the type of a metric, such as Counter or Rate, from k6.
 
-use protocol::{Condition, Kind, Metric, RunnerName, RunnerResult};
+use protocol::{Condition, Kind, Metric, RunnerResult};
 
-use crate::{ExitReason, Finding};
+use crate::RunnerFinding;
 
 /// A threshold on a metric of an unknown type fails the run. Without thresholds, such a metric only gets a note.
-pub fn findings_about_types(runner: &RunnerName, result: &RunnerResult) -> Vec<Finding> {
+pub fn findings_about_types(result: &RunnerResult) -> Vec<RunnerFinding> {
     let mut findings = Vec::new();
     if let Some(unknown) = &result.unknown_types {
-        let reason = &unknown.reason;
-        let mut without_thresholds = Vec::new();
-        for metric in &unknown.metrics {
-            if result.missing_metrics.contains(metric) {
-                let text = format!(
-                    "the thresholds on {metric} cannot be evaluated, because its type is unknown: {reason}"
-                );
-                findings.push(Finding::about(runner, ExitReason::ThresholdFailed, text));
+        let mut metrics = Vec::new();
+        for metric in unknown.metrics.iter().cloned() {
+            if result.missing_metrics.contains(&metric) {
+                let reason = unknown.reason.clone();
+                findings.push(RunnerFinding::TypeOfThresholdUnknown { metric, reason });
             } else {
-                without_thresholds.push(metric.as_str());
+                metrics.push(metric);
             }
         }
-        if !without_thresholds.is_empty() {
-            let metrics = without_thresholds.join(", ");
-            let text = format!("its result lacks {metrics}, because the type is unknown: {reason}");
-            findings.push(Finding::about(runner, ExitReason::Passed, text));
+        if !metrics.is_empty() {
+            findings.push(RunnerFinding::TypesUnknown { metrics, reason: unknown.reason.clone() });
         }
     }
     for (name, metric) in &result.metrics {
         if is_mistaken_for_trend(metric) {
-            let text = format!(
-                "the thresholds on {name} cannot be evaluated, because they do not fit a Trend. If it is not one, \
-                 update tminus-agent"
-            );
-            findings.push(Finding::about(runner, ExitReason::ThresholdFailed, text));
+            findings.push(RunnerFinding::MistakenForTrend(name.clone()));
         }
     }
     findings
@@ -60,6 +51,7 @@ mod tests {
     use serde_json::{Value, json};
 
     use super::*;
+    use crate::{ExitReason, Severity};
 
     fn trend(count: u64, threshold: &str) -> Value {
         json!({"metrics": {"errors": {"count": count, "avg": 1, "thresholds": {threshold: false}}}})
@@ -67,22 +59,22 @@ mod tests {
 
     #[test]
     fn an_unknown_type_fails_the_thresholds_that_depend_on_it() {
-        use ExitReason::{Passed, ThresholdFailed};
+        let fails = Severity::Failure(ExitReason::ThresholdFailed);
         let unknown = json!({"metrics": ["errors"], "reason": "no room"});
         for (result, expected) in [
-            (json!({"unknown_types": unknown, "unjudged": ["errors"]}), vec![ThresholdFailed]),
-            (json!({"unknown_types": unknown}), vec![Passed]),
+            (json!({"unknown_types": unknown, "unjudged": ["errors"]}), vec![fails]),
+            (json!({"unknown_types": unknown}), vec![Severity::Note]),
             (json!({"unjudged": ["errors"]}), vec![]),
-            (trend(5, "rate<0.1"), vec![ThresholdFailed]),
-            (trend(5, "value<9"), vec![ThresholdFailed]),
+            (trend(5, "rate<0.1"), vec![fails]),
+            (trend(5, "value<9"), vec![fails]),
             (trend(5, "avg<9"), vec![]),
             (trend(0, "rate<0.1"), vec![]),
         ] {
             let parsed: RunnerResult =
                 serde_json::from_value(result.clone()).expect("it is a result");
-            let findings = findings_about_types(&parsed.runner, &parsed);
-            let reasons: Vec<ExitReason> = findings.iter().map(|finding| finding.reason).collect();
-            assert_eq!(reasons, expected, "{result}");
+            let findings = findings_about_types(&parsed);
+            let severities = Vec::from_iter(findings.iter().map(RunnerFinding::severity));
+            assert_eq!(severities, expected, "{result}");
         }
     }
 }

@@ -12,11 +12,15 @@ use kubernetes::ObserveOptions;
 use model::Error;
 use program::terminal::print_error_line;
 use protocol::clean::clean_text;
+use results::parse_percent;
 
 use super::TestOptions;
 
 /// These say where one command shows the result, and not how the test is run and judged.
 const NOT_STORED: [&str; 2] = ["output", "results"];
+
+/// A later command adds its values of these options to the stored ones, because the run's gates depend on them.
+const ADDED_UP: [&str; 2] = ["threshold", "observe"];
 
 /// The values of each option, by its name without `--`. A switch has none.
 pub type StoredOptions = BTreeMap<String, Vec<String>>;
@@ -50,12 +54,16 @@ impl GivenOptions {
         stored
     }
 
-    /// Adds those `stored` options that the user has not set now, and tells the user about them.
+    /// Adds the `stored` options, and tells the user about them. An option that is given now replaces the stored one,
+    /// but cannot remove or loosen a gate.
     pub fn with_stored(&self, stored: &StoredOptions) -> Result<AllOptions, Error> {
         let command = AllOptions::command();
+        let mut given = self.0.clone();
         let mut added = Vec::new();
         for (name, values) in stored {
-            if self.0.contains_key(name) || NOT_STORED.contains(&name.as_str()) {
+            let values = self.values_to_add(name, values);
+            let is_replaced = self.0.contains_key(name) && values.is_empty();
+            if is_replaced || NOT_STORED.contains(&name.as_str()) {
                 continue;
             }
             let mut options = command.get_arguments();
@@ -65,7 +73,6 @@ impl GivenOptions {
                     clean_text(name)
                 )));
             };
-            let values = Vec::from_iter(values.iter().map(|value| clean_text(value).into()));
             let words = words_of(name, &values);
             // Anyone who can write the run's ConfigMap can store options, and must not reach all files of this machine.
             if takes_path(option) && !values.iter().all(is_in_working_directory) {
@@ -75,18 +82,44 @@ impl GivenOptions {
                 ));
                 continue;
             }
+            if !ADDED_UP.contains(&name.as_str()) {
+                given.remove(name);
+            }
             added.extend(words);
         }
         if !added.is_empty() {
             let words = added.join(" ".as_ref());
             print_error_line(format_args!("using the run's options: {}", words.display()));
         }
-        let given = self
-            .0
+        let given_words = given
             .iter()
             .flat_map(|(name, values)| words_of(name, values));
-        AllOptions::try_parse_from(given.chain(added)).map_err(cannot_apply)
+        AllOptions::try_parse_from(given_words.chain(added)).map_err(cannot_apply)
     }
+
+    /// The stored values of an option that apply besides, or instead of, those that are given now.
+    fn values_to_add(&self, name: &str, stored: &[String]) -> Vec<OsString> {
+        let mut values =
+            Vec::from_iter(stored.iter().map(|value| OsString::from(clean_text(value))));
+        let Some(given) = self.0.get(name) else {
+            return values;
+        };
+        if ADDED_UP.contains(&name) {
+            values.retain(|value| !given.contains(value));
+            return values;
+        }
+        let is_stored_stricter = match name {
+            "min-load" => share(&values) > share(given),
+            "baseline-fail" => share(&values) < share(given),
+            _ => false,
+        };
+        if is_stored_stricter { values } else { Vec::new() }
+    }
+}
+
+/// The value of an option such as `--min-load 95%`.
+fn share(values: &[OsString]) -> Option<f64> {
+    parse_percent(values.last()?.to_str()?).ok()
 }
 
 /// `--name=value` for each value, or `--name` for a switch.
@@ -188,6 +221,30 @@ mod tests {
         assert_eq!(all.target.observe.len(), 2);
         assert!(all.test.result.results.is_none());
         assert_eq!(all.test.result.output, program::Output::Json);
+    }
+
+    #[test]
+    fn a_later_command_can_add_gates_but_not_loosen_them() {
+        let command =
+            |options: &str| given(&format!("tminus start --job a --history src {options}"));
+        let first =
+            command("--threshold a:count>1 --min-load 90% --baseline-fail 10% --observe shop");
+        for (later, thresholds, observed, min_load, baseline_fail) in [
+            ("--threshold a:count>1 --observe shop", 1, 1, 0.9, 0.1),
+            ("--threshold b:count>1 --observe db", 2, 2, 0.9, 0.1),
+            ("--min-load 50% --baseline-fail 50%", 1, 1, 0.9, 0.1),
+            ("--min-load 95% --baseline-fail 5%", 1, 1, 0.95, 0.05),
+        ] {
+            let all = command(later)
+                .with_stored(&first.to_store())
+                .expect("they are valid");
+            let result = all.test.result;
+            assert_eq!((result.thresholds.len(), all.target.observe.len()), (thresholds, observed));
+            assert_eq!(
+                (result.min_load, result.baseline_fail),
+                (Some(min_load), Some(baseline_fail))
+            );
+        }
     }
 
     #[test]

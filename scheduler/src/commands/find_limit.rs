@@ -16,7 +16,7 @@ use program::terminal::{print_error_line, print_json, print_text};
 use program::{Output, Signals, warn_once};
 use protocol::LoadPart;
 use report::limit;
-use results::history::{History, LoadToCompare};
+use results::history::{Baselines, History, LoadToCompare, Mismatch};
 use results::search::{
     Ending, LoadUnit, Measurements, RecoveryGoal, Search, Step, Trial, Verdict, judge_all,
     lightest_that_holds, next_step,
@@ -65,7 +65,7 @@ struct Trials<RunTest> {
 pub async fn find_limit(
     options: SearchOptions,
     run_test: impl AsyncFn(TestOptions, Rc<dyn Supervisor>, &str) -> Result<RunEnd, Error>,
-) -> Result<ExitReason, Error> {
+) -> Result<Search, Error> {
     if let Some(directory) = &options.test.result.results {
         // Remove the result of an earlier search. If this fails, writing the new result after the first trial fails
         // too, and reports why.
@@ -83,6 +83,7 @@ pub async fn find_limit(
         ending: None,
         difference: None,
         lacks_baseline: false,
+        history_ruled_out: Vec::new(),
     };
     let mut trials = Trials {
         options,
@@ -96,7 +97,7 @@ pub async fn find_limit(
     let ending = trials.run_all().await?;
     trials.search.ending = Some(ending);
     trials.finish();
-    Ok(trials.search.exit_reason())
+    Ok(trials.search)
 }
 
 impl<RunTest> Trials<RunTest>
@@ -148,7 +149,9 @@ where
         let end = match self.run_test_once(&trial, &name).await {
             Ok(end) => end,
             // If the first trial cannot run, the search has nothing to show but the error.
-            Err(error) if self.search.trials.is_empty() => return Err(error),
+            Err(error) if self.search.trials.is_empty() && !self.was_interrupted() => {
+                return Err(error);
+            }
             Err(error) => return Ok(Some(self.ending_of_error(&error))),
         };
         let summary = match self.result_of(&end) {
@@ -245,7 +248,7 @@ where
         // `--at` sets only the first trial's start time.
         self.options.test.stage.at = None;
         let end = end_or_error?;
-        for summary in &end.results {
+        for summary in end.earlier.iter().map(Rc::as_ref).chain([&end.last]) {
             // The search's report needs the name and the number of runners, even if this trial failed.
             self.search.test_name.clone_from(&summary.test_name);
             self.search.runners = summary.wanted;
@@ -282,14 +285,9 @@ where
         if self.was_interrupted() {
             return Err(Ending::Interrupted);
         }
-        // There is one result per stage, and the main test comes after any warm-ups.
-        let Some(main_test) = end.results.last() else {
-            let why = format!("exit code {}", end.reason.exit_code());
-            return Err(ending_of_failure(end.reason, why));
-        };
-        match failure_of_run(main_test) {
-            Some(why) => Err(ending_of_failure(end.reason, why)),
-            None => Ok(main_test),
+        match failure_of_run(&end.last) {
+            Some(why) => Err(ending_of_failure(end.verdict().reason(), why)),
+            None => Ok(&end.last),
         }
     }
 
@@ -312,14 +310,24 @@ where
         let is_interleaved = self.search.is_interleaved();
         let skipped = self.search.skipped;
         let load = LoadToCompare { is_interleaved, skipped, ..LoadToCompare::default() };
-        let mut baselines = history.baselines(options, &self.search.test_name, stage, &load);
+        let Baselines { runs: mut baselines, ruled_out } =
+            history.baselines(options, &self.search.test_name, stage, &load);
         baselines.retain(|baseline| baseline.is_of_part(stage, skipped));
         // Compare before writing the files and the history, because both contain the difference.
         self.search.difference = self.compare(&baselines, options.baseline_fail);
-        // An empty history is no fault, because it has to begin with some search.
-        let needs_baseline = options.baseline_fail.is_some() && !options.baselines.is_empty();
-        self.search.lacks_baseline =
-            needs_baseline && self.search.limit().is_some() && self.search.difference.is_none();
+        let has_compared_nothing = options.baseline_fail.is_some()
+            && self.search.limit().is_some()
+            && self.search.difference.is_none();
+        if has_compared_nothing && !options.baselines.is_empty() {
+            self.search.lacks_baseline = true;
+        } else if has_compared_nothing {
+            // Both lists are empty when a history begins.
+            self.search.history_ruled_out = if baselines.is_empty() {
+                ruled_out
+            } else {
+                vec![Mismatch::OtherUnit]
+            };
+        }
         self.write_files();
         // The name is unknown if the search was stopped before its first trial had runners.
         let has_name = !self.search.test_name.is_empty();

@@ -14,12 +14,12 @@ use program::Signals;
 use program::progress_line::with_signs_of_life;
 use program::terminal::print_error_line;
 use protocol::{ExitMeaning, StageName, exit};
-use results::ExitReason;
+use results::Finding;
 use tokio::time::timeout;
 
 use super::job_end::{ENDED_WITHIN, end_job, end_job_at_once};
 use super::rules::Rules;
-use super::stages::{RunEnd, start_stages};
+use super::stages::{RunEnd, add_late_finding, start_stages};
 use crate::cli::TestOptions;
 
 /// Which Jobs and test stages (warm-ups and the main test) to start, and how.
@@ -70,7 +70,8 @@ pub async fn start_jobs(mut start: JobStart, mut signals: Signals) -> Result<Run
     run.supervisor = start.supervisor;
     run.has_added_warm_up = start.has_added_warm_up;
     let options = &start.options.result;
-    let end = start_stages(&mut run, options, &stages, &stages_of_job, start.wait, &target).await;
+    let mut end =
+        start_stages(&mut run, options, &stages, &stages_of_job, start.wait, &target).await;
 
     if let Some(Error::Silent(_) | Error::NotStopped) = &run.outcome.error {
         // The runners stopped reporting (`Silent`), or did not confirm an abort (`NotStopped`). They may still be
@@ -86,12 +87,12 @@ pub async fn start_jobs(mut start: JobStart, mut signals: Signals) -> Result<Run
     // The main test is a Job's last stage. The user may have started only the stages before it.
     let includes_main_test = stages.last() == stages_of_job.last();
     let has_followed_main_test = start.wait && includes_main_test;
-    let mut exit_reason = end.reason;
     for member in run.backend.members() {
-        let reason_of_job = end_job_if_over(&run, member, has_followed_main_test).await;
-        exit_reason = exit_reason.or_worse(reason_of_job);
+        if let Some(finding) = end_job_if_over(&run, member, has_followed_main_test).await {
+            add_late_finding(&run, options, &mut end, finding);
+        }
     }
-    Ok(RunEnd { reason: exit_reason, ..end })
+    Ok(end)
 }
 
 /// The clusters of these Jobs, each only once.
@@ -109,8 +110,8 @@ async fn observed_clusters(jobs: &Jobs) -> Result<Vec<ObservedCluster>, Error> {
     Ok(by_context.into_values().collect())
 }
 
-/// Ends a Job if the run is over but the Job would continue. Returns [`ExitReason::Incomplete`] if one of its
-/// containers tried to run a second test, which the agent refuses. Otherwise returns [`ExitReason::Passed`].
+/// Ends a Job if the run is over but the Job would continue. Returns a finding if one of its
+/// containers tried to run a second test, which the agent refuses.
 ///
 /// - `member`: one of the load test's Jobs, with the connection to its cluster.
 /// - `has_followed_main_test`: whether this program followed the runners to the end of the main test.
@@ -118,7 +119,7 @@ async fn end_job_if_over(
     run: &Run<Jobs>,
     member: &Member,
     has_followed_main_test: bool,
-) -> ExitReason {
+) -> Option<Finding> {
     if was_ended_by_deadline(run, &member.watched) {
         print_error_line("the Job's `activeDeadlineSeconds` ended the test: raise it");
     }
@@ -126,7 +127,7 @@ async fn end_job_if_over(
     let has_failed = run.outcome.error.is_some() || has_runner_caused_abort;
     let is_over = has_failed || has_followed_main_test;
     if !is_over || ends_by_itself(run, &member.watched) {
-        return ExitReason::Passed;
+        return None;
     }
 
     // `in_any_cluster` unwraps an error that names its cluster.
@@ -137,7 +138,7 @@ async fn end_job_if_over(
     if cannot_reach_runners && !has_start_time {
         // Otherwise, the runners would keep waiting for a start time.
         end_job_at_once(member).await;
-        return ExitReason::Passed;
+        return None;
     }
     // Unlike `end_job_at_once`, this first gives the pods time to finish by themselves.
     end_job(member).await

@@ -11,7 +11,7 @@ use kubernetes::job_objects::{
 };
 use kubernetes::jobs::Member;
 use program::terminal::print_error_line;
-use results::ExitReason;
+use results::Finding;
 use tokio::time::{Instant, sleep, timeout};
 
 /// If the pods take longer than this to finish, the user gets a message that `tminus` is waiting for them.
@@ -24,15 +24,14 @@ pub const ENDED_WITHIN: Duration = Duration::from_secs(25);
 ///
 /// `member`: one of the load test's Jobs, with the connection to its cluster.
 ///
-/// Returns [`ExitReason::Incomplete`] if a container tried to run a second test, which tminus-agent refuses. Otherwise
-/// returns [`ExitReason::Passed`].
-pub async fn end_job(member: &Member) -> ExitReason {
+/// Returns a finding if a container tried to run a second test, which tminus-agent refuses.
+pub async fn end_job(member: &Member) -> Option<Finding> {
     let began = Instant::now();
     let mut has_announced_wait = false;
     loop {
         let Ok((job, pods)) = member.watched.job_and_pods() else {
             // The Job was deleted.
-            return ExitReason::Passed;
+            return None;
         };
         let waited = began.elapsed();
         let what_is_left = remainder(&job, &pods, waited);
@@ -63,7 +62,7 @@ pub async fn end_job(member: &Member) -> ExitReason {
             }
         }
         // The wait is over, whether or not the pods have finished.
-        return check_for_second_tests(&pods);
+        return second_test(&pods);
     }
 }
 
@@ -90,18 +89,15 @@ fn command_to_delete(member: &Member) -> String {
     format!("kubectl delete job {name}{namespace_and_context}")
 }
 
-/// Warns the user if a container started k6 a second time. The run is then incomplete, because tminus-agent refuses to
-/// run the second test.
-fn check_for_second_tests(pods: &[Arc<Pod>]) -> ExitReason {
+/// Finds a container that started k6 a second time.
+fn second_test(pods: &[Arc<Pod>]) -> Option<Finding> {
     for pod in pods {
         if let Some(container) = containers_with_second_load(pod).first() {
-            print_error_line(format_args!(
-                "the container {container} of {} starts k6 more than once, but only the first test ran: move every \
-                 test except the last to an init container of its own",
-                pod.name_any()
-            ));
-            return ExitReason::Incomplete;
+            return Some(Finding::SecondTest {
+                pod: pod.name_any(),
+                container: container.to_string(),
+            });
         }
     }
-    ExitReason::Passed
+    None
 }

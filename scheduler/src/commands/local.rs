@@ -17,21 +17,27 @@ use std::rc::Rc;
 use std::{env, fs};
 
 use chrono::Local;
-use coordinator::{Backend, Quorum, Run, STOPPED_WITHIN, Supervisor};
+use coordinator::{
+    Backend, Quorum, Run, STOPPED_BY_SIGNAL, STOPPED_WITHIN, Supervisor, outcome_before_start,
+};
 use futures_util::FutureExt;
 use kubernetes::observe::Observation;
-use model::{Error, Status, check, on_file};
+use model::{Error, Outcome, Status, check, on_file};
 use program::Signals;
 use program::find_k6::k6_command;
 use program::posing::mistake_with_container;
 use program::terminal::print_error_line;
 use program::units::counted;
 use protocol::{Published, StageName, WARM_UP};
-use results::{ExitReason, Finding, OutputDirectory, ResultOptions};
+use results::search::Search;
+use results::{
+    ExitReason, Finding, OutputDirectory, ResultOptions, RunnerFinding, Summary, Verdict,
+    summarize_not_started,
+};
 use tokio::time::sleep;
 
 use super::find_limit::{SearchOptions, find_limit};
-use super::stages::{RunEnd, start_stages};
+use super::stages::{RunEnd, add_late_finding, start_stages};
 use crate::cli::LocalOptions;
 use crate::machine::{Machine, check_before_start};
 use command_directory::CommandDirectory;
@@ -50,13 +56,13 @@ pub async fn local(mut options: LocalOptions) -> Result<ExitReason, Error> {
             // Each runner starts it.
         } else if let Some(variable) = mentioned_runner_variable(command) {
             print_error_line(format_args!(
-                "each runner runs the whole command, because it mentions {variable}"
+                "each runner runs the whole command, because it mentions {variable}. Its output is in runner-*.log"
             ));
         } else {
             return run_command_once(&options, shared).await;
         }
     }
-    Ok(run_test(options, &directory).await?.reason)
+    Ok(run_test(options, &directory).await?.verdict().reason())
 }
 
 /// Decides where the logs and the results go, and stores that in the options. Returns the directory for the logs.
@@ -79,15 +85,30 @@ async fn is_k6_itself(command: &[OsString], shared: &CommandDirectory) -> bool {
     is_k6_in_container || k6_command(command, &shared.links()).await.is_some()
 }
 
+/// The result of a `k6 run`.
+enum TestResult {
+    Run(Box<Summary>),
+    Search(Box<Search>),
+}
+
+impl TestResult {
+    fn verdict(&self) -> Verdict {
+        match self {
+            Self::Run(summary) => summary.verdict(),
+            Self::Search(search) => Verdict::of_search(search),
+        }
+    }
+}
+
 /// Runs one test from the start of its runners to its result. `directory` gets their logs.
-async fn run_test(options: LocalOptions, directory: &OutputDirectory) -> Result<RunEnd, Error> {
+async fn run_test(options: LocalOptions, directory: &OutputDirectory) -> Result<TestResult, Error> {
     let runner_count = runner_count(&options)?;
     if let Some(precision) = options.limit.find_limit {
         print_log_directory(runner_count, directory);
-        let reason = search(options, precision, directory).await?;
-        return Ok(RunEnd { reason, results: Vec::new() });
+        return Ok(TestResult::Search(Box::new(search(options, precision, directory).await?)));
     }
-    run_stages(options, directory, None).await
+    let end = run_stages(options, directory, None).await?;
+    Ok(TestResult::Run(Box::new(end.last)))
 }
 
 /// Runs the warm-up if there is one, and then the main test.
@@ -103,30 +124,49 @@ async fn run_stages(
         check(!reads_input, "--warm-up runs the script twice, so it must be a file")?;
         // No stage listens while the next one is being started.
         let mut signals = Signals::listen();
-        let mut end = run_stage(&options, &directory.join(WARM_UP), supervisor.clone()).await?;
-        if signals.next().now_or_never().is_some() {
-            end.reason = ExitReason::Aborted;
-        }
-        if end.reason != ExitReason::Passed {
-            print_error_line("the main test does not run, because the warm-up did not pass");
-            // The files must not be missing, or be those of an earlier run.
-            if let (Some(summary), None) = (end.results.last_mut(), supervisor) {
-                summary.reason = end.reason;
-                report::write_result(summary, options.test.result.results.as_ref());
-            }
-            return Ok(end);
+        let mut run = prepare_stage(&options, &directory.join(WARM_UP), supervisor.clone())?;
+        let warm_up = follow_to_end(&mut run, options.next_stage(), &options.test.result)
+            .await
+            .last;
+        let was_stopped = signals.next().now_or_never().is_some();
+        if was_stopped || warm_up.verdict().has_failed() {
+            return Ok(skip_main_test(&run, &options.test.result, warm_up, was_stopped));
         }
         options.before.warm_up = None;
         options.test.stage.at = None;
     }
-    run_stage(&options, directory, supervisor).await
+    let mut run = prepare_stage(&options, directory, supervisor)?;
+    Ok(follow_to_end(&mut run, options.next_stage(), &options.test.result).await)
 }
 
-async fn run_stage(
+/// Ends a run after its warm-up. The main test's files must not be missing, or be those of an earlier run.
+fn skip_main_test(
+    run: &Run<Machine>,
+    options: &ResultOptions,
+    warm_up: Summary,
+    was_stopped: bool,
+) -> RunEnd {
+    print_error_line("the main test does not run, because the warm-up did not pass");
+    let outcome = Outcome {
+        shows_stage: false,
+        error: was_stopped.then(|| Error::Aborted(STOPPED_BY_SIGNAL.to_owned())),
+        ..outcome_before_start(&run.backend, StageName::main(), warm_up.wanted)
+    };
+    let earlier = vec![Rc::new(warm_up)];
+    let last = summarize_not_started(&outcome, &earlier);
+    if !run.is_trial() {
+        report::write_result(&last, options.results.as_ref());
+        report::print_verdict_line(&last);
+    }
+    RunEnd { earlier, last }
+}
+
+/// Starts the runners of the next stage, which then wait for a start time.
+fn prepare_stage(
     options: &LocalOptions,
     directory: &OutputDirectory,
     supervisor: Option<Rc<dyn Supervisor>>,
-) -> Result<RunEnd, Error> {
+) -> Result<Run<Machine>, Error> {
     let mut run = start_runners(options, directory)?;
     // A single runner's output goes to the terminal, and a search names its directory only once.
     if !run.backend.has_single_runner() && supervisor.is_none() {
@@ -134,7 +174,7 @@ async fn run_stage(
     }
     run.supervisor = supervisor;
     run.has_added_warm_up = options.before.warm_up.is_some();
-    Ok(follow_to_end(run, options.next_stage(), &options.test.result).await)
+    Ok(run)
 }
 
 /// `--find-limit`: runs the test repeatedly. `directory` gets a subdirectory for each run's logs.
@@ -142,7 +182,7 @@ async fn search(
     options: LocalOptions,
     precision: f64,
     directory: &OutputDirectory,
-) -> Result<ExitReason, Error> {
+) -> Result<Search, Error> {
     let search_options =
         SearchOptions { precision, limit: options.limit.clone(), test: options.test.clone() };
     // Only the first run warms up.
@@ -195,7 +235,11 @@ fn start_runners(
 }
 
 /// Gives the runners their start time, and waits until they finish.
-async fn follow_to_end(mut run: Run<Machine>, stage: StageName, options: &ResultOptions) -> RunEnd {
+async fn follow_to_end(
+    run: &mut Run<Machine>,
+    stage: StageName,
+    options: &ResultOptions,
+) -> RunEnd {
     // These runners have only one stage. It is a warm-up unless it is the last of all.
     let only_stage = [stage];
     let last_stage = [StageName::main()];
@@ -206,9 +250,8 @@ async fn follow_to_end(mut run: Run<Machine>, stage: StageName, options: &Result
     let forward_terminal_events = run.backend.follow_terminal();
     let test = async {
         let end =
-            start_stages(&mut run, options, &only_stage, &last_stage, wait_for_end, &no_target)
-                .await;
-        end_agents(&mut run).await;
+            start_stages(run, options, &only_stage, &last_stage, wait_for_end, &no_target).await;
+        end_agents(run).await;
         end
     };
     let mut end = tokio::select! {
@@ -219,21 +262,11 @@ async fn follow_to_end(mut run: Run<Machine>, stage: StageName, options: &Result
     let without_start_time = Published::default();
     run.backend.show_output(&without_start_time);
     // A command that runs in each runner can still fail after its k6 has passed.
-    if end.reason == ExitReason::Passed
+    if !end.verdict().has_failed()
         && let Some((runner, failure)) = run.backend.failure_after_k6(&run.outcome.runners)
     {
-        print_error_line(format_args!("error: {runner}: {failure}"));
-        end.reason = ExitReason::Runner(failure.code);
-        // The files must not say that the test has passed.
-        if let Some(summary) = end.results.last_mut()
-            && !run.is_trial()
-        {
-            summary.reason = end.reason;
-            summary
-                .findings
-                .push(Finding::about(&runner, end.reason, failure.to_string()));
-            report::write_result(summary, options.results.as_ref());
-        }
+        let finding = Finding::Runner(runner, RunnerFinding::CommandFailed(failure));
+        add_late_finding(run, options, &mut end, finding);
     }
     end
 }

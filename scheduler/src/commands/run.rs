@@ -5,7 +5,7 @@ use std::rc::Rc;
 use std::{env, fs};
 
 use chrono::Utc;
-use coordinator::{Quorum, StageOptions, Supervisor};
+use coordinator::{Quorum, STOPPED_BY_SIGNAL, StageOptions, Supervisor};
 use kube::Client;
 use kubernetes::manifest::{Manifest, Package, ScriptFile};
 use kubernetes::{ClusterOptions, JobAddress};
@@ -67,7 +67,7 @@ pub async fn run(options: RunOptions) -> Result<ExitReason, Error> {
     // A supervisor is how `--find-limit` controls its trials. An ordinary run has none.
     let supervisor = None;
     let end = test.start(signals, supervisor).await?;
-    Ok(end.reason)
+    Ok(end.verdict().reason())
 }
 
 /// `--find-limit`: runs the test repeatedly, each time with a new Job.
@@ -92,7 +92,7 @@ async fn search(
         let scripts = scripts.iter().map(Script::for_next_run).collect();
         let mut test = LoadTest::prepare(options_of_run, scripts).await?;
         if test.create_jobs(&mut signals).await? == Creation::Interrupted {
-            return Ok(RunEnd { reason: ExitReason::Aborted, results: Vec::new() });
+            return Err(Error::Aborted(STOPPED_BY_SIGNAL.to_owned()));
         }
         // Announce only the first run's Jobs, because the lines for later runs would be nearly the same.
         if is_first_run.get() {
@@ -101,7 +101,7 @@ async fn search(
         }
         test.start(signals, Some(supervisor)).await
     };
-    find_limit(search_options, run_test).await
+    Ok(find_limit(search_options, run_test).await?.exit_reason())
 }
 
 /// One of a load test's scripts. Most load tests have only one.
@@ -334,7 +334,7 @@ impl LoadTest {
 
         // If k6 failed, or the runners could not be started, the pods' logs may say why.
         let may_need_logs = match &ended {
-            Ok(end) => matches!(end.reason, ExitReason::Runner(_)),
+            Ok(end) => matches!(end.verdict().reason(), ExitReason::Runner(_)),
             Err(_) => true,
         };
         for job in &self.jobs {

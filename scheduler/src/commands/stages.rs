@@ -1,18 +1,19 @@
 //! Starts a run's stages one after another, and shows the result of each.
 
 use std::mem;
+use std::rc::Rc;
 use std::time::Duration;
 
 use coordinator::{Backend, Others, Run, WaitFor, outcome_before_start};
 use kubernetes::observe::Observation;
-use model::{Error, Outcome, Results, Runner, on_file};
+use model::{Error, Outcome, on_file};
 use program::terminal::print_error_line;
 use program::warn_once;
 use protocol::{RunMessage, RunnerResult, ScriptSummary, StageName};
 use results::history::{History, LoadToCompare};
 use results::{
     Assessment, Context, ExitReason, Finding, OutputDirectory, Pipeline, ResultOptions, Summary,
-    TargetActivity, assess_runners, judge, judge_target_thresholds, metrics_for_script,
+    TargetActivity, Verdict, assess_runners, judge, metrics_for_script, summarize_not_started,
 };
 use tokio::time::timeout;
 
@@ -43,9 +44,16 @@ pub fn prepare_results(options: &ResultOptions, stages: &[StageName]) -> Result<
 
 /// How a run ended.
 pub struct RunEnd {
-    pub reason: ExitReason,
-    /// The results of the stages that started.
-    pub results: Vec<Summary>,
+    /// The results of the stages that ran before the last one.
+    pub earlier: Vec<Rc<Summary>>,
+    /// The result of the last stage, even if that never started. Its findings include the earlier stages.
+    pub last: Summary,
+}
+
+impl RunEnd {
+    pub fn verdict(&self) -> Verdict {
+        self.last.verdict()
+    }
 }
 
 /// Starts stages (the warm-ups and the main test) one after another, and stops after the first one that goes wrong.
@@ -74,70 +82,82 @@ pub async fn start_stages(
         }
     }
 
-    let mut worst_reason = ExitReason::Passed;
-    let mut worst_stage = None;
-    let mut results = Vec::new();
-    for stage in stages {
-        let is_last_to_start = Some(stage) == stages.last();
+    // The main test is the runners' last stage. `stages` may end earlier, if the user starts only a warm-up.
+    let is_warm_up = |stage| Some(stage) != stages_of_runners.last();
+    let (last_stage, earlier_stages) = stages.split_last().expect("a run has a stage");
+    let mut earlier = Vec::new();
+    for (index, stage) in earlier_stages.iter().enumerate() {
         // All runners have to finish this stage before the next one can start.
-        let wait_for = if wait || !is_last_to_start {
-            WaitFor::AllEnded
-        } else {
-            WaitFor::AllStarted
+        let start = StageStart {
+            stage,
+            is_warm_up: is_warm_up(stage),
+            wait_for: WaitFor::AllEnded,
+            earlier: &[],
         };
-        // The main test is the runners' last stage. `stages` may end earlier, if the user starts only a warm-up.
-        let is_warm_up = Some(stage) != stages_of_runners.last();
-        let summary = start_stage(run, options, stage, is_warm_up, wait_for, target).await;
-        let reason = summary.reason;
-        let has_failed_threshold = reason == ExitReason::ThresholdFailed;
-        results.push(summary);
-
-        if reason.is_worse_than(worst_reason) {
-            worst_reason = reason;
-            worst_stage = Some(stage);
-        }
-        if let Some(error) = &run.outcome.error {
-            abort_waiting_runners(run, error).await;
-            break;
-        }
-        if run.outcome.aborted_for.is_some() {
-            // One runner was lost or failed, and all others were told to stop.
-            break;
-        }
-        // A failed threshold in a warm-up ends the run. Other failures of single runners do not, because the next
-        // stage can start with the remaining runners.
-        let goes_on_after_failure = run.options.on_failure == Some(Others::Continue);
-        if has_failed_threshold && !is_last_to_start && !goes_on_after_failure {
-            abort_after_warm_up(run, stage).await;
-            break;
+        let summary = Rc::new(start_stage(run, options, &start, target).await);
+        earlier.push(summary.clone());
+        if !can_go_on(run, &summary).await {
+            for stage in &earlier_stages[index + 1..] {
+                write_not_started(run, options, stage, &earlier);
+            }
+            let last = write_not_started(run, options, last_stage, &earlier);
+            // The last lines on the terminal are about the stage that has failed.
+            report::print_verdict_line(&last);
+            return RunEnd { earlier, last };
         }
     }
 
-    // There is one result per started stage.
-    let stages_not_started = &stages[results.len()..];
-    for stage in stages_not_started {
-        write_missing_result(run, options, stage, worst_reason);
+    let wait_for = if wait { WaitFor::AllEnded } else { WaitFor::AllStarted };
+    let start = StageStart {
+        stage: last_stage,
+        is_warm_up: is_warm_up(last_stage),
+        wait_for,
+        earlier: &earlier,
+    };
+    let last = start_stage(run, options, &start, target).await;
+    if let Some(error) = &run.outcome.error {
+        abort_waiting_runners(run, error).await;
     }
+    RunEnd { earlier, last }
+}
 
-    // The last lines on the terminal are about the last stage. Tell the user if the exit code comes from another one.
-    if let Some(stage) = worst_stage
-        && Some(stage) != stages.last()
-    {
-        let code = worst_reason.exit_code();
-        print_error_line(format_args!("exit code {code}, because of stage {stage}"));
+/// Whether the next stage can start after this one. If not, the runners learn that here.
+async fn can_go_on(run: &Run<impl Backend>, summary: &Summary) -> bool {
+    if let Some(error) = &run.outcome.error {
+        abort_waiting_runners(run, error).await;
+        return false;
     }
-    RunEnd { reason: worst_reason, results }
+    if run.outcome.aborted_for.is_some() {
+        // One runner was lost or failed, and all others were told to stop.
+        return false;
+    }
+    // A failed threshold in a warm-up ends the run. Other failures of single runners do not, because the next stage can
+    // start with the remaining runners.
+    let has_failed_threshold = summary.verdict() == Verdict::Failed(ExitReason::ThresholdFailed);
+    if has_failed_threshold && run.options.on_failure != Some(Others::Continue) {
+        abort_after_warm_up(run, &summary.stage).await;
+        return false;
+    }
+    true
+}
+
+/// Which stage to start, and how.
+struct StageStart<'a> {
+    stage: &'a StageName,
+    is_warm_up: bool,
+    wait_for: WaitFor,
+    /// The results that this stage's verdict includes.
+    earlier: &'a [Rc<Summary>],
 }
 
 /// Starts one stage, follows it, and shows its result.
 async fn start_stage(
     run: &mut Run<impl Backend>,
     options: &ResultOptions,
-    stage: &StageName,
-    is_warm_up: bool,
-    wait_for: WaitFor,
+    start: &StageStart<'_>,
     target: &Observation,
 ) -> Summary {
+    let StageStart { stage, is_warm_up, wait_for, earlier } = *start;
     let directory = results_directory(run, options, stage);
     // This keeps the HTML report up to date while the stage runs.
     let page_writer = live_page::progress_hook(directory.clone(), target.clone());
@@ -147,13 +167,12 @@ async fn start_stage(
     let mut history = History::of_options(options);
     // An earlier command may have saved this very result, which must not be compared with itself, or count twice.
     let is_in_history = remove_from_history(&mut history, &run.outcome);
-    let mut summary = summarize(run, options, &history, wait_for);
+    let mut assessment = assess(run, wait_for);
     if target.is_wanted() && wait_for == WaitFor::AllEnded {
-        add_target_activity(run, &mut summary, target).await;
+        assessment.target = target_activity(run, &assessment, target).await;
     }
-    if !is_warm_up && summary.has_results() {
-        judge_target_thresholds(&mut summary, &options.thresholds);
-    }
+    let context = context(&run.outcome, &assessment, options, &history, earlier);
+    let summary = judge(&run.outcome, assessment, &context);
     if run.is_trial() {
         // `--find-limit` writes and prints the results of its trials itself.
         return summary;
@@ -196,16 +215,13 @@ fn remove_from_history(history: &mut History, outcome: &Outcome) -> bool {
     history.runs.len() < runs_before
 }
 
-/// Adds what the target did during a finished stage to its result.
-async fn add_target_activity(
+/// What the target did during a finished stage. None if no runner started.
+async fn target_activity(
     run: &mut Run<impl Backend>,
-    summary: &mut Summary,
+    assessment: &Assessment,
     target: &Observation,
-) {
-    let Some(test_period) = summary.time_of_test() else {
-        // No runner started.
-        return;
-    };
+) -> Option<TargetActivity> {
+    let test_period = assessment.time_of_test(&run.outcome)?;
     // Metrics lag behind. Waiting for them after a warm-up would delay the main test.
     if !run.outcome.is_warm_up {
         // After an abort, the user wants the result at once.
@@ -225,10 +241,7 @@ async fn add_target_activity(
         // The log does not show a trial's result, so its notes would go unseen.
         activity.notes.iter().for_each(warn_once);
     }
-    summary
-        .findings
-        .extend(activity.notes.iter().map(Finding::note));
-    summary.target = Some(activity);
+    Some(activity)
 }
 
 /// Asks a runner to call the script's handleSummary() with the merged metrics, and shows what it returns. If there are
@@ -260,28 +273,29 @@ async fn call_handle_summaries(
     has_printed
 }
 
-/// Evaluates a finished stage, including against options such as `--baseline`.
-fn summarize(
-    run: &mut Run<impl Backend>,
-    options: &ResultOptions,
-    history: &History,
-    wait_for: WaitFor,
-) -> Summary {
+/// Evaluates the runners of a finished stage.
+fn assess(run: &mut Run<impl Backend>, wait_for: WaitFor) -> Assessment {
     // Move the results out of the run instead of copying them, because many runners' results may need a gigabyte.
     let mut results = mem::take(&mut run.outcome.reported.results);
-    let outcome = &run.outcome;
     let were_followed_to_end = wait_for == WaitFor::AllEnded;
     if !were_followed_to_end {
         // A short test's results may have arrived already. Ignore them, so that the outcome does not depend on timing.
         results.clear();
     }
-    let mut assessment = assess_runners(outcome, results, were_followed_to_end);
-    assessment
-        .findings
-        .extend(outcome.runners.iter().filter_map(note_on_teardown));
+    assess_runners(&run.outcome, results, were_followed_to_end)
+}
+
+/// What the options demand of a stage, and the earlier runs to compare it with.
+fn context<'a>(
+    outcome: &Outcome,
+    assessment: &Assessment,
+    options: &'a ResultOptions,
+    history: &History,
+    earlier_stages: &'a [Rc<Summary>],
+) -> Context<'a> {
     let load = LoadToCompare {
         scenarios: assessment.scenarios.clone(),
-        vus: vus_to_compare(&assessment),
+        vus: vus_to_compare(assessment),
         failed_share: assessment
             .merged
             .live_metrics
@@ -292,22 +306,21 @@ fn summarize(
     };
     // Find the earlier runs to compare this one with.
     let baselines = history.baselines(options, &outcome.test_name, &outcome.stage, &load);
-    let mut context =
-        Context { baselines, pipeline: Pipeline::of_environment(), ..Context::default() };
-    if !outcome.is_warm_up {
-        // The user's requirements apply only to the main test.
+    let pipeline = Pipeline::of_environment();
+    let mut context = Context { baselines, earlier_stages, pipeline, ..Context::default() };
+    // The user's requirements apply only to the main test.
+    if outcome.is_warm_up {
+        context.options_not_applied = options.gates();
+        context
+            .options_not_applied
+            .extend(options.skip_first.map(|_| "--skip-first"));
+    } else {
         context.allowed_change = options.baseline_fail;
         context.min_load = options.min_load;
         context.skip_first = options.skip_first;
         context.thresholds = &options.thresholds;
     }
-    judge(outcome, assessment, &context)
-}
-
-/// How a runner's teardown() differed from that of one big k6, if it did.
-fn note_on_teardown(runner: &Runner) -> Option<Finding> {
-    let note = runner.report.as_ref()?.note_on_teardown.as_ref()?;
-    Some(Finding::about(&runner.name, ExitReason::Passed, note))
+    context
 }
 
 /// The total number of VUs. If a script does not plan a fixed number of iterations, its run is compared only with
@@ -323,33 +336,35 @@ fn vus_to_compare(assessment: &Assessment) -> Option<f64> {
     assessment.merged.value("vus_max", "max")
 }
 
-/// Writes a result for a stage that did not start because an earlier one failed. Otherwise, a pipeline that shows the
-/// main test's files would miss them.
-///
-/// `reason`: why the whole run ended. The result gets the run's exit code.
-fn write_missing_result(
+/// Writes the result of a stage that did not start because the last of the `earlier` ones failed.
+fn write_not_started(
     run: &Run<impl Backend>,
     options: &ResultOptions,
     stage: &StageName,
-    reason: ExitReason,
-) {
-    if run.is_trial() {
-        // `--find-limit` writes the results of its trials itself.
-        return;
+    earlier: &[Rc<Summary>],
+) -> Summary {
+    let outcome = outcome_before_start(&run.backend, stage.clone(), run.outcome.wanted);
+    let summary = summarize_not_started(&outcome, earlier);
+    // `--find-limit` writes the results of its trials itself.
+    if !run.is_trial() {
+        report::write_result(&summary, results_directory(run, options, stage).as_ref());
     }
-    let Some(directory) = results_directory(run, options, stage) else {
-        return;
-    };
-    let mut outcome = outcome_before_start(&run.backend, stage.clone(), run.outcome.wanted);
-    let failed_stage = run.outcome.stage.clone();
-    outcome.error = Some(Error::EarlierStage(failed_stage));
-    let no_results = Results::default();
-    // The stage will never start, so there is nothing left to wait for.
-    let were_followed_to_end = true;
-    let assessment = assess_runners(&outcome, no_results, were_followed_to_end);
-    let mut summary = judge(&outcome, assessment, &Context::default());
-    summary.reason = reason;
-    report::write_result(&summary, Some(&directory));
+    summary
+}
+
+/// Adds a problem that has come to light only after the last stage's result was shown, and shows the new verdict.
+pub fn add_late_finding(
+    run: &Run<impl Backend>,
+    options: &ResultOptions,
+    end: &mut RunEnd,
+    finding: Finding,
+) {
+    end.last.findings.push(finding);
+    if !run.is_trial() {
+        report::write_result(&end.last, results_directory(run, options, &end.last.stage).as_ref());
+    }
+    report::print_problems(&end.last);
+    report::print_verdict_line(&end.last);
 }
 
 /// The directory for a stage's result. `None` without `--results`.

@@ -62,7 +62,7 @@ pub async fn start(options: StartOptions) -> Result<ExitReason, Error> {
         let end =
             start_stages(&mut run, result, &stages, stages_of_runners, options.wait, &no_target)
                 .await;
-        return Ok(end.reason);
+        return Ok(end.verdict().reason());
     }
 
     let jobs = options.backend.jobs()?;
@@ -82,7 +82,7 @@ pub async fn start(options: StartOptions) -> Result<ExitReason, Error> {
         // End the Jobs that have not started, or their pods would keep waiting for a start time.
         end_unstarted_jobs(&jobs, error).await;
     }
-    Ok(started?.reason)
+    Ok(started?.verdict().reason())
 }
 
 /// Warns about options that have no effect without `--wait`. This is not an error, because older versions accepted it.

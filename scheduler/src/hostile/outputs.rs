@@ -5,7 +5,7 @@ use coordinator::progress;
 use model::{Outcome, Runner};
 use program::terminal::harmless;
 use report::run_document;
-use results::{ExitReason, samples, summarize_so_far};
+use results::{samples, summarize_so_far};
 
 /// No result of a few runners needs more characters, however long their names are.
 const LONGEST_OUTPUT: usize = 1_000_000;
@@ -22,7 +22,7 @@ pub fn show(runners: Vec<Runner>, plan: protocol::Plan) {
     let summary = samples::summary(&outcome);
     let document = run_document::document(&summary);
     check_page(&report::html::render(&document));
-    let verdicts = if summary.reason == ExitReason::Passed { 1 } else { 0 };
+    let verdicts = if summary.verdict().has_failed() { 0 } else { 1 };
     let text = report::text::render(&summary);
     check_lines(&text, usize::MAX);
     let looks_like_verdict = |line: &&str| line.trim_start().starts_with("✓ passed");

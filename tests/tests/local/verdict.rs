@@ -76,7 +76,7 @@ const CASES: &[Case] = &[
         code: 0,
         says: &[
             "? waiting{shop:bern}",
-            "passed: 1 of 2 thresholds holds, but waiting{shop:bern} has no samples\n",
+            "passed: 1 threshold holds, but waiting{shop:bern} has no samples\n",
         ],
     },
     Case {

@@ -8,6 +8,9 @@ use results::search::{
     Trial, Verdict, Weakness, lightest_that_holds,
 };
 
+use crate::obstacle_text::ruled_out_text;
+use crate::runner_text::line_of_finding;
+
 /// How many of the target's shortages a sentence names.
 const MOST_TARGET_SHORTAGES: usize = 3;
 
@@ -80,6 +83,9 @@ pub fn answer_text(search: &Search) -> String {
         text += &format!(
             "; --baseline-fail was not evaluated: --baseline has no comparable limit in {unit}"
         );
+    }
+    if !search.history_ruled_out.is_empty() {
+        text += &format!("; {}", ruled_out_text(&search.history_ruled_out));
     }
     if let Some(ending) = early_ending_text(search) {
         text += &format!("; {ending}");
@@ -234,7 +240,13 @@ pub(crate) fn failure_text(failure: &Failure) -> String {
     match failure {
         Failure::Thresholds(thresholds) => thresholds.join(", "),
         // A runner failed on its own, for example because of abortOnFail. The line names the runner and the reason.
-        Failure::Runners(line) => line.clone(),
+        Failure::Runners(failed) => {
+            let all = failed.iter().map(|(runner, finding)| (runner, finding));
+            let first = failed.first();
+            first
+                .and_then(|(_runner, finding)| line_of_finding(finding, all, None))
+                .unwrap_or_default()
+        }
         Failure::Share { of, share, usual } => {
             let what_failed = match of {
                 Failing::Requests => "requests failed",
@@ -319,6 +331,7 @@ mod tests {
             skipped: std::time::Duration::ZERO,
             most_vus: None,
             lacks_baseline: false,
+            history_ruled_out: Vec::new(),
             trials: Vec::new(),
             ending,
             difference: None,

@@ -62,6 +62,7 @@ pub fn render(search: &Search) -> Value {
             // The comparison with earlier searches.
             "baseline": search.difference,
             "exitCode": search.exit_reason().exit_code(),
+            "verdict": answer_text(search),
         },
     })
 }

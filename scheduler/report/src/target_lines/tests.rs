@@ -5,7 +5,8 @@ use std::ops::Range;
 use protocol::{Interval, LatencyHistogram};
 use results::EventKind::{Added, Evicted, Exited, KilledForMemory, NotReady, Removed};
 use results::{
-    Allowance, ObservedPods, PodEvent, PodRecord, Reading, Recording, UsageRecord, samples,
+    Allowance, Context, ObservedPods, PodEvent, PodRecord, Reading, Recording, UsageRecord,
+    assess_runners, judge, samples,
 };
 use serde_json::json;
 
@@ -66,17 +67,18 @@ fn summary(recording: &Recording, threshold: &str) -> Summary {
         "count": 3, "avg": 900, "min": 900, "max": 900, "distribution": vec![900; 5], "thresholds": {threshold: false},
     });
     let runner = samples::finished("a", 0, json!({"http_req_duration": trend}));
-    let mut summary = samples::summary(&samples::outcome(vec![runner]));
-    let intervals = &mut summary.merged.live_metrics.timeline.intervals;
+    let outcome = samples::outcome(vec![runner]);
+    let mut assessment = assess_runners(&outcome, outcome.reported.results.clone(), true);
+    let intervals = &mut assessment.merged.live_metrics.timeline.intervals;
     for second in TEST {
         let milliseconds = if (25..60).contains(&second) { 900.0 } else { 5.0 };
         let mut latency = LatencyHistogram::default();
         latency.count_in(LatencyHistogram::bucket_of(milliseconds));
         intervals.push(Interval { requests: 1, latency, ..Interval::default() });
     }
-    summary.merged.load_seconds = TEST.end as f64;
-    summary.target = Some(TargetActivity::new(recording, &TEST));
-    summary
+    assessment.merged.load_seconds = TEST.end as f64;
+    assessment.target = Some(TargetActivity::new(recording, &TEST));
+    judge(&outcome, assessment, &Context::default())
 }
 
 fn passed(pods: Vec<PodRecord>) -> Summary {

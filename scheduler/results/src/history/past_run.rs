@@ -7,6 +7,7 @@ use protocol::ProtocolCounts;
 use serde::Deserialize;
 use serde_json::Value;
 
+use super::TestId;
 use crate::scenario_rows::COMPLETE_SHARE;
 use crate::{CompletedIterations, ScenarioRow};
 
@@ -19,6 +20,25 @@ const MAX_LOAD_DIFFERENCE: f64 = 0.05;
 /// An earlier run is not comparable if its share of failed requests exceeds the new run's by more than this, because
 /// failed requests distort the other metrics.
 const MAX_EXTRA_FAILED_SHARE: f64 = 0.05;
+
+/// An earlier run is not comparable if its share of completed iterations is lower than the new run's by more than this.
+/// Some tests fall a little short in each run, for example because k6 drops an iteration for each VU that it adds.
+const MAX_EXTRA_MISSING_SHARE: f64 = 0.1;
+
+/// Why an earlier run cannot be compared with a new one.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Mismatch {
+    /// It is a run of the test with this name.
+    OtherTest(String),
+    OtherLoad,
+    OtherCut,
+    OtherInterleaving,
+    /// It is a search that has no maximum load in the same unit.
+    OtherUnit,
+    Failed,
+    MoreFailedRequests,
+    FewerIterations,
+}
 
 /// The load of a new run. It determines which earlier runs are comparable.
 #[derive(Debug, Clone, Default)]
@@ -38,6 +58,7 @@ pub struct PastRun {
     pub start_at: DateTime<Utc>,
     /// What was tested, such as `Job checkout in load-test`.
     pub test_name: String,
+    pub test: TestId,
     pub stage: String,
     pub exit_code: u64,
     /// The `summary.json`. Its largest fields are removed to save memory, because there may be thousands of runs.
@@ -68,12 +89,19 @@ impl PastRun {
         }
         // k6's tree of groups and checks can be large, too.
         summary["root_group"] = Value::Null;
-        Some(Self { start_at, test_name, stage, exit_code, summary })
+        Some(Self {
+            start_at,
+            test: TestId::of(&test_name),
+            test_name,
+            stage,
+            exit_code,
+            summary,
+        })
     }
 
     /// Whether this is a run of the given test and stage.
     pub fn is_of(&self, test_name: &str, stage: &str) -> bool {
-        self.test_name == test_name && self.stage == stage
+        self.stage == stage && self.test == TestId::of(test_name)
     }
 
     /// The number at a path such as `/metrics/http_reqs/rate`.
@@ -96,16 +124,28 @@ impl PastRun {
         ProtocolCounts::in_summary(&self.summary).highest_failed_share(http_share)
     }
 
-    /// Whether a later run with this load can be compared with this one.
-    pub fn is_comparable(&self, load: &LoadToCompare) -> bool {
-        if let Some(failed_share_before) = self.failed_share()
-            && let Some(failed_share_now) = load.failed_share
-            && failed_share_before > failed_share_now + MAX_EXTRA_FAILED_SHARE
+    /// Why a later run of the same test, with this load, cannot be compared with this one. None if it can.
+    pub fn mismatch(&self, load: &LoadToCompare) -> Option<Mismatch> {
+        if !self.has_same_load(load) {
+            Some(Mismatch::OtherLoad)
+        } else if self.skipped_seconds() != load.skipped.as_secs_f64() {
+            Some(Mismatch::OtherCut)
+        } else if self.is_interleaved() != load.is_interleaved {
+            Some(Mismatch::OtherInterleaving)
+        } else if self.exit_code != 0 {
+            Some(Mismatch::Failed)
+        } else if let (Some(before), Some(now)) = (self.failed_share(), load.failed_share)
+            && before > now + MAX_EXTRA_FAILED_SHARE
         {
-            return false;
+            Some(Mismatch::MoreFailedRequests)
+        } else if let Some(before) = self.made_share()
+            && let Some(now) = CompletedIterations::of(&load.scenarios, None)
+            && before < now.made_share() - MAX_EXTRA_MISSING_SHARE
+        {
+            Some(Mismatch::FewerIterations)
+        } else {
+            None
         }
-        let has_same_cut = self.skipped_seconds() == load.skipped.as_secs_f64();
-        has_same_cut && self.is_interleaved() == load.is_interleaved && self.has_same_load(load)
     }
 
     /// `--skip-first`
@@ -124,7 +164,7 @@ impl PastRun {
         let before = before.unwrap_or_default();
         let is_known = |rows: &[ScenarioRow]| rows.first().is_some_and(|row| !row.name.is_empty());
         if is_known(&before) && is_known(&load.scenarios) {
-            let mut pairs = before.iter().zip(&load.scenarios);
+            let mut pairs = sorted(&before).into_iter().zip(sorted(&load.scenarios));
             return before.len() == load.scenarios.len()
                 && pairs.all(|(before, now)| has_same_plan(before, now));
         }
@@ -154,6 +194,13 @@ impl PastRun {
             _ => RunStatus::Incomplete,
         }
     }
+}
+
+/// The order of the scripts on the command line does not matter.
+fn sorted(rows: &[ScenarioRow]) -> Vec<&ScenarioRow> {
+    let mut sorted = Vec::from_iter(rows);
+    sorted.sort_by_key(|row| (&row.script, &row.name));
+    sorted
 }
 
 fn has_same_plan(before: &ScenarioRow, now: &ScenarioRow) -> bool {
@@ -196,13 +243,14 @@ mod tests {
         let before = before.expect("it has started");
         for (now, is_same) in [
             (json!([users(8, 60), rate(101, 10)]), true),
+            (json!([rate(100, 10), users(8, 10)]), true),
             (json!([users(1, 10), rate(100, 10)]), false),
             (json!([users(8, 10), rate(100, 5)]), false),
             (json!([users(8, 10), users(8, 10)]), false),
             (json!([users(8, 10)]), false),
         ] {
             let load = LoadToCompare { scenarios: rows(now), ..LoadToCompare::default() };
-            assert_eq!(before.is_comparable(&load), is_same, "{load:?}");
+            assert_eq!(before.mismatch(&load).is_none(), is_same, "{load:?}");
         }
     }
 
@@ -235,10 +283,10 @@ mod tests {
         ] {
             let scenarios = rows(json!([{"name": "", "planned": planned_iterations}]));
             let load = LoadToCompare { scenarios, vus, failed_share, ..LoadToCompare::default() };
-            let is_comparable = run(planned_before).is_comparable(&load);
+            let is_comparable = run(planned_before).mismatch(&load).is_none();
             assert_eq!(is_comparable, is_same, "{planned_before:?} {load:?}");
         }
         let interleaved = LoadToCompare { is_interleaved: true, ..LoadToCompare::default() };
-        assert!(!run(None).is_comparable(&interleaved));
+        assert_eq!(run(None).mismatch(&interleaved), Some(Mismatch::OtherInterleaving));
     }
 }

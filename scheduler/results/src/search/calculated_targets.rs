@@ -32,6 +32,7 @@ pub fn search_on(target: Target) -> Search {
         ending: None,
         difference: None,
         lacks_baseline: false,
+        history_ruled_out: Vec::new(),
     };
     while search.trials.len() < MOST_TRIALS {
         let (Step::Try(part) | Step::TryAgain(part)) = next_step(&search, PRECISION) else {

@@ -4,7 +4,10 @@
 //! `--find-limit` runs *trials* of the test with different loads. The *usual* failures are those that occur under any
 //! load, for example because the script requests a page that does not exist.
 
+use protocol::RunnerName;
+
 use super::Trial;
+use crate::RunnerFinding;
 
 /// How far the share of failures can rise above the usual share before the load counts as too high. If 10% fail under a
 /// light load, a heavier load is too high only if more than 15% fail.
@@ -22,8 +25,8 @@ pub enum Failure {
     /// These thresholds failed, such as `http_req_duration p(95)<500`.
     Thresholds(Vec<String>),
     /// The thresholds pass overall, but a runner failed on its own: a threshold with abortOnFail stopped it, or its
-    /// script marked the test as failed. The text names the runner and the reason.
-    Runners(String),
+    /// script marked the test as failed.
+    Runners(Vec<(RunnerName, RunnerFinding)>),
     /// This share of the requests, checks or iterations failed.
     Share {
         of: Failing,

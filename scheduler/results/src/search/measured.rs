@@ -6,8 +6,8 @@ use protocol::{ExitMeaning, Kind, RunnerName, Shortage};
 use super::failures::{FailedShares, Failure};
 use crate::scenario_rows::idle_scenarios;
 use crate::{
-    EventKind, MeasuredByRunner, RunnerRow, Summary, TargetActivity, Threshold, ThresholdVerdict,
-    is_about_target,
+    EventKind, Finding, MeasuredByRunner, RunnerRow, Summary, TargetActivity, Threshold,
+    ThresholdVerdict, is_about_target,
 };
 
 /// If k6 uses more than this share of the CPU time, a CPU shortage is blamed on the load, not on other programs.
@@ -244,9 +244,15 @@ fn failed_test(summary: &Summary) -> Option<Failure> {
     }
     // The thresholds pass over all runners together, but the test may have failed in a single runner. Any other
     // problem, such as a late start, says nothing about the target.
-    let mut findings = summary.findings.iter();
-    let failed_runner = findings.find(|finding| finding.is_failed_test)?;
-    Some(Failure::Runners(summary.line_of(failed_runner)))
+    let mut failed_runners = Vec::new();
+    for finding in &summary.findings {
+        if let Finding::Runner(runner, finding) = finding
+            && finding.blames_target()
+        {
+            failed_runners.push((runner.clone(), finding.clone()));
+        }
+    }
+    (!failed_runners.is_empty()).then_some(Failure::Runners(failed_runners))
 }
 
 /// Whether a threshold only requires a high load, such as `http_reqs: count>5000`. It fails however fast the target is,

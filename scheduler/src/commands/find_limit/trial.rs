@@ -6,9 +6,9 @@ use std::cell::Cell;
 use coordinator::Supervisor;
 use model::{Error, Outcome, Runner, Status, check};
 use protocol::{ExitMeaning, LoadPart};
-use report::findings::problems;
+use report::findings::{line_of, problems};
 use results::search::RecoveryGoal;
-use results::{ExitReason, Summary, ThresholdVerdict, is_about_target};
+use results::{ExitReason, Finding, Summary, ThresholdVerdict, is_about_target};
 
 /// Supervises the run: rejects runners that would generate a different load, and may end the run early.
 ///
@@ -120,7 +120,13 @@ fn why_not_scalable(version: &str) -> String {
 /// Why a run's result cannot be used: the run could not start, was not followed to its end, or k6 failed. `None` if the
 /// result can be used, even if some runners were lost.
 pub fn failure_of_run(summary: &Summary) -> Option<String> {
-    if let Some(problem) = &summary.stage_problem {
+    for finding in &summary.findings {
+        if let Finding::NotStarted { .. } = finding {
+            return line_of(summary, summary.deciding_finding()?, None);
+        }
+        let Finding::StageFailed(problem) = finding else {
+            continue;
+        };
         // The test failed as a whole, for example with "not enough runners are left". If the runners' own problems
         // caused that, the first of them is more useful to the user.
         if problem.is_explained_by_runners
@@ -133,12 +139,11 @@ pub fn failure_of_run(summary: &Summary) -> Option<String> {
     let are_restarts_unknown = summary.thresholds.iter().any(|threshold| {
         is_about_target(&threshold.metric) && threshold.verdict == ThresholdVerdict::NotEvaluated
     });
-    if is_result_usable(summary.reason) && !are_restarts_unknown {
+    if is_result_usable(summary.verdict().reason()) && !are_restarts_unknown {
         return None;
     }
     // Describe the problem that determined the run's exit code, with the names of all runners that had it.
-    let worst_finding = summary.worst_finding()?;
-    Some(summary.line_of(worst_finding))
+    Some(line_of(summary, summary.deciding_finding()?, None).unwrap_or(report::verdict(summary)))
 }
 
 /// Whether the search can learn something from a run that ended for this reason.

@@ -5,7 +5,7 @@
 //! |---|---|
 //! | `bin/k6` | a link to tminus |
 //! | `invocation.json` | how `tminus local` was started. It holds a lock on this file for as long as tests may run |
-//! | `test-N.json` | a test, and later its verdict. The test holds a lock on this file while it runs |
+//! | `test-N.json` | a test, and later its result. The test holds a lock on this file while it runs |
 //!
 //! The kernel releases a lock when its process dies, so neither side can be left waiting.
 
@@ -16,6 +16,7 @@ use std::os::unix::fs::{FileExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 
 use model::Error;
+use report::test_of_command::TestOfCommand;
 use serde::{Deserialize, Serialize};
 use tempfile::TempDir;
 
@@ -49,13 +50,7 @@ pub struct TestRecord {
     pub process: Option<u32>,
     pub script: String,
     /// None while the test runs, or if its process was killed.
-    pub end: Option<TestEnd>,
-}
-
-#[derive(Serialize, Deserialize)]
-pub struct TestEnd {
-    pub exit_code: u8,
-    pub verdict: String,
+    pub end: Option<TestOfCommand>,
 }
 
 /// A test that this process runs. It counts as running until this value is dropped.

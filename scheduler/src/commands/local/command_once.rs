@@ -9,30 +9,24 @@ use std::time::Duration;
 
 use model::{Error, on_file};
 use nix::sys::signal::Signal;
-use program::posing::{K6_IS_OUT_OF_REACH, pose_as_k6_in};
+use program::posing::pose_as_k6_in;
 use program::{Output, Signals, signals};
 use protocol::exit;
-use report::command_result::{self, CommandResult, TestOfCommand};
+use report::command_result::{self, CommandResult};
+use report::test_of_command::{TestEnd, TestOfCommand};
 use results::ExitReason;
+use results::command::CommandEnd;
 use tokio::process::{Child, Command};
 use tokio::time::sleep;
 
-use super::command_directory::{CommandDirectory, Invocation, TestEnd, TestRecord};
+use super::command_directory::{CommandDirectory, Invocation, TestRecord};
 use super::command_signals::{pass_on, pause_after_tests};
 use crate::cli::{LocalOptions, name_of_test};
 
 /// How often to look whether the tests that outlive the command have ended.
 const POLL_EVERY: Duration = Duration::from_millis(100);
 
-/// How the command ended.
-enum CommandEnd {
-    Exited(u8),
-    /// This process got a signal, and passed it on.
-    Stopped(Signal),
-    CannotRun(io::Error),
-}
-
-/// Runs the command, and shows the result of its tests. tminus exits with the command's exit code.
+/// Runs the command, and shows the result of its tests. Returns the reason for the command's verdict.
 pub async fn run_command_once(
     options: &LocalOptions,
     shared: CommandDirectory,
@@ -56,10 +50,15 @@ pub async fn run_command_once(
     let signals = Signals::listen();
     let end = match command.spawn() {
         Ok(process) => follow(process, &shared, permission, signals).await,
-        Err(error) => CommandEnd::CannotRun(error),
+        Err(error) => CommandEnd::CannotRun {
+            was_found: error.kind() != ErrorKind::NotFound,
+            error: format!("{}: {error}", options.command[0].display()),
+        },
     };
 
-    let result = result_of(&options.command, end, shared.tests());
+    let has_gates = !options.test.result.gates().is_empty();
+    let tests = results_of_tests(shared.tests(), has_gates);
+    let result = CommandResult::new(name_of_test(&options.command), end, tests);
     let results = options
         .test
         .result
@@ -67,10 +66,7 @@ pub async fn run_command_once(
         .as_ref()
         .expect("`local` has set it");
     command_result::show(&result, results, output);
-    Ok(match result.exit_code {
-        0 => ExitReason::Passed,
-        code => ExitReason::Runner(code),
-    })
+    Ok(result.verdict().reason())
 }
 
 fn invocation(options: &LocalOptions) -> io::Result<Invocation> {
@@ -112,7 +108,7 @@ async fn follow(
         let is_first = stopped_by.is_none();
         pass_on(signal, is_first, process.id(), shared);
         drop(permission.take());
-        stopped_by = Some(signal);
+        stopped_by = Some(signal.to_string());
     }
 }
 
@@ -126,41 +122,11 @@ async fn wait_for_command_and_tests(process: &mut Child, shared: &CommandDirecto
     exit::code_of(status)
 }
 
-fn result_of(command: &[OsString], end: CommandEnd, records: Vec<TestRecord>) -> CommandResult {
-    let (exit_code, problem) = match end {
-        CommandEnd::CannotRun(error) => {
-            let code = if error.kind() == ErrorKind::NotFound {
-                exit::NOT_FOUND
-            } else {
-                exit::CANNOT_RUN
-            };
-            (code, Some(format!("{}: {error}", command[0].display())))
-        }
-        CommandEnd::Stopped(signal) => (exit::ABORTED, Some(format!("stopped by {signal}"))),
-        CommandEnd::Exited(code) if !records.is_empty() => (code, None),
-        // A run without a test must not pass.
-        CommandEnd::Exited(0) => {
-            let problem = format!(
-                "the command ended without starting `k6`. If it did start one: {K6_IS_OUT_OF_REACH}"
-            );
-            (exit::USAGE, Some(problem))
-        }
-        // k6 exits with this code if it was started past tminus.
-        CommandEnd::Exited(exit::WRONG_CONFIGURATION) => {
-            (exit::WRONG_CONFIGURATION, Some(K6_IS_OUT_OF_REACH.to_owned()))
-        }
-        CommandEnd::Exited(code) => {
-            (code, Some("the command failed before its first test".to_owned()))
-        }
-    };
+fn results_of_tests(records: Vec<TestRecord>, has_gates: bool) -> Vec<TestOfCommand> {
     let mut tests = Vec::new();
-    for TestRecord { script, end, .. } in records {
-        let killed = || TestEnd {
-            exit_code: exit::SIGKILLED,
-            verdict: "was killed, and has no result".to_owned(),
-        };
-        let TestEnd { exit_code, verdict } = end.unwrap_or_else(killed);
-        tests.push(TestOfCommand { script, exit_code, verdict });
+    for (index, TestRecord { script, end, .. }) in records.into_iter().enumerate() {
+        let killed = || TestOfCommand::new(index + 1, script, has_gates, TestEnd::Killed);
+        tests.push(end.unwrap_or_else(killed));
     }
-    CommandResult { name: name_of_test(command), exit_code, problem, tests }
+    tests
 }

@@ -19,13 +19,13 @@ use program::terminal::print_error_line;
 use program::{Output, Signals};
 use protocol::exit;
 use report::command_result::directory_of_test;
+use report::test_of_command::{TestEnd, TestOfCommand};
 use results::{Baseline, ExitReason, OutputDirectory};
 use tokio::time::sleep;
 
-use super::command_directory::{CommandDirectory, Invocation, TestEnd, TestRecord};
-use super::{prepare_directories, run_test};
+use super::command_directory::{CommandDirectory, Invocation, TestRecord};
+use super::{TestResult, prepare_directories, run_test};
 use crate::cli::{InCommand, LocalOptions, name_in_command, name_of_test};
-use crate::commands::stages::RunEnd;
 
 /// How often to look whether `tminus local` was stopped.
 const POLL_EVERY: Duration = Duration::from_millis(250);
@@ -108,13 +108,19 @@ impl K6Call {
             // If the test cannot start, an earlier run's result must not pass for its own.
             report::remove_old(results).map_err(on_file(results.path()))?;
         }
-        let end = tokio::select! {
-            end = run_test(options, &directory) => end,
+        let has_gates = !options.test.result.gates().is_empty();
+        let result = tokio::select! {
+            result = run_test(options, &directory) => result,
             never = stop_with_tminus_local(&self.shared) => match never {},
         };
-        record.end = Some(end_of_test(&end));
+        let end = match &result {
+            Ok(TestResult::Run(summary)) => TestEnd::Run(summary),
+            Ok(TestResult::Search(search)) => TestEnd::Search(search),
+            Err(error) => TestEnd::Error(error),
+        };
+        record.end = Some(TestOfCommand::new(test.number, self.script.clone(), has_gates, end));
         test.write(&record).map_err(on_file(&self.shared.path))?;
-        Ok(end?.reason)
+        Ok(result?.verdict().reason())
     }
 
     /// Turns the options for the whole command into those for its test with this number. Returns the directory for
@@ -203,19 +209,4 @@ async fn stop_with_tminus_local(shared: &CommandDirectory) -> Infallible {
         }
     }
     pending().await
-}
-
-fn end_of_test(end: &Result<RunEnd, Error>) -> TestEnd {
-    let exit_code = match end {
-        Ok(end) => end.reason.exit_code(),
-        Err(error) => ExitReason::of_error(error).exit_code(),
-    };
-    let verdict = match end.as_ref().map(|end| end.results.last()) {
-        Ok(Some(summary)) => report::verdict(summary),
-        // `--find-limit` has printed its own answer.
-        Ok(None) if exit_code == 0 => "passed".to_owned(),
-        Ok(None) => format!("failed with exit code {exit_code}"),
-        Err(error) => format!("failed with exit code {exit_code}: {error}"),
-    };
-    TestEnd { exit_code, verdict }
 }

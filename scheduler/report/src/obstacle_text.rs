@@ -1,0 +1,68 @@
+//! Says why something that the user asked for could not be checked.
+
+use results::history::Mismatch;
+use results::{Demand, Obstacle};
+
+/// `--min-load was not evaluated: no scenario plans its iterations`
+pub fn not_evaluated_text(demand: &Demand, obstacle: &Obstacle) -> String {
+    let what = match demand {
+        Demand::Threshold(name) | Demand::AddedThreshold(name) => name,
+        Demand::MinLoad => "--min-load",
+        Demand::BaselineFail => "--baseline-fail",
+        Demand::SkipFirst => "the test",
+    };
+    let why = match obstacle {
+        Obstacle::NoSamples => "the metric has no samples",
+        Obstacle::AllSamplesSkipped => "--skip-first left out all its samples",
+        Obstacle::NoSuchStatistic => "the metric has no such statistic",
+        Obstacle::MixedTypes => "the metric's type differs between the scripts",
+        Obstacle::NotMeasured => "the metric was not measured",
+        Obstacle::TagsNotMeasured => {
+            "the metric was not measured. Metrics with tags are measured only for the script's own thresholds, and \
+             for --threshold of `run` and `local` with tminus-agent 0.4 or later"
+        }
+        Obstacle::NotObserved => "it needs --observe",
+        Obstacle::NotObservedThroughout => {
+            "--observe has not watched the target's pods for the whole test"
+        }
+        Obstacle::NoSuchWorkload => "--observe found no such workload",
+        Obstacle::AgentCountsNoPlan => "it needs tminus-agent 0.4 or later",
+        Obstacle::NoPlan => "no scenario plans its iterations",
+        Obstacle::CutNotApplied => {
+            "not all runners applied --skip-first, which needs tminus-agent 0.7 and TMINUS_SKIP_FIRST"
+        }
+        Obstacle::NoLoadAfterCut => {
+            "a script finished no request and no iteration after --skip-first"
+        }
+        Obstacle::BaselineOfOtherTest => {
+            "--baseline is from another test or stage, or has another --skip-first"
+        }
+        Obstacle::BaselineWithoutMetrics => "--baseline has no metrics to compare with",
+        Obstacle::LostMetrics(metrics) => {
+            &format!("unlike the earlier runs, this one has no samples of {}", metrics.join(", "))
+        }
+    };
+    format!("{what} was not evaluated: {why}")
+}
+
+/// `--baseline-fail compared nothing, because the earlier runs planned another load, or did not pass`
+pub fn ruled_out_text(mismatches: &[Mismatch]) -> String {
+    let mut differences = Vec::new();
+    for mismatch in mismatches {
+        let difference = match mismatch {
+            Mismatch::OtherTest(name) => &format!("are of other tests, such as {name}"),
+            Mismatch::OtherLoad => "planned another load",
+            Mismatch::OtherCut => "had another --skip-first",
+            Mismatch::OtherInterleaving => "differ in whether their arrivals were interleaved",
+            Mismatch::OtherUnit => "have no maximum load in this unit",
+            Mismatch::Failed => "did not pass",
+            Mismatch::MoreFailedRequests => "had more failed requests",
+            Mismatch::FewerIterations => "completed fewer of their planned iterations",
+        };
+        differences.push(difference.to_owned());
+    }
+    format!(
+        "--baseline-fail compared nothing, because the earlier runs {}",
+        differences.join(", or ")
+    )
+}

@@ -1,0 +1,134 @@
+//! Puts the findings about single runners into words.
+
+use model::{GroupedRunners, RunnerEnd, Status};
+use protocol::RunnerName;
+use results::{AbortingThreshold, Loss, RunnerFinding};
+
+/// A line for each text, with the runners that it applies to, such as `runner-1, runner-2: started 2.0 s late`.
+///
+/// `known_code`: an exit code that the reader has just been told, and that the lines need not repeat.
+pub fn runner_lines<'a>(
+    findings: impl IntoIterator<Item = (&'a RunnerName, &'a RunnerFinding)>,
+    known_code: Option<u8>,
+) -> Vec<String> {
+    let mut runners = GroupedRunners::default();
+    for (runner, finding) in findings {
+        if let Some(text) = text(finding, known_code) {
+            runners.add(runner, text);
+        }
+    }
+    runners.lines()
+}
+
+/// The line of one finding, with all runners of which the same can be said. None if there is nothing to say.
+pub fn line_of_finding<'a>(
+    finding: &RunnerFinding,
+    all: impl Iterator<Item = (&'a RunnerName, &'a RunnerFinding)>,
+    known_code: Option<u8>,
+) -> Option<String> {
+    let own_text = text(finding, known_code);
+    let alike = all.filter(|(_runner, other)| text(other, known_code) == own_text);
+    runner_lines(alike, known_code).pop()
+}
+
+fn text(finding: &RunnerFinding, known_code: Option<u8>) -> Option<String> {
+    Some(match finding {
+        RunnerFinding::Unexpected => Status::Unexpected.to_string(),
+        RunnerFinding::DidNotStart { status: Status::Ready, .. } => {
+            "did not start: it was ready, but never received the start time".to_owned()
+        }
+        RunnerFinding::DidNotStart { status, .. } => {
+            let why = reason_alone(status, known_code).unwrap_or(status.text_if_not_started());
+            format!("did not start: {why}")
+        }
+        RunnerFinding::Lost(loss) => loss_text(loss, known_code),
+        RunnerFinding::EndedByThreshold { seconds, thresholds } => {
+            early_end_text(*seconds, thresholds)
+        }
+        RunnerFinding::Failed(end) | RunnerFinding::CommandFailed(end) => end_text(end, known_code)?,
+        RunnerFinding::Late { seconds } => format!("started {seconds:.1} s late"),
+        RunnerFinding::NoResult(why) => format!("no result: {why}"),
+        RunnerFinding::Unfinished { has_partial_result: true } => {
+            "ended without a result: only its requests, failures, latencies and iterations up to its last report are \
+             included"
+                .to_owned()
+        }
+        RunnerFinding::Unfinished { has_partial_result: false } => {
+            "ended without a result, and none of its measurements are known".to_owned()
+        }
+        RunnerFinding::ThresholdsUnknown(reason) => format!(
+            "its thresholds were evaluated for this runner only, and not for all together, because `k6 archive` \
+             failed: {reason}"
+        ),
+        RunnerFinding::InfiniteValues(metric) => format!(
+            "the thresholds on {metric} cannot be evaluated for all runners together, because it has infinite values"
+        ),
+        RunnerFinding::TypeOfThresholdUnknown { metric, reason } => {
+            format!("the thresholds on {metric} cannot be evaluated, because its type is unknown: {reason}")
+        }
+        RunnerFinding::TypesUnknown { metrics, reason } => {
+            format!("its result lacks {}, because the type is unknown: {reason}", metrics.join(", "))
+        }
+        RunnerFinding::MistakenForTrend(metric) => format!(
+            "the thresholds on {metric} cannot be evaluated, because they do not fit a Trend. If it is not one, \
+             update tminus-agent"
+        ),
+        RunnerFinding::LoggedError(error) => format!("k6 logged errors: {error}"),
+        // The runner's own remark says more.
+        RunnerFinding::Shortage(_) => return None,
+        RunnerFinding::Remark(remark) => remark.clone(),
+    })
+}
+
+/// `exit code 107: no such file`. None if the code is known, and there is no reason.
+fn end_text(end: &RunnerEnd, known_code: Option<u8>) -> Option<String> {
+    if known_code == Some(end.code) {
+        end.reason.clone().filter(|reason| !reason.is_empty())
+    } else {
+        Some(end.to_string())
+    }
+}
+
+/// Why a runner ended, if it did so with the known code.
+fn reason_alone(status: &Status, known_code: Option<u8>) -> Option<String> {
+    match status {
+        Status::Ended(end) if known_code == Some(end.code) => end_text(end, known_code),
+        _ => None,
+    }
+}
+
+/// `lost 9 s after the start, with 33.3% of the load (exit code 137: OOMKilled)`
+fn loss_text(loss: &Loss, known_code: Option<u8>) -> String {
+    let Loss { seconds_after_start: seconds, percent_of_load: percent, .. } = loss;
+    let load = match &loss.script {
+        Some(script) => format!("the load of {script}"),
+        None => "the load".to_owned(),
+    };
+    let status = reason_alone(&loss.status, known_code).unwrap_or(loss.status.to_string());
+    let mut text =
+        format!("lost {seconds} s after the start, with {percent:.1}% of {load} ({status})");
+    if loss.had_teardown {
+        // One that had the time to report a result has run teardown() if the others finished soon enough.
+        let did_not = if loss.has_result { "may not have run" } else { "did not run" };
+        text +=
+            &format!("; teardown() {did_not}, because this runner was supposed to run it for all");
+    }
+    text
+}
+
+/// `ended early after 2.5 s by checks rate>0.9, which was 60.00%`
+fn early_end_text(seconds: Option<f64>, thresholds: &[AbortingThreshold]) -> String {
+    // The list is empty if the runner has no result, or if its last samples made the threshold pass again.
+    if thresholds.is_empty() {
+        return "ended early by a threshold with abortOnFail".to_owned();
+    }
+    let mut texts = Vec::new();
+    for AbortingThreshold { metric, expression, value } in thresholds {
+        texts.push(match value {
+            Some(value) => format!("{metric} {expression}, which was {value}"),
+            None => format!("{metric} {expression}"),
+        });
+    }
+    let time = seconds.map(|seconds| format!(" after {seconds:.1} s"));
+    format!("ended early{} by {}", time.unwrap_or_default(), texts.join(", and "))
+}

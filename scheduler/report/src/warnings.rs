@@ -1,0 +1,84 @@
+//! The end of a verdict's sentence: what does not fail the run, but may make its result worthless.
+
+use chrono::{DateTime, Utc};
+use program::units::{counted, number_text};
+use protocol::Protocol;
+use results::{Finding, PartOfLoad, Severity, Summary};
+
+use crate::findings::options_not_applied_text;
+use crate::obstacle_text::ruled_out_text;
+use crate::stretches::outage_text;
+use crate::target_lines::target_warning;
+use crate::verdict::regression_text;
+
+/// Such as `6 of 6 checks failed, and refused has no samples`. None if there is nothing to say.
+pub fn warnings_text(summary: &Summary) -> Option<String> {
+    let mut texts = Vec::new();
+    for finding in &summary.findings {
+        if finding.severity() == Severity::Warning {
+            texts.extend(warning_text(summary, finding));
+        }
+    }
+    (!texts.is_empty()).then(|| texts.join(", and "))
+}
+
+/// None if a line below the verdict says it, or another part of the sentence.
+pub fn warning_text(summary: &Summary, finding: &Finding) -> Option<String> {
+    Some(match finding {
+        Finding::EarlierStage(earlier) => match warnings_text(earlier) {
+            Some(warnings) => format!("in stage {}, {warnings}", earlier.stage),
+            None => format!("stage {} has warnings", earlier.stage),
+        },
+        Finding::OldResult(start_at) => old_result_text(*start_at),
+        Finding::NoSamples(thresholds) => match &thresholds[..] {
+            [only] => only.with_script(&format!("{} has no samples", only.metric)),
+            _ => format!("{} thresholds have no samples", thresholds.len()),
+        },
+        Finding::OptionsNotApplied { options, .. } => options_not_applied_text(options),
+        Finding::PossibleRegression { difference, runs } => {
+            format!("{} (only {})", regression_text(difference), counted(*runs, "earlier run"))
+        }
+        Finding::HistoryRuledOut(mismatches) => ruled_out_text(mismatches),
+        Finding::LoadIncomplete(part) if !part.iterations.is_too_small() => load_text(part),
+        // A run that was stopped always interrupts iterations.
+        Finding::Stuck(count) if !summary.verdict().has_failed() => {
+            format!("{} did not finish", counted(*count as usize, "iteration"))
+        }
+        Finding::Exceptions { count, are_all_counted } => {
+            let at_least = if *are_all_counted { "" } else { "at least " };
+            let all = summary.merged.text("iterations", "count");
+            format!("{at_least}{count} of {all} iterations threw an exception")
+        }
+        Finding::UnreadableLogs { .. } if summary.iterations_that_threw.unwrap_or(0) == 0 => {
+            "exceptions could not be counted".to_owned()
+        }
+        Finding::FailedChecks { failed, all } => format!("{failed} of {all} checks failed"),
+        Finding::FailedRequests { script, protocol, failed, all } => {
+            let requests = protocol.map_or("requests", Protocol::requests_noun);
+            with_name(script.as_deref(), format!("{failed} of {all} {requests} failed"))
+        }
+        Finding::Outage(outage) => outage_text(outage, &summary.merged.live_metrics.timeline)?,
+        Finding::TargetDisrupted => target_warning(summary)?,
+        _ => return None,
+    })
+}
+
+pub fn old_result_text(start_at: DateTime<Utc>) -> String {
+    let time = start_at.format("%Y-%m-%d %H:%M:%S UTC");
+    format!("this is an old result, from {time}: the test was not run again")
+}
+
+/// `completed 29.7% of the planned iterations`, after the name of the script or scenario if it is about one.
+pub fn load_text(part: &PartOfLoad) -> String {
+    // Round down to one decimal, because 94.99% must not look like 95%.
+    let percent = (1000.0 * part.iterations.made_share()).floor() / 10.0;
+    let text = format!("completed {}% of the planned iterations", number_text(percent));
+    with_name(part.name.as_deref(), text)
+}
+
+pub fn with_name(name: Option<&str>, text: String) -> String {
+    match name {
+        Some(name) => format!("{name}: {text}"),
+        None => text,
+    }
+}

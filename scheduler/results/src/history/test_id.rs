@@ -1,0 +1,47 @@
+//! Which results belong to the same test.
+
+/// What identifies a test from run to run: its Jobs or scripts in any order, and its clusters. The namespace does not,
+/// because teams create one for each build.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct TestId {
+    is_job: bool,
+    names: Vec<String>,
+    clusters: String,
+}
+
+impl TestId {
+    /// `subject`: the name in a result of any version, such as `a.js, b.js` or `Jobs a, b in shop of eu, us`.
+    pub fn of(subject: &str) -> Self {
+        let after_kind = subject
+            .strip_prefix("Job ")
+            .or(subject.strip_prefix("Jobs "));
+        let jobs_and_place = after_kind.and_then(|rest| rest.split_once(" in "));
+        let (list, place) = jobs_and_place.unwrap_or((subject, ""));
+        let (_namespace, clusters) = place.split_once(" of ").unwrap_or_default();
+        let mut names = Vec::from_iter(list.split(", ").map(str::to_owned));
+        names.sort();
+        Self { is_job: jobs_and_place.is_some(), names, clusters: clusters.to_owned() }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn neither_the_namespace_nor_the_order_names_a_test() {
+        for (one, other, is_same) in [
+            ("Job shop in perf-101", "Job shop in perf-102", true),
+            ("Jobs a, b in one of eu, us", "Jobs b, a in two of eu, us", true),
+            ("pay.js, browse.js", "browse.js, pay.js", true),
+            ("Job shop in perf", "Job cart in perf", false),
+            ("Job shop in perf of eu, us", "Job shop in perf of eu, in", false),
+            ("Job shop in perf", "shop", false),
+            ("pay.js, browse.js", "pay.js", false),
+            ("log in a.js", "log in b.js", false),
+            ("load, test 2, a.js", "load, test 3, a.js", false),
+        ] {
+            assert_eq!(TestId::of(one) == TestId::of(other), is_same, "{one}, {other}");
+        }
+    }
+}

@@ -1,0 +1,123 @@
+//! What the user should know about a single runner.
+
+use model::{RunnerEnd, Status};
+use protocol::{ExitMeaning, Shortage};
+
+use crate::{ExitReason, Severity};
+
+#[derive(Debug, Clone, PartialEq)]
+pub enum RunnerFinding {
+    /// The test has no runner of this name, so its report may be forged.
+    Unexpected,
+    /// `is_alone`: whether it is the test's only runner, whose exit code is then the run's.
+    DidNotStart {
+        status: Status,
+        is_alone: bool,
+    },
+    Lost(Loss),
+    /// A threshold with abortOnFail stopped k6. `seconds` and the thresholds' values are None if many runners ended so.
+    EndedByThreshold {
+        seconds: Option<f64>,
+        thresholds: Vec<AbortingThreshold>,
+    },
+    Failed(RunnerEnd),
+    /// k6 passed, but the user's command around it did not.
+    CommandFailed(RunnerEnd),
+    Late {
+        seconds: f64,
+    },
+    /// Contains the reason, as reported.
+    NoResult(String),
+    /// It ended without a result. Another finding says what that means for the run.
+    Unfinished {
+        has_partial_result: bool,
+    },
+    /// It could not read the script's thresholds, for this reason.
+    ThresholdsUnknown(String),
+    /// This metric has thresholds, and is missing from the result because JSON has no infinite numbers.
+    InfiniteValues(String),
+    TypeOfThresholdUnknown {
+        metric: String,
+        reason: String,
+    },
+    /// These metrics have no thresholds.
+    TypesUnknown {
+        metrics: Vec<String>,
+        reason: String,
+    },
+    /// This metric is reported as a Trend, but has a threshold that only another type can have.
+    MistakenForTrend(String),
+    /// The last error in k6's log, from an agent that lists no errors.
+    LoggedError(String),
+    /// It was short of a resource, which may have inflated its latencies. A `Remark` has the details.
+    Shortage(Shortage),
+    /// Something that it reports in its own words.
+    Remark(String),
+}
+
+/// A runner that was killed, or stopped reporting.
+#[derive(Debug, Clone, PartialEq)]
+pub struct Loss {
+    pub status: Status,
+    pub seconds_after_start: i64,
+    /// None if all runners have the same script.
+    pub script: Option<String>,
+    /// Its part of that script's load.
+    pub percent_of_load: f64,
+    /// Whether it was to run teardown() for all runners.
+    pub had_teardown: bool,
+    pub has_result: bool,
+}
+
+/// A threshold with abortOnFail that failed for one runner's samples.
+#[derive(Debug, Clone, PartialEq)]
+pub struct AbortingThreshold {
+    pub metric: String,
+    pub expression: String,
+    /// With its unit.
+    pub value: Option<String>,
+}
+
+impl RunnerFinding {
+    pub fn severity(&self) -> Severity {
+        match self {
+            Self::Unexpected => Severity::Failure(ExitReason::Invented),
+            Self::DidNotStart { status, is_alone: true } | Self::Lost(Loss { status, .. }) => {
+                Severity::Failure(reason_of_missing_load(status))
+            }
+            Self::Failed(end) => Severity::Failure(ExitReason::of_runner(end.code)),
+            Self::CommandFailed(end) => Severity::Failure(ExitReason::Runner(end.code)),
+            Self::DidNotStart { is_alone: false, .. } | Self::Late { .. } | Self::NoResult(_) => {
+                Severity::Failure(ExitReason::Incomplete)
+            }
+            Self::EndedByThreshold { .. }
+            | Self::ThresholdsUnknown(_)
+            | Self::InfiniteValues(_)
+            | Self::TypeOfThresholdUnknown { .. }
+            | Self::MistakenForTrend(_) => Severity::Failure(ExitReason::ThresholdFailed),
+            Self::Shortage(_) => Severity::Warning,
+            Self::Unfinished { .. }
+            | Self::TypesUnknown { .. }
+            | Self::LoggedError(_)
+            | Self::Remark(_) => Severity::Note,
+        }
+    }
+
+    /// Whether the target is to blame, and not the runner: a threshold with abortOnFail stopped k6, or the script
+    /// itself marked the test as failed.
+    pub fn blames_target(&self) -> bool {
+        match self {
+            Self::EndedByThreshold { .. } => true,
+            Self::Failed(end) => end.meaning() == ExitMeaning::FailedByScript,
+            _ => false,
+        }
+    }
+}
+
+/// The runner's exit code, if it has one that says more than that its load is missing.
+fn reason_of_missing_load(status: &Status) -> ExitReason {
+    match status {
+        Status::Ended(end) => ExitReason::Incomplete.or_worse(ExitReason::of_runner(end.code)),
+        _ => ExitReason::Incomplete,
+    }
+}
