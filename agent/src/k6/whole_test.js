@@ -1,6 +1,6 @@
 // After a load test with several runners, k6 runs this module in one of them. It calls the script's handleSummary()
 // with the metrics of all runners. The agent first replaces the strings SCRIPT, SETUP_DATA, IS_ON_TERMINAL,
-// WRITES_FILES, SUMMARY_EXPORT, METRICS_OF_ALL and PATHS_IN_ORDER with their values.
+// WRITES_FILES, SUMMARY_EXPORT, LOG_MARKER, METRICS_OF_ALL and PATHS_IN_ORDER with their values.
 
 import crypto from 'k6/crypto';
 import encoding from 'k6/encoding';
@@ -30,6 +30,7 @@ export function handleSummary(data) {
   if (script.handleSummary === undefined) {
     return answer({ files: {} });
   }
+  console.info('LOG_MARKER');
   try {
     const files = script.handleSummary(dataOfAll(data));
     return files instanceof Promise ? files.then(answerWithFiles, answerWithError) : answerWithFiles(files);

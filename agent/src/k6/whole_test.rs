@@ -8,7 +8,7 @@ use std::time::Duration;
 use anyhow::{Result, bail};
 use nix::sys::signal::Signal;
 use program::{K6Command, signals};
-use protocol::ScriptSummary;
+use protocol::{Content, ScriptSummary};
 use serde_json::json;
 use tokio::process::Command;
 use tokio::time::timeout;
@@ -20,6 +20,9 @@ use crate::agent_options::Variables;
 /// The JavaScript module that k6 runs in place of the script. It calls the script's handleSummary(), and prints the
 /// result to standard output as JSON.
 const SUMMARY_MODULE: &str = include_str!("whole_test.js");
+
+/// The module logs this right before it calls handleSummary(). Earlier lines are from the script's init code.
+const LOG_MARKER: &str = "handleSummary() gets the metrics of all runners";
 
 /// The flags in the user's command that this k6 process also gets.
 const KEPT_FLAGS: [&str; 7] = [
@@ -65,6 +68,8 @@ pub struct WholeTest<'a> {
     pub setup_data: &'a str,
     /// Whether the summary will be shown on a terminal. The script gets this as `data.state.isStdOutTTY`.
     pub is_on_terminal: bool,
+    /// Whether the user would see k6's log.
+    pub shows_log: bool,
     /// Whether k6 also writes the files, at the paths that the user named.
     pub writes_files: bool,
     /// The path of `--summary-export`, if k6 should write that file.
@@ -90,6 +95,7 @@ pub async fn summarize(
     let placeholders = [
         ("'IS_ON_TERMINAL'", test.is_on_terminal.to_string()),
         ("'WRITES_FILES'", test.writes_files.to_string()),
+        ("'LOG_MARKER'", json!(LOG_MARKER).to_string()),
         ("'SUMMARY_EXPORT'", json!(test.summary_export).to_string()),
         ("'PATHS_IN_ORDER'", json!(test.paths_in_order).to_string()),
         ("'METRICS_OF_ALL'", literal(test.metrics_of_all)),
@@ -114,6 +120,10 @@ pub async fn summarize(
         .envs(FIXED_VARIABLES)
         .kill_on_drop(true)
         .stdin(module_as_stdin);
+    if test.shows_log {
+        // Standard output is for the module's answer.
+        command.env("K6_LOG_OUTPUT", "stderr");
+    }
     signals::end_with_parent(command.as_std_mut(), Signal::SIGKILL);
     let Ok(output) = timeout(limit, command.output()).await else {
         bail!("it took longer than {limit:?}");
@@ -123,6 +133,7 @@ pub async fn summarize(
     // The script's log output belongs in this runner's log.
     eprint!("{log}");
     match serde_json::from_slice(&stdout) {
+        Ok(summary) if test.shows_log => Ok(with_log(summary, &log)),
         Ok(summary) => Ok(summary),
         Err(_not_json) => {
             // k6 printed no summary. The last line of its log is the best explanation.
@@ -130,4 +141,22 @@ pub async fn summarize(
             bail!("k6 exited with {status}: {}", logged_message(last_line))
         }
     }
+}
+
+/// Adds what handleSummary() has logged to its text for standard error, which `tminus` prints.
+fn with_log(summary: ScriptSummary, log: &str) -> ScriptSummary {
+    let ScriptSummary::Files(mut files) = summary else {
+        return summary;
+    };
+    let from_marker = log
+        .split_inclusive('\n')
+        .skip_while(|line| !line.contains(LOG_MARKER));
+    let mut text = String::from_iter(from_marker.skip(1));
+    if !text.is_empty() {
+        if let Some(returned) = files.get("stderr") {
+            text += &String::from_utf8_lossy(&returned.bytes().unwrap_or_default());
+        }
+        files.insert("stderr".to_owned(), Content::Text(text));
+    }
+    ScriptSummary::Files(files)
 }

@@ -113,6 +113,7 @@ impl Runner<'_> {
             paths_in_order: self.samples.metrics().groups.paths_in_order(),
             setup_data: &setup_data,
             is_on_terminal: self.options.is_on_terminal(),
+            shows_log: self.test.reads_log(),
             writes_files: self.writes_files_of_whole_test(),
             summary_export: self.summary_export(),
         };

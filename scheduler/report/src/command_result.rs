@@ -157,7 +157,8 @@ impl CommandResult {
                 doubtful.push(&self.tests[*test]);
             }
         }
-        if let Some(first) = doubtful.first() {
+        // Name a test whose warnings can be put into the sentence, if there is one.
+        if let Some(first) = doubtful.iter().min_by_key(|test| test.warnings.is_none()) {
             sentence += &match &first.warnings {
                 Some(warnings) => format!(", but in {}, {warnings}", first.heading()),
                 None => format!(", but {} has warnings", first.heading()),

@@ -39,6 +39,7 @@ export async function handleSummary(data) {
   if (__ENV.FAILS_FOR && __ENV.FAILS_FOR === __ENV.TMINUS_RUNNER) {
     throw new Error('no such template');
   }
+  console.log(`${data.metrics.orders.values.count} orders of ${__ENV.TMINUS_RUNNER}`);
   return {
     stdout: `${data.metrics.iterations.values.count} iterations of ${__ENV.TMINUS_RUNNER}\n`,
     'data.json': JSON.stringify(data),

@@ -25,6 +25,7 @@ export function handleSummary(data) {
   return { stdout: `orders:\n${orders}`, 'report.txt': `${orders} orders` };
 }
 ";
+const THROWS: &str = "export default function () { throw new Error('no token'); }";
 const ENDLESS: &str = "
 import http from 'k6/http';
 import { sleep } from 'k6';
@@ -45,6 +46,7 @@ fn project() -> Local {
     for (name, content) in [
         ("orders.js", ORDERS),
         ("with-report.js", WITH_REPORT),
+        ("throws.js", THROWS),
         ("endless.js", ENDLESS),
         ("Makefile", MAKEFILE),
     ] {
@@ -180,6 +182,58 @@ fn the_exit_code_and_the_files_are_those_of_the_command() {
         );
         assert!(read(&local, "out/report.html").contains(says), "{line}");
         assert!(code == 0 || read(&local, "out/junit.xml").contains("<failure"), "{line}");
+    }
+}
+
+#[test]
+fn a_command_hides_neither_a_warning_nor_a_failed_gate() {
+    let gate = "--threshold iterations:count>100";
+    let mut runs = Vec::new();
+    for (options, line, code, colour, says) in [
+        (
+            "",
+            "k6 run orders.js; k6 run throws.js",
+            0,
+            "doubtful",
+            "passed: 2 tests, but in test 2, throws.js, 1 of 1 iterations threw an exception",
+        ),
+        (
+            gate,
+            "k6 run orders.js | cat; k6 run orders.js | cat",
+            99,
+            "failed",
+            "test 1, orders.js did not pass",
+        ),
+        (
+            "--min-load 90%",
+            "k6 run orders.js; k6 run missing.js || true",
+            255,
+            "failed",
+            "test 2",
+        ),
+        (
+            "--min-load 90%",
+            "LIMIT=1 k6 run orders.js | cat",
+            0,
+            "doubtful",
+            "the command ignored",
+        ),
+    ] {
+        let local = project();
+        let run = Process::start(&mut shell(&local, options, line));
+        runs.push((line, code, colour, says, local, run));
+    }
+    for (line, code, colour, says, local, mut run) in runs {
+        let output = run.ends_with(code);
+        let summary = json(&local, "out/summary.json");
+        let verdict = summary["tminus"]["verdict"].as_str().expect("it is a text");
+        assert!(verdict.contains(says), "{line}: {verdict}");
+        assert!(output.trim_end().ends_with(verdict), "{output}");
+        let page = read(&local, "out/report.html");
+        assert!(page.contains(&format!(r#"<b class="{colour}">{verdict}"#)), "{page}");
+        assert!(page.contains(r#"href="test-1/report.html""#), "{page}");
+        assert!(read(&local, "out/test-1/report.html").contains("orders"), "{line}");
+        assert!(read(&local, "out/summary.md").contains(" test 1, orders.js: "), "{line}");
     }
 }
 

@@ -64,6 +64,8 @@ fn handle_summary_gets_the_sum_of_all_runners_in_the_shape_of_k6() {
     let output = run(directory.path(), 3, &[]);
     let stdout = String::from_utf8_lossy(&output.stdout);
     assert!(stdout.starts_with("18 iterations of all\n"), "{stdout}");
+    let stderr = String::from_utf8_lossy(&output.stderr);
+    assert_eq!(stderr.matches("36 orders of all").count(), 1, "{stderr}");
     let files = directory.path().join("work/out/handleSummary");
     let of_all = data(&files.join("data.json"));
     let metrics_of_k6 = of_k6["metrics"].as_object().expect("it has them");

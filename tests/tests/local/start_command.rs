@@ -125,6 +125,48 @@ fn a_failed_warm_up_leaves_a_result_of_the_main_load() {
 }
 
 #[test]
+fn the_files_of_the_last_stage_have_the_verdict_of_the_run() {
+    let mut started = Vec::new();
+    for (first_stage, enough, code, says) in [
+        (
+            "search",
+            "ENOUGH=100000",
+            99,
+            "failed with exit code 99: stage search failed: count of",
+        ),
+        (
+            "search",
+            "ENOUGH=0",
+            0,
+            "hold, but in stage search, --threshold was not applied",
+        ),
+        ("warmup", "ENOUGH=0", 0, "passed: 2 of 2 thresholds hold\n"),
+    ] {
+        let run = Run::default();
+        let results = run.directory.path().join("results");
+        let options = format!(
+            "--runners 1 --lead 1s --wait --on-failure continue --threshold iterations:count>0 \
+             --stage {first_stage},main --results {}",
+            results.display()
+        );
+        let scheduler = run.start(&Vec::from_iter(options.split(' ')));
+        let agents = [
+            run.agent("a", &["--stage", first_stage, "DURATION=1s", enough]),
+            run.agent("a", &["DURATION=1s"]),
+        ];
+        started.push((scheduler, agents, results, run, code, says));
+    }
+    for (mut scheduler, _agents, results, _run, code, says) in started {
+        let output = scheduler.ends_with(code);
+        assert!(output.contains("--threshold was not applied"), "{output}");
+        let read = |file| fs::read_to_string(results.join("main").join(file)).expect("it is there");
+        assert!(read("summary.md").contains(says), "{}", read("summary.md"));
+        assert_eq!(summary(&read("summary.json").replace('\n', ""))["tminus"]["exitCode"], code);
+        assert_eq!(read("junit.xml").contains("<failure"), code != 0, "{}", read("junit.xml"));
+    }
+}
+
+#[test]
 fn a_closed_terminal_ends_the_load_unless_nohup_has_started_it() {
     for (shell, code) in [(r#"exec "$0" "$@""#, 76), (r#"trap '' HUP; exec "$0" "$@""#, 0)] {
         let run = Run::default();

@@ -52,11 +52,15 @@ fn only_a_target_that_stays_slow_fails() {
             let options = format!("{options} --late-tolerance 1m");
             (local.start(&[&script("cold-target.js")], &options), local)
         });
-        for ((mut process, _local), (options, code, text)) in
+        for ((mut process, local), (options, code, text)) in
             Vec::from_iter(started).into_iter().zip(some)
         {
             let output = process.ends_with(*code);
             assert!(output.contains(text), "{options}: {output}");
+            // The numbers of a failed warm-up must not pass for those of the test.
+            let has_test_run = !output.contains("so the main test did not run");
+            assert_eq!(has_test_run, *text != "the main test does not run", "{output}");
+            assert_eq!(metrics(&local, "out/summary.json")["vus_max"].is_object(), has_test_run);
         }
     }
 }
