@@ -18,13 +18,11 @@ RELEASES ?= $(shell tools/get.sh list-releases)
 IN_CLUSTER := TMINUS_PROGRAMS=target/$(HOST)/debug tests/cluster.sh
 # The same beside a second cluster.
 IN_CLUSTERS := TMINUS_PROGRAMS=target/$(HOST)/debug tests/clusters.sh
-# The pods of several tests share one node's cores, so any of them can be seconds late. That must not fail a test.
-PATIENT := TMINUS_LATE_TOLERANCE=1m
 
 # The tests that `make fuzz` calls with random input, each as CRATE/TEST.
 FUZZ_TESTS := agent/clock::ntp::tests::any_answer_is_read_or_refused \
 	scheduler/hostile::any_config_map_is_read_or_refused \
-	agent/k6::samples::tests::any_row_is_read_or_left_out \
+	agent/k6::sample_rows::tests::any_row_is_read_or_left_out \
 	agent/k6::errors_in_log::tests::any_log_is_read \
 	scheduler/hostile::any_lease_is_shown_as_text_or_refused
 
@@ -50,10 +48,11 @@ dist: build ## Packs both programs and the examples for any Linux: tminus-VERSIO
 
 .PHONY: test
 test: ## Runs the unit tests, and both programs with the real k6 and chronyd; with another k6: K6=/path/to/k6
-	@tools/get.sh chronyd faketime >/dev/null
+	@tools/get.sh chronyd >/dev/null
 	@k6=$$(tools/get.sh k6) && "$$k6" version
 	cargo build $(LOCKED) --workspace --bins --tests
-	$(CARGO_TEST) --tests -- --test-threads $(TEST_THREADS)
+	$(CARGO_TEST) --tests -- --test-threads $(TEST_THREADS) --skip alone::
+	$(CARGO_TEST) --test local -- --test-threads 1 alone::
 
 .PHONY: test-unit
 test-unit: ## Runs only the unit tests, which need nothing but Rust
@@ -76,11 +75,12 @@ test-cluster: ## Runs the tests on a real Kubernetes, as root; with another vers
 	@tools/get.sh metrics-server prometheus >/dev/null
 	$(BUILD_STATIC)
 	cargo build $(LOCKED) --workspace --bins --test cluster
-	$(PATIENT) $(IN_CLUSTER) $(CARGO_TEST) --test cluster --offline -- --test-threads 4 \
-		--skip api_server_away:: --skip target:: --skip two_clusters:: --skip arm64::
-	$(PATIENT) $(IN_CLUSTER) $(CARGO_TEST) --test cluster --offline -- --test-threads 3 target::
-	$(PATIENT) $(IN_CLUSTER) $(CARGO_TEST) --test cluster --offline -- api_server_away::
-	$(PATIENT) $(IN_CLUSTERS) $(CARGO_TEST) --test cluster --offline -- --test-threads 3 two_clusters::
+	$(IN_CLUSTER) $(CARGO_TEST) --test cluster --offline -- --test-threads 4 \
+		--skip alone:: --skip api_server_away:: --skip target:: --skip two_clusters:: --skip arm64::
+	$(IN_CLUSTER) $(CARGO_TEST) --test cluster --offline -- --test-threads 3 target::
+	$(IN_CLUSTER) $(CARGO_TEST) --test cluster --offline -- api_server_away::
+	$(IN_CLUSTERS) $(CARGO_TEST) --test cluster --offline -- --test-threads 3 two_clusters::
+	$(IN_CLUSTERS) $(CARGO_TEST) --test cluster --offline -- --test-threads 1 alone::
 	$(MAKE) faults
 
 .PHONY: test-nodes
@@ -98,7 +98,6 @@ test-nodes: ## Runs one load test in pods for amd64 and, emulated, for arm64, on
 
 .PHONY: faults
 faults: ## Runs load tests under random faults on a real Kubernetes, as root: TMINUS_ROUNDS=10, TMINUS_SEED=…
-	@tools/get.sh faketime >/dev/null
 	$(BUILD_STATIC)
 	cargo build $(LOCKED) --workspace --bins --test faults
 	$(IN_CLUSTER) $(CARGO_TEST) --test faults --offline -- --nocapture one_cluster::
@@ -112,11 +111,11 @@ fuzz: ## Looks for input that makes a program panic: SECONDS=60 of each kind
 	done
 
 .PHONY: bench
-bench: build ## Measures what tminus costs k6, and on a real Kubernetes, as root, starts of six pods and a thousand runners
-	cargo bench $(LOCKED) --package tminus-tests --bench start --bench figures --bench busy_runner --bench interleaving --bench limit --bench scale --bench clusters --no-run
-	TMINUS_PROGRAMS=target/$(HOST)/release cargo bench $(LOCKED) --package tminus-tests --bench figures --bench busy_runner --bench interleaving --bench limit
+bench: build ## Measures on a real Kubernetes, as root: tests of minutes next to plain k6, starts of six pods, and a thousand runners
+	cargo bench $(LOCKED) --package tminus-tests --bench '*' --no-run
+	TMINUS_PROGRAMS=target/$(HOST)/release cargo bench $(LOCKED) --package tminus-tests --bench percentiles --bench interleaving --bench limit
 	TMINUS_LAST_RELEASE=$$(tools/get.sh last-release-optimized) TMINUS_PROGRAMS=target/$(HOST)/release tests/cluster.sh \
-		cargo bench $(LOCKED) --package tminus-tests --bench start --bench scale --offline
+		cargo bench $(LOCKED) --package tminus-tests --bench long_test --bench start --bench scale --offline
 	cargo build $(LOCKED) --workspace --bins --tests
 	TMINUS_PROGRAMS=target/$(HOST)/release tests/clusters.sh \
 		cargo bench $(LOCKED) --package tminus-tests --bench clusters --offline

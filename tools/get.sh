@@ -2,7 +2,7 @@
 # Puts the programs that the demo, the tests and the checks need below .tools/, and prints their paths.
 # It gets each program once: what is already there stays as it is.
 #
-# usage: tools/get.sh k6|list-releases|released-VERSION|last-release-optimized|chronyd|faketime|kubernetes|
+# usage: tools/get.sh k6|list-releases|released-VERSION|last-release-optimized|chronyd|kubernetes|
 #                     metrics-server|prometheus|etcd|containerd|node|arm64|cargo-deny|cargo-bolero
 #
 # K6=/path/to/k6 replaces k6, and KUBERNETES=1.29.4 chooses another of conda-forge's versions of Kubernetes.
@@ -19,6 +19,7 @@ readonly RELEASED=(
     0.4.0=d4201a80a5140d450c70ba7ef4f99376916c6aa5
     0.5.0=ae097293ee2afa0c98279ae88c676549bd211ee9
     0.6.0=fb9e808364c478349756abc1e13b7484fd59764f
+    0.7.0=d733ad21f5dcface070a23c402b2606af8244b00
 )
 
 # get DIRECTORY RECIPE [ARG]…: calls the function RECIPE to fill .tools/DIRECTORY, if there is no such directory yet.
@@ -108,7 +109,6 @@ containerd() {
 }
 
 chronyd() { unpack "$1" chrony; }
-faketime() { unpack "$1" libfaketime; }
 metrics_server() { build metrics-server "$1/" -ldflags '-s -w' tool; }
 prometheus() { unpack "$1" prometheus; }
 etcd() { unpack "$1" etcd-server; }
@@ -239,7 +239,6 @@ for tool in "$@"; do
             get "optimized-${last%=*}" released "${last%=*}" "${last#*=}" release && echo ".tools/optimized-${last%=*}"
             ;;
         chronyd) get chrony chronyd && echo .tools/chrony/usr/sbin/chronyd ;;
-        faketime) get faketime faketime && echo .tools/faketime ;;
         kubernetes) get "kubernetes-$KUBERNETES" kubernetes && echo ".tools/kubernetes-$KUBERNETES/bin" ;;
         metrics-server) get "metrics-server-$METRICS_SERVER" metrics_server && echo ".tools/metrics-server-$METRICS_SERVER/metrics-server" ;;
         prometheus) get prometheus prometheus && echo .tools/prometheus/usr/bin/prometheus ;;

@@ -29,10 +29,10 @@ const AFTER_HELP: &str = "\
 Each option can also be set by an environment variable: --max-run by TMINUS_MAX_RUN.
 
 Exits with k6's own code (0 instead of 99 if tminus evaluates the thresholds), or with:
-  64 invalid usage               73 k6 not ready       77 already started
-  69 no access to the cluster    74 too late           124 ran for longer than --max-run
-  70 k6 hung                     75 no start time      126, 127 k6 cannot be run
-  71 clock not accurate enough   76 aborted";
+  64 invalid usage               72 overloaded         76 aborted
+  69 no access to the cluster    73 k6 not ready       77 already started
+  70 k6 hung                     74 too late           124 ran for longer than --max-run
+  71 clock not accurate enough   75 no start time      126, 127 k6 cannot be run";
 
 /// Options from version 0.1 that no longer have an effect. They are still accepted, because old manifests set them.
 pub const OPTIONS_WITHOUT_EFFECT: [&str; 4] = ["name", "container", "node", "setup-max-age"];

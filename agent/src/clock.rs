@@ -11,16 +11,20 @@ mod kernel;
 mod majority;
 mod measurement;
 mod ntp;
+mod steady;
 
 use std::convert::Infallible;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
+use chrono::TimeDelta;
 use program::warn_once;
 use tracing::debug;
 
 use crate::agent_options::{ClockSource, TimeSource};
+use crate::lock;
 pub use measurement::{Bounds, ClockError, Measurement, largest_drift};
+pub use steady::{steady_now, sum_of_steps};
 
 /// What the clock showed when this runner resumed its paused k6. Empty before that.
 #[derive(Debug, Clone, Default)]
@@ -34,7 +38,7 @@ impl ResumedAt {
     /// Hold this while resuming k6. On a busy machine, a short test can be over before the resuming thread runs again,
     /// and [`get`](Self::get) must not say then that it never started.
     pub fn lock(&self) -> MutexGuard<'_, Option<Bounds>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.0)
     }
 }
 
@@ -53,6 +57,8 @@ pub struct Clock {
     error_bound: ErrorBound,
     /// The measurement in use, or why there is none.
     measurement: Arc<Mutex<Result<Measurement, ClockError>>>,
+    /// See [`Clock::follow_steps`].
+    followed_steps: Arc<Mutex<TimeDelta>>,
 }
 
 /// Whether a runner needs an upper bound for its clock's error.
@@ -83,6 +89,7 @@ impl Clock {
             max_error: options.max_clock_error.unwrap_or(DEFAULT_MAX_ERROR),
             error_bound,
             measurement: Arc::new(Mutex::new(Err(ClockError::NotReadYet))),
+            followed_steps: Arc::new(Mutex::new(sum_of_steps())),
         }
     }
 
@@ -98,7 +105,7 @@ impl Clock {
     pub async fn measure(&self) {
         let latest = self.ask_source().await;
         debug!(?latest, "clock");
-        let mut measurement = self.lock_measurement();
+        let mut measurement = lock(&self.measurement);
         *measurement = self.choose(latest, &measurement);
     }
 
@@ -111,7 +118,7 @@ impl Clock {
                 None => kernel::measure(),
             },
             TimeSource::None => {
-                let measurement = kernel::clock_as_it_is()?;
+                let measurement = self.unchecked_clock()?;
                 if self.error_bound == ErrorBound::Required {
                     // The user combined `--ntp none` with `--require-ntp`, but this reading's error is unknown.
                     return Err(ClockError::NotMeasured);
@@ -151,14 +158,33 @@ impl Clock {
                 Err(error) => error.to_string(),
             };
             warn_once(format!("this machine's clock is not measured: {reason}"));
-            return kernel::clock_as_it_is();
+            return self.unchecked_clock();
         }
         combined
     }
 
+    /// This machine's clock, without the steps since the last call of [`follow_steps`](Self::follow_steps).
+    fn unchecked_clock(&self) -> Result<Measurement, ClockError> {
+        let followed_steps = *lock(&self.followed_steps);
+        kernel::clock_as_it_is(sum_of_steps() - followed_steps)
+    }
+
+    /// Makes an unchecked clock show what this machine's clock shows now, even if that has been set.
+    ///
+    /// Call this only when the scheduler is told the time. It compares the runners' clocks, and chooses the start time
+    /// by them, so a runner that followed a step in secret would start apart from the others.
+    pub fn follow_steps(&self) {
+        *lock(&self.followed_steps) = sum_of_steps();
+        let mut measurement = lock(&self.measurement);
+        let is_unchecked = measurement.as_ref().is_ok_and(|used| !used.is_error_known);
+        if is_unchecked {
+            *measurement = self.unchecked_clock();
+        }
+    }
+
     /// The measurement in use.
     pub fn measurement(&self) -> Result<Measurement, ClockError> {
-        self.lock_measurement().clone()
+        lock(&self.measurement).clone()
     }
 
     /// The earliest and the latest time that it can be now.
@@ -169,12 +195,6 @@ impl Clock {
     /// Reads the clock, and fails if it is not accurate enough to start the test.
     pub fn check(&self) -> Result<Bounds, ClockError> {
         self.now()?.within(self.max_error)
-    }
-
-    fn lock_measurement(&self) -> MutexGuard<'_, Result<Measurement, ClockError>> {
-        self.measurement
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -189,7 +209,7 @@ fn possible_error(measurement: &Result<Measurement, ClockError>) -> Duration {
 
 #[cfg(test)]
 mod tests {
-    use chrono::{DateTime, TimeDelta};
+    use chrono::DateTime;
 
     use super::*;
 

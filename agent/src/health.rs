@@ -5,19 +5,22 @@ mod cgroup;
 mod connections;
 mod cpu_supply;
 mod cpu_use;
+mod memory;
 
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::thread::{self, sleep};
 use std::time::{Duration, Instant};
 
 use protocol::{Shortage, Timeline};
 
+use crate::lock;
 pub use cgroup::Cgroup;
 use cgroup::LimitsReached;
 pub use connections::{MissingConnections, shortage_of_error};
 use cpu_supply::{CpuMeter, CpuSupply};
-pub use cpu_use::cpu_use_of_k6;
+pub use cpu_use::{available_cpus, cpu_use_of_k6};
+pub use memory::{free_memory, usable_memory};
 
 /// How long the thread of a [`ResourceWatch`] sleeps at a time.
 const TICK: Duration = Duration::from_millis(20);
@@ -64,8 +67,7 @@ impl ResourceWatch {
                 }
                 // The meter returns a value only once per second, so the list gets one entry per second.
                 if let Some(supply) = cpu_meter.read_each_second() {
-                    let mut supplies = cpu_supplies.lock().unwrap_or_else(PoisonError::into_inner);
-                    supplies.push(supply);
+                    lock(&cpu_supplies).push(supply);
                 }
             }
         });
@@ -83,10 +85,7 @@ impl ResourceWatch {
     pub fn shortages(&self, timeline: &Timeline) -> Vec<String> {
         let container = Cgroup::of_this_container();
         let limits_reached = container.limits_reached();
-        let supplies = self
-            .cpu_supplies
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner);
+        let supplies = lock(&self.cpu_supplies);
 
         // The kernel counts how often the container reached each limit. Compare with the counts before the test.
         let was_throttled = limits_reached.cpu > self.limits_reached_before.cpu;

@@ -13,6 +13,8 @@ mod log;
 mod log_entry;
 pub mod named_files;
 pub mod results;
+mod sample_rows;
+mod sample_times;
 pub mod samples;
 pub mod script_facts;
 pub mod script_thresholds;
@@ -121,7 +123,7 @@ pub struct K6Exit {
     pub exceptions: Option<u64>,
     /// The same for each tenth of a second since 1970.
     pub exceptions_by_time: BTreeMap<i64, u64>,
-    /// The most frequent errors in k6's log. Their times are in seconds since 1970, by this machine's clock.
+    /// The most frequent errors in k6's log. Their times are the steady time, in seconds since 1970.
     pub logged_errors: LoggedErrors,
 }
 

@@ -19,6 +19,7 @@ mod url_text;
 
 use std::ffi::OsString;
 use std::os::unix::process::CommandExt;
+use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::{process, thread};
 
 use program::find_k6::{is_other_command_of_k6, k6_command};
@@ -152,4 +153,9 @@ fn open_store(options: &RunOptions) -> Result<Store, EndReason> {
     }
     let store = pod::open_store(&options.run).map_err(EndReason::NoPod)?;
     Ok(Store::Kubernetes(Box::new(store)))
+}
+
+/// Locks a mutex, even if another thread has panicked while it held it.
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

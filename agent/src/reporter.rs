@@ -86,9 +86,12 @@ impl Reporter {
         let mut report_changes = self.report.subscribe();
         // Tracks how long the store has rejected the reports, not counting an unreachable or busy API server.
         let mut patience = Patience::default();
+        let mut has_reported_before_plan = false;
         loop {
             let report = report_changes.borrow_and_update().clone();
             let phase = report.phase;
+            has_reported_before_plan |= phase == Phase::Ready && published.borrow().plan.is_none();
+            let is_latecomer = !has_reported_before_plan;
             // Schedulers since version 0.5 announce in the start plan that they can read compressed metrics.
             let reads_packed_metrics = match &published.borrow().plan {
                 Some(plan) => plan.reads_packed_metrics,
@@ -98,7 +101,7 @@ impl Reporter {
                 Ok(()) => {
                     // Forget any earlier rejections.
                     patience.renew();
-                    time_to_next_report(phase, &published.borrow())
+                    time_to_next_report(phase, is_latecomer, &published.borrow())
                 }
                 Err(error) => {
                     let is_rejected_for_good = patience.gives_up_after(&error);
@@ -188,10 +191,17 @@ impl Reporter {
     ///
     /// `packs_metrics`: whether to compress the metrics of the last few seconds.
     async fn publish(&self, mut report: Report, packs_metrics: bool) -> Result<(), StoreError> {
+        let waits_for_start_time = report.phase <= Phase::Ready;
+        if waits_for_start_time {
+            self.clock.follow_steps();
+        }
         if let Ok(now) = self.clock.now() {
             report.written_at = Some(now.best_guess());
         }
+        report.longest_lag = self.samples.times().longest_lag();
+        report.clock_steps = self.samples.times().clock_steps();
         if report.phase == Phase::Running {
+            report.lag = self.samples.times().lag();
             let metrics = self.samples.metrics();
             report.recent = metrics.over_time.recent.clone();
             for interval in report.recent.values_mut() {
@@ -211,10 +221,9 @@ impl Reporter {
     /// When k6 was resumed, sent its first request, and got its first response. None until it is resumed.
     fn start(&self) -> Option<Start> {
         let resumed_at = self.resumed_at.get()?;
-        // `resumed_at` has both the corrected time (`best_guess`) and what this machine's clock showed at that moment.
         let at = resumed_at.best_guess();
-        // k6 stamps its samples with this machine's clock, which may be off. Shift them by the offset at the start.
-        let clock_offset = at - resumed_at.machine_time;
+        // The samples have the steady time, which may be off. Shift them by the offset at the start.
+        let clock_offset = at - resumed_at.steady_time;
         let metrics = self.samples.metrics();
         let first_load = &metrics.first_load;
         let load_began_at = first_load.began_at().map(|time| time + clock_offset);
@@ -236,10 +245,11 @@ impl Reporter {
 }
 
 /// How long to wait for a change before publishing the report again without one. That is shorter during the test,
-/// because each report then contains new metrics.
-fn time_to_next_report(phase: Phase, published: &Published) -> Duration {
+/// because each report then contains new metrics, and for a runner that comes after the start plan, because the
+/// scheduler needs two reports to be sure that its clock is wrong.
+fn time_to_next_report(phase: Phase, is_latecomer: bool, published: &Published) -> Duration {
     match &published.plan {
-        Some(plan) if phase == Phase::Running => report_interval_during_load(plan),
+        Some(plan) if phase == Phase::Running || is_latecomer => report_interval_during_load(plan),
         _ => RENEW_EVERY,
     }
 }

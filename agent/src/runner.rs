@@ -12,6 +12,7 @@ mod joined_load;
 mod last_report;
 mod load_test;
 mod metric_kinds;
+mod overload;
 mod read_messages;
 mod run_setup;
 mod run_teardown;
@@ -34,7 +35,7 @@ use tokio::time::{Instant, sleep, timeout};
 use tracing::info;
 
 use crate::agent_options::{RunOptions, Setup};
-use crate::clock::{Clock, ResumedAt};
+use crate::clock::{Clock, ResumedAt, steady_now};
 use crate::end::{EndReason, end_without_k6};
 use crate::k6::api::{FunctionError, PAUSED_BEFORE_RUN, has_failed, has_load_begun, is_load_over};
 use crate::k6::known_metrics::KnownMetrics;
@@ -138,6 +139,8 @@ async fn run_k6(
         // With `--find-limit`, the scheduler needs to know which part of the script's load this runner generates.
         report.scaled_load = test.scaled_load(options);
         report.arrivals = Some(test.arrivals(options));
+        report.samples_may_not_fit = test.samples_may_not_fit;
+        report.has_no_summary = test.has_no_summary;
         report.max_duration = test.script.load.longest_duration().map(format_like_k6);
     });
     // A single local runner waits before it starts k6, so that k6 is barely paused and behaves as without tminus.
@@ -414,8 +417,8 @@ impl Runner<'_> {
         Ok(())
     }
 
-    /// Waits for the test to end. Fails if it takes longer than `--max-run`, if k6 hangs, or if a threshold that the
-    /// agent evaluates stops the test.
+    /// Waits for the test to end. Fails if it takes longer than `--max-run`, if k6 hangs or is overloaded, or if a
+    /// threshold that the agent evaluates stops the test.
     async fn wait_until_load_has_ended(&self) -> Result<(), EndReason> {
         let limit = self.options.max_run.unwrap_or(Duration::MAX);
         tokio::select! {
@@ -426,6 +429,7 @@ impl Runner<'_> {
             () = sleep(limit) => return Err(EndReason::RanTooLong(limit)),
             () = sleep(self.options.stop_after.unwrap_or(Duration::MAX)) => return Err(EndReason::TimeOver),
             hung = self.wait_for_hung_load() => return Err(hung),
+            () = self.wait_for_overload() => return Err(EndReason::Overloaded),
             // A runner that started late (`--late join`) stops when the others do.
             () = self.wait_for_end_of_joined_test() => return Err(EndReason::TimeOver),
             never = self.keep_learning_metric_types() => match never {},
@@ -446,12 +450,10 @@ impl Runner<'_> {
         }
     }
 
-    /// How long ago this runner resumed k6. None if it has not, or if the time is unknown.
+    /// How long ago this runner resumed k6. None if it has not.
     fn time_since_start(&self) -> Option<Duration> {
-        let resumed_at = self.reporter.resumed_at.get()?.best_guess();
-        let now = self.clock.now().ok()?.best_guess();
-        // This is None for a negative time, which is possible if a new measurement has set the clock back.
-        (now - resumed_at).to_std().ok()
+        let resumed_at = self.reporter.resumed_at.get()?.steady_time;
+        (steady_now() - resumed_at).to_std().ok()
     }
 
     /// Whether this runner has resumed k6.

@@ -1,6 +1,7 @@
-//! `tminus-agent clock`: shows whether this machine's clock is accurate enough for a runner.
+//! `tminus-agent clock`: shows whether this machine's clock is accurate enough for a runner, and how far off it is.
 
 use program::Output;
+use program::units::ahead_or_behind;
 use protocol::exit;
 use serde_json::json;
 
@@ -13,9 +14,10 @@ pub async fn show_clock(options: &ClockOptions) -> u8 {
     clock.measure().await;
     // This is an error if the clock is not accurate enough to start a test.
     let reading = clock.check();
+    let machine_ahead = clock.now().ok().and_then(seconds_of_machine_ahead);
     match options.output {
-        Output::Json => println!("{}", as_json(&reading)),
-        Output::Text => println!("{}", as_text(&reading)),
+        Output::Json => println!("{}", as_json(&reading, machine_ahead)),
+        Output::Text => println!("{}", as_text(&reading, machine_ahead)),
     }
     match reading {
         Ok(_) => 0,
@@ -23,33 +25,45 @@ pub async fn show_clock(options: &ClockOptions) -> u8 {
     }
 }
 
+/// How far this machine's clock is ahead of the measured time. None if nothing was measured.
+fn seconds_of_machine_ahead(now: Bounds) -> Option<f64> {
+    let ahead = now.machine_time - now.midpoint();
+    now.is_error_known.then_some(ahead.as_seconds_f64())
+}
+
 /// `reading`: the time with its possible error, or why the clock is not accurate enough.
-fn as_json(reading: &Result<Bounds, ClockError>) -> String {
+fn as_json(reading: &Result<Bounds, ClockError>, machine_ahead: Option<f64>) -> String {
     let document = match reading {
         Ok(now) => json!({
             "fit": true,
             "utc": now.best_guess(),
             // Null if the clock's error is unknown.
             "errorSeconds": now.error().map(|error| error.as_secs_f64()),
+            "machineAheadSeconds": machine_ahead,
             "problem": null,
         }),
         Err(problem) => json!({
             "fit": false,
             "utc": null,
             "errorSeconds": null,
+            "machineAheadSeconds": machine_ahead,
             "problem": problem.to_string(),
         }),
     };
     document.to_string()
 }
 
-fn as_text(reading: &Result<Bounds, ClockError>) -> String {
-    match reading {
+fn as_text(reading: &Result<Bounds, ClockError>, machine_ahead: Option<f64>) -> String {
+    let mut text = match reading {
         // `error()` is how far off the time can be, if that is known.
         Ok(now) => match now.error() {
             Some(error) => format!("{}, at most {error:.1?} off", now.best_guess()),
             None => format!("{}, not measured", now.best_guess()),
         },
         Err(problem) => format!("this clock is not accurate enough for a runner: {problem}"),
+    };
+    if let Some(seconds) = machine_ahead {
+        text += &format!("\nthis machine's own clock is {}", ahead_or_behind(seconds));
     }
+    text
 }

@@ -26,6 +26,12 @@ pub fn duration_text(milliseconds: f64) -> String {
     }
 }
 
+/// How far a clock is off: `30s ahead`, or `2m5s behind` for a negative number.
+pub fn ahead_or_behind(seconds_ahead: f64) -> String {
+    let direction = if seconds_ahead < 0.0 { "behind" } else { "ahead" };
+    format!("{} {direction}", duration_text(SECOND * seconds_ahead.abs()))
+}
+
 /// A time after the start as a stopwatch shows it: `0:21` or `1:02:03`.
 pub fn clock_text(second: i64) -> String {
     let hours = second / 3600;

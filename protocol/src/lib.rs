@@ -13,6 +13,7 @@
 
 mod added_threshold;
 pub mod clean;
+mod clock_steps;
 mod condition;
 pub mod error_message;
 pub mod exit;
@@ -31,6 +32,7 @@ pub mod store;
 mod timeline;
 
 pub use added_threshold::{AddedThreshold, tag_list, tags_of_metric};
+pub use clock_steps::ClockSteps;
 pub use condition::{Condition, has_failed};
 pub use exit::ExitMeaning;
 pub use latency_histogram::LatencyHistogram;
@@ -41,9 +43,11 @@ pub use logged_errors::{
 };
 pub use measurements::{Check, Kind, Metric, RunnerResult, checks, keep_worst_checks, percent_of};
 pub use names::{RunnerName, StageName};
-pub use plan::{LatePolicy, MAX_OFFSET, Offsets, Plan, SharedSetup};
+pub use plan::{LatePolicy, MAX_OFFSET, Offsets, Plan, SharedSetup, WrongClock};
 pub use protocol_counts::{Attempts, Protocol, ProtocolCounts, WEBSOCKET_METHOD, duration_metric};
-pub use report::{Phase, RENEW_EVERY, Report, ScaledLoad, Start, report_interval_during_load};
+pub use report::{
+    OVERLOADED_FROM_LAG, Phase, RENEW_EVERY, Report, ScaledLoad, Start, report_interval_during_load,
+};
 pub use script_summary::{Content, ScriptSummary};
 pub use shortage::Shortage;
 pub use store::{Message, Published, RunMessage, Store, StoreError};

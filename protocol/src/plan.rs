@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use chrono::{DateTime, Utc};
+use chrono::{DateTime, TimeDelta, Utc};
 use serde::{Deserialize, Serialize};
 
 use crate::RunnerName;
@@ -129,4 +129,21 @@ pub struct SharedSetup {
     pub runner: RunnerName,
     /// How many parts the data was split into. Each part must fit into one Kubernetes Lease.
     pub parts: usize,
+}
+
+/// A runner whose clock turned out to disagree with the others' only after the start plan was published.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct WrongClock {
+    pub runner: RunnerName,
+    /// Negative if it is behind. This is accurate to some tenths of a second.
+    pub milliseconds_ahead: i64,
+}
+
+impl WrongClock {
+    /// Limited to a century, so that adding it to a time cannot overflow.
+    pub fn ahead(&self) -> TimeDelta {
+        let century = TimeDelta::days(36_500).num_milliseconds();
+        TimeDelta::milliseconds(self.milliseconds_ahead.clamp(-century, century))
+    }
 }

@@ -12,7 +12,8 @@ use crate::load_part::LARGEST_DENOMINATOR;
 use crate::measurements::{Arrivals, deflate, inflate};
 use crate::store::{MOST_PARTS, decode};
 use crate::{
-    Interval, LoadPart, MAX_OFFSET, Plan, RunnerName, StageName, StoreError, VERSION, is_plausible,
+    ClockSteps, Interval, LoadPart, MAX_OFFSET, Plan, RunnerName, StageName, StoreError, VERSION,
+    exit, is_plausible,
 };
 
 /// How many seconds of live metrics are kept when a report is read. A real agent sends only the last 12.
@@ -27,6 +28,9 @@ const LARGEST_CLOCK_ERROR: Duration = Duration::from_secs(86_400);
 /// How often a runner publishes its report if nothing changes, so that the scheduler knows that it is still there. A
 /// kubelet renews its Lease equally often.
 pub const RENEW_EVERY: Duration = Duration::from_secs(10);
+
+/// A runner is overloaded if k6's samples reach its agent this late. Normally, they take a twentieth of a second.
+pub const OVERLOADED_FROM_LAG: Duration = Duration::from_secs(3);
 
 /// How often a runner publishes its report during the test, when each report contains new metrics: every 3 s. To spare
 /// the API server, this is 1 s longer for every 200 runners, so 8 s with 1000 runners, and never more than 10 s.
@@ -47,7 +51,8 @@ pub struct Report {
     pub written_at: Option<DateTime<Utc>>,
     /// None until the test starts.
     pub start: Option<Start>,
-    /// The runner's exit code: k6's, or one of the agent's in [`exit`](crate::exit). None until it ends.
+    /// The runner's exit code: k6's, or one of the agent's in [`exit`]. None until it ends, unless it is
+    /// known while the runner waits to run teardown().
     pub exit_code: Option<u8>,
     /// Why the runner is not ready yet, or why it ended.
     pub reason: Option<String>,
@@ -60,6 +65,22 @@ pub struct Report {
     /// The number of iterations so far. None before the test, and in reports from 0.3.0.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub iterations: Option<u64>,
+    /// How far k6 is behind with writing its samples, and so how old this report's metrics are. Zero unless the test is
+    /// running, and in reports up to 0.7.0.
+    #[serde(default, skip_serializing_if = "Duration::is_zero")]
+    pub lag: Duration,
+    /// The longest such lag since the start time.
+    #[serde(default, skip_serializing_if = "Duration::is_zero")]
+    pub longest_lag: Duration,
+    /// None if the machine's clock has not been set since k6 started, and in reports up to 0.7.0.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub clock_steps: Option<ClockSteps>,
+    /// Whether the samples that k6 keeps for a summary of its own may outgrow the runner's memory.
+    #[serde(default, skip_serializing_if = "is_false")]
+    pub samples_may_not_fit: bool,
+    /// Whether k6 keeps no samples, and so writes no summary of its own.
+    #[serde(default, skip_serializing_if = "is_false")]
+    pub has_no_summary: bool,
     /// The longest time that the test can take, as k6 writes it: `10m30s`.
     pub max_duration: Option<String>,
     /// What k6 measured in each of the last seconds. The key 0 is the first second after the start time.
@@ -183,6 +204,16 @@ impl Report {
     /// about a runner that has started k6.
     pub fn is_from_agent_before_0_7(&self) -> bool {
         self.arrivals.is_none()
+    }
+
+    /// Whether k6 could not keep up with its own samples at any time of the test.
+    pub fn was_overloaded(&self) -> bool {
+        self.longest_lag >= OVERLOADED_FROM_LAG || self.ended_by_overload()
+    }
+
+    /// Whether the runner ended its load early, because it was overloaded.
+    pub fn ended_by_overload(&self) -> bool {
+        self.exit_code == Some(exit::OVERLOADED)
     }
 
     pub fn new(stage: &StageName, runner: &RunnerName) -> Self {

@@ -19,6 +19,7 @@ use serde::Deserialize;
 use serde::de::{DeserializeOwned, Error as _};
 use tokio::sync::watch;
 
+use kubernetes::connection::certificate_out_of_date;
 pub use messages::{Entries, Message, Published, RunMessage};
 
 use crate::clean::clean_text;
@@ -98,6 +99,10 @@ impl StoreError {
             // the RBAC roles.
             Self::Kubernetes(kube::Error::Api(status)) if is_refusal(status.code) => {
                 Duration::from_secs(10)
+            }
+            // A node that has just booted may be about to set its clock.
+            Self::Kubernetes(error) if certificate_out_of_date(error).is_some() => {
+                Duration::from_secs(30)
             }
             // Any other error, such as a broken connection.
             Self::Kubernetes(_) => Duration::MAX,

@@ -196,6 +196,11 @@ impl Backend for Machine {
         self.is_like_plain_k6
     }
 
+    fn has_one_clock(&self) -> bool {
+        // `agents` is empty if the user starts them, on any machine that can reach the directory.
+        !self.agents.is_empty()
+    }
+
     /// Each script with its number of runners. Empty if there is only one script.
     fn scripts(&self) -> Vec<Script> {
         let mut scripts: Vec<Script> = Vec::new();

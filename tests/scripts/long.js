@@ -1,4 +1,4 @@
-// A load that could take two hours, and is over in two seconds.
+// A load that could take ten days, and is over in two seconds.
 import http from 'k6/http';
 import { sleep } from 'k6';
 import { Counter } from 'k6/metrics';
@@ -6,7 +6,7 @@ import { Counter } from 'k6/metrics';
 const orders = new Counter('orders');
 
 export const options = {
-  scenarios: { shop: { executor: 'shared-iterations', vus: 2, iterations: 40, maxDuration: '2h' } },
+  scenarios: { shop: { executor: 'shared-iterations', vus: 2, iterations: 40, maxDuration: '240h' } },
   thresholds: { orders: [{ threshold: `count<${__ENV.MOST_ORDERS}`, abortOnFail: true }] },
 };
 

@@ -1,7 +1,6 @@
 //! What the tests need: the programs, a target for the load, and processes that end with their test.
 
 pub mod clusters;
-pub mod cost;
 pub mod daemon;
 pub mod forgetful;
 pub mod job;
@@ -14,6 +13,7 @@ pub mod process;
 pub mod random;
 pub mod relay;
 pub mod run;
+pub mod skewed_clock;
 pub mod target;
 
 use std::env;
@@ -36,6 +36,7 @@ pub use process::Process;
 pub use random::Random;
 pub use relay::Relay;
 pub use run::Run;
+pub use skewed_clock::SkewedClock;
 pub use target::Target;
 
 /// Long enough for any machine. What a test waits for usually happens at once.
@@ -81,22 +82,21 @@ pub fn percentile(samples: &[f64], percent: f64) -> f64 {
     below + (above - below) * rank.fract()
 }
 
-/// Calls `start` until its runners reach the target within 100 ms of each other. A busy machine can delay any one
-/// start, but a loop that resumes the runners one by one is never that fast.
+/// Calls `measure` five times. It starts runners in one or more ways, and returns for each how far apart they reached the
+/// target. Any one start can be unlucky, so the median counts. Nothing else may be using the CPUs.
 ///
 /// # Panics
-/// After five slower starts.
+/// If a median is 25 ms or more.
 #[track_caller]
-pub fn assert_best_start_is_together(mut start: impl FnMut() -> Duration) {
-    let mut spreads = Vec::new();
-    for _ in 0..5 {
-        let spread = start();
-        if spread <= Duration::from_millis(100) {
-            return;
-        }
-        spreads.push(spread);
+pub fn assert_median_start_is_together<const WAYS: usize>(
+    mut measure: impl FnMut() -> [Duration; WAYS],
+) {
+    let rounds = [(); 5].map(|()| measure());
+    for way in 0..WAYS {
+        let mut spreads = rounds.map(|round| round[way]);
+        spreads.sort();
+        assert!(spreads[2] < Duration::from_millis(25), "way {way}: {spreads:?}");
     }
-    panic!("the runners started this far apart: {spreads:?}");
 }
 
 /// The directory of this repository.

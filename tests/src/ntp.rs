@@ -2,7 +2,6 @@
 
 use std::io;
 use std::net::UdpSocket;
-use std::path::PathBuf;
 use std::process::Command;
 use std::thread;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
@@ -78,17 +77,4 @@ pub fn start_liar(address: &str, ahead: u64) -> io::Result<String> {
         }
     });
     Ok(address)
-}
-
-/// What is to be preloaded for a program to see another wall clock than this machine's.
-///
-/// # Panics
-/// If `make test` has not got it.
-pub fn faketime() -> PathBuf {
-    let directory = project().join(".tools/faketime/usr/lib");
-    let libraries = directory.read_dir().into_iter().flatten().flatten();
-    let mut libraries = libraries.map(|it| it.path().join("faketime/libfaketimeMT.so.1"));
-    libraries
-        .find(|path| path.is_file())
-        .expect("run `tools/get.sh faketime`")
 }

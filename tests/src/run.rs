@@ -10,7 +10,7 @@ use protocol::{Phase, Report};
 use serde_json::Value;
 use tempfile::TempDir;
 
-use crate::{Process, Target, k6, program, script, until};
+use crate::{Process, SkewedClock, Target, k6, program, script, until};
 
 /// The name of the run, and of its directory in the shared directory.
 const NAME: &str = "r";
@@ -40,11 +40,10 @@ impl Default for Run {
 }
 
 impl Run {
-    /// A command that takes part in this run.
-    fn command(&self, program: &Path) -> Command {
+    /// Makes a command take part in this run.
+    fn join(&self, mut command: Command) -> Command {
         let mut store = OsString::from("dir:");
         store.push(self.directory.path());
-        let mut command = Command::new(program);
         command.env("TMINUS_STORE", store).env("TMINUS_RUN", NAME);
         command
     }
@@ -56,7 +55,28 @@ impl Run {
 
     /// Starts an agent whose k6 runs this script.
     pub fn agent_with(&self, script: &Path, runner: &str, options: &[&str]) -> Process {
-        let mut command = self.command(&self.agent);
+        self.start_agent(Command::new(&self.agent), script, runner, options)
+    }
+
+    /// The same on a machine with this clock.
+    pub fn agent_with_clock(
+        &self,
+        clock: &SkewedClock,
+        script: &Path,
+        runner: &str,
+        options: &[&str],
+    ) -> Process {
+        self.start_agent(clock.command(&self.agent), script, runner, options)
+    }
+
+    fn start_agent(
+        &self,
+        agent: Command,
+        script: &Path,
+        runner: &str,
+        options: &[&str],
+    ) -> Process {
+        let mut command = self.join(agent);
         command
             .env("TMINUS_NTP", "none")
             .env("TARGET", &self.target.url)
@@ -69,7 +89,16 @@ impl Run {
 
     /// `tminus start`
     pub fn start(&self, options: &[&str]) -> Process {
-        let mut command = self.command(&self.scheduler);
+        self.start_scheduler(Command::new(&self.scheduler), options)
+    }
+
+    /// The same on a machine with this clock.
+    pub fn start_with_clock(&self, clock: &SkewedClock, options: &[&str]) -> Process {
+        self.start_scheduler(clock.command(&self.scheduler), options)
+    }
+
+    fn start_scheduler(&self, scheduler: Command, options: &[&str]) -> Process {
+        let mut command = self.join(scheduler);
         command.arg("start");
         add_options(&mut command, options);
         Process::start(&mut command)
@@ -77,12 +106,12 @@ impl Run {
 
     /// `tminus status`
     pub fn status(&self) -> Process {
-        Process::start(self.command(&self.scheduler).arg("status"))
+        Process::start(self.join(Command::new(&self.scheduler)).arg("status"))
     }
 
     /// `tminus abort`
     pub fn abort(&self) -> Process {
-        Process::start(self.command(&self.scheduler).arg("abort"))
+        Process::start(self.join(Command::new(&self.scheduler)).arg("abort"))
     }
 
     /// Waits until a runner has reported a phase, such as `armed`, or a later one.

@@ -102,6 +102,28 @@ impl Target {
         *last - *first
     }
 
+    /// The same for the spike of `pack.js` in a stage.
+    ///
+    /// # Panics
+    /// If another number of runners took part.
+    #[track_caller]
+    pub fn spread_of_spike(&self, stage: &str, runners: usize) -> Duration {
+        let mut first_requests = Vec::new();
+        for (path, requests) in &lock(&self.record).requests {
+            if path.starts_with(&format!("/spike/{stage}/")) {
+                first_requests.push(requests[0]);
+            }
+        }
+        assert_eq!(first_requests.len(), runners, "{stage}");
+        first_requests.sort();
+        first_requests[runners - 1] - first_requests[0]
+    }
+
+    /// Forgets all requests so far.
+    pub fn forget(&self) {
+        lock(&self.record).requests.clear();
+    }
+
     /// The share of a path's requests that come in a burst: after less than a third of the gap that one k6 with this
     /// `rate` per second leaves.
     ///

@@ -13,9 +13,12 @@ const EARLIEST_PLAUSIBLE_TIME: DateTime<Utc> =
 const MARGIN: TimeDelta = TimeDelta::milliseconds(10);
 
 /// Uses this machine's clock as it is, with an unknown error. Fails if it was never set.
-pub fn clock_as_it_is() -> Result<Measurement, ClockError> {
+///
+/// `ignored_steps`: how far the clock was set forward by steps that do not count.
+pub fn clock_as_it_is(ignored_steps: TimeDelta) -> Result<Measurement, ClockError> {
     // The raw clock counts from about when the machine booted. `zero_time` is the UTC time at which it showed zero.
-    let (raw_clock, now) = read_both_clocks();
+    let (raw_clock, machine_time) = read_both_clocks();
+    let now = machine_time - ignored_steps;
     if now < EARLIEST_PLAUSIBLE_TIME {
         return Err(ClockError::InThePast(now));
     }
@@ -90,7 +93,7 @@ fn read_state() -> Option<libc::timex> {
 pub fn measure() -> Result<Measurement, ClockError> {
     let timex = read_state().ok_or(ClockError::KernelUnsynchronised)?;
     let error = largest_error(&timex).ok_or(ClockError::UnknownToKernel)?;
-    let mut measurement = clock_as_it_is()?;
+    let mut measurement = clock_as_it_is(TimeDelta::zero())?;
     // So far, the range `zero_time` is a single instant. Widen it by the error on both sides.
     let zero_time = *measurement.zero_time.start();
     measurement.zero_time = (zero_time - error)..=(zero_time + error);

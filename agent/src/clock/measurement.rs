@@ -11,6 +11,7 @@ use chrono::{DateTime, TimeDelta, Utc};
 use nix::time::{ClockId, clock_gettime};
 
 use super::error_parts::{ErrorPart, ErrorParts};
+use super::steady::steady_now;
 
 /// How much too fast or too slow the raw clock can run, in parts per million. This is the largest drift that Linux is
 /// designed to correct (`MAXFREQ`).
@@ -58,6 +59,8 @@ pub struct Bounds {
     pub is_error_known: bool,
     /// What this machine's own clock shows.
     pub machine_time: DateTime<Utc>,
+    /// The same without the clock's steps, as in the times of k6's samples.
+    pub steady_time: DateTime<Utc>,
     /// Whether this machine's clock is more exact than the midpoint of `earliest` and `latest`, for example because
     /// chronyd sets it.
     pub is_machine_exact: bool,
@@ -75,7 +78,7 @@ impl Bounds {
         self.midpoint()
     }
 
-    fn midpoint(&self) -> DateTime<Utc> {
+    pub fn midpoint(&self) -> DateTime<Utc> {
         self.earliest + (self.latest - self.earliest) / 2
     }
 
@@ -132,6 +135,7 @@ impl Measurement {
             latest: *zero_time.end() + raw,
             is_error_known: self.is_error_known,
             machine_time,
+            steady_time: steady_now(),
             is_machine_exact: self.is_machine_exact,
             error_parts: ErrorParts {
                 drift: largest_drift(raw - self.made_at),
@@ -178,26 +182,31 @@ pub fn largest_drift(passed: TimeDelta) -> TimeDelta {
 
 /// What the raw clock shows: how long ago it was at zero.
 pub fn raw_now() -> TimeDelta {
-    read(ClockId::CLOCK_MONOTONIC_RAW)
+    read_clock(ClockId::CLOCK_MONOTONIC_RAW)
 }
 
 /// What the raw clock and this machine's own clock show at the same moment.
 pub fn read_both_clocks() -> (TimeDelta, DateTime<Utc>) {
+    read_with_machine_time(ClockId::CLOCK_MONOTONIC_RAW)
+}
+
+/// What `clock` and this machine's own clock show at the same moment.
+pub fn read_with_machine_time(clock: ClockId) -> (TimeDelta, DateTime<Utc>) {
     let mut attempts = 1;
     loop {
-        let raw = raw_now();
+        let reading = read_clock(clock);
         // Avoid `Utc::now`, because it panics if the clock is set to a time before 1970.
-        let machine_time = DateTime::UNIX_EPOCH + read(ClockId::CLOCK_REALTIME);
+        let machine_time = DateTime::UNIX_EPOCH + read_clock(ClockId::CLOCK_REALTIME);
         // If the thread was interrupted between the two readings, they are not from the same moment.
-        let was_interrupted = raw_now() - raw > SAME_MOMENT;
+        let was_interrupted = read_clock(clock) - reading > SAME_MOMENT;
         if !was_interrupted || attempts == MAX_ATTEMPTS {
-            return (raw, machine_time);
+            return (reading, machine_time);
         }
         attempts += 1;
     }
 }
 
-fn read(clock: ClockId) -> TimeDelta {
+pub fn read_clock(clock: ClockId) -> TimeDelta {
     let time = clock_gettime(clock).expect("Linux has this clock");
     TimeDelta::seconds(time.tv_sec()) + TimeDelta::nanoseconds(time.tv_nsec())
 }
@@ -257,6 +266,7 @@ mod tests {
                 latest: time(20),
                 is_error_known: true,
                 machine_time: time(machine),
+                steady_time: time(machine),
                 is_machine_exact,
                 error_parts: ErrorParts::default(),
             };

@@ -60,6 +60,21 @@ impl Cgroup {
             .filter(|limit| *limit < UNLIMITED_MEMORY)
     }
 
+    /// How many bytes are left below the memory limit. Cached files count as free, because the kernel drops them when
+    /// it needs the room. None if there is no limit.
+    pub fn free_memory(&self) -> Option<u64> {
+        let used_v2 = self.read_number("memory.current");
+        let used = used_v2.or_else(|| self.read_number("memory/memory.usage_in_bytes"))?;
+        let mut cached = 0;
+        for name in ["active_file", "inactive_file"] {
+            let cached_v2 = self.read_field("memory.stat", name);
+            let cached_v1 = self.read_field("memory/memory.stat", &format!("total_{name}"));
+            cached += cached_v2.or(cached_v1).unwrap_or(0);
+        }
+        let needed = used.saturating_sub(cached);
+        Some(self.memory_limit()?.saturating_sub(needed))
+    }
+
     /// How much CPU time the container has used since it was created. Zero if the kernel does not report it.
     pub fn cpu_time_used(&self) -> Duration {
         if let Some(microseconds_v2) = self.read_field("cpu.stat", "usage_usec") {
@@ -121,7 +136,7 @@ mod tests {
 
     use super::*;
 
-    /// A cgroup whose directory contains only this file.
+    /// This test's cgroup, after this file was added to its directory.
     fn cgroup_with(file: &str, content: &str) -> Cgroup {
         // Tests run in parallel, each on its own thread.
         let name = format!("tminus-cgroup-{}-{:?}", process::id(), thread::current().id());
@@ -145,6 +160,26 @@ mod tests {
             let limit = cgroup.memory_limit();
             fs::remove_dir_all(cgroup.directory).expect("it was created above");
             assert_eq!(limit, expected, "{file}: {content}");
+        }
+    }
+
+    #[test]
+    fn cached_files_count_as_free_memory() {
+        let version_2 = [
+            ("memory.max", "1000"),
+            ("memory.current", "900"),
+            ("memory.stat", "anon 600\ninactive_file 200\nactive_file 50\n"),
+        ];
+        let version_1 = [
+            ("memory/memory.limit_in_bytes", "1000"),
+            ("memory/memory.usage_in_bytes", "900"),
+            ("memory/memory.stat", "total_inactive_file 200\ntotal_active_file 50\n"),
+        ];
+        for files in [version_2, version_1] {
+            let [.., cgroup] = files.map(|(file, content)| cgroup_with(file, content));
+            let free = cgroup.free_memory();
+            fs::remove_dir_all(cgroup.directory).expect("it was created above");
+            assert_eq!(free, Some(350), "{files:?}");
         }
     }
 

@@ -2,11 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use chrono::Utc;
 use protocol::{ErrorCounter, ErrorSource, LoggedError, MOST_ERRORS_OF_RUNNER, exit};
 
 use super::K6Exit;
 use super::log_entry::{Entry, logged_message, start_of_fields};
+use crate::clock::steady_now;
 
 /// An error's entry contains one of these, as text or as JSON. Looking for them saves parsing all other entries.
 const ERROR_MARKS: [&str; 2] = [" level=error", r#""level":"error""#];
@@ -191,9 +191,9 @@ impl ErrorsInLog {
     }
 }
 
-/// In seconds since 1970. The times in k6's log are whole seconds, which do not show the order of errors.
+/// The steady time in seconds since 1970. The times in k6's log are whole seconds, which do not show the order of errors.
 fn now() -> f64 {
-    Utc::now().timestamp_millis() as f64 / 1e3
+    steady_now().timestamp_millis() as f64 / 1e3
 }
 
 fn begins_entry_on_terminal(line: &str) -> bool {

@@ -1,12 +1,12 @@
 //! Settings for the Go runtime that runs k6: when it collects garbage, and how many CPUs it uses. Go's defaults suit a
 //! service with little to do.
 
-use std::{env, fs};
+use std::env;
 
 use nix::unistd::{SysconfVar, sysconf};
 
 use crate::agent_options::Variables;
-use crate::health::Cgroup;
+use crate::health::{Cgroup, usable_memory};
 
 /// The value for `GOGC`: by how many percent the heap may grow between garbage collections. With Go's default of 100,
 /// k6 spends a sixth of its CPU time collecting garbage. Going above 400 saves little more. It takes more than twice
@@ -24,7 +24,7 @@ pub fn variables(runners: u32, has_many_vus: bool) -> Variables {
     let container = Cgroup::of_this_container();
     let mut variables = Vec::new();
     // Raise GOGC only together with a memory limit, because k6 could run out of memory otherwise.
-    if let Some(memory) = container.memory_limit().or_else(free_memory) {
+    if let Some(memory) = usable_memory() {
         let bytes_for_all_k6 = memory / 100 * MEMORY_PERCENT_FOR_K6;
         let bytes_per_k6 = bytes_for_all_k6 / u64::from(runners.max(1));
         if !has_many_vus {
@@ -53,15 +53,6 @@ pub fn variables(runners: u32, has_many_vus: bool) -> Variables {
 /// - `cpus`: how many the node has.
 fn threads(cpu_limit: u64, cpus: u64) -> u64 {
     cpu_limit.div_ceil(1000).max(2).min(cpus)
-}
-
-/// The memory in bytes that programs on this machine can still use.
-fn free_memory() -> Option<u64> {
-    let information = fs::read_to_string("/proc/meminfo").ok()?;
-    let mut lines = information.lines();
-    let available = lines.find_map(|line| line.strip_prefix("MemAvailable:"))?;
-    let kilobytes: u64 = available.trim().strip_suffix(" kB")?.parse().ok()?;
-    Some(1024 * kilobytes)
 }
 
 #[cfg(test)]

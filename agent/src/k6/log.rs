@@ -159,6 +159,7 @@ mod tests {
             latest: now,
             is_error_known: true,
             machine_time: now,
+            steady_time: now,
             is_machine_exact: false,
             error_parts: Default::default(),
         });

@@ -33,7 +33,9 @@ impl Runner<'_> {
 
     /// The thresholds with abortOnFail that have failed so far, separated by commas. None if there are none.
     pub(super) fn failed_aborting_thresholds(&self) -> Option<String> {
-        let elapsed = self.time_since_start()?;
+        // The samples so far cover only this much of the test.
+        let lag = self.samples.times().lag();
+        let elapsed = self.time_since_start()?.saturating_sub(lag);
         let thresholds = self.test.thresholds.iter();
         let aborting = thresholds.filter(|threshold| can_abort(threshold, elapsed));
         let measured_so_far = self.samples.metrics();

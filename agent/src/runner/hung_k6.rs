@@ -4,7 +4,7 @@
 use std::future::pending;
 use std::time::Duration;
 
-use chrono::{DateTime, TimeDelta, Utc};
+use protocol::OVERLOADED_FROM_LAG;
 use tokio::time::sleep;
 
 use super::Runner;
@@ -14,8 +14,6 @@ use crate::end::EndReason;
 /// How much longer than its own timeouts k6 may take, for example on a machine without a free CPU.
 const TOLERANCE: Duration = Duration::from_secs(30);
 const CHECK_SAMPLES_EVERY: Duration = Duration::from_secs(1);
-/// A k6 that keeps up delivers a sample at least every second, even if the script hangs.
-const MAX_AGE_OF_SAMPLE: TimeDelta = TimeDelta::seconds(3);
 /// How long the other runners are assumed to go on if the test has no known end.
 const TIME_LEFT_IF_UNKNOWN: Duration = Duration::from_secs(600);
 
@@ -59,9 +57,12 @@ impl Runner<'_> {
         let mut left = limit;
         while !left.is_zero() {
             let step = left.min(CHECK_SAMPLES_EVERY);
-            let latest_before = self.samples.time_of_latest();
+            let latest_before = self.samples.times().latest();
             sleep(step).await;
-            if !is_catching_up(latest_before, self.samples.time_of_latest(), Utc::now()) {
+            let times = self.samples.times();
+            let has_delivered = times.latest() != latest_before;
+            let is_catching_up = has_delivered && times.lag() >= OVERLOADED_FROM_LAG;
+            if !is_catching_up {
                 left -= step;
             }
         }
@@ -104,31 +105,5 @@ impl Runner<'_> {
             return default;
         };
         humantime::parse_duration(value_in_script).unwrap_or(default)
-    }
-}
-
-/// Whether k6 has delivered more samples, and they are old. The first two times are those of its latest sample.
-fn is_catching_up(latest_before: DateTime<Utc>, latest: DateTime<Utc>, now: DateTime<Utc>) -> bool {
-    latest != latest_before && now - latest > MAX_AGE_OF_SAMPLE
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn only_a_k6_that_delivers_old_samples_is_catching_up() {
-        let second = |second| DateTime::UNIX_EPOCH + TimeDelta::seconds(second);
-        for (k6, latest_before, latest, expected) in [
-            ("behind", 40, 42, true),
-            ("frozen", 40, 40, false),
-            ("stuck in the script", 98, 99, false),
-        ] {
-            assert_eq!(
-                is_catching_up(second(latest_before), second(latest), second(100)),
-                expected,
-                "{k6}"
-            );
-        }
     }
 }

@@ -79,7 +79,8 @@ impl Runner<'_> {
             report.result = packed_result;
         };
         // If nothing stopped the runner from outside, there is time to wait for the API server.
-        let has_ended_by_itself = matches!(end, EndReason::K6Exited(_) | EndReason::Threshold(_));
+        let has_ended_by_itself =
+            matches!(end, EndReason::K6Exited(_) | EndReason::Threshold(_) | EndReason::Overloaded);
         let timeout = if has_ended_by_itself {
             TIMEOUT_AFTER_TEST
         } else {
@@ -165,7 +166,7 @@ impl Runner<'_> {
     }
 
     fn test_time(&self, last_sample_at: Instant) -> TestTime {
-        let resumed_at = self.reporter.resumed_at.get().map(|at| at.machine_time);
+        let resumed_at = self.reporter.resumed_at.get().map(|at| at.steady_time);
         // The end is recorded only if k6 keeps running after the test. Otherwise its last sample marks the end.
         let seen_over_at = self.load_ended_at.get().unwrap_or(last_sample_at);
         // The start is a UTC time and the end is an `Instant`, so compare how long ago each of them was.

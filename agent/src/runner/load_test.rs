@@ -1,5 +1,6 @@
 //! The test that k6 should run, as the agent reads it from the user's command and script.
 
+mod kept_samples;
 mod own_load;
 mod own_thresholds;
 mod setup_and_teardown;
@@ -7,7 +8,6 @@ mod start_k6;
 
 use std::io;
 use std::path::{Path, PathBuf};
-use std::time::Duration;
 
 use program::{K6Command, StandardInput};
 use protocol::measurements::MadeWith;
@@ -15,7 +15,7 @@ use tracing::info;
 
 use crate::agent_options::{RunOptions, Setup, Variables};
 use crate::end::EndReason;
-use crate::health::Cgroup;
+use crate::health::{Cgroup, available_cpus, usable_memory};
 use crate::k6::archive::literal;
 use crate::k6::arguments::with_variables;
 use crate::k6::known_metrics::KnownMetrics;
@@ -23,11 +23,9 @@ use crate::k6::named_files::name_in_files;
 use crate::k6::script_facts::Script;
 use crate::k6::script_thresholds::{Threshold, keep_only_aborting_thresholds, thresholds};
 use crate::k6::{flags, script_facts};
+use kept_samples::{Resources, samples_fit};
 use setup_and_teardown::when_setup_runs;
 
-/// For a longer test, k6 is told not to keep its samples. It keeps about 180 bytes per request for its summary and its
-/// thresholds, which can add up to gigabytes in an hour.
-const LONGEST_TEST_WITH_SAMPLES: Duration = Duration::from_secs(3600);
 /// If one of these is set, the user wants k6's own summary.
 const SUMMARY_SETTINGS: [&str; 2] = ["summary-export", "summary-mode"];
 /// A JavaScript module that wraps the user's script, and adds the runner's name to the files of its handleSummary().
@@ -53,6 +51,9 @@ pub struct LoadTest {
     pub agent_evaluates_thresholds: bool,
     /// Whether k6 writes no summary, and so does not need to keep its samples.
     pub has_no_summary: bool,
+    pub samples_may_not_fit: bool,
+    /// See [`usable_memory`].
+    pub usable_memory: Option<u64>,
     /// The file that this runner creates right before the test. If the container is restarted, the agent finds it, and
     /// does not repeat the test.
     pub marker: PathBuf,
@@ -99,9 +100,11 @@ impl LoadTest {
             setup: when_setup_runs(options, &script),
             is_only_runner: options.is_only_runner(),
             thresholds: thresholds(&script.options),
-            // These two are decided below, because that needs the other fields.
+            usable_memory: usable_memory(),
+            // These three are decided below, because that needs the other fields.
             agent_evaluates_thresholds: false,
             has_no_summary: false,
+            samples_may_not_fit: false,
             name_in_files: name_in_files(),
             known_metrics: KnownMetrics::default(),
             command,
@@ -112,7 +115,15 @@ impl LoadTest {
         };
         // A single runner of `tminus local` leaves the summary and the thresholds to k6, as without tminus.
         if !options.is_only_runner() {
-            test.has_no_summary = options.is_warm_up || test.has_too_many_samples();
+            test.samples_may_not_fit = test.may_have_too_many_samples(options.runners_here());
+            let saves_memory = test.samples_may_not_fit && !test.user_wants_k6_summary();
+            if saves_memory {
+                info!(
+                    "k6 keeps no samples and writes no summary of its own, because they may not fit into memory: \
+                     tminus has the result of all runners. With --summary-export=FILE, k6 keeps them"
+                );
+            }
+            test.has_no_summary = options.is_warm_up || saves_memory;
             let are_thresholds_known = test.script.unknown_because.is_none();
             // The agent takes over the thresholds if k6 keeps no samples to evaluate them with, if one of them could
             // stop k6 while it is only waiting, or if they apply to only a part of the test.
@@ -142,28 +153,19 @@ impl LoadTest {
         Ok(())
     }
 
-    /// Whether k6 could run out of memory if it kept the samples of the whole test, and the user does not need them for
-    /// a summary. If so, this also logs a message that k6 will keep no samples.
-    fn has_too_many_samples(&self) -> bool {
-        // The options are null if k6 could not read the script. The test's duration is then unknown.
+    /// Whether k6 could run out of memory if it kept the samples of the whole test.
+    ///
+    /// `runners`: how many share this machine.
+    fn may_have_too_many_samples(&self, runners: u32) -> bool {
+        // If k6 could not read the script, only k6 can evaluate its thresholds, and needs the samples for that.
         let is_script_readable = !self.script.options.is_null();
-        if self.user_wants_k6_summary() || !is_script_readable {
+        let (true, Some(memory)) = (is_script_readable, self.usable_memory) else {
             return false;
-        }
-        // None means that the test never ends by itself.
-        let longest = self.script.load.longest_duration();
-        if longest.is_some_and(|duration| duration <= LONGEST_TEST_WITH_SAMPLES) {
-            return false;
-        }
-        let time = match longest {
-            Some(duration) => format!("for up to {}", humantime::format_duration(duration)),
-            None => "indefinitely".to_owned(),
         };
-        info!(
-            "this test can run {time}, so k6 keeps no samples and writes no summary of its own: tminus has the \
-             result of all runners. With --summary-export=FILE, k6 keeps them"
-        );
-        true
+        let runners = f64::from(runners.max(1));
+        let resources =
+            Resources { memory: memory as f64 / runners, cpus: available_cpus() / runners };
+        !samples_fit(&self.script.load, resources)
     }
 
     fn user_wants_k6_summary(&self) -> bool {

@@ -141,6 +141,9 @@ impl Runner<'_> {
             report.failed_before_teardown = meaning.is_failure();
             report.ended_by_threshold = Some(matches!(end, EndReason::Threshold(_)));
             report.reason = end.explanation();
+            if matches!(end, EndReason::Overloaded) {
+                report.exit_code = Some(exit::OVERLOADED);
+            }
         });
     }
 

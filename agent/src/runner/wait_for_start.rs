@@ -33,12 +33,13 @@ impl Runner<'_> {
             plan.late_tolerance = Duration::MAX;
         }
         // The scheduler compares the runners' clocks, and lists those that contradict the others.
-        if plan.wrong_clocks.contains(&self.options.runner) {
+        let messages = self.messages.borrow();
+        let runner = &self.options.runner;
+        if plan.wrong_clocks.contains(runner) || messages.wrong_clock_of(runner).is_some() {
             return Err(ClockError::Contradicted.into());
         }
         // With `--late join`, a runner can start during the others' test, but not after it. The other policies are
         // applied right before k6 is resumed, when the exact delay is known.
-        let messages = self.messages.borrow();
         if plan.late == LatePolicy::Join && (messages.is_over || messages.tear_down) {
             return Err(EndReason::Over);
         }
@@ -54,6 +55,19 @@ impl Runner<'_> {
         // The runner's offset is not chosen yet.
         plan.late_tolerance = plan.late_tolerance.saturating_add(plan.offsets.largest());
         check_start(&plan, &self.clock.now()?, self.clock.max_error)
+    }
+
+    /// Waits until the scheduler says that this runner must no longer start, although it has the start plan: its clock
+    /// has turned out to be wrong, or the others have finished.
+    async fn wait_until_start_is_called_off(&self) -> EndReason {
+        let runner = &self.options.runner;
+        let called_off = |messages: &Published| {
+            if messages.wrong_clock_of(runner).is_some() {
+                return Some(ClockError::Contradicted.into());
+            }
+            messages.is_over.then_some(EndReason::Over)
+        };
+        self.wait_for_message(called_off).await
     }
 
     async fn wait_for_published_plan(&self) -> Result<Plan, EndReason> {
@@ -97,19 +111,21 @@ impl Runner<'_> {
     /// Measures the clock once more, and resumes k6 at the start time, plus this runner's offset.
     pub(super) async fn resume_k6_at_start_time(&self, plan: Plan) -> Result<(), EndReason> {
         // All runners measure their clocks at the same time, so that none does while another one starts.
-        self.sleep_until(plan.start_at - LAST_MEASUREMENT_LEAD_TIME)
-            .await?;
+        tokio::select! {
+            // If the time is up as well, the rules for late runners apply.
+            biased;
+            slept = self.sleep_until(plan.start_at - LAST_MEASUREMENT_LEAD_TIME) => slept?,
+            end = self.wait_until_start_is_called_off() => return Err(end),
+        }
         if self.time_until(plan.start_at)? > MIN_TIME_TO_MEASURE {
             // If no NTP server responds in time, the earlier measurements still count.
             self.clock.measure().await;
         }
-        // k6 writes its samples with this machine's time. That may be wrong, so calculate what this machine's clock
-        // will show at the start.
+        // The samples have the steady time. That may be wrong, so calculate what it will be at the start.
         let now = self.clock.now()?;
         let time_until_start = plan.start_at - now.best_guess();
-        let start_on_machine_clock = now.machine_time + time_until_start;
         // The time series of all runners begin at the same start time, whatever their offsets are.
-        self.count_metrics_from(start_on_machine_clock);
+        self.count_metrics_from(now.steady_time + time_until_start);
         let resume_at = plan.start_at + self.reporter.offset();
         let trigger = Trigger {
             k6: self.k6.api.address,
@@ -124,16 +140,15 @@ impl Runner<'_> {
         trigger.fire().await
     }
 
-    /// Makes `start` the beginning of the time series. It must be a time on this machine's clock.
+    /// Makes `start` the beginning of the time series. It must be in steady time.
     fn count_metrics_from(&self, start: DateTime<Utc>) {
+        let start_in_nanoseconds = start.timestamp_nanos_opt().unwrap_or_default();
+        self.samples.times().set_start(start_in_nanoseconds);
         let mut metrics = self.samples.metrics();
         metrics.over_time.set_start(start.timestamp_millis());
         if let (Some(judged), Some(skipped)) = (&mut metrics.judged, self.options.skip_first()) {
             let skipped = i64::try_from(skipped.as_nanos()).unwrap_or(i64::MAX);
-            judged.cut = start
-                .timestamp_nanos_opt()
-                .unwrap_or_default()
-                .saturating_add(skipped);
+            judged.cut = start_in_nanoseconds.saturating_add(skipped);
         }
         // k6 is still paused, so any requests so far came from setup(), and none of them is the test's first.
         metrics.first_load = FirstLoad::new(self.test.first_iteration_due(self.options));

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::{StoreError, decode};
-use crate::{Plan, RunnerName, SharedSetup, StageName, is_plausible};
+use crate::{Plan, RunnerName, SharedSetup, StageName, WrongClock, is_plausible};
 
 /// The keys of the messages for the whole run. All other keys begin with a stage's name.
 const ABORT: &str = "abort";
@@ -35,6 +35,8 @@ pub enum Message {
     SetUp { attempt: usize, runner: RunnerName },
     /// With `--setup once`: setup() has run, and this is where the other runners find its data.
     SetupData(SharedSetup),
+    /// This runner must not start, and its times do not count as it reports them. `number` counts these messages from 0.
+    WrongClock { number: usize, clock: WrongClock },
     /// The load of all runners is over, so teardown() can run.
     TearDown,
     /// All of the stage's runners have finished. A runner that becomes ready only now has no test to join.
@@ -70,6 +72,9 @@ impl Message {
                 (key(&format!("setup-{attempt}")), runner.to_string())
             }
             Self::SetupData(data) => (key("setup-data"), serde_json::to_string(data)?),
+            Self::WrongClock { number, clock } => {
+                (key(&format!("wrong-clock-{number}")), serde_json::to_string(clock)?)
+            }
             Self::TearDown => (key("teardown"), String::new()),
             Self::Over => (key("over"), String::new()),
             Self::MetricsOfAll(packed) => (key("figures"), packed.clone()),
@@ -101,6 +106,7 @@ pub struct Published {
     /// The runners chosen to run setup() for all. Only the last one still counts, because the others were lost.
     pub chosen_for_setup: Vec<RunnerName>,
     pub setup_data: Option<SharedSetup>,
+    pub wrong_clocks: Vec<WrongClock>,
     pub tear_down: bool,
     pub is_over: bool,
     pub metrics_of_all: Option<String>,
@@ -156,6 +162,15 @@ impl Published {
             };
             published.chosen_for_setup.push(RunnerName::new(runner));
         }
+        while let Some(json) = stage_entry(&format!("wrong-clock-{}", published.wrong_clocks.len()))
+        {
+            published.wrong_clocks.push(decode(json)?);
+        }
         Ok(published)
+    }
+
+    pub fn wrong_clock_of(&self, runner: &RunnerName) -> Option<&WrongClock> {
+        let mut clocks = self.wrong_clocks.iter();
+        clocks.find(|clock| clock.runner == *runner)
     }
 }

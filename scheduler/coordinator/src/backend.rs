@@ -25,7 +25,7 @@ pub struct Snapshot {
 // The scheduler has one thread, so no future has to be `Send`.
 #[expect(async_fn_in_trait)]
 pub trait Backend {
-    /// Whether all runners are on one machine. They then share its clock, and lost ones are not replaced.
+    /// Whether the runners share a directory, and are not the pods of a Job. Lost ones are then not replaced.
     const IS_ONE_MACHINE: bool;
 
     /// The display name of the load test: `Job checkout in load-test`, or a script's name.
@@ -39,6 +39,11 @@ pub trait Backend {
     /// Whether `tminus local` started only one runner. Like plain k6, it starts as soon as it is ready, because there
     /// are no others to wait for.
     fn has_single_runner(&self) -> bool {
+        false
+    }
+
+    /// Whether all runners are known to have the same clock. A shared directory does not prove that.
+    fn has_one_clock(&self) -> bool {
         false
     }
 

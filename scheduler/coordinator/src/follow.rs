@@ -7,6 +7,7 @@ use std::time::Duration;
 use chrono::{DateTime, SecondsFormat, TimeDelta, Utc};
 use model::{Error, Runner, Status};
 use program::units::counted;
+use program::warn_once;
 use protocol::{ExitMeaning, Message, Phase, RunMessage, RunnerName};
 
 use crate::interleave::line_about_offsets;
@@ -17,6 +18,9 @@ const LOG_EVERY: Duration = Duration::from_secs(30);
 /// Stop waiting for a runner that still has not received the plan this long after the start time. Its pod may have no
 /// permission to read the ConfigMap with the plan.
 const PLAN_ARRIVES_WITHIN: TimeDelta = TimeDelta::seconds(15);
+/// Stop waiting for a runner that still says that it waits for the start time this long after it. Only the time in which
+/// reports can arrive counts.
+const STARTS_WITHIN: Duration = Duration::from_secs(40);
 /// If no runner has reported anything for this long, the state of the run is unknown.
 const MAX_SILENCE: Duration = Duration::from_secs(15 * 60);
 /// A runner's last report may come this long after Kubernetes reports that its container has ended.
@@ -30,17 +34,22 @@ impl<P: Backend> Run<P> {
         let runners_at_start = self.runners_at_start();
         // Each timer measures how long its condition has been true without interruption.
         let mut over_timer = ConditionTimer::default();
+        let mut past_start_timer = ConditionTimer::default();
         let mut silence_timer = ConditionTimer::default();
         let mut report_times_before = Vec::new();
         loop {
             self.update_runners_and_messages().await?;
+            self.announce_wrong_clocks().await?;
 
             // The stage is over when there is no runner left to wait for.
             let runners = &self.outcome.runners;
             let since_start = self.since_start();
+            let is_past_start = since_start > Some(TimeDelta::zero());
+            let past_start_for = past_start_timer.update(is_past_start && self.are_reports_current);
             let mut awaited = Vec::new();
             for runner in runners {
-                if self.is_awaited(runner, since_start, wait_for) {
+                let is_overdue = runner.status == Status::Armed && past_start_for > STARTS_WITHIN;
+                if !is_overdue && self.is_awaited(runner, since_start, wait_for) {
                     awaited.push(runner);
                 }
             }
@@ -75,6 +84,9 @@ impl<P: Backend> Run<P> {
             // Show 0 s until the time since the start is known.
             let shown_time = since_start.unwrap_or(TimeDelta::zero());
             let line = progress::line_after_plan(runners, shown_time, &self.outcome.reported);
+            if runners.iter().any(progress::is_overloaded) && !self.is_trial() {
+                warn_once(progress::OVERLOAD_WARNING);
+            }
             self.show_progress(&line, LOG_EVERY);
             self.abort_if_search_has_seen_enough();
             if only_teardown_is_left {
@@ -123,7 +135,7 @@ impl<P: Backend> Run<P> {
     /// How long ago the start time was, by the runners' clocks. Negative before the start.
     ///
     /// `None` if there is no plan, or if no report has shown the time on the runners' clocks yet.
-    fn since_start(&self) -> Option<TimeDelta> {
+    pub(super) fn since_start(&self) -> Option<TimeDelta> {
         let plan = self.outcome.plan.as_ref()?;
         let now = self.time.runners_now(machine_now())?;
         Some(now - plan.start_at)
@@ -199,9 +211,9 @@ impl<P: Backend> Run<P> {
         if runner.status.is_lost() {
             return self.options.on_lost == Others::Abort;
         }
-        // A threshold with abortOnFail stopped k6. The runner itself may still be alive, waiting to run teardown().
-        if runner.ended_by_threshold() {
-            return self.threshold_ends_the_test();
+        // One big k6 would end in these cases. The runner itself may still be alive, waiting to run teardown().
+        if runner.ended_by_threshold() || runner.ended_by_overload() {
+            return self.options.on_failure != Some(Others::Continue);
         }
         let is_about_to_fail = runner
             .report
@@ -209,12 +221,6 @@ impl<P: Backend> Run<P> {
             .is_some_and(|report| report.failed_before_teardown);
         let has_failed = runner.has_failed() || is_about_to_fail;
         has_failed && self.options.on_failure == Some(Others::Abort)
-    }
-
-    /// Whether a threshold with abortOnFail stops all runners, just as it stops a whole k6 test. It does, unless the
-    /// user set `--on-failure continue`.
-    fn threshold_ends_the_test(&self) -> bool {
-        self.options.on_failure != Some(Others::Continue)
     }
 
     /// Fails if a person or a pipeline aborted the run. An abort because of one of the run's own runners is part of its

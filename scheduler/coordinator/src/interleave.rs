@@ -4,13 +4,13 @@
 //! queue at the target, which looks slower than it is. With offsets, they arrive evenly, as from one k6 with N times
 //! the rate.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use model::{GroupedRunners, Runner, Status};
 use program::units::duration_text;
 use protocol::measurements::Arrivals;
-use protocol::{MAX_OFFSET, Offsets};
+use protocol::{MAX_OFFSET, Offsets, RunnerName};
 
 /// How many steps are tried for each runner. It is a prime, so that the steps do not repeat in the beat of a rate that
 /// is a round multiple of another.
@@ -19,11 +19,34 @@ const STEPS_PER_RUNNER: u64 = 307;
 const MAX_OFFSETS_TRIED: u64 = 2_000_000;
 /// An [`evenness`] that only rounding keeps below 1.
 const EVEN: f64 = 0.999;
+/// From this [`evenness`] on, arrivals count as those of one k6. The start plan rounds offsets to microseconds.
+const NEARLY_EVEN: f64 = 0.9;
 
 /// Chooses the offsets of the ready runners that have an arrival rate.
 pub fn choose_offsets(runners: &[Runner]) -> Offsets {
+    let mut offsets = Offsets::default();
+    for (beat, with_this_beat) in group_by_beat(ready(runners)) {
+        // Old agents start without an offset, so leave the first turn, which is at 0, to them.
+        let is_old_agent =
+            |runner: &Runner| runner.script == *beat.script && arrivals_of(runner).is_none();
+        let taken = usize::from(ready(runners).any(is_old_agent));
+        let turns = interleave(beat.intervals, taken + with_this_beat.len());
+        let start_times = with_this_beat.iter().map(|(_name, start_time)| *start_time);
+        let first_start_time = start_times.min().unwrap_or_default();
+        for ((name, start_time), turn) in with_this_beat.into_iter().zip(&turns[taken..]) {
+            let own_delay = start_time - first_start_time;
+            offsets.set(name.clone(), wait_for_turn(*turn, own_delay, beat.range));
+        }
+    }
+    offsets
+}
+
+/// The runners that have an arrival rate, each with the `startTime` of that rate.
+fn group_by_beat<'a>(
+    runners: impl Iterator<Item = &'a Runner>,
+) -> BTreeMap<Beat<'a>, Vec<(&'a RunnerName, Duration)>> {
     let mut runners_by_beat: BTreeMap<_, Vec<_>> = BTreeMap::new();
-    for runner in ready(runners) {
+    for runner in runners {
         if let Some(arrivals) = arrivals_of(runner)
             && let Some(range) = arrivals.offset_range()
         {
@@ -39,21 +62,7 @@ pub fn choose_offsets(runners: &[Runner]) -> Offsets {
                 .push((&runner.name, arrivals.start_time));
         }
     }
-    let mut offsets = Offsets::default();
-    for (beat, with_this_beat) in runners_by_beat {
-        // Old agents start without an offset, so leave the first turn, which is at 0, to them.
-        let is_old_agent =
-            |runner: &Runner| runner.script == *beat.script && arrivals_of(runner).is_none();
-        let taken = usize::from(ready(runners).any(is_old_agent));
-        let turns = interleave(beat.intervals, taken + with_this_beat.len());
-        let start_times = with_this_beat.iter().map(|(_name, start_time)| *start_time);
-        let first_start_time = start_times.min().unwrap_or_default();
-        for ((name, start_time), turn) in with_this_beat.into_iter().zip(&turns[taken..]) {
-            let own_delay = start_time - first_start_time;
-            offsets.set(name.clone(), wait_for_turn(*turn, own_delay, beat.range));
-        }
-    }
-    offsets
+    runners_by_beat
 }
 
 /// What runners have in common if they must take turns.
@@ -83,25 +92,74 @@ pub fn line_about_offsets(offsets: &Offsets, runners: &[Runner]) -> Option<Strin
         "; with a ramp or a rate under 1/s, only --split is as even as one k6"
     } else if ready(runners).any(|runner| arrivals_of(runner).is_none()) {
         ", except for those with an old agent"
+    } else if !is_like_one_k6(offsets, runners) {
+        "; with this load, only --split is as even as one k6"
     } else {
         ", so the load arrives as from one big k6"
     };
     Some(format!("the runners take turns, up to {largest} apart{effect}"))
 }
 
-/// Returns lines for the user about the runners whose agent is too old to start at an offset.
+/// Whether these offsets give the arrivals of each rate equal gaps.
+fn is_like_one_k6(offsets: &Offsets, runners: &[Runner]) -> bool {
+    let is_irregular =
+        |arrivals: &Arrivals| arrivals.is_off_beat || arrivals.has_bursts == Some(true);
+    if runners.iter().filter_map(arrivals_of).any(is_irregular) {
+        return false;
+    }
+    let with_offset = runners
+        .iter()
+        .filter(|runner| offsets.of(&runner.name).is_some());
+    let mut scripts = BTreeSet::new();
+    for (beat, with_this_beat) in group_by_beat(with_offset) {
+        let is_only_beat_of_script = scripts.insert(beat.script);
+        let mut first_arrivals = Vec::new();
+        for (name, start_time) in with_this_beat {
+            let first_arrival = start_time.saturating_add(offsets.of(name).unwrap_or_default());
+            first_arrivals.push(first_arrival.as_nanos() as u64);
+        }
+        let is_even = |interval: &Duration| {
+            evenness(&first_arrivals, interval.as_nanos() as u64) >= NEARLY_EVEN
+        };
+        if !is_only_beat_of_script || !beat.intervals.iter().all(is_even) {
+            return false;
+        }
+    }
+    true
+}
+
+/// Tells the user if runners start the iterations of a rate all at once, because their script has other scenarios too.
+pub fn note_on_bursts(runners: &[Runner]) -> Option<String> {
+    let mut scripts_and_segments = BTreeSet::new();
+    for runner in ready(runners) {
+        if let Some(arrivals) = arrivals_of(runner)
+            && arrivals.has_bursts == Some(true)
+            && !scripts_and_segments.insert((&runner.script, &arrivals.segment))
+        {
+            let note = "the scenarios without a rate start together in all runners, so a rate under 100/s per runner \
+                arrives in bursts: use --split, or move it to a separate script";
+            return Some(note.to_owned());
+        }
+    }
+    None
+}
+
+/// Returns lines for the user about the runners whose agent is too old to start at the right offset.
 pub fn notes_on_old_agents(runners: &[Runner]) -> Vec<String> {
     let mut old_agents = GroupedRunners::default();
     for runner in ready(runners) {
-        if let Some(report) = &runner.report
-            && report.is_from_agent_before_0_7()
-            && may_share_a_beat(runner, runners)
-        {
-            let version = &report.version;
-            let text = format!(
-                "tminus-agent {version} cannot interleave arrivals, so an arrival rate may send requests in bursts"
-            );
-            old_agents.add(&runner.name, text);
+        let Some(report) = &runner.report else {
+            continue;
+        };
+        let flaw = match &report.arrivals {
+            None => "cannot interleave arrivals, so an arrival rate may send requests in bursts",
+            Some(arrivals) if arrivals.may_spread_the_start() => {
+                "delays a scenario without a rate by its offset too: if the script has one, use --no-interleave"
+            }
+            Some(_) => continue,
+        };
+        if may_share_a_beat(runner, runners) {
+            old_agents.add(&runner.name, format!("tminus-agent {} {flaw}", report.version));
         }
     }
     old_agents.lines()
@@ -252,9 +310,37 @@ mod tests {
         report.arrivals = rates.map(|rates| Arrivals {
             intervals: intervals_of(rates),
             segment: segment.map(str::to_owned),
+            has_bursts: Some(false),
             ..Arrivals::default()
         });
         Runner { script: Some(name[..1].to_owned()), ..samples::from_report(report) }
+    }
+
+    #[test]
+    fn only_even_arrivals_are_called_those_of_one_big_k6() {
+        let even = Arrivals { intervals: intervals_of(&[2.0]), ..Arrivals::default() };
+        let with_rates = |rates| Arrivals { intervals: intervals_of(rates), ..even.clone() };
+        for (arrivals, is_even, has_bursts) in [
+            (even.clone(), true, false),
+            (with_rates(&[3.0, 1.0]), true, false),
+            (with_rates(&[2.0, 1.0]), false, false),
+            (with_rates(&[0.5]), false, false),
+            (Arrivals { has_ramp: true, ..even.clone() }, false, false),
+            (Arrivals { is_off_beat: true, ..even.clone() }, false, false),
+            (Arrivals { has_bursts: Some(true), ..even.clone() }, false, true),
+        ] {
+            let runners = ["a", "b", "c", "d"].map(|name| {
+                let mut report = Report::new(&StageName::main(), &name.into());
+                report.phase = Phase::Ready;
+                report.arrivals = Some(arrivals.clone());
+                samples::from_report(report)
+            });
+            let line = line_about_offsets(&choose_offsets(&runners), &runners);
+            let line = line.expect("they take turns");
+            assert_eq!(line.contains("as from one big k6"), is_even, "{arrivals:?}");
+            assert_eq!(note_on_bursts(&runners).is_some(), has_bursts, "{arrivals:?}");
+            assert_eq!(note_on_bursts(&runners[..1]), None);
+        }
     }
 
     #[test]

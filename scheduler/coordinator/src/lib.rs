@@ -13,6 +13,7 @@ mod follow;
 mod handle_summary;
 mod interleave;
 mod machine_time;
+mod memory_notes;
 pub mod progress;
 mod publish;
 mod quorum;
@@ -22,14 +23,14 @@ mod setup_turns;
 mod stage_options;
 mod start_time;
 mod wait_for_quorum;
+mod wrong_clocks;
 
 use std::io::stderr;
 use std::rc::Rc;
 use std::time::Duration;
 
 use model::{
-    Error, LOST_AFTER, Outcome, RENEWALS_UNTIL_LOST, ReportedMetrics, Runner, Status, Stuck,
-    Waiting,
+    Error, LOST_AFTER, Outcome, RENEWALS_UNTIL_LOST, ReportedMetrics, Runner, Status, Waiting,
 };
 use program::progress_line::ProgressLine;
 use program::terminal_text::supports_escape_codes;
@@ -107,6 +108,8 @@ pub struct Run<P> {
     published: Published,
     /// Whether a Job queue such as Kueue is holding the runners back, perhaps for hours.
     is_queued: bool,
+    /// See [`Snapshot::is_current`].
+    are_reports_current: bool,
     /// Whether an abort was already forwarded to the runners of all clusters, which is needed only once.
     has_forwarded_abort: bool,
     /// The time on the runners' clocks.
@@ -133,6 +136,7 @@ impl<P: Backend> Run<P> {
             progress_hook: Box::new(|_outcome, _line| {}),
             published: Published::default(),
             is_queued: false,
+            are_reports_current: true,
             has_forwarded_abort: false,
             time: RunnersTime::default(),
             slots: RunnerSlots::default(),
@@ -169,6 +173,7 @@ impl<P: Backend> Run<P> {
         let stage_result = match plan_or_error {
             Ok(plan) => {
                 self.outcome.plan = Some(plan);
+                self.time.keep_reference(&self.outcome.runners);
                 self.follow(wait_for).await
             }
             Err(Error::Aborted(reason)) => {
@@ -232,6 +237,9 @@ impl<P: Backend> Run<P> {
         let mut runners = snapshot.runners;
         // Learn from the timestamps of new reports what time it is on the runners' clocks.
         self.time.observe(&runners, machine_now());
+        if self.outcome.plan.is_some() {
+            self.time.admit_agreeing_clocks(&runners);
+        }
 
         // A runner is lost if it stops renewing its report. Allow extra time for each renewal, because a busy API
         // server writes the reports of all runners one after another.
@@ -247,6 +255,7 @@ impl<P: Backend> Run<P> {
                 lost_if_older_than = Some(runner_now - LOST_AFTER - longest_delay);
             }
             runner.update_status(lost_if_older_than);
+            self.mark_wrong_clock(runner, &snapshot.published);
             self.correct_status(runner);
         }
         if P::IS_ONE_MACHINE {
@@ -266,6 +275,7 @@ impl<P: Backend> Run<P> {
         self.outcome.runners = runners;
         self.published = snapshot.published;
         self.is_queued = snapshot.is_queued;
+        self.are_reports_current = snapshot.is_current;
         if let Some(reason) = &self.published.abort
             && !self.has_forwarded_abort
         {
@@ -276,15 +286,8 @@ impl<P: Backend> Run<P> {
         Ok(())
     }
 
-    /// Corrects a runner's status by comparing it with the other runners' clocks, and with the previous poll.
+    /// Corrects a runner's status by comparing it with the previous poll.
     fn correct_status(&self, runner: &mut Runner) {
-        // A runner must not start if its clock disagrees with the others.
-        if runner.status == Status::Ready
-            && let Some(contradiction) = self.time.contradiction(&runner.name)
-        {
-            runner.status = Status::Stuck(Stuck::MayRecover(contradiction));
-        }
-
         // `outcome` still contains the runners of the previous poll.
         let mut runners_before = self.outcome.runners.iter();
         let same_runner = runners_before.find(|before| before.name == runner.name);
@@ -395,7 +398,8 @@ pub fn outcome_before_start<P: Backend>(backend: &P, stage: StageName, wanted: u
         aborted_for: None,
         runners: Vec::new(),
         reported: ReportedMetrics::default(),
-        share_a_clock: P::IS_ONE_MACHINE,
+        is_in_cluster: !P::IS_ONE_MACHINE,
+        share_a_clock: backend.has_one_clock(),
         shows_k6: backend.has_single_runner(),
     }
 }

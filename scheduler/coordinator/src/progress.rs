@@ -5,9 +5,12 @@ use std::time::Duration;
 use chrono::TimeDelta;
 use model::{GroupedRunners, ReportedMetrics, Runner, Status, Waiting};
 use program::units::{counted, duration_text};
-use protocol::{LatencyHistogram, Phase, Report};
+use protocol::{LatencyHistogram, OVERLOADED_FROM_LAG, Phase, Report};
 
 use crate::quorum::count_with_status;
+
+pub const OVERLOAD_WARNING: &str = "a runner is overloaded: k6 cannot write its samples in time, so live metrics and \
+    abortOnFail are late, and the test ends early if memory gets short. Use more runners, with less load on each";
 
 /// Progress until tminus publishes the plan with the start time:
 ///
@@ -84,7 +87,30 @@ pub fn line_after_plan(
     line += &format!(", {running} running");
     line += &requests_so_far(reported);
     line += &requests_now(&reports_of_running);
+    line += &overload(runners);
     line
+}
+
+/// Whether k6's samples reach the runner's agent too late at the moment.
+pub fn is_overloaded(runner: &Runner) -> bool {
+    lag(runner) >= OVERLOADED_FROM_LAG
+}
+
+fn lag(runner: &Runner) -> Duration {
+    match &runner.report {
+        Some(report) if runner.status == Status::Running => report.lag,
+        _ => Duration::ZERO,
+    }
+}
+
+/// `; 2 runners overloaded, metrics 9 s late`. Empty if all keep up.
+fn overload(runners: &[Runner]) -> String {
+    let overloaded = Vec::from_iter(runners.iter().filter(|runner| is_overloaded(runner)));
+    let Some(longest_lag) = overloaded.iter().map(|runner| lag(runner)).max() else {
+        return String::new();
+    };
+    let runners = counted(overloaded.len(), "runner");
+    format!("; {runners} overloaded, metrics {} s late", longest_lag.as_secs())
 }
 
 /// How long the test can take at most, such as `10m30s`. With several scripts, it ends with the longest one.
@@ -172,6 +198,22 @@ mod tests {
         }
         let line = line_after_plan(&runners, TimeDelta::seconds(9), &ReportedMetrics::default());
         assert!(line.starts_with("9 s of at most 10m30s"), "{line}");
+    }
+
+    #[test]
+    fn the_line_says_how_late_the_metrics_of_overloaded_runners_are() {
+        for (lags, expected) in [([0, 2], ""), ([9, 2], "; 1 runner overloaded, metrics 9 s late")]
+        {
+            let runners = lags.map(|seconds| {
+                let mut report = Report::new(&StageName::main(), &"a".into());
+                report.phase = Phase::Running;
+                report.lag = Duration::from_secs(seconds);
+                samples::from_report(report)
+            });
+            let line =
+                line_after_plan(&runners, TimeDelta::seconds(60), &ReportedMetrics::default());
+            assert_eq!(line, format!("60 s, 2 running{expected}"));
+        }
     }
 
     #[test]

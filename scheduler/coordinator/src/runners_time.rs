@@ -12,13 +12,11 @@
 //! | time in the new report | 12:00:07.0 |
 //! | so the runner's clock is ahead by | 6.8 s to 7.0 s |
 
-use std::collections::{BTreeMap, HashMap};
-use std::time::Duration;
+use std::collections::{BTreeMap, HashMap, HashSet};
 
 use chrono::{DateTime, TimeDelta, Utc};
-use humantime::format_duration;
-use model::Runner;
-use protocol::RunnerName;
+use model::{Runner, Status};
+use protocol::{Phase, RunnerName};
 
 /// A runner does not start if its clock differs from the median by more than this. `compare_clocks` adds an allowance
 /// for delayed reports.
@@ -37,6 +35,11 @@ pub struct RunnersTime {
     last_reports: HashMap<RunnerName, LastReport>,
     /// Contains only the runners that have written a new report between two polls.
     clocks: HashMap<RunnerName, RunnerClock>,
+    /// The runners whose clocks count for the median. Empty if all do.
+    reference: HashSet<RunnerName>,
+    /// The runners whose clocks agreed when they were ready. Their agents ignore later steps of the clock, so they need
+    /// not be compared again.
+    agreed: HashSet<RunnerName>,
     /// The offset of the median clock. `None` until a runner has written a new report.
     median: Option<ClockOffset>,
     /// How much a clock may differ from the median.
@@ -62,7 +65,8 @@ struct ClockOffset {
 #[derive(Debug, Clone, Copy)]
 struct RunnerClock {
     by_last_report: ClockOffset,
-    by_report_before: ClockOffset,
+    /// `None` until there is a second report.
+    by_report_before: Option<ClockOffset>,
 }
 
 impl RunnerClock {
@@ -70,7 +74,7 @@ impl RunnerClock {
     /// the offset look too small, while nothing makes it look too large.
     fn offset(&self) -> ClockOffset {
         let last = self.by_last_report;
-        let before = self.by_report_before;
+        let before = self.by_report_before.unwrap_or(last);
         ClockOffset {
             at_least: last.at_least.max(before.at_least),
             at_most: last.at_most.max(before.at_most),
@@ -113,18 +117,47 @@ impl RunnersTime {
 
     /// Records the offset from a runner's new report, and forgets all older ones except the previous one.
     fn add_offset(&mut self, runner: &RunnerName, offset: ClockOffset) {
-        let by_report_before = match self.clocks.get(runner) {
-            Some(clock) => clock.by_last_report,
-            // This is the first report. It counts twice until there is another one.
-            None => offset,
-        };
+        let by_report_before = self.clocks.get(runner).map(|clock| clock.by_last_report);
         let clock = RunnerClock { by_last_report: offset, by_report_before };
         self.clocks.insert(runner.clone(), clock);
     }
 
+    /// Call this when the start time is set. From then on, the clocks of the runners that take part define the time,
+    /// however many others come.
+    pub fn keep_reference(&mut self, runners: &[Runner]) {
+        for runner in runners {
+            // An earlier scheduler may have started it.
+            if runner.reported_start().is_some() {
+                self.agreed.insert(runner.name.clone());
+            }
+        }
+        self.admit_agreeing_clocks(runners);
+    }
+
+    /// Call this after each poll once the start time is set.
+    pub fn admit_agreeing_clocks(&mut self, runners: &[Runner]) {
+        for runner in runners {
+            let is_clock_known = self.clocks.contains_key(&runner.name);
+            if has_been_ready(runner)
+                && is_clock_known
+                && self.contradiction(&runner.name).is_none()
+            {
+                self.agreed.insert(runner.name.clone());
+            }
+        }
+        if self.reference.is_empty() {
+            self.reference.clone_from(&self.agreed);
+        }
+    }
+
     /// Finds the median clock, and how much the others may differ from it.
     fn compare_clocks(&mut self) {
-        let mut clocks: Vec<ClockOffset> = self.clocks.values().map(RunnerClock::offset).collect();
+        let mut clocks = Vec::new();
+        for (runner, clock) in &self.clocks {
+            if self.reference.is_empty() || self.reference.contains(runner) {
+                clocks.push(clock.offset());
+            }
+        }
         if clocks.is_empty() {
             return;
         }
@@ -167,31 +200,49 @@ impl RunnersTime {
         runner: &RunnerName,
         now: DateTime<Utc>,
     ) -> Option<DateTime<Utc>> {
-        // If the runner has not reported since the first poll, assume that its clock agrees with the others.
-        let is_clock_known = self.clocks.contains_key(runner);
-        if !is_clock_known && let Some(runners_now) = self.runners_now(now) {
-            return Some(runners_now);
-        }
         // Add the time that has passed here since its last report. Even a wrong clock runs at the right speed.
-        let last_report = self.last_reports.get(runner)?;
-        let since_found = now - last_report.found_at;
-        Some(last_report.written_at + since_found)
+        let by_last_report = self
+            .last_reports
+            .get(runner)
+            .map(|last| last.written_at + (now - last.found_at));
+        if self.clocks.contains_key(runner) {
+            return by_last_report;
+        }
+        // The runner has not reported since the first poll, so its report may be much older. Assume that its clock is
+        // not behind the others.
+        by_last_report.max(self.runners_now(now))
     }
 
-    /// Describes how wrong a runner's clock is. `None` if it agrees with the others, or nothing is known about it.
-    pub fn contradiction(&self, runner: &RunnerName) -> Option<String> {
+    /// How far a runner's clock is ahead of the others'. Negative if it is behind. `None` if it agrees with them, or if
+    /// nothing is known about it.
+    pub fn contradiction(&self, runner: &RunnerName) -> Option<TimeDelta> {
+        self.difference_from_median(self.clocks.get(runner)?.offset())
+    }
+
+    fn difference_from_median(&self, clock: ClockOffset) -> Option<TimeDelta> {
         let median = self.median?;
-        let clock = self.clocks.get(runner)?.offset();
         // Both offsets are ranges. Compare their nearest ends, so that only a certain difference counts.
-        if clock.at_least > median.at_most + self.tolerance {
-            let difference = in_whole_seconds(clock.at_least - median.at_most);
-            Some(format!("its clock is {difference} ahead of the others"))
-        } else if clock.at_most < median.at_least - self.tolerance {
-            let difference = in_whole_seconds(median.at_least - clock.at_most);
-            Some(format!("its clock is {difference} behind the others"))
-        } else {
-            None
+        let is_ahead = clock.at_least > median.at_most + self.tolerance;
+        let is_behind = clock.at_most < median.at_least - self.tolerance;
+        (is_ahead || is_behind).then_some(clock.at_least - median.at_least)
+    }
+
+    /// The [`contradiction`](Self::contradiction) of a runner that became ready after the start time was set, once it
+    /// is certain.
+    pub fn contradiction_of_latecomer(&self, runner: &Runner) -> Option<TimeDelta> {
+        let is_latecomer = !self.agreed.is_empty() && !self.agreed.contains(&runner.name);
+        if !is_latecomer || !has_been_ready(runner) {
+            return None;
         }
+        let clock = self.clocks.get(&runner.name)?;
+        // A report that was held up looks like one from a clock that is behind, so wait for another if one can come.
+        let has_ended = matches!(runner.status, Status::Ended(_));
+        if clock.by_report_before.is_none() && !has_ended {
+            return None;
+        }
+        // The clock may have been corrected since the report before.
+        self.difference_from_median(clock.by_last_report)?;
+        self.difference_from_median(clock.offset())
     }
 
     /// Lists the time in each cluster if their clocks disagree. `None` if they agree, or if there is only one cluster.
@@ -226,16 +277,16 @@ impl RunnersTime {
     }
 }
 
-/// `6m 59s`
-fn in_whole_seconds(time: TimeDelta) -> impl std::fmt::Display {
-    format_duration(Duration::from_secs(time.num_seconds().unsigned_abs()))
+fn has_been_ready(runner: &Runner) -> bool {
+    let report = runner.report.as_ref();
+    report.is_some_and(|report| report.phase >= Phase::Ready)
 }
 
 #[cfg(test)]
 mod tests {
     use std::sync::Arc;
 
-    use model::{Status, Waiting};
+    use model::Waiting;
     use protocol::{Report, StageName};
 
     use super::*;
@@ -247,6 +298,7 @@ mod tests {
     /// A runner whose last report was written at this time on its own clock.
     fn runner(name: &str, written_at: i64) -> Runner {
         let mut report = Report::new(&StageName::main(), &name.into());
+        report.phase = Phase::Ready;
         report.written_at = Some(at(written_at));
         Runner::new(&name.into(), Some(Arc::new(report)), Status::Waiting(Waiting::NoReport))
     }
@@ -271,10 +323,49 @@ mod tests {
         time.observe(&[runner("b", 160_000)], at(150_000));
         assert_eq!(time.runners_now(at(0)), before, "this process was suspended");
 
-        let contradiction = time
-            .contradiction(&"c".into())
-            .expect("it is seven minutes off");
-        assert_eq!(contradiction, "its clock is 6m 59s ahead of the others");
+        let contradiction = time.contradiction(&"c".into());
+        assert_eq!(contradiction, Some(TimeDelta::milliseconds(419_900)));
+    }
+
+    #[test]
+    fn latecomers_are_compared_with_the_runners_that_were_in_time() {
+        // How far ahead the clocks of two latecomers seem to be in each of their reports, and the verdict, in seconds.
+        let cases: [(&[i64], Option<i64>); 6] = [
+            (&[0, 0], None),
+            (&[-10, -10], Some(-10)),
+            (&[3600, 3600], Some(3600)),
+            // These reports may have been held up.
+            (&[-10], None),
+            (&[0, -10, -10], None),
+            // The clocks were corrected.
+            (&[3600, 0], None),
+        ];
+        for (offsets, expected) in cases {
+            let mut time = RunnersTime::default();
+            let mut now = 100_000;
+            let in_time = [runner("a", now)];
+            time.observe(&[], at(now - 200));
+            time.observe(&in_time, at(now));
+            time.keep_reference(&in_time);
+            let mut verdict = None;
+            for seconds in offsets {
+                now += 200;
+                let latecomers = ["b", "c"].map(|name| runner(name, now + 1000 * seconds));
+                time.observe(&latecomers, at(now));
+                time.admit_agreeing_clocks(&latecomers);
+                verdict = time.contradiction_of_latecomer(&latecomers[0]);
+            }
+            assert_eq!(verdict, expected.map(TimeDelta::seconds), "{offsets:?}");
+            assert_eq!(time.contradiction(&"a".into()), None, "{offsets:?}");
+        }
+    }
+
+    #[test]
+    fn a_dead_runner_is_not_kept_alive_by_a_clock_that_is_ahead() {
+        let mut time = RunnersTime::default();
+        time.observe(&[runner("dead", 3_700_000)], at(100_000));
+        time.observe(&[runner("a", 100_200)], at(100_200));
+        assert_eq!(time.now_by_clock_of(&"dead".into(), at(140_000)), Some(at(3_740_000)));
     }
 
     #[test]

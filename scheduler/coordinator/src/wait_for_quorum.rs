@@ -11,8 +11,8 @@ use tracing::info;
 
 use crate::quorum::{Verdict, count_awaiting_setup, count_ready};
 use crate::{
-    Backend, ConditionTimer, Publishing, Run, WaitFor, interleave, machine_now, progress,
-    setup_turns,
+    Backend, ConditionTimer, Publishing, Run, WaitFor, interleave, machine_now, memory_notes,
+    progress, setup_turns,
 };
 
 /// The progress line appears only after this time, because it is not needed if all runners are ready at once.
@@ -97,6 +97,7 @@ impl<P: Backend> Run<P> {
                 }
                 if let Some(plan) = self.publish_plan(wait_for).await? {
                     self.warn_of_old_agents();
+                    self.warn_of_memory();
                     return Ok(plan);
                 }
             } else if has_enough_runners {
@@ -148,10 +149,25 @@ impl<P: Backend> Run<P> {
             }
         }
         if !self.options.no_interleave {
-            for note in interleave::notes_on_old_agents(&self.outcome.runners) {
+            let runners = &self.outcome.runners;
+            let mut notes = interleave::notes_on_old_agents(runners);
+            notes.extend(interleave::note_on_bursts(runners));
+            for note in notes {
                 // Only once, because this is the same in each trial of `--find-limit`.
                 warn_once(note);
             }
+        }
+    }
+
+    fn warn_of_memory(&mut self) {
+        for warning in memory_notes::warnings_of_kept_samples(&self.outcome.runners) {
+            warn_once(warning);
+        }
+        if let Some(note) = memory_notes::note_on_missing_summaries(&self.outcome.runners)
+            && !self.is_trial()
+            && !self.outcome.is_warm_up
+        {
+            self.say(note);
         }
     }
 

@@ -155,13 +155,17 @@ impl Member {
     fn publish(&self, stage: &StageName, message: Message) -> Publishing<Published> {
         let cluster_name = self.address.cluster.name.clone();
         let cluster = cluster_name.as_deref();
-        // Two kinds of messages name runners. Convert `eu/load-0-x7k2p` to `load-0-x7k2p` in them, because a runner
+        // These kinds of messages name runners. Convert `eu/load-0-x7k2p` to `load-0-x7k2p` in them, because a runner
         // knows only its pod's name.
         let message = match message {
             Message::Plan(plan) => Message::Plan(with_pod_names(cluster, plan)),
             Message::MetricsOfScript { runner, metrics } => {
                 let runner = pod_name(cluster, &runner).unwrap_or(runner);
                 Message::MetricsOfScript { runner, metrics }
+            }
+            Message::WrongClock { number, mut clock } => {
+                clock.runner = pod_name(cluster, &clock.runner).unwrap_or(clock.runner);
+                Message::WrongClock { number, clock }
             }
             other => other,
         };
@@ -229,6 +233,9 @@ fn pod_name(cluster: Option<&str>, full_name: &RunnerName) -> Option<RunnerName>
 fn with_full_names(cluster: Option<&str>, mut published: Published) -> Published {
     if let Some(plan) = &mut published.plan {
         rename_runners(plan, |runner| full_name(cluster, runner));
+    }
+    for clock in &mut published.wrong_clocks {
+        clock.runner = full_name(cluster, &clock.runner);
     }
     published
 }

@@ -31,7 +31,8 @@ pub struct Outcome {
     pub runners: Vec<Runner>,
     /// The metrics that the runners sent in their status reports during the test.
     pub reported: ReportedMetrics,
-    /// Whether all runners are on one machine. If so, clock errors do not affect the gap between their starts.
+    pub is_in_cluster: bool,
+    /// Whether all runners are known to have one clock. If so, clock errors do not affect the gap between their starts.
     pub share_a_clock: bool,
     /// Whether the terminal shows all of k6's output, as it does for `tminus local` with a single runner.
     pub shows_k6: bool,

@@ -60,6 +60,10 @@ impl ReportedMetrics {
             };
             let metrics = self.by_runner.entry(runner.name.clone()).or_default();
             metrics.add_report(report);
+            if runner.clock_ahead.is_some() {
+                // Its seconds are not those of the other runners.
+                metrics.timeline = Timeline::default();
+            }
 
             let Some(packed_result) = &report.result else {
                 continue;
@@ -106,7 +110,7 @@ impl MetricsOfRunner {
         self.iterations = report.iterations;
         if let (Some(written_at), Some(start)) = (report.written_at, report.start) {
             let running_for = written_at - start.at;
-            self.load_seconds = running_for.as_seconds_f64().max(0.0);
+            self.load_seconds = (running_for.as_seconds_f64() - report.lag.as_secs_f64()).max(0.0);
         }
     }
 

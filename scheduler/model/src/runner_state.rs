@@ -7,7 +7,7 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
-use chrono::{DateTime, Utc};
+use chrono::{DateTime, TimeDelta, Utc};
 use protocol::clean::{clean_text, first_clean_line};
 use protocol::{ExitMeaning, Phase, Plan, RENEW_EVERY, Report, RunnerName, Start, exit};
 
@@ -34,6 +34,8 @@ pub struct Runner {
     pub status: Status,
     /// Why Kubernetes removed the runner's pod. `None` if it did not.
     pub removal_reason: Option<String>,
+    /// How far its clock is ahead of the other runners', if it turned out to be wrong after the start time was set.
+    pub clock_ahead: Option<TimeDelta>,
 }
 
 /// How a runner ended.
@@ -110,12 +112,19 @@ impl Runner {
             report,
             status,
             removal_reason: None,
+            clock_ahead: None,
         }
     }
 
-    /// The start of the test according to the runner's last report. `None` if it has not reported one.
+    /// The start of the test according to the runner's last report, by the clocks of the others. `None` if it has not
+    /// reported one.
     pub fn reported_start(&self) -> Option<Start> {
-        self.report.as_ref()?.start
+        let start = self.report.as_ref()?.start?;
+        let Some(ahead) = self.clock_ahead else {
+            return Some(start);
+        };
+        // The difference is known only roughly, so the finer times and the clock's own error are worthless.
+        Some(Start { at: start.at - ahead, ..Start::default() })
     }
 
     /// How long after the start time the runner is due to start, so that its arrivals interleave with the others'.
@@ -164,6 +173,13 @@ impl Runner {
         self.report
             .as_ref()
             .is_some_and(|report| report.ended_by_threshold())
+    }
+
+    /// Whether the runner ended its load early, because it was overloaded.
+    pub fn ended_by_overload(&self) -> bool {
+        self.report
+            .as_ref()
+            .is_some_and(|report| report.ended_by_overload())
     }
 
     /// Whether the runner itself failed. A failed threshold does not count.

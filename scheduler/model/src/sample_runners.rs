@@ -51,6 +51,7 @@ pub fn outcome(runners: Vec<Runner>) -> Outcome {
         aborted_for: None,
         runners,
         reported,
+        is_in_cluster: true,
         share_a_clock: false,
         shows_k6: false,
     }

@@ -31,6 +31,9 @@ pub fn not_evaluated_text(demand: &Demand, obstacle: &Obstacle) -> String {
         Obstacle::CutNotApplied => {
             "not all runners applied --skip-first, which needs tminus-agent 0.7 and TMINUS_SKIP_FIRST"
         }
+        Obstacle::UnplacedSamples => {
+            "a runner's clock was set, and some of its samples may be on either side of the cut"
+        }
         Obstacle::NoLoadAfterCut => {
             "a script finished no request and no iteration after --skip-first"
         }

@@ -1,7 +1,8 @@
 //! Puts the findings about single runners into words.
 
 use model::{GroupedRunners, RunnerEnd, Status};
-use protocol::RunnerName;
+use program::units::{ahead_or_behind, clock_text, counted, duration_text};
+use protocol::{ClockSteps, RunnerName};
 use results::{AbortingThreshold, Loss, RunnerFinding};
 
 /// A line for each text, with the runners that it applies to, such as `runner-1, runner-2: started 2.0 s late`.
@@ -76,8 +77,37 @@ fn text(finding: &RunnerFinding, known_code: Option<u8>) -> Option<String> {
         RunnerFinding::LoggedError(error) => format!("k6 logged errors: {error}"),
         // The runner's own remark says more.
         RunnerFinding::Shortage(_) => return None,
+        RunnerFinding::Overloaded { lag_seconds } => format!(
+            "was overloaded, and its samples came up to {lag_seconds} s late: use more runners, with less load on each"
+        ),
+        RunnerFinding::ClockSet(steps) => clock_steps_text(steps),
+        RunnerFinding::WrongClock { seconds_ahead } => format!(
+            "its clock is {}, compared with the others, so its load is missing from the charts: set NTP servers with \
+             --ntp",
+            ahead_or_behind(seconds_ahead.round())
+        ),
         RunnerFinding::Remark(remark) => remark.clone(),
     })
+}
+
+/// `its clock was set back by 30s at 0:02, …`
+fn clock_steps_text(steps: &ClockSteps) -> String {
+    let direction = if steps.largest_milliseconds < 0 { "back" } else { "forward" };
+    let size = duration_text(steps.largest_milliseconds.unsigned_abs() as f64);
+    let mut text = format!("its clock was set {direction} by {size}");
+    if steps.largest_at_second < 0 {
+        return text + " before the start, which does not affect the test";
+    }
+    text += &format!(" at {}", clock_text(steps.largest_at_second));
+    if steps.count > 1 {
+        text += &format!(" (the largest of {} steps)", steps.count);
+    }
+    text += ", so durations that were being measured at that moment may be wrong";
+    if steps.unplaced_samples > 0 {
+        let samples = counted(steps.unplaced_samples as usize, "sample");
+        text += &format!(", and the time of {samples} is unknown");
+    }
+    text
 }
 
 /// `exit code 107: no such file`. None if the code is known, and there is no reason.

@@ -3,7 +3,7 @@
 use chrono::{DateTime, Utc};
 use program::units::{counted, number_text};
 use protocol::Protocol;
-use results::{Finding, PartOfLoad, Severity, Summary};
+use results::{Finding, PartOfLoad, RunnerFinding, Severity, Summary};
 
 use crate::findings::options_not_applied_text;
 use crate::obstacle_text::ruled_out_text;
@@ -15,8 +15,12 @@ use crate::verdict::regression_text;
 pub fn warnings_text(summary: &Summary) -> Option<String> {
     let mut texts = Vec::new();
     for finding in &summary.findings {
-        if finding.severity() == Severity::Warning {
-            texts.extend(warning_text(summary, finding));
+        // Several runners can have the same one.
+        if finding.severity() == Severity::Warning
+            && let Some(text) = warning_text(summary, finding)
+            && !texts.contains(&text)
+        {
+            texts.push(text);
         }
     }
     (!texts.is_empty()).then(|| texts.join(", and "))
@@ -58,6 +62,10 @@ pub fn warning_text(summary: &Summary, finding: &Finding) -> Option<String> {
             with_name(script.as_deref(), format!("{failed} of {all} {requests} failed"))
         }
         Finding::Outage(outage) => outage_text(outage, &summary.merged.live_metrics.timeline)?,
+        Finding::Runner(_, RunnerFinding::Overloaded { .. }) => {
+            "a runner was overloaded".to_owned()
+        }
+        Finding::Runner(_, RunnerFinding::ClockSet(_)) => "a runner's clock was set".to_owned(),
         Finding::TargetDisrupted => target_warning(summary)?,
         _ => return None,
     })

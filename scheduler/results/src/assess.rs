@@ -13,6 +13,7 @@ use protocol::{ExitMeaning, Plan, RunnerName, RunnerResult};
 use crate::group::results_of;
 use crate::merge::metrics_of_mixed_types;
 use crate::row::{lateness, was_aborted_because_of_another};
+use crate::runner_timing::{correct_times, findings_about_timing};
 use crate::scenario_rows::{idle_scenarios, scenario_rows};
 use crate::summary::unix_seconds;
 use crate::thresholds::{confirms_failed_threshold, failed_aborting_thresholds};
@@ -140,6 +141,11 @@ impl Assessment {
             row.has_problem |= about_runner.is_failure();
             self.findings.push(about_runner);
         }
+        if row.has_started {
+            for finding in findings_about_timing(runner) {
+                self.add_finding(&runner.name, finding);
+            }
+        }
         self.runners.push(row);
         if let Some(report) = &runner.report
             && let Some(note) = &report.note_on_teardown
@@ -168,7 +174,10 @@ impl Assessment {
     }
 
     /// Adds a runner's result, and a finding for each remark in it.
-    fn add_result(&mut self, runner: &Runner, result: RunnerResult, outcome: &Outcome) {
+    fn add_result(&mut self, runner: &Runner, mut result: RunnerResult, outcome: &Outcome) {
+        if let Some(ahead) = runner.clock_ahead {
+            correct_times(&mut result, ahead);
+        }
         let mut findings =
             Vec::from_iter(result.shortages().into_iter().map(RunnerFinding::Shortage));
         for remark in result.live.iter().flat_map(|live| &live.remarks) {
@@ -403,7 +412,8 @@ fn assess_loss(runner: &Runner, plan: &Plan, outcome: &Outcome, has_result: bool
     let mut seconds = 0;
     if let Some(lost_at) = time_of_loss(runner) {
         // The last report may predate the start time.
-        seconds = (lost_at - plan.start_at).num_seconds().max(0);
+        let since_start = lost_at - runner.clock_ahead.unwrap_or_default() - plan.start_at;
+        seconds = since_start.num_seconds().max(0);
     }
     // All runners of a script generate an equal load.
     let runners_of_script = outcome.wanted_for(runner.script.as_deref());

@@ -10,8 +10,8 @@ use crate::scenario_rows::too_small_parts;
 use crate::target_threshold::judge_target_threshold;
 use crate::thresholds::judge_added_threshold;
 use crate::{
-    CompletedIterations, Context, Demand, Finding, Obstacle, Summary, Threshold, ThresholdVerdict,
-    is_about_target,
+    CompletedIterations, Context, Demand, Finding, Obstacle, RunnerFinding, Summary, Threshold,
+    ThresholdVerdict, is_about_target,
 };
 
 /// Evaluates `--threshold`, `--min-load`, `--skip-first` and `--baseline-fail`, and adds a finding for each threshold
@@ -186,6 +186,8 @@ impl Summary {
         let skipped = context.skip_first.unwrap_or(self.merged.skipped());
         let obstacle = if results.iter().any(|result| result.skipped() != skipped) {
             Obstacle::CutNotApplied
+        } else if !skipped.is_zero() && self.has_unplaced_samples() {
+            Obstacle::UnplacedSamples
         } else if !skipped.is_zero() && self.has_script_without_load() {
             Obstacle::NoLoadAfterCut
         } else {
@@ -193,6 +195,12 @@ impl Summary {
         };
         self.findings
             .push(Finding::NotEvaluated(Demand::SkipFirst, obstacle));
+    }
+
+    fn has_unplaced_samples(&self) -> bool {
+        self.findings.iter().any(|finding| {
+            matches!(finding, Finding::Runner(_, RunnerFinding::ClockSet(steps)) if steps.unplaced_samples > 0)
+        })
     }
 
     fn has_script_without_load(&self) -> bool {

@@ -163,6 +163,8 @@ pub enum Obstacle {
     AgentCountsNoPlan,
     NoPlan,
     CutNotApplied,
+    /// After a step of its clock, a runner could not tell when some samples were measured.
+    UnplacedSamples,
     NoLoadAfterCut,
     BaselineOfOtherTest,
     BaselineWithoutMetrics,

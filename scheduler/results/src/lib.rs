@@ -24,6 +24,7 @@ mod result_options;
 mod row;
 mod run_metadata;
 mod runner_finding;
+mod runner_timing;
 #[cfg(any(test, feature = "samples"))]
 #[path = "sample_results.rs"]
 pub mod samples;

@@ -1,7 +1,7 @@
 //! What the user should know about a single runner.
 
 use model::{RunnerEnd, Status};
-use protocol::{ExitMeaning, Shortage};
+use protocol::{ClockSteps, ExitMeaning, Shortage};
 
 use crate::{ExitReason, Severity};
 
@@ -51,6 +51,16 @@ pub enum RunnerFinding {
     LoggedError(String),
     /// It was short of a resource, which may have inflated its latencies. A `Remark` has the details.
     Shortage(Shortage),
+    /// k6 fell this far behind with writing its samples, but the runner went on.
+    Overloaded {
+        lag_seconds: u64,
+    },
+    /// Its machine's clock was set while k6 ran.
+    ClockSet(ClockSteps),
+    /// It started by a clock that is this far ahead of the others'.
+    WrongClock {
+        seconds_ahead: f64,
+    },
     /// Something that it reports in its own words.
     Remark(String),
 }
@@ -87,15 +97,17 @@ impl RunnerFinding {
             }
             Self::Failed(end) => Severity::Failure(ExitReason::of_runner(end.code)),
             Self::CommandFailed(end) => Severity::Failure(ExitReason::Runner(end.code)),
-            Self::DidNotStart { is_alone: false, .. } | Self::Late { .. } | Self::NoResult(_) => {
-                Severity::Failure(ExitReason::Incomplete)
-            }
+            Self::DidNotStart { is_alone: false, .. }
+            | Self::Late { .. }
+            | Self::WrongClock { .. }
+            | Self::NoResult(_) => Severity::Failure(ExitReason::Incomplete),
             Self::EndedByThreshold { .. }
             | Self::ThresholdsUnknown(_)
             | Self::InfiniteValues(_)
             | Self::TypeOfThresholdUnknown { .. }
             | Self::MistakenForTrend(_) => Severity::Failure(ExitReason::ThresholdFailed),
-            Self::Shortage(_) => Severity::Warning,
+            Self::ClockSet(steps) if steps.largest_at_second < 0 => Severity::Note,
+            Self::Shortage(_) | Self::Overloaded { .. } | Self::ClockSet(_) => Severity::Warning,
             Self::Unfinished { .. }
             | Self::TypesUnknown { .. }
             | Self::LoggedError(_)

@@ -12,16 +12,15 @@ pub struct Spread {
     pub measured: f64,
     /// The same if the clocks are as wrong as they can be. None if their errors are unknown.
     pub at_most: Option<f64>,
-    /// From the earliest request until every runner had its first response, without the offsets, and including any
-    /// known clock errors. This bounds how far apart the first requests reached the target, apart from the offsets.
-    /// None unless every runner reported a response.
-    #[serde(skip_serializing_if = "Option::is_none")]
+    /// From the earliest request until every runner had its first response, without the offsets, and including the
+    /// clock errors. This bounds how far apart the first requests reached the target, apart from the offsets. None
+    /// unless every runner reported a response, and its clock's error is known.
     pub answered: Option<f64>,
 }
 
 /// Calculates how far from their plans the runners started. None if no runner reported its start.
 ///
-/// `share_a_clock`: whether all runners are on one machine. The spread is then exact, even if the clock is wrong.
+/// `share_a_clock`: whether all runners are known to have one clock. The spread is then exact, even if the clock is wrong.
 pub fn spread(runners: &[RunnerRow], share_a_clock: bool) -> Option<Spread> {
     let mut reported_starts = Range::default();
     // The same starts, each widened by its runner's clock error.
@@ -54,10 +53,11 @@ pub fn spread(runners: &[RunnerRow], share_a_clock: bool) -> Option<Spread> {
             have_all_answers = false;
         }
     }
+    let bounds_the_target = have_all_answers && are_clock_errors_known;
     Some(Spread {
         measured: reported_starts.width()?,
         at_most: if are_clock_errors_known { possible_starts.width() } else { None },
-        answered: if have_all_answers { until_answered.width() } else { None },
+        answered: if bounds_the_target { until_answered.width() } else { None },
     })
 }
 
@@ -123,6 +123,8 @@ mod tests {
         let answered = |rows: &[RunnerRow], share_a_clock| spread(rows, share_a_clock)?.answered;
         assert_eq!(answered(&rows, true), Some(8.0));
         assert_eq!(answered(&rows, false), Some(9.0));
+        rows[0].clock_error = None;
+        assert_eq!([answered(&rows, true), answered(&rows, false)], [Some(8.0), None]);
         rows.push(row(2.0, None));
         assert_eq!(answered(&rows, true), None);
     }

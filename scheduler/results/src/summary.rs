@@ -201,8 +201,9 @@ pub fn judge(outcome: &Outcome, assessment: Assessment, context: &Context) -> Su
     };
     check_demands(&mut summary, &Vec::from_iter(&results), context);
     // In a cluster, failed requests to localhost suggest a wrong address. With `tminus local`, it is a valid target.
-    let is_local_run = outcome.share_a_clock;
-    if !is_local_run && let Some(address) = unreachable_localhost(&summary.merged.live_metrics) {
+    if outcome.is_in_cluster
+        && let Some(address) = unreachable_localhost(&summary.merged.live_metrics)
+    {
         summary
             .findings
             .push(Finding::UnreachableLocalhost(address));

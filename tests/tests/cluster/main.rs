@@ -1,8 +1,9 @@
 //! Load tests in the pods of a real Kubernetes: `make test-cluster`.
 //!
-//! The Makefile runs four of these modules by themselves: `api_server_away` stops the API server, `target` needs the
-//! CPUs, `two_clusters` needs a second cluster, and `arm64` an emulator (`make test-nodes`).
+//! The Makefile runs five of these modules by themselves: `api_server_away` stops the API server, `alone` and `target`
+//! need the CPUs, `two_clusters` needs a second cluster, and `arm64` an emulator (`make test-nodes`).
 
+mod alone;
 mod api_server_away;
 mod arm64;
 mod lost_events;

@@ -1,11 +1,10 @@
-//! Starts by NTP, whatever the machines' own clocks say.
+//! Which NTP servers an agent believes.
 
 use std::process::Command;
-use std::time::Duration;
 
 use serde_json::Value;
-use tminus_tests::ntp::{Chronyd, faketime, start_liar};
-use tminus_tests::{Process, Run, program};
+use tminus_tests::ntp::{Chronyd, start_liar};
+use tminus_tests::{Process, program};
 
 #[test]
 fn a_majority_of_the_servers_is_believed() {
@@ -40,57 +39,4 @@ fn a_clock_that_may_be_off_by_more_than_allowed_is_not_fit() {
     command.args(["clock", "--ntp", &chronyd.address, "--max-clock-error", "1ns"]);
     let output = Process::start(&mut command).ends_with(71);
     assert!(output.contains("--max-clock-error"), "{output}");
-}
-
-/// Has an agent see another wall clock than this machine's.
-fn wall_clock(ahead: &str) -> [String; 3] {
-    [
-        format!("LD_PRELOAD={}", faketime().display()),
-        format!("FAKETIME={ahead}"),
-        "FAKETIME_DONT_FAKE_MONOTONIC=1".to_owned(),
-    ]
-}
-
-#[test]
-fn a_clock_that_was_never_set_is_not_fit() {
-    let mut command = Command::new(program("tminus-agent"));
-    let wall_clock = wall_clock("@1969-12-31 12:00:00");
-    command.envs(wall_clock.iter().filter_map(|it| it.split_once('=')));
-    let output = Process::start(command.args(["clock", "--ntp", "none"])).ends_with(71);
-    assert!(output.contains("1969"), "{output}");
-}
-
-#[test]
-fn wall_clocks_that_are_wrong_do_no_harm_with_ntp() {
-    let chronyd = Chronyd::start("local stratum 1");
-    let run = Run::default();
-    let mut scheduler = run.start(&["--runners", "3", "--lead", "5s", "--wait"]);
-    let mut agents = [("a", "+0"), ("b", "-130"), ("c", "+420")].map(|(runner, ahead)| {
-        let wall_clock = wall_clock(ahead);
-        let mut options: Vec<&str> = wall_clock.iter().map(String::as_str).collect();
-        options.extend(["--ntp", &chronyd.address]);
-        run.agent(runner, &options)
-    });
-    agents.iter_mut().for_each(|agent| drop(agent.ends_with(0)));
-    scheduler.ends_with(0);
-    assert_eq!(run.target.loads().len(), 3);
-    let spread = run.target.spread();
-    assert!(spread < Duration::from_secs(1), "{spread:?}");
-}
-
-#[test]
-fn a_runner_whose_clock_contradicts_the_others_does_not_start() {
-    let run = Run::default();
-    let options = ["--runners", "3", "--min-runners", "2", "--wait-for-others", "3s", "--wait"];
-    let mut scheduler = run.start(&options);
-    let wall_clock = wall_clock("+420");
-    let options: Vec<&str> = wall_clock.iter().map(String::as_str).collect();
-    let mut wrong = run.agent("wrong", &options);
-    run.wait_for("wrong", "starting");
-    let mut agents = ["a", "b"].map(|runner| run.agent(runner, &[]));
-    agents.iter_mut().for_each(|agent| drop(agent.ends_with(0)));
-    wrong.ends_with(71);
-    let output = scheduler.ends_with(78);
-    assert!(output.contains("wrong: did not start"), "{output}");
-    assert_eq!(run.load_of("wrong"), 0);
 }

@@ -36,11 +36,9 @@ fn the_target_gets_no_bursts() {
         for (path, rate) in paths {
             assert_even(&local.target, path, *rate, &format!("{options}: {output}"));
         }
-        assert_eq!(
-            output.contains("only --split is as even"),
-            options.contains("RAMP"),
-            "{output}"
-        );
+        // No offsets suit the gaps of both rates exactly.
+        let is_uneven = options.contains("RAMP") || options.contains("RATES=1,2");
+        assert_eq!(output.contains("only --split is as even"), is_uneven, "{output}");
         let needs_offsets = !options.contains("--split") && !options.contains("STAGGER=250");
         assert_eq!(summary(&output)["tminus"]["interleaved"], needs_offsets, "{options}");
     }

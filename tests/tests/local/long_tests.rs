@@ -1,11 +1,13 @@
-//! In a load of hours, k6 keeps no samples: it writes no summary, and its agent judges the thresholds.
+//! If k6's samples may not fit into memory, it keeps none: it writes no summary, and its agent judges the thresholds.
 
 use std::fs;
 use std::process::Command;
+use std::thread::sleep;
 use std::time::Duration;
 
+use nix::sys::signal::Signal;
 use tempfile::TempDir;
-use tminus_tests::{Process, Target, k6, program, script};
+use tminus_tests::{Process, Run, Target, k6, program, script, until};
 
 /// Two runners that write their logs into the directory `out`.
 fn two_runners(script_name: &str, directory: &TempDir) -> Command {
@@ -44,4 +46,47 @@ fn a_long_load_ends_by_its_thresholds_and_has_one_summary() {
         assert!(log.contains("k6 keeps no samples"), "{log}");
         assert!(!log.contains("orders of runner-1"), "k6 has written a summary: {log}");
     }
+}
+
+#[test]
+fn tminus_says_before_the_start_what_becomes_of_the_runners_own_summaries() {
+    let keeps_none = "keep no samples and write no summary of their own";
+    let may_not_fit = "may run out of memory";
+    for (name, flags, says, has_own_summary) in [
+        ("three-requests.js", &[][..], None, true),
+        ("long.js", &[], Some(keeps_none), false),
+        ("long.js", &["--summary-export=k6.json"], Some(may_not_fit), true),
+    ] {
+        let directory = TempDir::new().expect("there is room");
+        let target = Target::start("127.0.0.1:0", |_| Duration::ZERO).expect("it listens");
+        let mut command = two_runners(name, &directory);
+        command
+            .args(flags)
+            .envs([("TARGET", target.url.as_str()), ("MOST_ORDERS", "1000")]);
+        let output = Process::start(&mut command).ends_with(0);
+        let (before_start, _) = output.split_once("starts at").expect("it has started");
+        for text in [keeps_none, may_not_fit] {
+            assert_eq!(before_start.contains(text), says == Some(text), "{name}: {output}");
+        }
+        let log = fs::read_to_string(directory.path().join("out/runner-1.log"));
+        let log = log.expect("it is there");
+        let has_summary = log.contains("http_reqs") || log.contains("orders of runner-1");
+        assert_eq!(has_summary, has_own_summary, "{name}: {log}");
+    }
+}
+
+#[test]
+fn a_runner_whose_samples_are_late_says_so() {
+    let run = Run::default();
+    let mut scheduler = run.start(&["--runners", "1", "--lead", "1s", "--wait"]);
+    // Without a pause, the samples soon fill the pipe.
+    let agent = run.agent_with(&script("busy.js"), "a", &["K6_VUS=1", "K6_DURATION=6s"]);
+    until("the load", || run.target.requests("/orders").first().copied());
+    agent.signal(Signal::SIGSTOP);
+    sleep(Duration::from_secs(5));
+    agent.signal(Signal::SIGCONT);
+    let output = scheduler.ends_with(0);
+    assert!(output.contains("a: was overloaded"), "{output}");
+    let requests = run.target.requests("/orders").len();
+    assert!(output.contains(&format!(": {requests} ")), "{requests}: {output}");
 }

@@ -2,6 +2,7 @@
 
 mod added_thresholds;
 mod agent;
+mod alone;
 mod bundle;
 mod clock;
 mod command_once;
@@ -36,3 +37,4 @@ mod unlike_scripts;
 mod verdict;
 mod warm_up;
 mod warnings;
+mod wrong_clocks;

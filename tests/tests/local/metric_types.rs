@@ -7,12 +7,12 @@ use std::process::Command;
 use tempfile::TempDir;
 use tminus_tests::{Process, k6, program};
 
-/// It could take two hours, so k6 keeps no samples, and does not report the type of `errors` while it runs.
+/// It could take ten days, so k6 keeps no samples, and does not report the type of `errors` while it runs.
 const SCRIPT: &str = "
 import { Rate } from 'k6/metrics';
 const errors = new Rate('errors');
 export const options = {
-  scenarios: { shop: { executor: 'shared-iterations', iterations: 2, maxDuration: '2h' } },
+  scenarios: { shop: { executor: 'shared-iterations', iterations: 2, maxDuration: '240h' } },
   thresholds: THRESHOLDS,
 };
 export default function () { errors.add(true); }

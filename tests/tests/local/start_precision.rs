@@ -1,4 +1,4 @@
-//! The runners start together, and the result says how far each was from its plan.
+//! The result says how far each runner was from its plan.
 
 use std::thread::sleep;
 use std::time::Duration;
@@ -6,22 +6,19 @@ use std::time::Duration;
 use chrono::{DateTime, Utc};
 use nix::sys::signal::Signal;
 use tminus_tests::run::summary;
-use tminus_tests::{Local, Run, assert_best_start_is_together, number, script, until};
+use tminus_tests::{Local, Run, number, script, until};
 
 #[test]
-fn six_runners_reach_the_target_together() {
-    assert_best_start_is_together(|| {
-        let local = Local::default();
-        let options = "--runners 6 --output json";
-        let output = local.start(&[&script("load.js")], options).ends_with(0);
-        assert_eq!(local.target.loads().len(), 6);
-        // The target cannot get a request before k6 sends it, nor after k6 has the answer. So this holds on a busy
-        // machine, too.
-        let seen = local.target.spread();
-        let said = number(&summary(&output)["tminus"]["spread"]["answered"]);
-        assert!(seen.as_secs_f64() * 1e3 <= said, "{seen:?}: {output}");
-        seen
-    });
+fn the_result_bounds_how_far_apart_the_runners_reach_the_target() {
+    let local = Local::default();
+    let options = "--runners 6 --output json";
+    let output = local.start(&[&script("load.js")], options).ends_with(0);
+    assert_eq!(local.target.loads().len(), 6);
+    // The target cannot get a request before k6 sends it, nor after k6 has the answer. So this holds on a busy machine,
+    // too.
+    let seen = local.target.spread();
+    let said = number(&summary(&output)["tminus"]["spread"]["answered"]);
+    assert!(seen.as_secs_f64() * 1e3 <= said, "{seen:?}: {output}");
 }
 
 #[test]

@@ -47,7 +47,10 @@ impl LoadTest {
             return Arrivals::default();
         }
         let share_of_load = Part::of_runner(options).map(Part::share);
-        Arrivals::of_script(&self.script.load, share_of_load)
+        let mut arrivals = Arrivals::of_script(&self.script.load, share_of_load);
+        // The scenarios then start whenever setup() ends.
+        arrivals.is_off_beat |= self.k6_runs_setup();
+        arrivals
     }
 
     /// How long after k6 is resumed its first iteration is due. None if only k6 knows that.

@@ -14,7 +14,7 @@ use crate::k6::script_thresholds::selections;
 use crate::k6::{self, Api, Process, Start, go_runtime};
 use crate::metrics::{JudgedPart, Metrics};
 
-/// With more VUs than this, k6 needs hundreds of megabytes, and its output to the agent can fall behind.
+/// With more VUs than this, k6 needs hundreds of megabytes.
 const MANY_VUS: f64 = 100.0;
 
 impl LoadTest {
@@ -52,11 +52,7 @@ impl LoadTest {
         if options.skip_first().is_some() {
             metrics.judged = Some(Box::new(JudgedPart::new(new_metrics())));
         }
-        let samples = Samples::receive(pipe, metrics)?;
-        if self.has_many_vus(options) {
-            samples.enlarge_pipe();
-        }
-        Ok(samples)
+        Samples::receive(pipe, metrics)
     }
 
     /// Starts k6 with `--paused`, and with what the agent adds to the user's command.

@@ -3,8 +3,11 @@
 use std::io;
 use std::time::Duration;
 
+use chrono::{DateTime, Utc};
 use kube::runtime::watcher;
 use kube::{Client, Config, Error};
+use rustls::CertificateError;
+use rustls::pki_types::UnixTime;
 use tokio::time::sleep;
 
 use super::client_key;
@@ -45,6 +48,9 @@ pub fn in_short(error: &Error) -> String {
     if matches!(error, Error::RustlsTls(_) | Error::InferKubeconfig(_)) {
         return format!("the certificates or the key for the cluster cannot be used: {cause}");
     }
+    if let Some(text) = certificate_out_of_date(error) {
+        return text;
+    }
     if is_tls_error(error) {
         return format!("TLS with the API server failed: {cause}");
     }
@@ -61,6 +67,36 @@ pub fn in_short(error: &Error) -> String {
 /// Whether the API server did respond, but one side rejected the other, for example because of its certificate.
 pub fn is_tls_error(error: &Error) -> bool {
     innermost_cause(error).is::<rustls::Error>()
+}
+
+/// Says so if the API server's certificate is not valid at the time that this machine's clock shows. That is more often
+/// the clock's fault than the certificate's. NTP does not help here, because the TLS library reads the clock itself.
+pub fn certificate_out_of_date(error: &Error) -> Option<String> {
+    let Some(rustls::Error::InvalidCertificate(problem)) = innermost_cause(error).downcast_ref()
+    else {
+        return None;
+    };
+    let (now, validity) = match problem {
+        CertificateError::NotValidYetContext { time, not_before } => {
+            (time, format!("is valid only from {}", minute_text(not_before)))
+        }
+        CertificateError::ExpiredContext { time, not_after } => {
+            (time, format!("expired at {}", minute_text(not_after)))
+        }
+        _ => return None,
+    };
+    Some(format!(
+        "this machine's clock says {}, but the API server's certificate {validity}: check the clock with \
+         `tminus-agent clock --ntp SERVER`",
+        minute_text(now)
+    ))
+}
+
+/// Without seconds, so that a warning is not a new one each time.
+fn minute_text(time: &UnixTime) -> String {
+    let time = DateTime::<Utc>::from_timestamp_secs(time.as_secs().cast_signed());
+    let time = time.unwrap_or(DateTime::<Utc>::MAX_UTC);
+    time.format("%Y-%m-%d %H:%M UTC").to_string()
 }
 
 /// The innermost error is the most specific one, such as `Connection refused`.

@@ -28,6 +28,8 @@ pub(crate) const K6_IMAGE: &str =
 const DELETED_AFTER_SECONDS: u32 = 24 * 60 * 60;
 /// The only directory that the containers can write to, because many clusters forbid changes to the image's files.
 const WRITABLE_DIRECTORY: &str = "/tmp";
+/// The label of the pods of all scripts, by which they keep apart.
+const RUNNER_LABEL: &str = "tminus/runner";
 
 /// Creates a manifest for each of the user's scripts.
 pub(crate) async fn make_manifests(options: &JobOptions) -> Result<Vec<Manifest>, Error> {
@@ -119,6 +121,13 @@ fn make_job(name: &str, arguments: &[String], options: &JobOptions) -> Value {
         },
         "volumeMounts": [{"name": "tmp", "mountPath": WRITABLE_DIRECTORY}],
     });
+    // A runner uses far more CPU than it requests, so a scheduler that packs nodes would put all on one.
+    let spread_over_nodes = json!({
+        "topologyKey": "kubernetes.io/hostname",
+        "maxSkew": 1,
+        "whenUnsatisfiable": "ScheduleAnyway",
+        "labelSelector": {"matchLabels": {RUNNER_LABEL: "true"}},
+    });
     let pod = json!({
         // Otherwise, Kubernetes sets several environment variables for each port of each Service. With hundreds of
         // Services, the environment gets too large for any program to start.
@@ -127,6 +136,7 @@ fn make_job(name: &str, arguments: &[String], options: &JobOptions) -> Value {
         "restartPolicy": "Never",
         // The level `restricted` requires these too. There is no `runAsUser`, because OpenShift rejects a fixed user.
         "securityContext": {"runAsNonRoot": true, "seccompProfile": {"type": "RuntimeDefault"}},
+        "topologySpreadConstraints": [spread_over_nodes],
         "volumes": [{"name": "tmp", "emptyDir": {}}],
         "containers": [container],
     });
@@ -135,13 +145,14 @@ fn make_job(name: &str, arguments: &[String], options: &JobOptions) -> Value {
         "cluster-autoscaler.kubernetes.io/safe-to-evict": "false",
         "karpenter.sh/do-not-disrupt": "true",
     });
+    let pod_metadata = json!({"labels": {RUNNER_LABEL: "true"}, "annotations": annotations});
     json!({
         "apiVersion": "batch/v1",
         "kind": "Job",
         "metadata": {"name": name},
         "spec": {
             "ttlSecondsAfterFinished": DELETED_AFTER_SECONDS,
-            "template": {"metadata": {"annotations": annotations}, "spec": pod},
+            "template": {"metadata": pod_metadata, "spec": pod},
         },
     })
 }

@@ -229,6 +229,9 @@ fn reason_text(verdict: &Verdict) -> String {
         Verdict::RunnersTooWeak(Weakness::Loss(MissingRunner::NotStarted { started, wanted })) => {
             format!("a runner was lost (only {started} of {wanted} runners started)")
         }
+        Verdict::RunnersTooWeak(Weakness::Loss(MissingRunner::Overloaded)) => {
+            "a runner was overloaded".to_owned()
+        }
         Verdict::RunnersTooWeak(Weakness::Vus) => {
             "all VUs were busy, although responses were fast: raise maxVUs in the script".to_owned()
         }

@@ -1,7 +1,7 @@
 //! The parts of a trial's result that a search for the highest load needs.
 
 use protocol::measurements::{Scenario, peak_rate};
-use protocol::{ExitMeaning, Kind, RunnerName, Shortage};
+use protocol::{ExitMeaning, Kind, RunnerName, Shortage, exit};
 
 use super::failures::{FailedShares, Failure};
 use crate::scenario_rows::idle_scenarios;
@@ -80,6 +80,8 @@ pub enum TargetShortage {
 pub enum MissingRunner {
     /// The runner was killed or lost. `status`: the status text for the user.
     Lost { runner: RunnerName, status: String },
+    /// A runner ended its load early, because k6 could not keep up with its own samples.
+    Overloaded,
     /// Some runners never started. With `--min-runners`, a trial may begin without them.
     NotStarted { started: usize, wanted: usize },
 }
@@ -272,8 +274,12 @@ fn is_k6_busy(summary: &Summary) -> bool {
     sum > HIGH_CPU_SHARE
 }
 
-/// The first runner that was killed or lost. If there is none, `NotStarted` if some runners never started.
+/// The first runner that was overloaded, killed or lost. If there is none, `NotStarted` if some runners never started.
 fn first_missing_runner(summary: &Summary) -> Option<MissingRunner> {
+    let mut exit_codes = summary.runners.iter().map(|row| row.exit_code);
+    if exit_codes.any(|code| code == Some(exit::OVERLOADED)) {
+        return Some(MissingRunner::Overloaded);
+    }
     if let Some(lost) = summary.runners.iter().find(|row| is_lost(row)) {
         return Some(MissingRunner::Lost {
             runner: lost.runner.clone(),
@@ -304,6 +310,15 @@ mod tests {
 
     use super::*;
     use crate::samples;
+
+    #[test]
+    fn an_overloaded_runner_is_the_limit_even_if_a_threshold_failed() {
+        let orders = json!({"orders": {"count": 9, "rate": 3, "thresholds": {"count<5": true}}});
+        let outcome = samples::outcome(vec![samples::finished("a", exit::OVERLOADED, orders)]);
+        let measured = Measurements::of(&samples::summary(&outcome));
+        assert!(measured.failed_test.is_some());
+        assert_eq!(measured.missing_runner, Some(MissingRunner::Overloaded));
+    }
 
     #[test]
     fn what_a_runner_uses_alone_is_due_to_its_load() {

@@ -8,19 +8,21 @@ use nix::sys::signal::Signal;
 use nix::unistd::Pid;
 use serde_json::Value;
 use tminus_tests::job::try_kubectl;
-use tminus_tests::ntp::faketime;
-use tminus_tests::{Job, Process, Run, Target, until};
+use tminus_tests::{Job, Process, Run, SkewedClock, Target, script, until};
 
 use super::{REQUESTS, RUNNERS};
 
 /// How long an agent waits for a scheduler.
 const DEADLINE: &str = "40s";
 
+/// The clock of each agent, and then that of the scheduler.
+type Clocks = [SkewedClock; RUNNERS + 1];
+
 pub enum Place {
     /// The pods of a Job, with its UID.
     Pods(Job, String),
     /// Agents with a small disk of their own.
-    Machine(Run, [Process; RUNNERS]),
+    Machine(Run, [Process; RUNNERS], Clocks),
 }
 use Place::{Machine, Pods};
 
@@ -48,18 +50,17 @@ impl Place {
             .args(["-t", "tmpfs", "-o", "size=4m", "tmpfs"])
             .arg(run.directory.path());
         assert!(mount.status().expect("it is on the PATH").success());
-        let agents = [0, 1].map(|number| start_agent(&run, number));
-        Machine(run, agents)
+        let clocks = [0.0; RUNNERS + 1].map(SkewedClock::ahead_by);
+        let agents = [0, 1].map(|number| start_agent(&run, &clocks, number));
+        Machine(run, agents, clocks)
     }
 
     pub fn scheduler(&self) -> Process {
         match self {
             Pods(job, _) => job.scheduler(&["start", "--wait", "--max-wait", "60s"]),
-            Machine(run, _) => {
-                let clock = clock_variables(run, RUNNERS);
-                let mut options = vec!["--wait", "--max-wait", "60s", "--runners", "2"];
-                options.extend(clock.iter().map(String::as_str));
-                run.start(&options)
+            Machine(run, _, clocks) => {
+                let options = ["--wait", "--max-wait", "60s", "--runners", "2"];
+                run.start_with_clock(&clocks[RUNNERS], &options)
             }
         }
     }
@@ -67,7 +68,7 @@ impl Place {
     pub fn target(&self) -> &Target {
         match self {
             Pods(job, _) => &job.target,
-            Machine(run, _) => &run.target,
+            Machine(run, ..) => &run.target,
         }
     }
 
@@ -75,7 +76,7 @@ impl Place {
     pub fn mark(&self) -> String {
         match self {
             Pods(_, run) => run.clone(),
-            Machine(run, _) => run.directory.path().display().to_string(),
+            Machine(run, ..) => run.directory.path().display().to_string(),
         }
     }
 
@@ -85,7 +86,7 @@ impl Place {
             Pods(..) => until("the API server", || {
                 self.kubectl("get configmap tminus-RUN --ignore-not-found -o jsonpath={.data.main}")
             }),
-            Machine(run, _) => {
+            Machine(run, ..) => {
                 fs::read_to_string(run.directory.path().join("r/published/main")).ok()?
             }
         };
@@ -110,32 +111,29 @@ impl Place {
     pub fn disk(&self, agent: Pid) -> PathBuf {
         match self {
             Pods(..) => format!("/proc/{agent}/root/dev/shm").into(),
-            Machine(run, _) => run.directory.path().to_owned(),
+            Machine(run, ..) => run.directory.path().to_owned(),
         }
     }
 
     pub fn run_agent_again(&mut self, number: usize) {
-        if let Machine(run, agents) = self {
+        if let Machine(run, agents, clocks) = self {
             agents[number].signal(Signal::SIGKILL);
             agents[number].code();
-            agents[number] = start_agent(run, number);
+            agents[number] = start_agent(run, clocks, number);
         }
     }
 
     /// Lets a wall clock be so many seconds ahead from now on: that of an agent, or after them the scheduler's.
     pub fn set_clock(&self, number: usize, ahead: i64) {
-        if let Machine(run, _) = self {
-            let draft = run.directory.path().join("draft");
-            let written = fs::write(&draft, format!("{ahead:+}"));
-            // The disk may be full.
-            let _ = written.and_then(|()| fs::rename(draft, clock(run, number)));
+        if let Machine(.., clocks) = self {
+            clocks[number].set_ahead_by(ahead as f64);
         }
     }
 }
 
 impl Drop for Place {
     fn drop(&mut self) {
-        if let Machine(run, _) = self {
+        if let Machine(run, ..) = self {
             let _ = Command::new("umount")
                 .arg("--lazy")
                 .arg(run.directory.path())
@@ -144,24 +142,9 @@ impl Drop for Place {
     }
 }
 
-fn start_agent(run: &Run, number: usize) -> Process {
-    let (clock, requests) = (clock_variables(run, number), format!("K6_ITERATIONS={REQUESTS}"));
+fn start_agent(run: &Run, clocks: &Clocks, number: usize) -> Process {
+    let requests = format!("K6_ITERATIONS={REQUESTS}");
     // The cluster's node has a time server.
-    let mut options = vec!["--ntp", "10.89.0.1", "--deadline", DEADLINE, &requests];
-    options.extend(clock.iter().map(String::as_str));
-    run.agent(&number.to_string(), &options)
-}
-
-/// The file that says how far a program's wall clock is ahead.
-fn clock(run: &Run, number: usize) -> PathBuf {
-    run.directory.path().join(format!("clock-{number}"))
-}
-
-fn clock_variables(run: &Run, number: usize) -> [String; 4] {
-    [
-        format!("LD_PRELOAD={}", faketime().display()),
-        format!("FAKETIME_TIMESTAMP_FILE={}", clock(run, number).display()),
-        "FAKETIME_NO_CACHE=1".to_owned(),
-        "FAKETIME_DONT_FAKE_MONOTONIC=1".to_owned(),
-    ]
+    let options = ["--ntp", "10.89.0.1", "--deadline", DEADLINE, &requests];
+    run.agent_with_clock(&clocks[number], &script("load.js"), &number.to_string(), &options)
 }

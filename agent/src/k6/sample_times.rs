@@ -1,0 +1,301 @@
+//! Converts the time of each sample to the steady time, and finds out how late the samples arrive.
+//!
+//! k6 stamps its samples with the machine's clock, which a time daemon may set at any moment. Between two such steps
+//! lies a *period*, in which that clock is a constant time ahead of the steady one. After a step back, the clock shows
+//! the same times again, so a stamp may fit two periods. But samples arrive nearly in order, which tells them apart.
+//!
+//! All times here are in nanoseconds, and moments count from 1970.
+
+use std::time::Duration;
+
+use protocol::ClockSteps;
+
+/// Smaller steps are ignored until they add up to this.
+const SMALLEST_STEP: u64 = 10_000_000;
+/// How far the time of a sample is at most from that of the samples that arrive with it.
+const USUAL_DISORDER: u64 = 500_000_000;
+/// Only this many periods are kept, in case the clock is set again and again.
+const MOST_PERIODS: usize = 32;
+
+pub struct SampleTimes {
+    /// The oldest first, and never empty.
+    periods: Vec<Period>,
+    /// When the last batch of samples arrived.
+    now: i64,
+    /// The time of the newest sample, and what it was before the last batch.
+    latest: i64,
+    latest_before_batch: i64,
+    /// How old the newest sample was when it arrived.
+    lag: i64,
+    /// The start time of the test. Until it is known, all samples are before it.
+    start: i64,
+    longest_lag: i64,
+    steps: u64,
+    largest_step: Step,
+    unplaced_samples: u64,
+}
+
+/// The agent looks at the clock only when samples arrive, so each period overlaps the next by up to a second.
+#[derive(Debug, Clone, Copy)]
+struct Period {
+    /// How far the machine's clock is ahead of the steady one.
+    ahead: i64,
+    from: i64,
+    until: i64,
+}
+
+#[derive(Debug, Clone, Copy, Default)]
+struct Step {
+    /// Negative if the clock was set back.
+    size: i64,
+    noticed_at: i64,
+}
+
+impl SampleTimes {
+    /// `ahead`: how far the machine's clock is ahead of the steady one, before k6 starts.
+    pub fn new(ahead: i64) -> Self {
+        Self {
+            periods: vec![Period { ahead, from: i64::MIN, until: i64::MAX }],
+            now: 0,
+            latest: 0,
+            latest_before_batch: 0,
+            lag: 0,
+            start: i64::MAX,
+            longest_lag: 0,
+            steps: 0,
+            largest_step: Step::default(),
+            unplaced_samples: 0,
+        }
+    }
+
+    pub fn set_start(&mut self, start: i64) {
+        self.start = start;
+    }
+
+    /// Call this when samples have arrived. `ahead`: how far the machine's clock is ahead of the steady one now.
+    pub fn begin_batch(&mut self, now: i64, ahead: i64) {
+        let period = self.periods.last_mut().expect("it is never empty");
+        period.until = now;
+        let size = ahead - period.ahead;
+        if size.unsigned_abs() >= SMALLEST_STEP {
+            self.periods
+                .push(Period { ahead, from: self.now, until: now });
+            self.count_step(Step { size, noticed_at: now });
+        }
+        if self.periods.len() > MOST_PERIODS {
+            self.periods.remove(0);
+        }
+        self.now = now;
+        self.latest_before_batch = self.latest;
+    }
+
+    fn count_step(&mut self, step: Step) {
+        self.steps += 1;
+        // Any step during the test matters more than those before it.
+        let weight = |step: Step| (step.noticed_at > self.start, step.size.abs());
+        if weight(step) > weight(self.largest_step) {
+            self.largest_step = step;
+        }
+    }
+
+    /// The steady time of a sample that has this stamp.
+    pub fn place(&mut self, stamp: i64) -> i64 {
+        let time = match self.periods[..] {
+            [only_period] => stamp.saturating_sub(only_period.ahead),
+            _ => self.place_in_likeliest_period(stamp),
+        };
+        self.latest = self.latest.max(time);
+        time
+    }
+
+    fn place_in_likeliest_period(&mut self, stamp: i64) -> i64 {
+        let expected = self.now - self.lag;
+        let mut fitting_periods = 0;
+        let mut likeliest = stamp;
+        let mut best_rank = (true, u64::MAX);
+        for period in &self.periods {
+            let time = stamp.saturating_sub(period.ahead);
+            let fits = (period.from..=period.until).contains(&time);
+            fitting_periods += usize::from(fits);
+            // A period that fits comes first, and among those the one that is closest to the other samples.
+            let rank = (!fits, time.abs_diff(expected));
+            if rank < best_rank {
+                best_rank = rank;
+                likeliest = time;
+            }
+        }
+        let is_certain = fitting_periods == 1 || likeliest.abs_diff(expected) <= USUAL_DISORDER;
+        if !is_certain {
+            self.unplaced_samples += 1;
+        }
+        likeliest.min(self.now)
+    }
+
+    /// The value of a sample at this steady `time`, without the steps of the clock.
+    ///
+    /// k6 measures the phases of an HTTP request with the machine's clock too, so a request that is under way when the
+    /// clock goes forward an hour seems to take an hour. If it goes back, k6 writes a negative time, or 0. Only the
+    /// latter cannot be corrected.
+    pub fn without_steps(&self, metric: &[u8], time: i64, milliseconds: f64) -> f64 {
+        if self.periods.len() == 1 || !is_phase_of_http_request(metric) {
+            return milliseconds;
+        }
+        let mut duration = milliseconds;
+        for pair in self.periods.windows(2).rev() {
+            let step = (pair[1].ahead - pair[0].ahead) as f64 / 1e6;
+            let has_ended_after_step = time >= pair[1].from;
+            let began_at = time.saturating_sub((1e6 * duration) as i64);
+            let contains_step = if step > 0.0 {
+                duration >= step && began_at <= pair[0].until
+            } else {
+                duration < 0.0
+            };
+            if has_ended_after_step && contains_step {
+                duration -= step;
+            }
+        }
+        duration
+    }
+
+    /// Call this after the samples that arrived together have been placed.
+    pub fn end_batch(&mut self) {
+        // k6 stamps some samples with the beginning of what they measure, such as a WebSocket session. Those alone
+        // tell nothing about the lag.
+        if self.latest == self.latest_before_batch {
+            return;
+        }
+        self.lag = self.now.saturating_sub(self.latest).max(0);
+        if self.latest >= self.start {
+            self.longest_lag = self.longest_lag.max(self.lag);
+        }
+    }
+
+    /// The steady time of the newest sample.
+    pub fn latest(&self) -> i64 {
+        self.latest
+    }
+
+    /// How far k6 is behind with writing its samples. It holds all that it has not written in its memory.
+    pub fn lag(&self) -> Duration {
+        Duration::from_nanos(self.lag.unsigned_abs())
+    }
+
+    pub fn longest_lag(&self) -> Duration {
+        Duration::from_nanos(self.longest_lag.unsigned_abs())
+    }
+
+    /// None if the clock was never set.
+    pub fn clock_steps(&self) -> Option<ClockSteps> {
+        let Step { size, noticed_at } = self.largest_step;
+        let since_start = noticed_at.saturating_sub(self.start);
+        let steps = ClockSteps {
+            count: self.steps,
+            largest_milliseconds: (size as f64 / 1e6).round() as i64,
+            largest_at_second: since_start.div_euclid(1_000_000_000),
+            unplaced_samples: self.unplaced_samples,
+        };
+        (self.steps > 0).then_some(steps)
+    }
+}
+
+fn is_phase_of_http_request(metric: &[u8]) -> bool {
+    metric.starts_with(b"http_req_") && metric != b"http_req_failed"
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const MILLISECOND: i64 = 1_000_000;
+    const START: i64 = 5_000_000 * MILLISECOND;
+
+    /// How far a clock with these steps is ahead at a time. All in ms, and times count from the start.
+    fn ahead_at(time: i64, steps: &[(i64, i64)]) -> i64 {
+        let so_far = steps.iter().filter(|(at, _size)| *at <= time);
+        so_far.map(|(_at, size)| size * MILLISECOND).sum()
+    }
+
+    /// Delivers a sample that k6 measured at one time and that arrives at another. Returns where it is placed.
+    fn deliver(times: &mut SampleTimes, measured: i64, arrives: i64, steps: &[(i64, i64)]) -> i64 {
+        times.begin_batch(START + arrives * MILLISECOND, ahead_at(arrives, steps));
+        let placed = times.place(START + measured * MILLISECOND + ahead_at(measured, steps));
+        times.end_batch();
+        (placed - START) / MILLISECOND
+    }
+
+    fn at_start() -> SampleTimes {
+        let mut times = SampleTimes::new(0);
+        times.set_start(START);
+        deliver(&mut times, -100, -50, &[]);
+        times
+    }
+
+    #[test]
+    fn each_sample_gets_its_true_time() {
+        let clocks: [&[(i64, i64)]; 7] = [
+            &[],
+            &[(10_123, 3_600_000)],
+            &[(10_123, -30_000)],
+            &[(10_123, -1_500)],
+            &[(10_123, 700)],
+            &[(10_123, -4_000), (12_500, 4_000)],
+            &[(10_123, -3_000), (12_500, -3_000), (40_000, 86_400_000)],
+        ];
+        // The time between samples in ms, and by how many percent of the time k6 falls behind.
+        let loads = [(10, 0), (1000, 0), (10, 50)];
+        for steps in clocks {
+            for (interval, falls_behind) in loads {
+                let mut times = at_start();
+                for measured in (0..60_000).step_by(interval) {
+                    let arrives = measured + 50 + measured * falls_behind / 100;
+                    let placed = deliver(&mut times, measured, arrives, steps);
+                    assert_eq!(placed, measured, "{steps:?}, {interval} ms, {falls_behind}%");
+                }
+                let seen = times.clock_steps().unwrap_or_default();
+                assert_eq!((seen.count, seen.unplaced_samples), (steps.len() as u64, 0));
+                assert_eq!(times.longest_lag().as_secs(), 60 * falls_behind as u64 / 100);
+            }
+        }
+    }
+
+    #[test]
+    fn an_old_sample_that_fits_two_periods_is_counted_as_unplaced() {
+        for (size, unplaced) in [(-5_000, 1), (-50_000, 0), (5_000, 0)] {
+            let steps = [(10_000, size)];
+            let mut times = at_start();
+            for measured in (0..20_000).step_by(100) {
+                deliver(&mut times, measured, measured + 50, &steps);
+            }
+            // A WebSocket session that began at 0:07 ends.
+            deliver(&mut times, 7_000, 20_000, &steps);
+            let seen = times.clock_steps().expect("there was one");
+            assert_eq!(seen.unplaced_samples, unplaced, "{size}");
+            assert_eq!((seen.largest_milliseconds, seen.largest_at_second), (size, 10));
+            assert_eq!(times.longest_lag(), Duration::from_millis(50));
+        }
+    }
+
+    #[test]
+    fn a_step_is_no_part_of_a_latency() {
+        // In ms: the step at 0:10, when the sample was measured, its value, and its true value.
+        for (metric, step, at, value, expected) in [
+            ("http_req_duration", 3_600_000, 10_100, 3_600_300.0, 300.0),
+            ("http_req_sending", 3_600_000, 10_100, 2.0, 2.0),
+            ("http_req_receiving", -30_000, 10_100, -29_700.0, 300.0),
+            ("http_req_duration", 200, 10_100, 500.0, 300.0),
+            // These requests ended before the step, and began after it.
+            ("http_req_duration", 200, 9_000, 500.0, 500.0),
+            ("http_req_duration", 200, 12_000, 500.0, 500.0),
+            // k6 measures this one with the monotonic clock.
+            ("iteration_duration", 200, 10_100, 500.0, 500.0),
+        ] {
+            let mut times = at_start();
+            for measured in [9_900, 10_000] {
+                deliver(&mut times, measured, measured + 50, &[(10_000, step)]);
+            }
+            let time = START + at * MILLISECOND;
+            let corrected = times.without_steps(metric.as_bytes(), time, value);
+            assert_eq!(corrected, expected, "{metric} at {at}, step {step}");
+        }
+    }
+}

@@ -1,0 +1,28 @@
+//! What users must know before the start about the samples that k6 keeps in memory for a summary of its own.
+
+use model::{GroupedRunners, Runner};
+
+/// Names the runners that keep samples although these may not fit, because the user wants k6's summary.
+pub fn warnings_of_kept_samples(runners: &[Runner]) -> Vec<String> {
+    let mut grouped = GroupedRunners::default();
+    for runner in runners {
+        if let Some(report) = &runner.report
+            && report.samples_may_not_fit
+            && !report.has_no_summary
+        {
+            let text = "may run out of memory at a high request rate, because k6 keeps every sample for \
+                --summary-export or --summary-mode: use the result of tminus instead, or more memory";
+            grouped.add(&runner.name, text);
+        }
+    }
+    grouped.lines()
+}
+
+/// Says so if runners write no summary of their own.
+pub fn note_on_missing_summaries(runners: &[Runner]) -> Option<&'static str> {
+    let mut reports = runners.iter().filter_map(|runner| runner.report.as_ref());
+    let is_any_missing = reports.any(|report| report.samples_may_not_fit && report.has_no_summary);
+    is_any_missing.then_some(
+        "the runners keep no samples and write no summary of their own, to save memory; the result is complete",
+    )
+}

@@ -1,0 +1,40 @@
+//! Whether a runner's samples were in time, and have the right times.
+
+use chrono::TimeDelta;
+use model::Runner;
+use protocol::RunnerResult;
+
+use crate::RunnerFinding;
+
+/// What there is to say about the clock and the lag of a runner that has started.
+pub fn findings_about_timing(runner: &Runner) -> Vec<RunnerFinding> {
+    let mut findings = Vec::new();
+    if let Some(ahead) = runner.clock_ahead {
+        findings.push(RunnerFinding::WrongClock { seconds_ahead: ahead.as_seconds_f64() });
+    }
+    let Some(report) = &runner.report else {
+        return findings;
+    };
+    findings.extend(report.clock_steps.map(RunnerFinding::ClockSet));
+    // If the overload ended the test, the runner's end says so.
+    if report.was_overloaded() && !report.ended_by_overload() {
+        findings.push(RunnerFinding::Overloaded { lag_seconds: report.longest_lag.as_secs() });
+    }
+    findings
+}
+
+/// Corrects the result of a runner that took another moment for the start time, because its clock is `ahead`.
+pub fn correct_times(result: &mut RunnerResult, ahead: TimeDelta) {
+    let Some(live) = &mut result.live else {
+        return;
+    };
+    // Its intervals do not line up with those of the others, and may be far longer.
+    live.timeline.intervals.clear();
+    live.timeline.step = 1;
+    for first_at in live.first_failures.values_mut() {
+        *first_at -= ahead.as_seconds_f64();
+    }
+    for error in &mut live.errors.most_frequent {
+        error.first_at -= ahead.as_seconds_f64();
+    }
+}

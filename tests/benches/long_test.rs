@@ -1,0 +1,268 @@
+//! What a runner needs in a test of minutes, in a pod with the default limits, next to plain k6 in such a pod.
+//! `make bench` runs this on a real cluster, whose processes are visible here.
+
+use std::collections::HashMap;
+use std::fs;
+use std::path::Path;
+use std::process::Command;
+use std::thread::sleep;
+use std::time::{Duration, Instant};
+
+use nix::sys::signal::Signal;
+use tminus_tests::job::{apply, kubectl};
+use tminus_tests::run::summary;
+use tminus_tests::{Process, Target, number, program, script, until};
+
+const NODE: &str = "10.89.0.1";
+const NAMESPACE: &str = "long-test";
+/// The unit of the CPU times in `/proc`.
+const TICKS_PER_SECOND: f64 = 100.0;
+/// How long a runner takes to reach the memory that it needs for its VUs.
+const SETTLED_AFTER: Duration = Duration::from_secs(30);
+
+/// How `sale.js` runs.
+#[derive(Clone, Copy)]
+struct Load {
+    vus: u32,
+    /// In requests per second. None for as many as possible.
+    rate: Option<f64>,
+    planned_seconds: u64,
+    /// If this is shorter, the test is stopped.
+    seconds: u64,
+}
+
+#[derive(Clone, Copy, PartialEq)]
+enum Runner {
+    PlainK6,
+    Tminus,
+}
+
+/// k6 and the agent count together.
+#[derive(Default)]
+struct Figures {
+    requests: usize,
+    /// From the first request to the last.
+    load_seconds: f64,
+    /// From the last request until the processes were gone.
+    seconds_to_end: f64,
+    cpu_seconds: f64,
+    agent_cpu_seconds: f64,
+    /// The most memory until `SETTLED_AFTER`, and in the whole test.
+    early_megabytes: f64,
+    megabytes: f64,
+    /// How the run ended, and whether it counted what the target saw.
+    result: String,
+}
+
+fn main() {
+    kubectl(&["create", "namespace", NAMESPACE]);
+    let file = format!("--from-file={}", script("sale.js").display());
+    kubectl(&["-n", NAMESPACE, "create", "configmap", "script", &file]);
+    println!(
+        "{:10} {:>10} {:>7} {:>10} {:>10} {:>10} {:>8} {:>8}  result",
+        "", "requests/s", "load, s", "µs/request", "agent's µs", "MB at 30 s", "most MB", "end, s"
+    );
+
+    let as_fast_as_possible = Load { vus: 40, rate: None, planned_seconds: 30, seconds: 30 };
+    let highest_rate = compare("The highest rate, with few VUs", as_fast_as_possible);
+    let at_80_percent = Load {
+        vus: 200,
+        rate: Some(0.8 * highest_rate),
+        planned_seconds: 250,
+        seconds: 250,
+    };
+    compare("250 s at 80% of that rate", at_80_percent);
+    compare(
+        "250 s with 1,000 VUs that never pause",
+        Load { vus: 1000, rate: None, ..at_80_percent },
+    );
+    let long_plan = Load { vus: 40, rate: Some(4000.0), planned_seconds: 1800, seconds: 120 };
+    compare("The first 2 min of 30, at 4,000 requests/s", long_plan);
+}
+
+/// Prints a row for plain k6 and one for tminus. Returns the rate that plain k6 reached.
+fn compare(title: &str, load: Load) -> f64 {
+    println!("{title}");
+    let plain = measure(Runner::PlainK6, load);
+    plain.print("plain k6");
+    measure(Runner::Tminus, load).print("tminus");
+    plain.rate()
+}
+
+impl Figures {
+    fn rate(&self) -> f64 {
+        self.requests as f64 / self.load_seconds
+    }
+
+    fn print(&self, name: &str) {
+        let per_request = |seconds: f64| 1e6 * seconds / self.requests as f64;
+        println!(
+            "{name:>10} {:>10.0} {:>7.0} {:>10.0} {:>10.1} {:>10.0} {:>8.0} {:>8.1}  {}",
+            self.rate(),
+            self.load_seconds,
+            per_request(self.cpu_seconds),
+            per_request(self.agent_cpu_seconds),
+            self.early_megabytes,
+            self.megabytes,
+            self.seconds_to_end,
+            self.result
+        );
+    }
+}
+
+fn measure(runner: Runner, load: Load) -> Figures {
+    let target = Target::start(&format!("{NODE}:0"), |_| Duration::ZERO).expect("it listens");
+    let mut variables = vec![
+        format!("TARGET={}", target.url),
+        format!("VUS={}", load.vus),
+        format!("DURATION={}s", load.planned_seconds),
+    ];
+    variables.extend(load.rate.map(|rate| format!("RATE={rate:.0}")));
+    let mut scheduler = None;
+    match runner {
+        Runner::PlainK6 => start_plain_k6(&variables),
+        Runner::Tminus => scheduler = Some(start_tminus(&variables)),
+    }
+    let began = until("the first request", || target.requests("/order").first().copied());
+    let mut figures = watch_processes(&variables[0], began, load, || match &scheduler {
+        Some(scheduler) => scheduler.signal(Signal::SIGINT),
+        None => _ = kubectl(&["-n", NAMESPACE, "delete", "pod", "plain", "--wait=false"]),
+    });
+    let ended = Instant::now();
+
+    let requests = [target.requests("/browse"), target.requests("/order")].concat();
+    let last_request = *requests.iter().max().expect("there was a first");
+    figures.requests = requests.len();
+    figures.load_seconds = (last_request - began).as_secs_f64();
+    figures.seconds_to_end = (ended - last_request).as_secs_f64();
+    if let Some(scheduler) = &mut scheduler {
+        let code = scheduler.code();
+        let output = scheduler.output();
+        let counted = number(&summary(&output)["metrics"]["http_reqs"]["count"]);
+        let overload = if output.contains("overloaded") { ", overloaded" } else { "" };
+        figures.result =
+            format!("exit code {code}{overload}, counted {counted} of {}", requests.len());
+    }
+    kubectl(&["-n", NAMESPACE, "delete", "jobs,pods", "--all"]);
+    figures
+}
+
+fn start_plain_k6(variables: &[String]) {
+    let flags = Vec::from_iter(
+        variables
+            .iter()
+            .map(|variable| format!("'--env={variable}'")),
+    );
+    apply(&format!(
+        "apiVersion: v1
+kind: Pod
+metadata: {{name: plain, namespace: {NAMESPACE}}}
+spec:
+  restartPolicy: Never
+  volumes: [{{name: script, configMap: {{name: script}}}}]
+  containers:
+  - name: k6
+    image: grafana/k6:2.2.0
+    args: [run, --no-usage-report, /script/sale.js, {}]
+    resources: {{requests: {{cpu: 100m, memory: 128Mi}}, limits: {{cpu: 2, memory: 2Gi}}}}
+    volumeMounts: [{{name: script, mountPath: /script}}]
+",
+        flags.join(", ")
+    ));
+}
+
+fn start_tminus(variables: &[String]) -> Process {
+    let mut command = Command::new(program("tminus"));
+    command.arg("run").arg(script("sale.js"));
+    command.args(["-n", NAMESPACE, "--ntp", NODE, "--lead", "2s", "--output", "json"]);
+    for variable in variables {
+        command.args(["-e", variable]);
+    }
+    Process::start(command.args(["--", "--no-usage-report"]))
+}
+
+/// Follows the pod's processes, which have `mark` among their arguments, until they are gone. Calls `stop` once if the
+/// test is not to run as long as planned.
+fn watch_processes(mark: &str, began: Instant, load: Load, stop: impl FnOnce()) -> Figures {
+    let mut stop = (load.seconds < load.planned_seconds).then_some(stop);
+    let mut figures = Figures::default();
+    // Creating the VUs is no part of a request's cost.
+    let at_first = processes_in_pod(mark);
+    let mut at_last = at_first.clone();
+    loop {
+        let mut megabytes = 0.0;
+        for (directory, last) in &mut at_last {
+            if let Some(usage) = Usage::of(Path::new(directory)) {
+                megabytes += usage.megabytes;
+                *last = usage;
+            }
+        }
+        if megabytes == 0.0 {
+            break;
+        }
+        figures.megabytes = figures.megabytes.max(megabytes);
+        if began.elapsed() < SETTLED_AFTER {
+            figures.early_megabytes = figures.megabytes;
+        }
+        if began.elapsed().as_secs() >= load.seconds
+            && let Some(stop) = stop.take()
+        {
+            stop();
+        }
+        sleep(Duration::from_millis(100));
+    }
+    for (directory, last) in &at_last {
+        let cpu_seconds = last.cpu_seconds - at_first[directory].cpu_seconds;
+        figures.cpu_seconds += cpu_seconds;
+        if last.is_agent {
+            figures.agent_cpu_seconds += cpu_seconds;
+        }
+    }
+    figures
+}
+
+/// Each with its directory in `/proc`.
+fn processes_in_pod(mark: &str) -> HashMap<String, Usage> {
+    let own_network = fs::read_link("/proc/self/ns/net").ok();
+    let mut processes = HashMap::new();
+    for entry in fs::read_dir("/proc").expect("Linux has it").flatten() {
+        let directory = entry.path();
+        let arguments = fs::read_to_string(directory.join("cmdline")).unwrap_or_default();
+        let is_in_pod = fs::read_link(directory.join("ns/net")).ok() != own_network;
+        if is_in_pod
+            && arguments.contains(mark)
+            && let Some(usage) = Usage::of(&directory)
+        {
+            processes.insert(directory.display().to_string(), usage);
+        }
+    }
+    processes
+}
+
+#[derive(Clone, Copy)]
+struct Usage {
+    is_agent: bool,
+    cpu_seconds: f64,
+    megabytes: f64,
+}
+
+impl Usage {
+    /// None if the process is gone.
+    fn of(directory: &Path) -> Option<Self> {
+        let program = fs::read_link(directory.join("exe")).ok()?;
+        let status = fs::read_to_string(directory.join("status")).ok()?;
+        let resident = status
+            .lines()
+            .find_map(|line| line.strip_prefix("VmRSS:"))?;
+        let kilobytes: f64 = resident.trim().strip_suffix(" kB")?.parse().ok()?;
+        let stat = fs::read_to_string(directory.join("stat")).ok()?;
+        // The times in user and in kernel mode are the 12th and 13th field after the program's name.
+        let fields = Vec::from_iter(stat.rsplit_once(") ")?.1.split(' '));
+        let ticks = fields[11].parse::<f64>().ok()? + fields[12].parse::<f64>().ok()?;
+        Some(Self {
+            is_agent: !program.ends_with("k6"),
+            cpu_seconds: ticks / TICKS_PER_SECOND,
+            megabytes: kilobytes / 1e3,
+        })
+    }
+}

@@ -1,0 +1,84 @@
+//! Tests that need the CPUs, or the list of nodes, to themselves. They run one by one, beside a second cluster.
+
+use std::collections::BTreeSet;
+
+use nix::sys::signal::Signal;
+use tminus_tests::job::{apply, kubectl};
+use tminus_tests::run::summary;
+use tminus_tests::{Clusters, Job, Process, assert_median_start_is_together, script, until};
+
+/// `tminus run` for a script of the tests. `options` are separated by spaces.
+fn run(job: &Job, name: &str, options: &str) -> Process {
+    let script = script(name);
+    let target = format!("TARGET={}", job.target.url);
+    let mut words = vec!["run", script.to_str().expect("it is text"), "-e", &target];
+    words.extend(["--ntp", "10.89.0.1", "--lead", "2s", "--output", "json"]);
+    words.extend(options.split(' '));
+    job.command(&words)
+}
+
+#[test]
+fn six_pods_reach_the_target_together_in_each_stage_and_beside_a_rate() {
+    let job = Job::new("together", 0);
+    assert_median_start_is_together(|| {
+        job.target.forget();
+        run(&job, "pack.js", "--runners 6 --warm-up 100%").ends_with(0);
+        let [first_stage, second_stage] =
+            ["warm-up", "main"].map(|stage| job.target.spread_of_spike(stage, 6));
+        job.target.forget();
+        run(&job, "pack.js", "--runners 6 -e RATE=1").ends_with(0);
+        [first_stage, second_stage, job.target.spread_of_spike("main", 6)]
+    });
+}
+
+#[test]
+fn the_pods_of_two_clusters_reach_the_target_together() {
+    let clusters = Clusters::new("together-in-two");
+    assert_median_start_is_together(|| {
+        Clusters::target().forget();
+        clusters
+            .run("pack.js", &["--runners", "2", "--lead", "2s"])
+            .ends_with(0);
+        [Clusters::target().spread_of_spike("main", 4)]
+    });
+}
+
+#[test]
+fn an_overloaded_runner_ends_the_test_before_it_is_killed_and_keeps_what_it_measured() {
+    let job = Job::new("overloaded", 0);
+    let options = "--limits memory=300Mi -e VUS=300 -e DURATION=150s";
+    let output = run(&job, "sale.js", options).ends_with(72);
+    assert!(
+        output.contains("use more runners") && !output.contains("more memory"),
+        "{output}"
+    );
+    let result = summary(&output);
+    let counted = result["metrics"]["http_reqs"]["count"].as_u64();
+    let seen = job.target.all_requests().len() as u64;
+    // k6 has no samples of the requests that it interrupts, of which each VU has at most one.
+    assert!(counted.is_some_and(|counted| counted.abs_diff(seen) <= 400), "{seen}: {output}");
+}
+
+#[test]
+fn the_runners_of_a_script_spread_over_nodes_that_could_each_hold_all() {
+    // These nodes have no kubelet. Kubernetes prefers the first, because it stays emptier.
+    for (name, cpus) in [("large", 1000), ("small-1", 1), ("small-2", 1)] {
+        apply(&format!(
+            "{{apiVersion: v1, kind: Node, \
+            metadata: {{name: {name}, labels: {{pool: spread, kubernetes.io/os: linux, kubernetes.io/hostname: {name}}}}}, \
+            spec: {{taints: [{{key: spread, effect: NoSchedule}}]}}, \
+            status: {{capacity: {{cpu: {cpus}, memory: {cpus}Gi, pods: 100}}}}}}"
+        ));
+    }
+    let job = Job::new("spread", 0);
+    let pod =
+        r#"{"spec":{"nodeSelector":{"pool":"spread"},"tolerations":[{"operator":"Exists"}]}}"#;
+    let scheduler = run(&job, "pack.js", &format!("--runners 3 --pod {pod}"));
+    let nodes = until("a node for each pod", || {
+        let nodes = job.get(&["pods", "-o", "jsonpath={.items[*].spec.nodeName}"]);
+        (nodes.split_whitespace().count() == 3).then_some(nodes)
+    });
+    scheduler.signal(Signal::SIGKILL);
+    kubectl(&["delete", "nodes", "--selector", "pool=spread"]);
+    assert_eq!(BTreeSet::from_iter(nodes.split_whitespace()).len(), 3, "{nodes}");
+}

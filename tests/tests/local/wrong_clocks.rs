@@ -1,0 +1,197 @@
+//! Runners whose system clocks are really wrong, or are set during the test, judged by what the target saw.
+
+use std::time::Duration;
+
+use serde_json::Value;
+use tminus_tests::ntp::Chronyd;
+use tminus_tests::run::summary;
+use tminus_tests::{Process, Run, SkewedClock, Target, number, program, script, until};
+
+const HOUR: f64 = 3600.0;
+
+fn words(line: &str) -> Vec<&str> {
+    line.split_whitespace().collect()
+}
+
+fn wait_for_load(run: &Run, runner: &str, requests: usize) {
+    until("the load", || (run.load_of(runner) >= requests).then_some(()));
+}
+
+#[test]
+#[cfg_attr(not(target_arch = "x86_64"), ignore = "tests/skew.c needs x86-64")]
+fn the_agent_shows_how_far_off_its_machines_clock_is() {
+    let chronyd = Chronyd::start("local stratum 1");
+    for (seconds, text) in [(120.0, "2m0s ahead"), (-24.0 * HOUR, "24h0m0s behind")] {
+        let clock = SkewedClock::ahead_by(seconds);
+        let show = |format: &str| {
+            let mut command = clock.command(&program("tminus-agent"));
+            command.args(["clock", "--ntp", &chronyd.address, "--output", format]);
+            Process::start(&mut command).ends_with(0)
+        };
+        let output = show("text");
+        assert!(output.contains(text), "{output}");
+        let json: Value = serde_json::from_str(&show("json")).expect("it is JSON");
+        let miss = number(&json["machineAheadSeconds"]) - seconds;
+        assert!(miss.abs() <= number(&json["errorSeconds"]), "{json}");
+    }
+}
+
+#[test]
+#[cfg_attr(not(target_arch = "x86_64"), ignore = "tests/skew.c needs x86-64")]
+fn a_clock_that_was_never_set_is_not_fit() {
+    let clock = SkewedClock::ahead_by(-50.0 * 365.0 * 24.0 * HOUR);
+    let mut command = clock.command(&program("tminus-agent"));
+    let output = Process::start(command.args(["clock", "--ntp", "none"])).ends_with(71);
+    assert!(output.contains("this machine's clock says 19"), "{output}");
+}
+
+/// How many requests the target got later than `seconds` after the first.
+fn requests_after(target: &Target, seconds: f64) -> f64 {
+    let times = Vec::from_iter(target.all_requests().into_iter().map(|(_path, time)| time));
+    let cut = *times.iter().min().expect("there is a load") + Duration::from_secs_f64(seconds);
+    times.iter().filter(|time| **time >= cut).count() as f64
+}
+
+#[test]
+#[cfg_attr(not(target_arch = "x86_64"), ignore = "tests/skew.c needs x86-64")]
+fn clocks_that_are_wrong_or_step_during_the_test_do_not_change_the_result() {
+    let chronyd = Chronyd::start("local stratum 1");
+    // A runner, how far its clock is ahead at first and after a step, and what the result says about it.
+    let runners = [
+        ("steady", 24.0 * HOUR, 24.0 * HOUR, None),
+        ("back", 30.0, 0.0, Some("back: its clock was set back by 30s at 0:0")),
+        ("little", 0.0, -2.0, Some("little: its clock was set back by 2s at 0:0")),
+        ("forth", -HOUR, 0.0, Some("forth: its clock was set forward by 1h0m0s at 0:0")),
+    ];
+    for ntp in [chronyd.address.as_str(), "none"] {
+        // With this latency, requests are under way at any moment.
+        let target = Target::start("127.0.0.1:0", |_| Duration::from_millis(250));
+        let run = Run { target: target.expect("it listens"), ..Run::default() };
+        let mut scheduler = run.start(&words(
+            "--runners 4 --lead 2s --late-tolerance 1m --wait --skip-first 3s --output json",
+        ));
+        let options = ["--ntp", ntp, "--skip-first", "3s"];
+        // Without NTP, the clocks must agree at the start.
+        let at_first = |ahead: f64| if ntp == "none" { 0.0 } else { ahead };
+        let clocks = runners.map(|(_name, ahead, ..)| SkewedClock::ahead_by(at_first(ahead)));
+        let mut agents = Vec::new();
+        for ((name, ..), clock) in runners.iter().zip(&clocks) {
+            agents.push(run.agent_with_clock(clock, &script("outage.js"), name, &options));
+        }
+        for ((name, before, after, _says), clock) in runners.iter().zip(&clocks) {
+            wait_for_load(&run, name, 10);
+            clock.set_ahead_by(at_first(*before) + after - before);
+        }
+        let output = scheduler.ends_with(0);
+
+        let result = summary(&output);
+        let (metrics, ours) = (&result["metrics"], &result["tminus"]);
+        let judged = number(&metrics["http_reqs"]["count"]);
+        let around_cut = requests_after(&run.target, 3.5)..=requests_after(&run.target, 2.0);
+        assert!(around_cut.contains(&judged), "{around_cut:?}: {output}");
+        assert_eq!(metrics["http_req_failed"]["passes"], 40, "{output}");
+        assert!(number(&metrics["http_req_duration"]["max"]) < 60e3, "{output}");
+        assert!(number(&metrics["http_req_duration"]["min"]) >= 0.0, "{output}");
+        assert!(number(&ours["spread"]["measured"]) < 1500.0, "{output}");
+        assert_chart_shows_outage(ours, &run.target);
+        for (name, _before, _after, says) in runners {
+            let about_clock = says.map_or(format!("{name}: its clock"), str::to_owned);
+            assert_eq!(output.contains(&about_clock), says.is_some(), "{name}: {output}");
+        }
+    }
+}
+
+/// The chart has all requests of `outage.js`, and no failure before the sixth second.
+fn assert_chart_shows_outage(result: &Value, target: &Target) {
+    let seconds = result["overTime"].as_array().expect("there is a chart");
+    assert!((7..20).contains(&seconds.len()), "{result}");
+    let sum = |seconds: &[Value], key: &str| -> f64 {
+        seconds.iter().map(|second| number(&second[key])).sum()
+    };
+    assert_eq!(sum(seconds, "requests"), requests_after(target, 0.0), "{result}");
+    assert_eq!([sum(&seconds[..5], "failed"), sum(seconds, "failed")], [0.0, 40.0], "{result}");
+}
+
+#[test]
+#[cfg_attr(not(target_arch = "x86_64"), ignore = "tests/skew.c needs x86-64")]
+fn a_clock_that_is_set_while_its_runner_waits_does_not_move_the_start() {
+    let run = Run::default();
+    let mut scheduler = run.start(&words("--runners 3 --lead 8s --wait --output json"));
+    let runners = [("steady", 0.0), ("back", -12.0), ("forth", HOUR)];
+    let clocks = runners.map(|_| SkewedClock::ahead_by(0.0));
+    let mut agents = Vec::new();
+    for ((name, _step), clock) in runners.iter().zip(&clocks) {
+        agents.push(run.agent_with_clock(clock, &script("load.js"), name, &[]));
+    }
+    for ((name, step), clock) in runners.iter().zip(&clocks) {
+        run.wait_for(name, "armed");
+        clock.set_ahead_by(*step);
+    }
+    let output = scheduler.ends_with(0);
+    assert_eq!(run.target.loads().len(), 3, "{output}");
+    assert!(run.target.spread() < Duration::from_secs(1), "{output}");
+    assert!(
+        output.contains("back: its clock was set back by 12s before the start"),
+        "{output}"
+    );
+    // A shared directory does not prove that the clocks agree.
+    let spread = &summary(&output)["tminus"]["spread"];
+    assert!(spread["atMost"].is_null() && spread["answered"].is_null(), "{output}");
+}
+
+#[test]
+#[cfg_attr(not(target_arch = "x86_64"), ignore = "tests/skew.c needs x86-64")]
+fn a_runner_whose_clock_contradicts_the_others_does_not_start() {
+    let run = Run::default();
+    let mut scheduler =
+        run.start(&words("--runners 3 --min-runners 2 --wait-for-others 3s --wait"));
+    let clock = SkewedClock::ahead_by(420.0);
+    let mut wrong = run.agent_with_clock(&clock, &script("load.js"), "wrong", &[]);
+    run.wait_for("wrong", "starting");
+    let mut agents = ["a", "b"].map(|runner| run.agent(runner, &[]));
+    agents.iter_mut().for_each(|agent| drop(agent.ends_with(0)));
+    wrong.ends_with(71);
+    let output = scheduler.ends_with(78);
+    assert!(output.contains("wrong: did not start"), "{output}");
+    assert_eq!(run.load_of("wrong"), 0);
+}
+
+#[test]
+#[cfg_attr(not(target_arch = "x86_64"), ignore = "tests/skew.c needs x86-64")]
+fn the_wrong_clock_of_a_late_runner_is_named() {
+    // How far its clock is ahead, `--late`, what the result says, and whether it can start before tminus notices.
+    for (ahead, late, says, may_start) in [
+        (-HOUR, "refuse", "its clock is 1h0m0s behind", false),
+        (HOUR, "refuse", "its clock is 1h0m0s ahead", false),
+        (HOUR, "join", "its clock is 1h0m0s ahead", true),
+    ] {
+        let run = Run::default();
+        let options = format!(
+            "--runners 2 --min-runners 1 --wait-for-others 0s --lead 1s --late {late} --wait --output json"
+        );
+        let mut scheduler = run.start(&words(&options));
+        let _in_time = run.agent("a", &["DURATION=until-enough"]);
+        wait_for_load(&run, "a", 1);
+        let clock = SkewedClock::ahead_by(ahead);
+        let mut late_agent =
+            run.agent_with_clock(&clock, &script("three-requests.js"), "late", &[]);
+        late_agent.code();
+        run.target.end_load();
+
+        // A later `tminus start` cannot compare the clocks, but gives the same result.
+        for output in [scheduler.ends_with(78), run.start(&words(&options)).ends_with(78)] {
+            assert!(output.contains(says), "{ahead}, {late}: {output}");
+            let result = &summary(&output)["tminus"];
+            let seconds = result["overTime"].as_array().expect("there is a chart");
+            assert!(
+                seconds.len() < 100
+                    && seconds
+                        .last()
+                        .is_some_and(|last| number(&last["second"]) < 100.0),
+                "{output}"
+            );
+            assert!(number(&result["spread"]["measured"]) < 100e3, "{output}");
+        }
+        assert_eq!(!run.target.requests("/").is_empty(), may_start, "{ahead}, {late}");
+    }
+}
