@@ -3,38 +3,40 @@
 //! Many samples have the same metric and tags, and so count towards the same totals. A [`Series`] remembers which
 //! totals these are, so that they need not be looked up for every sample.
 
+mod by_name;
 mod distribution;
 mod first_load;
 mod groups;
 mod judged_part;
-mod named_requests;
 mod over_time;
-mod request_tags;
+mod request;
+mod request_sums;
+mod sample_meaning;
 mod scenario_counts;
 mod selection;
+#[cfg(test)]
+mod tests;
 
 use protocol::measurements::PlannedScenario;
-use protocol::{Attempts, FEW_NAMES, LatencyHistogram, LiveMetrics, Protocol, ProtocolCounts};
+use protocol::{LiveMetrics, Protocol};
 
 pub use distribution::Distribution;
 pub use first_load::FirstLoad;
 use first_load::LoadSample;
 use groups::Groups;
 use judged_part::JudgedSeries;
-pub use judged_part::{JudgedPart, complete_judged_scenarios};
-use named_requests::NamedRequests;
+pub use judged_part::{JudgedPart, complete_judged_scenarios, order_judged_groups};
 pub use over_time::OverTime;
-use request_tags::{
-    Failure, failure, grpc_failure, request_name, websocket_failure, websocket_name,
-};
+use request::Request;
+use request_sums::Requests;
+use sample_meaning::Meaning;
 pub use scenario_counts::TestTime;
-use scenario_counts::{ScenarioCounts, Source};
+use scenario_counts::{Event, Part, ScenarioCounts};
 pub use selection::{Selection, Tags};
-
-use crate::health::MissingConnections;
 
 /// The one submetric that k6's summary shows even if no threshold uses it.
 const EXPECTED_RESPONSES: &str = "http_req_duration{expected_response:true}";
+const NANOSECONDS_PER_MILLISECOND: i64 = 1_000_000;
 
 /// What k6 has measured so far.
 pub struct Metrics {
@@ -47,11 +49,11 @@ pub struct Metrics {
     pub scenarios: ScenarioCounts,
     /// None without `--skip-first`.
     pub judged: Option<Box<JudgedPart>>,
-    pub requests: NamedRequests,
-    /// The requests that are not HTTP requests. They are in `requests` too.
-    protocols: ProtocolCounts,
-    /// Counts the requests that failed because the runner itself could not open a connection.
-    missing_connections: MissingConnections,
+    pub requests: Requests,
+    /// The latest request, while a further sample may still say that it failed.
+    open_request: Option<Request>,
+    /// The time of the previous sample, if that was one of `data_sent`, and the part of the test that it is from.
+    data_sent: Option<(i64, Part)>,
     /// The totals for each second of the test.
     pub over_time: OverTime,
     /// When k6 sent its first request, and when it got its first response.
@@ -68,7 +70,6 @@ pub struct Metrics {
 pub struct MetricTotals {
     /// The metric or submetric that these numbers belong to.
     pub selection: Selection,
-    pub count: u64,
     pub last: f64,
     /// When `last` was measured, in ns since 1970.
     pub last_at: i64,
@@ -84,11 +85,8 @@ pub struct MetricTotals {
 pub struct Series {
     /// Positions in [`Metrics::metrics`]: first the metric itself, then its submetrics that match the tags.
     metric_positions: Vec<usize>,
-    counted_as: CountedAs,
-    source: Source,
+    meaning: Meaning,
     judged: Option<JudgedSeries>,
-    /// What these samples measure, if they can show when the load began: a request, for example. Otherwise None.
-    load_sample: Option<LoadSample>,
 }
 
 /// When k6 measured a sample, by this machine's clock.
@@ -97,31 +95,6 @@ pub struct SampleTime {
     pub nanoseconds_since_1970: i64,
     /// False for old k6 versions, which write times in whole seconds.
     pub is_precise: bool,
-}
-
-/// What a sample counts as, in addition to being a value of its metric.
-#[derive(Debug, Clone)]
-enum CountedAs {
-    /// A result of the check at this position in [`Groups`].
-    Check(usize),
-    /// A request with this name.
-    HttpRequest(String),
-    /// A sample of `http_req_failed`, which counts as a failure unless its value is 0. The request itself is counted
-    /// through its sample of `http_req_duration`.
-    PossibleHttpFailure {
-        name: String,
-        failure: Failure,
-    },
-    /// Both a request and its failure, if any, because these protocols have only one sample for the two.
-    OtherRequest {
-        protocol: Protocol,
-        name: String,
-        failure: Option<Failure>,
-    },
-    Iterations,
-    DroppedIterations,
-    Vus,
-    Nothing,
 }
 
 impl Metrics {
@@ -145,9 +118,9 @@ impl Metrics {
             groups: Groups::default(),
             scenarios: ScenarioCounts::new(scenarios),
             judged: None,
-            requests: NamedRequests::default(),
-            protocols: ProtocolCounts::default(),
-            missing_connections: MissingConnections::default(),
+            requests: Requests::default(),
+            open_request: None,
+            data_sent: None,
             over_time: OverTime::default(),
             first_load: FirstLoad::default(),
             iterations: 0,
@@ -155,71 +128,29 @@ impl Metrics {
         }
     }
 
+    /// Whether the tags make a difference for the samples of this metric. If not, they can all share one [`Series`].
+    pub fn uses_tags(&self, metric: &str) -> bool {
+        let mut submetrics = self.submetrics.iter();
+        Meaning::depends_on_tags(metric) || submetrics.any(|submetric| submetric.metric == metric)
+    }
+
     /// Finds the totals that a sample with this metric and these tags counts towards, and creates any that are missing.
     pub fn series(&mut self, metric: &str, tags: &impl Tags) -> Series {
-        let whole_metric = Selection::parse(metric);
-        let mut selections = vec![whole_metric];
+        let mut metric_positions = vec![find_or_add(&mut self.metrics, &Selection::parse(metric))];
         for submetric in &self.submetrics {
             if submetric.includes(metric, tags) {
-                selections.push(submetric.clone());
+                metric_positions.push(find_or_add(&mut self.metrics, submetric));
             }
         }
-        let mut metric_positions = Vec::new();
-        for selection in selections {
-            metric_positions.push(self.find_or_add_metric(selection));
-        }
-
-        let group = tags.get("group");
-        // Only these two metrics reveal a group of the script. Other samples can have a `group` tag that k6's summary
-        // does not list, such as `::setup` for the requests in setup().
-        if metric == "checks" || metric == "group_duration" {
-            self.groups.add_group(group);
-        }
-        let counted_as = match metric {
-            "checks" => CountedAs::Check(self.groups.find_or_add_check(group, tags.get("check"))),
-            "http_req_duration" => CountedAs::HttpRequest(request_name(tags)),
-            "http_req_failed" => {
-                CountedAs::PossibleHttpFailure { name: request_name(tags), failure: failure(tags) }
-            }
-            "grpc_req_duration" => CountedAs::OtherRequest {
-                protocol: Protocol::Grpc,
-                name: request_name(tags),
-                failure: grpc_failure(tags),
-            },
-            "ws_connecting" => CountedAs::OtherRequest {
-                protocol: Protocol::WebSocket,
-                name: websocket_name(tags),
-                failure: websocket_failure(tags),
-            },
-            "iterations" => CountedAs::Iterations,
-            "dropped_iterations" => CountedAs::DroppedIterations,
-            "vus" => CountedAs::Vus,
-            _ => CountedAs::Nothing,
-        };
         let judged = self
             .judged
             .as_mut()
             .map(|part| part.metrics.series(metric, tags));
         Series {
             metric_positions,
-            counted_as,
-            source: self.scenarios.source_of(metric, tags),
+            meaning: Meaning::of(metric, tags, &self.scenarios, &mut self.groups),
             judged: judged.map(|series| JudgedSeries::new(metric, series)),
-            load_sample: LoadSample::of(metric, tags),
         }
-    }
-
-    /// Returns the position in `self.metrics`.
-    fn find_or_add_metric(&mut self, selection: Selection) -> usize {
-        let known_position = self
-            .metrics
-            .iter()
-            .position(|metric| metric.selection == selection);
-        if let Some(position) = known_position {
-            return position;
-        }
-        self.metrics.push(MetricTotals::new(selection));
-        self.metrics.len() - 1
     }
 
     /// Adds a sample that k6 measured at this time. A sample from before the start time, as in setup(), belongs to no
@@ -228,62 +159,111 @@ impl Metrics {
         if let (Some(part), Some(judged_series)) = (&mut self.judged, &series.judged) {
             part.add(judged_series, time, value);
         }
-        // Whole seconds are too coarse to show when the load began.
-        if let Some(load_sample) = series.load_sample
-            && time.is_precise
-        {
-            self.first_load
-                .add(load_sample, time.nanoseconds_since_1970, value);
-        }
-        self.scenarios
-            .add(series.source, time.nanoseconds_since_1970, value);
-        let milliseconds_since_1970 = time.nanoseconds_since_1970 / 1_000_000;
-        if let CountedAs::Vus = series.counted_as {
-            self.over_time
-                .set_vus(milliseconds_since_1970, value as u64);
-            if self.is_vus_outside_test(series, value) {
-                // Skip this zero. Without tminus, k6 would not report it as the minimum or last value of `vus`.
-                return;
+        // Without tminus, k6 would not report such a zero as the minimum or last value of `vus`.
+        let is_outside_test =
+            matches!(series.meaning, Meaning::Vus) && self.is_vus_outside_test(series, value);
+        if !is_outside_test {
+            for position in &series.metric_positions {
+                self.metrics[*position].add(value, time);
             }
         }
-        for position in &series.metric_positions {
-            self.metrics[*position].add(value, time);
+        if matches!(series.meaning, Meaning::OnlyValue) {
+            self.data_sent = None;
+        } else {
+            self.add_meaning(&series.meaning, time, value);
         }
-        match &series.counted_as {
-            CountedAs::Nothing => {}
-            // The number of VUs was recorded above.
-            CountedAs::Vus => {}
-            CountedAs::Check(position) => {
-                let has_passed = value != 0.0;
-                self.groups.count_check(*position, has_passed);
+    }
+
+    fn add_meaning(&mut self, meaning: &Meaning, time: SampleTime, value: f64) {
+        let at = time.nanoseconds_since_1970;
+        let data_sent = self.data_sent.take();
+        // k6 writes the samples of a request together, with the same time, and the one about its failure last.
+        if let Some(mut request) = self.open_request.take() {
+            let is_about_request = matches!(meaning, Meaning::WhetherFailed) && request.at == at;
+            request.has_failed |= is_about_request && value != 0.0;
+            self.add_request(&request);
+        }
+        match meaning {
+            Meaning::OnlyValue | Meaning::WhetherFailed => {}
+            Meaning::Request { tags, part, load_sample } => {
+                let request = Request::new(tags, at, value);
+                self.add_request_to_part(&request, *part);
+                self.add_to_first_load(*load_sample, time, value);
+                if tags.protocol.failure_metric().is_some() {
+                    self.open_request = Some(request);
+                } else {
+                    self.add_request(&request);
+                }
             }
-            CountedAs::Iterations => {
+            Meaning::GroupDuration(group) => self.requests.add_group_duration(group, at, value),
+            Meaning::Check(position) => self.groups.count_check(*position, value != 0.0),
+            Meaning::DataSent(part) => self.data_sent = Some((at, *part)),
+            // k6 has no metric for interrupted iterations, but it writes these two at the end of every iteration.
+            Meaning::DataReceived => {
+                if let Some((sent_at, part)) = data_sent
+                    && sent_at == at
+                {
+                    self.scenarios.add(part, Event::Ended, at);
+                }
+            }
+            Meaning::IterationDuration { part, load_sample } => {
+                self.scenarios
+                    .add(*part, Event::IterationCompleted { milliseconds: value }, at);
+                self.add_to_first_load(*load_sample, time, value);
+            }
+            Meaning::Iterations => {
                 self.iterations += 1;
-                if let Some(second) = self.over_time.second_of(milliseconds_since_1970) {
+                if let Some(second) = self.over_time.second_of(at / NANOSECONDS_PER_MILLISECOND) {
                     second.iterations += 1;
                 }
             }
-            CountedAs::DroppedIterations => {
-                if let Some(second) = self.over_time.second_of(milliseconds_since_1970) {
+            Meaning::DroppedIterations(part) => {
+                self.scenarios
+                    .add(*part, Event::IterationsDropped(value as u64), at);
+                if let Some(second) = self.over_time.second_of(at / NANOSECONDS_PER_MILLISECOND) {
                     second.dropped += value as u64;
                 }
             }
-            CountedAs::HttpRequest(name) => self.add_request(name, milliseconds_since_1970, value),
-            CountedAs::PossibleHttpFailure { name, failure } => {
-                let has_failed = value != 0.0;
-                if has_failed {
-                    self.count_failure(name, failure, milliseconds_since_1970);
-                }
+            Meaning::StreamOpened(part) => self.scenarios.add(*part, Event::ConnectionOpened, at),
+            Meaning::WebSocketClosed(part) => {
+                self.scenarios.add(*part, Event::ConnectionClosed, at)
             }
-            CountedAs::OtherRequest { protocol, name, failure } => {
-                self.add_request(name, milliseconds_since_1970, value);
-                if let Some(failure) = failure {
-                    self.count_failure(name, failure, milliseconds_since_1970);
-                }
-                let failed = u64::from(failure.is_some());
-                self.protocols
-                    .add(*protocol, Attempts { requests: 1, failed });
+            Meaning::Vus => self
+                .over_time
+                .set_vus(at / NANOSECONDS_PER_MILLISECOND, value as u64),
+            Meaning::InitializedVus => self.scenarios.set_initialized_vus(value),
+        }
+    }
+
+    fn add_request(&mut self, request: &Request) {
+        let second = self
+            .over_time
+            .second_of(request.at / NANOSECONDS_PER_MILLISECOND);
+        self.requests.add(request, second);
+    }
+
+    fn add_request_to_part(&mut self, request: &Request, part: Part) {
+        self.scenarios.add(part, Event::Request, request.at);
+        match request.tags.protocol {
+            Protocol::WebSocket if !request.has_failed => {
+                self.scenarios
+                    .add(part, Event::ConnectionOpened, request.at);
             }
+            // k6 measures a stream when it is closed.
+            Protocol::Grpc => self
+                .scenarios
+                .add(part, Event::ConnectionClosed, request.at),
+            Protocol::WebSocket | Protocol::Http | Protocol::Browser => {}
+        }
+    }
+
+    fn add_to_first_load(&mut self, sample: Option<LoadSample>, time: SampleTime, value: f64) {
+        // Whole seconds are too coarse to show when the load began.
+        if let Some(sample) = sample
+            && time.is_precise
+        {
+            self.first_load
+                .add(sample, time.nanoseconds_since_1970, value);
         }
     }
 
@@ -295,37 +275,6 @@ impl Metrics {
         vus == 0.0 && may_be_waiting
     }
 
-    fn count_failure(&mut self, name: &str, failure: &Failure, milliseconds_since_1970: i64) {
-        let totals = self.requests.totals_of(name);
-        totals.count_failure(&failure.reason, milliseconds_since_1970);
-        if let Some(shortage) = failure.shortage {
-            self.missing_connections.count(shortage);
-        }
-        if let Some(second) = self.over_time.second_of(milliseconds_since_1970) {
-            second.failed += 1;
-        }
-    }
-
-    /// Counts a request in the totals of its name and of its second.
-    ///
-    /// `latency`: in milliseconds.
-    fn add_request(&mut self, name: &str, milliseconds_since_1970: i64, latency: f64) {
-        let bucket = LatencyHistogram::bucket_of(latency);
-        // Each second also keeps its latencies by request name, but only while there are few names, because the
-        // runner's status reports would get too large otherwise.
-        let has_few_names = self.requests.all().len() <= FEW_NAMES;
-        let totals = self.requests.totals_of(name);
-        totals.counts.count_request(latency, bucket);
-        totals.durations.add(latency);
-        if let Some(second) = self.over_time.second_of(milliseconds_since_1970) {
-            second.count_request(latency, bucket);
-            if has_few_names {
-                let latency_of_name = second.by_name.entry(name.to_owned()).or_default();
-                latency_of_name.count_in(bucket);
-            }
-        }
-    }
-
     /// All metrics that have samples, and their submetrics that thresholds use.
     pub fn totals(&self) -> &[MetricTotals] {
         &self.metrics
@@ -333,13 +282,8 @@ impl Metrics {
 
     /// How many requests k6 made, and how many of them failed.
     pub fn request_counts(&self) -> (u64, u64) {
-        let mut all = 0;
-        let mut failed = 0;
-        for totals in self.requests.all().values() {
-            all += totals.counts.requests;
-            failed += totals.counts.failed;
-        }
-        (all, failed)
+        let attempts = self.requests.attempts();
+        (attempts.requests, attempts.failed)
     }
 
     /// Returns the numbers by request and over time, and forgets the timeline. Call this after k6 exits.
@@ -350,12 +294,7 @@ impl Metrics {
         if let Some(cpu_and_memory) = &self.over_time.resource_watch {
             remarks = cpu_and_memory.shortages(&timeline);
         }
-        let (_requests, failed_requests) = self.request_counts();
-        if let Some(remark) = self.missing_connections.shortage(failed_requests) {
-            remarks.push(remark);
-        }
-        let mut live =
-            LiveMetrics { timeline, remarks, protocols: self.protocols, ..LiveMetrics::default() };
+        let mut live = LiveMetrics { timeline, remarks, ..LiveMetrics::default() };
         self.requests.merge_unimportant_names();
         self.requests
             .write_to(&mut live, |time| self.over_time.seconds_after_start(time));
@@ -363,23 +302,33 @@ impl Metrics {
     }
 }
 
+/// Returns the position in `metrics`.
+fn find_or_add(metrics: &mut Vec<MetricTotals>, selection: &Selection) -> usize {
+    if let Some(position) = metrics
+        .iter()
+        .position(|metric| metric.selection == *selection)
+    {
+        return position;
+    }
+    metrics.push(MetricTotals::new(selection.clone()));
+    metrics.len() - 1
+}
+
 impl MetricTotals {
     /// A metric without samples.
     pub fn new(selection: Selection) -> Self {
         Self {
             selection,
-            count: 0,
             last: 0.0,
             last_at: 0,
             min: f64::INFINITY,
             max: f64::NEG_INFINITY,
             nonzero: 0,
-            distribution: Distribution::default(),
+            distribution: Distribution::precise(),
         }
     }
 
     fn add(&mut self, value: f64, time: SampleTime) {
-        self.count += 1;
         self.last = value;
         self.last_at = time.nanoseconds_since_1970;
         self.min = self.min.min(value);

@@ -1,4 +1,5 @@
 //! Takes out of URLs what differs from request to request: IDs, and the values in query strings, which may be secrets.
+//! The rules look at one URL at a time, so that all runners give a request the same name.
 
 /// Replaces an ID in a path.
 const ID: &str = "{id}";
@@ -8,6 +9,14 @@ const VALUE: &str = "…";
 const DIGITS_OF_ID: usize = 3;
 /// A word of this length is an ID if it has any digit, unless it is a version.
 const LENGTH_OF_ID: usize = 8;
+/// More words around an ID are a title, as in `red-wool-shirt-1234`, unless they name a file.
+const MOST_WORDS_AROUND_ID: usize = 2;
+/// A small number after these words is no ID.
+const NUMBERED_WORDS: [&str; 3] = ["step", "stage", "phase"];
+/// The query parameters in which applications choose an operation. The values of all others may be secrets.
+const OPERATION_PARAMETERS: &str = "_method act action ajax cmd command controller do func function method mode \
+    module op operation operationname option page request rest_route route service task type view wc-ajax";
+const LONGEST_OPERATION: usize = 60;
 
 /// `https://shop/products/{id}?key=…` for `https://shop/products/12?key=abc`. A name that is not a URL was chosen by
 /// the script, and keeps its numbers.
@@ -28,34 +37,98 @@ pub fn without_ids(name: &str) -> String {
     }
     if !query.is_empty() {
         url.push('?');
-        url += &only_names(query);
+        url += &without_values(query);
     }
     url
 }
 
-/// `{id}` for `12`, and `{id}.jpg` for `12.jpg`.
+/// `{id}` for `12`, and `main.{id}.js` for `main.3f2a9c1b.js`.
 fn segment_without_id(segment: &str) -> String {
     // Java servers put the session after a semicolon: `cart;jsessionid=abc`.
     if let Some((name, parameters)) = segment.split_once(';') {
-        return format!("{};{}", segment_without_id(name), only_names(parameters));
+        return format!("{};{}", segment_without_id(name), without_values(parameters));
     }
-    if !is_id(segment) {
+    if !has_id(segment) {
         return segment.to_owned();
     }
-    match segment.rsplit_once('.') {
-        Some((_, extension)) if is_extension(extension) => format!("{ID}.{extension}"),
-        _ => ID.to_owned(),
+    let (stem, extension) = split_extension(segment);
+    let is_file = !matches!(extension, "" | ".html" | ".htm");
+    let (before, after) = words_around_id(stem);
+    let kept_words = words(before)
+        .chain(words(after))
+        .filter(|word| !word.is_empty());
+    let is_title = !is_file && kept_words.count() > MOST_WORDS_AROUND_ID;
+    let is_mail_address = stem.contains('@') || stem.contains("%40");
+    if is_title || is_mail_address {
+        format!("{ID}{extension}")
+    } else {
+        format!("{before}{ID}{after}{extension}")
     }
 }
 
-fn is_extension(text: &str) -> bool {
-    (1..=4).contains(&text.len()) && text.bytes().all(|byte| byte.is_ascii_lowercase())
+/// `("main", ".js")` for `main.js`. The second is empty if there is no extension.
+fn split_extension(segment: &str) -> (&str, &str) {
+    let Some((stem, extension)) = segment.rsplit_once('.') else {
+        return (segment, "");
+    };
+    let letters = extension
+        .strip_suffix(|char: char| char.is_ascii_digit())
+        .unwrap_or(extension);
+    if (1..=4).contains(&letters.len()) && letters.bytes().all(|byte| byte.is_ascii_lowercase()) {
+        segment.split_at(stem.len())
+    } else {
+        (segment, "")
+    }
+}
+
+/// The plain words at the beginning and at the end of a text with an ID, each with its separator.
+fn words_around_id(text: &str) -> (&str, &str) {
+    // A token such as `ab-Xk9Qz` has short words by chance.
+    let may_be_token = words(text).any(|word| !is_plain(word) && word.contains(char::is_uppercase));
+    let is_kept = |word: &&str| is_plain(word) && (!may_be_token || !(1..3).contains(&word.len()));
+    let with_separator = |word: &str| word.len() + 1;
+    let before: usize = words(text).take_while(is_kept).map(with_separator).sum();
+    let after: usize = words(text)
+        .rev()
+        .take_while(is_kept)
+        .map(with_separator)
+        .sum();
+    if before + after >= text.len() {
+        return ("", "");
+    }
+    (&text[..before], &text[text.len() - after..])
+}
+
+/// Splits a text at each ASCII punctuation mark. A `%` begins an encoded character, and so belongs to its word.
+fn words(text: &str) -> impl DoubleEndedIterator<Item = &str> {
+    text.split(|char: char| char.is_ascii_punctuation() && char != '%')
+}
+
+/// Whether a word is such as `main`, `ProductPage` or `v2`, and so no part of an ID. An empty word is.
+fn is_plain(word: &str) -> bool {
+    let is_in_lower_case = |letters: &str| letters.bytes().all(|byte| byte.is_ascii_lowercase());
+    let mut parts = word.split(|char: char| char.is_ascii_uppercase());
+    let are_words = parts.next().is_some_and(is_in_lower_case)
+        && parts.all(|after_capital| after_capital.len() >= 2 && is_in_lower_case(after_capital));
+    let is_hex = word.len() >= LENGTH_OF_ID && word.bytes().all(|byte| byte.is_ascii_hexdigit());
+    (are_words && !is_hex) || (is_version(word) && !is_word_id(word))
 }
 
 /// Whether a segment of a path is an ID, or contains one, such as `12`, `sku-12` or `3f2a9c`.
-fn is_id(segment: &str) -> bool {
+fn has_id(segment: &str) -> bool {
     let mut words = segment.split(|char: char| !char.is_ascii_alphanumeric());
-    !is_version(segment) && words.any(is_word_id)
+    !is_version(segment) && !is_numbered_step(segment) && words.any(is_word_id)
+}
+
+fn is_small_number(text: &str) -> bool {
+    (1..=2).contains(&text.len()) && text.bytes().all(|byte| byte.is_ascii_digit())
+}
+
+fn is_numbered_step(segment: &str) -> bool {
+    let (stem, _extension) = split_extension(segment);
+    let word_and_number = stem.split_once(['-', '_']);
+    word_and_number
+        .is_some_and(|(word, number)| NUMBERED_WORDS.contains(&word) && is_small_number(number))
 }
 
 fn is_word_id(word: &str) -> bool {
@@ -64,8 +137,15 @@ fn is_word_id(word: &str) -> bool {
     digits > 0 && (is_number || digits >= DIGITS_OF_ID || word.len() >= LENGTH_OF_ID)
 }
 
-/// Whether a segment is such as `v1`, `v2.1` or `v1alpha1`.
+/// Whether a segment is such as `v1`, `v2.1`, `v1alpha1` or `2.0`.
 fn is_version(segment: &str) -> bool {
+    if let Some((major, minor)) = segment.split_once('.')
+        && major.len() == 1
+        && is_small_number(major)
+        && is_small_number(minor)
+    {
+        return true;
+    }
     let Some(after_v) = segment.strip_prefix('v') else {
         return false;
     };
@@ -91,13 +171,13 @@ fn without_query_values(word: &str) -> String {
     if let Some((address, query)) = word.split_once('?')
         && (address.contains('/') || query.contains('='))
     {
-        return format!("{address}?{}", only_names(query));
+        return format!("{address}?{}", without_values(query));
     }
     // After a value with a space, the query goes on in another word: `?q=red shoes&key=abc`.
     if let Some((before, query)) = word.split_once('&')
         && query.contains('=')
     {
-        return format!("{before}&{}", only_names(query));
+        return format!("{before}&{}", without_values(query));
     }
     word.to_owned()
 }
@@ -119,11 +199,25 @@ fn address_without_login(address: &str) -> &str {
     }
 }
 
-/// `id=…&key=…` for `id=1&id=2&key=abc`.
-fn only_names(query: &str) -> String {
+/// Whether a query parameter is such as `action=add_to_cart` or `route=checkout/cart`.
+fn names_operation(name: &str, value: &str) -> bool {
+    let mut known_names = OPERATION_PARAMETERS.split(' ');
+    known_names.any(|known| known.eq_ignore_ascii_case(name))
+        && value.len() <= LONGEST_OPERATION
+        && !value.contains(['@', '=', '?', ':'])
+        && words(&value.replace("%2F", "/")).all(|word| is_plain(word) || is_in_capitals(word))
+}
+
+fn is_in_capitals(word: &str) -> bool {
+    word.bytes().all(|byte| byte.is_ascii_uppercase())
+}
+
+/// `do=pay&id=…&key=…` for `do=pay&id=1&id=2&key=abc`.
+fn without_values(query: &str) -> String {
     let mut parameters = Vec::new();
     for parameter in query.split('&').filter(|parameter| !parameter.is_empty()) {
         let without_value = match parameter.split_once('=') {
+            Some((name, value)) if names_operation(name, value) => parameter.to_owned(),
             // Base64 ends with `=`, so such a parameter may be a value too.
             Some((name, value)) if !value.trim_matches('=').is_empty() => format!("{name}={VALUE}"),
             _ => VALUE.to_owned(),
@@ -148,9 +242,32 @@ mod tests {
             ),
             (
                 "http://a/9b1deb4d-bbad-4bad/sku-7/a3f2c9/xKq7PzRw",
-                "http://a/{id}/{id}/{id}/{id}",
+                "http://a/{id}/sku-{id}/{id}/{id}",
             ),
             ("http://a/img/12.jpg", "http://a/img/{id}.jpg"),
+            ("http://a/main.3f2a9c1b.js", "http://a/main.{id}.js"),
+            ("http://a/jquery-3.7.1.min.js", "http://a/jquery-{id}.min.js"),
+            ("http://a/CartPage-BxK3a9c1_f2.woff2", "http://a/CartPage-{id}.woff2"),
+            ("http://a/Orders(12)/12:cancel", "http://a/Orders({id})/{id}:cancel"),
+            ("http://a/2.0/step-1", "http://a/2.0/step-1"),
+            ("http://a/red-wool-shirt-1234.html", "http://a/{id}.html"),
+            (
+                "http://a/deadbeef-1234/é-1234/ann.lee1984@mail.org",
+                "http://a/{id}/{id}/{id}.org",
+            ),
+            ("http://a/ab-Xk9Qz7Rw1-sEcReT_cd", "http://a/{id}"),
+            (
+                "http://a/?do=add_to_cart&token=secret&page=2",
+                "http://a/?do=add_to_cart&token=…&page=…",
+            ),
+            (
+                "http://a/?route=cart%2Fadd&operationName=GetCart",
+                "http://a/?route=cart%2Fadd&operationName=GetCart",
+            ),
+            (
+                "http://a/?action=xKqPzRwT&do=ann@mail.org&op=a1b2",
+                "http://a/?action=…&do=…&op=…",
+            ),
             ("http://a/v2.1/v1alpha1/oauth2/${}", "http://a/v2.1/v1alpha1/oauth2/${}"),
             ("ws://me:secret@a?key=b c&id=1&id=2#secret", "ws://a?key=…&id=…"),
             ("http://a/?secret&c2VjcmV0==&next=http://b/1", "http://a/?…&next=…"),

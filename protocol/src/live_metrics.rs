@@ -26,7 +26,7 @@ pub struct LiveMetrics {
     /// When the first request failed for each of these reasons, in seconds after the start time. Empty in results up to
     /// version 0.6.0.
     pub first_failures: BTreeMap<String, f64>,
-    /// The requests that are not HTTP requests. They are in the fields above too. 0 in results up to version 0.6.0.
+    /// The same requests by protocol. 0 in results up to version 0.6.0.
     pub protocols: ProtocolCounts,
     /// The errors in k6's log. Empty in results up to version 0.6.0.
     pub errors: LoggedErrors,
@@ -61,11 +61,13 @@ impl LiveMetrics {
                     .or_insert(*first_at);
                 *earliest = earliest.min(*first_at);
             }
-            for protocol in Protocol::ALL {
+            for protocol in Protocol::EVERY {
                 all.protocols.add(protocol, runner.protocols.of(protocol));
             }
         }
-        for totals in take_unimportant_names(&mut all.requests, MOST_NAMES, |totals| totals) {
+        let count = |totals: &Interval| totals.requests;
+        let slowness = |totals: &Interval| totals.percentile(95.0).unwrap_or_default();
+        for totals in take_unimportant_names(&mut all.requests, MOST_NAMES, count, slowness) {
             let others = all.requests.entry(OTHERS.to_owned()).or_default();
             others.add_other_runner(&totals);
         }
@@ -106,25 +108,25 @@ impl LiveMetrics {
     }
 }
 
-/// Removes and returns all entries but `most_kept`. Half of those that stay have the most requests, and the other half
+/// Removes and returns all entries but `most_kept`. Half of those that stay are the most frequent, and the other half
 /// are the slowest of the rest.
 ///
-/// `totals_of`: the requests of an entry.
+/// `slowness`: in ms.
 pub fn take_unimportant_names<V>(
     entries: &mut BTreeMap<String, V>,
     most_kept: usize,
-    totals_of: impl Fn(&V) -> &Interval,
+    count: impl Fn(&V) -> u64,
+    slowness: impl Fn(&V) -> f64,
 ) -> Vec<V> {
     if entries.len() <= most_kept {
         return Vec::new();
     }
     let others = entries.remove_entry(OTHERS);
     let mut ranked = Vec::from_iter(mem::take(entries));
-    ranked.sort_by_key(|(_name, entry)| Reverse(totals_of(entry).requests));
+    ranked.sort_by_key(|(_name, entry)| Reverse(count(entry)));
     ranked[most_kept / 2..].sort_by_cached_key(|(_name, entry)| {
-        let milliseconds = totals_of(entry).percentile(95.0).unwrap_or_default();
         // Use whole µs, because `f64` cannot be a sort key.
-        Reverse((1e3 * milliseconds) as u64)
+        Reverse((1e3 * slowness(entry)) as u64)
     });
     let unimportant = ranked.split_off(most_kept);
     entries.extend(ranked);

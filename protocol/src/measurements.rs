@@ -5,6 +5,7 @@
 //! runners.
 
 mod arrivals;
+mod breakdown;
 mod checks;
 mod executor;
 mod made_with;
@@ -22,6 +23,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 pub use arrivals::Arrivals;
+pub use breakdown::{Breakdown, GroupPath, GroupSums, RequestSums};
 pub use checks::{Check, checks, in_one_group, is_in_one_group, keep_worst_checks};
 pub use executor::seconds;
 pub use made_with::MadeWith;
@@ -57,6 +59,9 @@ pub struct RunnerResult {
     /// The durations of each kind of request in `live`, as Trends. Empty in results up to version 0.6.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub request_durations: BTreeMap<String, Metric>,
+    /// The requests by protocol, scenario and group. None in results up to version 0.7.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub breakdown: Option<Breakdown>,
     /// The [`Metric::samples`] of `metrics` while the result is packed. tminus up to 0.6 rejects a list in a metric.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub packed_samples: BTreeMap<String, Vec<f64>>,

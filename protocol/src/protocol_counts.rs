@@ -1,4 +1,4 @@
-//! Counts the failures of the protocols for which k6 has no metric like `http_req_failed`.
+//! The protocols whose requests are counted, and how many of them failed.
 
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -7,42 +7,111 @@ use crate::clean::clean_count;
 
 /// A WebSocket connection counts as a request with this method, as in `WS wss://shop/chat`.
 pub const WEBSOCKET_METHOD: &str = "WS";
+/// The name of a browser's request begins with this word, as in `browser GET https://shop/`.
+const BROWSER: &str = "browser";
 
 /// k6's metric for the duration of the request with this name, such as `GET /orders`.
 pub fn duration_metric(request_name: &str) -> &'static str {
-    if request_name.split(' ').next() == Some(WEBSOCKET_METHOD) {
-        "ws_connecting"
-    } else if request_name.starts_with('/') {
-        // A gRPC request without the tag `method` has only a path.
-        "grpc_req_duration"
-    } else {
-        "http_req_duration"
-    }
+    let protocol = match request_name.split(' ').next().unwrap_or_default() {
+        WEBSOCKET_METHOD => Protocol::WebSocket,
+        BROWSER => Protocol::Browser,
+        path if path.starts_with('/') => Protocol::Grpc,
+        _ => Protocol::Http,
+    };
+    protocol.duration_metric()
 }
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Protocol {
+    Http,
     WebSocket,
     Grpc,
+    Browser,
 }
 
 impl Protocol {
     pub const ALL: [Self; 2] = [Self::WebSocket, Self::Grpc];
+    pub const EVERY: [Self; 4] = [Self::Http, Self::WebSocket, Self::Grpc, Self::Browser];
+
+    pub fn of_duration_metric(metric: &str) -> Option<Self> {
+        Self::EVERY
+            .into_iter()
+            .find(|protocol| protocol.duration_metric() == metric)
+    }
+
+    /// Its name in JSON.
+    pub fn key(self) -> &'static str {
+        match self {
+            Self::Http => "http",
+            Self::WebSocket => "websocket",
+            Self::Grpc => "grpc",
+            Self::Browser => "browser",
+        }
+    }
 
     /// What people call the requests of this protocol.
     pub fn requests_noun(self) -> &'static str {
         match self {
+            Self::Http => "requests",
             Self::WebSocket => "WebSocket connections",
             Self::Grpc => "gRPC calls",
+            Self::Browser => "browser requests",
         }
+    }
+
+    /// k6's Trend with a sample for each request.
+    pub fn duration_metric(self) -> &'static str {
+        match self {
+            Self::Http => "http_req_duration",
+            Self::WebSocket => "ws_connecting",
+            Self::Grpc => "grpc_req_duration",
+            Self::Browser => "browser_http_req_duration",
+        }
+    }
+
+    /// k6's Rate of failed requests. None if it has none.
+    pub fn failure_metric(self) -> Option<&'static str> {
+        match self {
+            Self::Http => Some("http_req_failed"),
+            Self::Browser => Some("browser_http_req_failed"),
+            Self::WebSocket | Self::Grpc => None,
+        }
+    }
+
+    /// The name of a request in tables, such as `GET /orders`. The arguments are its tags, and `method` may be empty.
+    pub fn request_name(self, method: &str, name: &str) -> String {
+        match self {
+            Self::Http => with_method(method, name),
+            Self::WebSocket => with_method(WEBSOCKET_METHOD, name),
+            Self::Grpc if name.rsplit('/').next() == Some(method) => name.to_owned(),
+            Self::Grpc => with_method(method, name),
+            Self::Browser => format!("{BROWSER} {}", with_method(method, name)),
+        }
+    }
+}
+
+/// Puts the method before a name, unless the script has done that.
+fn with_method(method: &str, name: &str) -> String {
+    let first_word = name
+        .split(|char: char| !char.is_alphanumeric())
+        .next()
+        .unwrap_or_default();
+    let is_scheme = name[first_word.len()..].starts_with("://");
+    if method.is_empty() || (first_word.eq_ignore_ascii_case(method) && !is_scheme) {
+        name.to_owned()
+    } else {
+        format!("{method} {name}")
     }
 }
 
 #[derive(Debug, Clone, Copy, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct ProtocolCounts {
+    /// 0 in results up to version 0.7, like `browser`.
+    http: Attempts,
     websocket: Attempts,
     grpc: Attempts,
+    browser: Attempts,
 }
 
 #[derive(Debug, Clone, Copy, Default, Serialize, Deserialize)]
@@ -67,6 +136,8 @@ impl ProtocolCounts {
 
     pub fn of(&self, protocol: Protocol) -> Attempts {
         match protocol {
+            Protocol::Http => self.http,
+            Protocol::Browser => self.browser,
             Protocol::WebSocket => self.websocket,
             Protocol::Grpc => self.grpc,
         }
@@ -75,6 +146,8 @@ impl ProtocolCounts {
     /// Adds numbers that may come from anyone, and keeps the sums small enough to be added up again.
     pub fn add(&mut self, protocol: Protocol, attempts: Attempts) {
         let sum = match protocol {
+            Protocol::Http => &mut self.http,
+            Protocol::Browser => &mut self.browser,
             Protocol::WebSocket => &mut self.websocket,
             Protocol::Grpc => &mut self.grpc,
         };
@@ -86,7 +159,11 @@ impl ProtocolCounts {
     ///
     /// `http_share`: the rate of `http_req_failed`.
     pub fn highest_failed_share(&self, http_share: Option<f64>) -> Option<f64> {
-        let shares = [http_share, self.websocket.failed_share(), self.grpc.failed_share()];
-        shares.into_iter().flatten().reduce(f64::max)
+        let shares = Protocol::EVERY.map(|protocol| self.of(protocol).failed_share());
+        shares
+            .into_iter()
+            .chain([http_share])
+            .flatten()
+            .reduce(f64::max)
     }
 }

@@ -66,6 +66,19 @@ impl Interval {
         self.latency.count_in(bucket);
     }
 
+    /// Counts a request under its name too.
+    pub fn count_name(&mut self, name: &str, bucket: i16) {
+        // `entry` would copy the name for each request.
+        match self.by_name.get_mut(name) {
+            Some(latency) => latency.count_in(bucket),
+            None => self
+                .by_name
+                .entry(name.to_owned())
+                .or_default()
+                .count_in(bucket),
+        }
+    }
+
     /// The time in ms within which this percentage of the requests finished. None if there are no requests.
     pub fn percentile(&self, percent: f64) -> Option<f64> {
         let in_bucket = self.latency.percentile(percent)?;

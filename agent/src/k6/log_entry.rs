@@ -55,12 +55,16 @@ impl Entry {
     pub fn source(&self) -> ErrorSource {
         if self.field("source") == "console" {
             ErrorSource::Console
-        } else if self.fields.contains_key("executor") {
-            // An executor logs an error only if an iteration ends with one.
+        } else if self.fields.contains_key("executor") && !self.has_cause_in_k6() {
             ErrorSource::Exception
         } else {
             ErrorSource::K6
         }
+    }
+
+    /// An executor gives its own errors a cause, as when it cannot add a VU. It logs an iteration's error as it is.
+    fn has_cause_in_k6(&self) -> bool {
+        self.fields.contains_key("error") && self.field("source") != "stacktrace"
     }
 
     /// The message as one line, without its stack trace.
@@ -204,6 +208,22 @@ fn read_escaped(chars: &mut Chars) -> Option<char> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_the_error_of_an_iteration_is_an_exception() {
+        for (fields, expected) in [
+            (r#"msg="Error: no cart" executor=a source=stacktrace"#, ErrorSource::Exception),
+            (r#"msg="Uncaught (in promise) no cart" executor=a"#, ErrorSource::Exception),
+            (
+                r#"msg="Cannot get a VU from the buffer" error=timeout executor=a"#,
+                ErrorSource::K6,
+            ),
+        ] {
+            let entry =
+                Entry::read_line(&format!("time=a level=error {fields}")).expect("it is an entry");
+            assert_eq!(entry.source(), expected, "{fields}");
+        }
+    }
 
     #[test]
     fn an_error_is_in_one_line_in_any_form_of_the_log() {

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use protocol::measurements::{FEW_SAMPLES, SET_AT, UnknownTypes};
+use protocol::measurements::{SET_AT, UnknownTypes};
 use protocol::{Condition, Kind, LiveMetrics, Metric, RunnerResult, has_failed, percent_of};
 use serde_json::Value;
 use tracing::warn;
@@ -11,7 +11,7 @@ use super::arguments::chosen_trend_stats;
 use super::known_metrics::KnownMetrics;
 use super::script_thresholds::{Threshold, selections};
 use crate::metrics::{
-    Distribution, MetricTotals, Metrics, Selection, TestTime, complete_judged_scenarios,
+    MetricTotals, Metrics, Selection, TestTime, complete_judged_scenarios, order_judged_groups,
 };
 
 /// Each result contains these percentiles as k6 calculates them, and those that a threshold or the user names. It also
@@ -39,6 +39,9 @@ pub fn runner_result(
     let cut = time.seconds_until(judged.cut);
     let mut result = result_of(&mut judged.metrics, known_metrics, thresholds, options, time, cut);
     complete_judged_scenarios(&mut result.scenarios, &whole.scenarios, &metrics.scenarios, cut);
+    if let (Some(judged), Some(whole)) = (&mut result.breakdown, &whole.breakdown) {
+        order_judged_groups(judged, whole);
+    }
     for (name, metric) in &result.metrics {
         let had_samples = whole.metrics.get(name).is_some_and(Metric::has_samples);
         if had_samples && !metric.has_samples() {
@@ -115,10 +118,8 @@ fn result_of(
     // The field is called `live` because runners also report most of its contents while the test runs.
     result.live = Some(metrics.take_requests_and_timeline());
     // Only the names in `live` are left now.
-    for (name, totals) in metrics.requests.all() {
-        let durations = trend(&totals.durations, &EXACT_PERCENTILES);
-        result.request_durations.insert(name.clone(), durations);
-    }
+    result.request_durations = metrics.requests.durations_by_name();
+    result.breakdown = Some(metrics.requests.breakdown(time));
     result
 }
 
@@ -222,7 +223,8 @@ fn reported_metric(
     load_seconds: f64,
     exact_percentiles: &[f64],
 ) -> Metric {
-    let MetricTotals { count, last, min, max, .. } = *measured;
+    let MetricTotals { last, min, max, .. } = *measured;
+    let count = measured.distribution.count;
     match kind {
         Kind::Counter => Metric::counter(measured.distribution.sum, load_seconds),
         // The script never set this Gauge. The extra field `count` tells `tminus` to ignore the zeros.
@@ -231,20 +233,6 @@ fn reported_metric(
         }
         Kind::Gauge => Metric::with_fields(&[("value", last), ("min", min), ("max", max)]),
         Kind::Rate => Metric::rate(measured.nonzero, count),
-        Kind::Trend => trend(&measured.distribution, exact_percentiles),
+        Kind::Trend => measured.distribution.trend(exact_percentiles),
     }
-}
-
-fn trend(distribution: &Distribution, exact_percentiles: &[f64]) -> Metric {
-    let samples = distribution.sorted();
-    let count = samples.count();
-    // Without samples, the average is 0.
-    let average = distribution.sum / count.max(1) as f64;
-    // `Metric::trend` also gets the minimum, median and maximum from this, as the percentiles 0, 50 and 100.
-    let percentile = |percent| samples.percentile(percent);
-    let mut trend = Metric::trend(count, average, percentile, exact_percentiles);
-    if count <= FEW_SAMPLES {
-        trend.samples = samples.all();
-    }
-    trend
 }

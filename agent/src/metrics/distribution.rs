@@ -4,22 +4,31 @@
 //! nearly equal samples share a bucket as well. The 95th percentile of millions of latencies is then still accurate to
 //! 0.1%.
 
-/// How many buckets of samples a distribution can have. They take up about 200 kB.
-const MOST_BUCKETS: usize = 8192;
-/// How many new samples to collect before sorting them. Sorting one at a time would take ten times as long.
-const MOST_UNSORTED: usize = 1024;
+use std::mem;
+
+use protocol::Metric;
+use protocol::measurements::FEW_SAMPLES;
+
+/// How many buckets of samples a metric can have. They take up about 200 kB.
+const MOST_BUCKETS_OF_METRIC: usize = 8192;
+/// A row of a table has fewer, because there are hundreds of rows.
+const MOST_BUCKETS_OF_ROW: usize = 4096;
+/// How many new samples to collect before sorting them into the buckets, which takes a pass over all buckets.
+const MOST_UNSORTED: usize = 2048;
 /// Samples share a bucket if they differ only in the lowest bits of their `f64`. At first, this many bits are ignored.
 /// That still leaves 11 decimal digits, and k6 rarely writes more.
 const IGNORED_BITS_AT_FIRST: u32 = 16;
 
 #[derive(Debug, Clone)]
 pub struct Distribution {
+    pub count: u64,
     /// The exact sum of all samples.
     pub sum: f64,
-    /// Sorted buckets in ascending order, followed by one bucket for each sample that was added since the last sort.
+    /// In ascending order.
     buckets: Vec<Bucket>,
-    /// How many of `buckets` are sorted.
-    sorted_count: usize,
+    /// The samples that are in no bucket yet, each as its [`sort_key`].
+    unsorted: Vec<i64>,
+    most_buckets: usize,
     /// The samples in a bucket differ only in this many of their lowest bits.
     ignored_bits: u32,
 }
@@ -28,77 +37,137 @@ pub struct Distribution {
 #[derive(Debug, Clone, Copy)]
 struct Bucket {
     count: u64,
-    min: f64,
-    max: f64,
+    /// The [`sort_key`] of the lowest sample, and of the highest.
+    min: i64,
+    max: i64,
 }
 
 impl Default for Distribution {
+    /// For a row of a table.
     fn default() -> Self {
         Self {
+            count: 0,
             sum: 0.0,
             buckets: Vec::new(),
-            sorted_count: 0,
+            unsorted: Vec::new(),
+            most_buckets: MOST_BUCKETS_OF_ROW,
             ignored_bits: IGNORED_BITS_AT_FIRST,
         }
     }
 }
 
+/// A whole number that sorts like the sample, but several times faster. Nearly equal samples have the same high bits.
+fn sort_key(sample: f64) -> i64 {
+    flip_if_negative(sample.to_bits() as i64)
+}
+
+fn sample_of(sort_key: i64) -> f64 {
+    f64::from_bits(flip_if_negative(sort_key) as u64)
+}
+
+/// The bits of a negative `f64` grow as it falls, so all but its sign must be flipped.
+fn flip_if_negative(bits: i64) -> i64 {
+    if bits < 0 { bits ^ i64::MAX } else { bits }
+}
+
 impl Distribution {
+    /// For a metric, which thresholds may use.
+    pub fn precise() -> Self {
+        Self { most_buckets: MOST_BUCKETS_OF_METRIC, ..Self::default() }
+    }
+
     pub fn add(&mut self, sample: f64) {
+        self.count += 1;
         self.sum += sample;
-        self.buckets
-            .push(Bucket { count: 1, min: sample, max: sample });
-        self.sort_if_due();
+        self.unsorted.push(sort_key(sample));
+        if self.unsorted.len() >= MOST_UNSORTED {
+            self.sort_new_samples();
+        }
     }
 
     pub fn add_all(&mut self, other: &Self) {
+        self.count += other.count;
         self.sum += other.sum;
-        self.ignored_bits = self.ignored_bits.max(other.ignored_bits);
-        self.buckets.extend(&other.buckets);
-        self.sort_if_due();
-    }
-
-    fn sort_if_due(&mut self) {
-        let unsorted_count = self.buckets.len() - self.sorted_count;
-        if unsorted_count >= MOST_UNSORTED {
-            self.sort_and_merge();
+        if !other.buckets.is_empty() {
+            self.ignored_bits = self.ignored_bits.max(other.ignored_bits);
+            self.merge(&other.buckets);
+        }
+        self.unsorted.extend(&other.unsorted);
+        if self.unsorted.len() >= MOST_UNSORTED {
+            self.sort_new_samples();
         }
     }
 
-    /// Sorts and merges the buckets, and gives up as much precision as it takes to stay within [`MOST_BUCKETS`].
-    fn sort_and_merge(&mut self) {
-        self.buckets.sort_by(|a, b| a.min.total_cmp(&b.min));
-        self.merge_neighbours();
-        while self.buckets.len() > MOST_BUCKETS {
-            self.ignored_bits += 1;
-            self.merge_neighbours();
-        }
-        self.sorted_count = self.buckets.len();
+    /// 0 without samples.
+    pub fn average(&self) -> f64 {
+        self.sum / self.count.max(1) as f64
     }
 
-    /// Merges buckets that differ only in the ignored bits. The buckets must be sorted.
-    fn merge_neighbours(&mut self) {
-        // The high bits of an `f64` hold its sign, its exponent and its leading digits, so numbers with the same high
-        // bits are nearly equal.
-        let high_bits = |bucket: &Bucket| bucket.min.to_bits() >> self.ignored_bits;
-        let mut merged: Vec<Bucket> = Vec::new();
-        for bucket in &self.buckets {
-            if let Some(last) = merged.last_mut()
-                && high_bits(last) == high_bits(bucket)
-            {
-                last.count += bucket.count;
-                last.max = last.max.max(bucket.max);
-            } else {
-                merged.push(*bucket);
+    fn sort_new_samples(&mut self) {
+        self.unsorted.sort_unstable();
+        let mut new_buckets = Vec::new();
+        let ignored_bits = self.ignored_bits;
+        for keys in self
+            .unsorted
+            .chunk_by(|a, b| a >> ignored_bits == b >> ignored_bits)
+        {
+            let count = keys.len();
+            new_buckets.push(Bucket { count: count as u64, min: keys[0], max: keys[count - 1] });
+        }
+        self.unsorted.clear();
+        self.merge(&new_buckets);
+    }
+
+    /// Adds sorted buckets, and gives up as much precision as it takes to stay within `most_buckets`.
+    fn merge(&mut self, new_buckets: &[Bucket]) {
+        let old_buckets = mem::take(&mut self.buckets);
+        self.buckets.reserve(old_buckets.len() + new_buckets.len());
+        let mut old = old_buckets.into_iter().peekable();
+        for new in new_buckets {
+            while let Some(lower) = old.next_if(|bucket| bucket.min <= new.min) {
+                self.append(lower);
             }
+            self.append(*new);
         }
-        self.buckets = merged;
+        for higher in old {
+            self.append(higher);
+        }
+        if self.buckets.len() > self.most_buckets {
+            self.ignored_bits += 1;
+            self.merge(&[]);
+        }
+    }
+
+    /// Adds a bucket that is not below the last one. They become one if they differ only in the ignored bits.
+    fn append(&mut self, bucket: Bucket) {
+        if let Some(last) = self.buckets.last_mut()
+            && last.min >> self.ignored_bits == bucket.min >> self.ignored_bits
+        {
+            last.count += bucket.count;
+            last.max = last.max.max(bucket.max);
+        } else {
+            self.buckets.push(bucket);
+        }
+    }
+
+    /// A Trend as a runner reports it. `exact_percentiles`: those that must not be rounded.
+    pub fn trend(&self, exact_percentiles: &[f64]) -> Metric {
+        let samples = self.sorted();
+        // `Metric::trend` also gets the minimum, median and maximum from this, as the percentiles 0, 50 and 100.
+        let percentile = |percent| samples.percentile(percent);
+        let mut trend = Metric::trend(self.count, self.average(), percentile, exact_percentiles);
+        if self.count <= FEW_SAMPLES {
+            trend.samples = (0..self.count)
+                .map(|position| samples.sample_at(position))
+                .collect();
+        }
+        trend
     }
 
     /// Sorts the samples, so that their percentiles can be looked up.
-    pub fn sorted(&self) -> SortedSamples {
+    fn sorted(&self) -> SortedSamples {
         let mut copy = self.clone();
-        copy.sort_and_merge();
+        copy.sort_new_samples();
         let mut count_so_far = 0;
         let mut cumulative_counts = Vec::new();
         for bucket in &copy.buckets {
@@ -110,25 +179,16 @@ impl Distribution {
 }
 
 /// The samples of a [`Distribution`] in ascending order.
-pub struct SortedSamples {
+struct SortedSamples {
     buckets: Vec<Bucket>,
     /// For each bucket: the number of samples in it and in all buckets before it.
     cumulative_counts: Vec<u64>,
 }
 
 impl SortedSamples {
-    pub fn count(&self) -> u64 {
-        self.cumulative_counts.last().copied().unwrap_or(0)
-    }
-
-    pub fn all(&self) -> Vec<f64> {
-        let positions = 0..self.count();
-        positions.map(|position| self.sample_at(position)).collect()
-    }
-
     /// A percentile as k6 calculates it. It interpolates between the two nearest samples: the 90th percentile of 10, 20
     /// and 1000 is 804. Without samples, it is 0.
-    pub fn percentile(&self, percent: f64) -> f64 {
+    fn percentile(&self, percent: f64) -> f64 {
         let Some(total_count) = self.cumulative_counts.last() else {
             return 0.0;
         };
@@ -146,13 +206,14 @@ impl SortedSamples {
             .cumulative_counts
             .partition_point(|count| *count <= position);
         let bucket = &self.buckets[index];
-        if bucket.count == 1 {
-            return bucket.min;
+        let min = sample_of(bucket.min);
+        if bucket.min == bucket.max {
+            return min;
         }
         // Assume that the samples are spread evenly over the bucket, because their exact values are not kept.
         let first_position = self.cumulative_counts[index] - bucket.count;
         let fraction = (position - first_position) as f64 / (bucket.count - 1) as f64;
-        bucket.min + (bucket.max - bucket.min) * fraction
+        min + (sample_of(bucket.max) - min) * fraction
     }
 }
 
@@ -163,7 +224,7 @@ mod tests {
     use super::*;
 
     fn distribution(samples: &[f64]) -> SortedSamples {
-        let mut distribution = Distribution::default();
+        let mut distribution = Distribution::precise();
         for sample in samples {
             distribution.add(*sample);
         }

@@ -5,8 +5,6 @@ use std::time::Duration;
 
 use chrono::{DateTime, TimeDelta, Utc};
 
-use super::selection::Tags;
-
 /// k6's first request and its first iteration. Times are in ns since 1970, by this machine's clock.
 #[derive(Debug, Default)]
 pub struct FirstLoad {
@@ -26,28 +24,6 @@ pub enum LoadSample {
     /// A WebSocket handshake. k6 stamps this sample with its start time, and the other two with their end time.
     WebSocket,
     Iteration,
-}
-
-impl LoadSample {
-    /// Classifies a sample by its metric and tags. None if it cannot show when the load began.
-    pub fn of(metric: &str, tags: &impl Tags) -> Option<Self> {
-        // k6 puts the samples of setup() and teardown() into these groups. They are not part of the load, and may take
-        // a different time in each runner.
-        let outermost_group = tags.get("group").split("::").nth(1);
-        if matches!(outermost_group, Some("setup" | "teardown")) {
-            return None;
-        }
-        // The HTTP status 0 means that no response arrived, so the target may never have received the request.
-        if metric == "http_req_duration" && tags.get("status") == "0" {
-            return None;
-        }
-        match metric {
-            "http_req_duration" | "grpc_req_duration" => Some(Self::Request),
-            "ws_connecting" => Some(Self::WebSocket),
-            "iteration_duration" => Some(Self::Iteration),
-            _ => None,
-        }
-    }
 }
 
 impl FirstLoad {

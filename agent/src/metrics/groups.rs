@@ -1,12 +1,20 @@
 //! The script's groups and checks, and how often each check passed and failed.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 
+use protocol::OTHERS;
 use serde_json::{Value, json};
+
+/// The checks of any further groups are in one group, [`OTHERS`]. A name with an ID makes any number of groups.
+const MOST_GROUPS: usize = 1000;
+/// Any further checks are added up as [`OTHERS`].
+const MOST_CHECKS: usize = 10_000;
 
 pub struct Groups {
     /// The paths of all groups, in the order in which the script reached them.
     groups: Vec<String>,
+    /// The same paths, to look them up.
+    known_groups: HashSet<String>,
     checks: Vec<CheckCounts>,
     /// Maps a check's path to its position in `checks`. Searching the list would be slow with thousands of checks.
     positions_of_checks: HashMap<String, usize>,
@@ -25,6 +33,7 @@ impl Default for Groups {
     fn default() -> Self {
         Self {
             groups: vec![String::new()],
+            known_groups: HashSet::from([String::new()]),
             checks: Vec::new(),
             positions_of_checks: HashMap::new(),
         }
@@ -32,20 +41,41 @@ impl Default for Groups {
 }
 
 impl Groups {
-    /// Adds the group with this path, such as `::shop::pay`, unless it is already known.
-    pub fn add_group(&mut self, path: &str) {
-        if !self.groups.iter().any(|known| known == path) {
+    /// Adds the group with this path, such as `::shop::pay`, if it is new and there is room. Returns whether it is known.
+    pub fn add_group(&mut self, path: &str) -> bool {
+        let has_room = self.groups.len() <= MOST_GROUPS;
+        if has_room && self.known_groups.insert(path.to_owned()) {
             self.groups.push(path.to_owned());
         }
+        self.known_groups.contains(path)
     }
 
     /// Adds a check unless it is already known, and returns its position for [`Self::count_check`]. That saves looking
     /// up the check's path for each of its results.
     pub fn find_or_add_check(&mut self, group: &str, name: &str) -> usize {
-        let path = format!("{group}::{name}");
-        if let Some(position) = self.positions_of_checks.get(&path) {
-            return *position;
+        let kept_group = if self.add_group(group) {
+            group.to_owned()
+        } else {
+            format!("::{OTHERS}")
+        };
+        if let Some(position) = self.position_of_check(&kept_group, name) {
+            position
+        } else if self.checks.len() < MOST_CHECKS {
+            self.add_check(&kept_group, name)
+        } else {
+            self.position_of_check("", OTHERS)
+                .unwrap_or_else(|| self.add_check("", OTHERS))
         }
+    }
+
+    fn position_of_check(&self, group: &str, name: &str) -> Option<usize> {
+        self.positions_of_checks
+            .get(&format!("{group}::{name}"))
+            .copied()
+    }
+
+    fn add_check(&mut self, group: &str, name: &str) -> usize {
+        let path = format!("{group}::{name}");
         let position = self.checks.len();
         self.positions_of_checks.insert(path, position);
         self.checks.push(CheckCounts {

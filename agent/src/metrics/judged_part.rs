@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use protocol::measurements::{Scenario, Scenarios};
+use protocol::measurements::{Breakdown, Scenario, Scenarios};
 
 use super::scenario_counts::ScenarioCounts;
 use super::{Metrics, SampleTime, Series};
@@ -37,9 +37,11 @@ impl JudgedSeries {
     pub fn new(metric: &str, series: Series) -> Self {
         let role = match metric {
             "http_reqs" => Role::RequestCount,
-            "http_req_duration" | "grpc_req_duration" | "group_duration" | "iteration_duration" => {
-                Role::Duration
-            }
+            "http_req_duration"
+            | "browser_http_req_duration"
+            | "grpc_req_duration"
+            | "group_duration"
+            | "iteration_duration" => Role::Duration,
             _ => Role::Other,
         };
         Self { series: Arc::new(series), role }
@@ -103,6 +105,15 @@ pub fn complete_judged_scenarios(
     }
 }
 
+/// Gives the `judged` groups the script's order. The cut may be in the middle of an iteration.
+pub fn order_judged_groups(judged: &mut Breakdown, whole: &Breakdown) {
+    for (key, group) in &mut judged.groups {
+        if let Some(whole) = whole.groups.get(key) {
+            group.first_at = whole.first_at;
+        }
+    }
+}
+
 /// `due_before_cut`: how many iterations an arrival rate had to begin before the cut. No sample tells when an
 /// interrupted iteration began, so this is the only way to know.
 fn complete_counts(judged: &mut Scenario, whole: &Scenario, due_before_cut: u64) {
@@ -111,6 +122,10 @@ fn complete_counts(judged: &mut Scenario, whole: &Scenario, due_before_cut: u64)
     let unfinished_early = due_before_cut.saturating_sub(finished_early);
     let interrupted_early = unfinished_early.min(whole.interrupted);
     judged.skipped = finished_early + interrupted_early;
+    // k6 adds its VUs first, and runs out of them later.
+    let dropped_early = whole.dropped.saturating_sub(judged.dropped);
+    judged.dropped_for_new_vus = whole.dropped_for_new_vus.saturating_sub(dropped_early);
+    judged.added_vus = whole.added_vus.min(judged.dropped_for_new_vus);
     judged.interrupted = whole.interrupted - interrupted_early;
 }
 

@@ -1,8 +1,12 @@
 //! Counts what became of each scenario's iterations, and finds out from the samples' own times when it ended.
 
+use protocol::error_message::shortened;
 use protocol::measurements::{ALL_SCENARIOS, PlannedScenario, Scenario, Scenarios};
 
 use super::selection::Tags;
+
+/// How many characters of a script's own tag `scenario` are kept.
+const LONGEST_NAME: usize = 100;
 
 /// What the samples show about the parts of a test. Times are in ns since 1970, by this machine's clock.
 #[derive(Debug, Default)]
@@ -13,6 +17,8 @@ pub struct ScenarioCounts {
     unnamed: Counts,
     setup_ended_at: i64,
     teardown_ended_at: i64,
+    /// The highest value of the metric `vus_max`.
+    initialized_vus: f64,
 }
 
 #[derive(Debug, Clone, Copy, Default)]
@@ -22,35 +28,34 @@ struct Counts {
     completed: u64,
     dropped: u64,
     requests: u64,
+    /// WebSockets and gRPC streams that were opened, less those that were closed.
+    open_connections: i64,
     longest_iteration_ms: f64,
     last_sample_at: i64,
 }
 
-/// Which part of the test samples come from, and what they count.
+/// The part of the test that a sample comes from.
 #[derive(Debug, Clone, Copy)]
-pub struct Source {
-    part: Part,
-    event: Event,
-}
-
-#[derive(Debug, Clone, Copy)]
-enum Part {
+pub enum Part {
     Setup,
     /// A position in [`ScenarioCounts::named`].
     Scenario(usize),
     UnnamedScenario,
     Teardown,
-    /// k6 reports its VUs for as long as it runs.
-    K6Itself,
 }
 
+/// What a sample shows about its part of the test.
 #[derive(Debug, Clone, Copy)]
-enum Event {
-    IterationEnded,
-    IterationCompleted,
-    IterationsDropped,
+pub enum Event {
+    /// An iteration, setup() or teardown() ended in any way.
+    Ended,
+    IterationCompleted {
+        milliseconds: f64,
+    },
+    IterationsDropped(u64),
     Request,
-    Other,
+    ConnectionOpened,
+    ConnectionClosed,
 }
 
 /// When a runner's test ran.
@@ -77,39 +82,48 @@ impl ScenarioCounts {
         Self { named: named.collect(), ..Self::default() }
     }
 
-    pub fn source_of(&self, metric: &str, tags: &impl Tags) -> Source {
+    pub fn part_of(&self, tags: &impl Tags) -> Part {
         let name = tags.get("scenario");
-        let position = self
+        if let Some(position) = self
             .named
             .iter()
-            .position(|(plan, _)| plan.load.name == name);
-        let outermost_group = tags.get("group").split("::").nth(1);
-        let part = match (metric, position, outermost_group) {
-            ("vus" | "vus_max", _, _) => Part::K6Itself,
-            (_, Some(position), _) => Part::Scenario(position),
-            (_, None, Some("setup")) => Part::Setup,
-            (_, None, Some("teardown")) => Part::Teardown,
-            (_, None, _) => Part::UnnamedScenario,
-        };
-        let event = match metric {
-            // k6 has no metric for interrupted iterations, but it writes this one at the end of every iteration.
-            "data_sent" => Event::IterationEnded,
-            "iteration_duration" => Event::IterationCompleted,
-            "dropped_iterations" => Event::IterationsDropped,
-            "http_req_duration" | "grpc_req_duration" | "ws_connecting" => Event::Request,
-            _ => Event::Other,
-        };
-        Source { part, event }
+            .position(|(plan, _)| plan.load.name == name)
+        {
+            return Part::Scenario(position);
+        }
+        match tags.get("group").split("::").nth(1) {
+            Some("setup") => Part::Setup,
+            Some("teardown") => Part::Teardown,
+            // The script's own tag has replaced the name of its only scenario.
+            _ if self.named.len() == 1 && !name.is_empty() => Part::Scenario(0),
+            _ => Part::UnnamedScenario,
+        }
     }
 
-    pub fn add(&mut self, source: Source, time: i64, value: f64) {
-        match source.part {
-            Part::Setup => self.setup_ended_at = self.setup_ended_at.max(time),
-            Part::Scenario(position) => self.named[position].1.add(source.event, time, value),
-            Part::UnnamedScenario => self.unnamed.add(source.event, time, value),
-            Part::Teardown => self.teardown_ended_at = self.teardown_ended_at.max(time),
-            Part::K6Itself => {}
+    /// The name of a sample's scenario, or else its own tag `scenario`. None in setup() and teardown().
+    pub fn name_of(&self, part: Part, tags: &impl Tags) -> Option<String> {
+        match part {
+            Part::Scenario(position) => Some(self.named[position].0.load.name.clone()),
+            // Two colons would end the name in the key of a group.
+            Part::UnnamedScenario => {
+                Some(shortened(&tags.get("scenario").replace(':', " "), LONGEST_NAME))
+            }
+            Part::Setup | Part::Teardown => None,
         }
+    }
+
+    pub fn add(&mut self, part: Part, event: Event, time: i64) {
+        match part {
+            Part::Setup => self.setup_ended_at = self.setup_ended_at.max(time),
+            Part::Scenario(position) => self.named[position].1.add(event, time),
+            Part::UnnamedScenario => self.unnamed.add(event, time),
+            Part::Teardown => self.teardown_ended_at = self.teardown_ended_at.max(time),
+        }
+    }
+
+    /// Records a sample of the metric `vus_max`.
+    pub fn set_initialized_vus(&mut self, vus: f64) {
+        self.initialized_vus = self.initialized_vus.max(vus);
     }
 
     /// What each scenario planned and did. If the samples do not tell the scenarios apart, they become one.
@@ -123,6 +137,7 @@ impl ScenarioCounts {
             let mut scenario = plan.scenario;
             scenario.start += setup_seconds;
             counts.add_to(&mut scenario, plan.patience_seconds, time);
+            plan.count_new_vus(&mut scenario, self.initialized_vus);
             scenarios.insert(plan.load.name.clone(), scenario);
         }
         let are_told_apart = has_tag("scenario") && self.unnamed.completed == 0;
@@ -136,6 +151,9 @@ impl ScenarioCounts {
         let patiences = self.named.iter().map(|(plan, _)| plan.patience_seconds);
         let patience_seconds = patiences.reduce(f64::min).unwrap_or_default();
         self.unnamed.add_to(&mut all, patience_seconds, time);
+        if let [(plan, _)] = &self.named[..] {
+            plan.count_new_vus(&mut all, self.initialized_vus);
+        }
         if !has_tag("group") {
             // setup() and teardown() then look like interrupted iterations.
             all.interrupted = all.interrupted.saturating_sub(2);
@@ -163,17 +181,18 @@ impl ScenarioCounts {
 }
 
 impl Counts {
-    fn add(&mut self, event: Event, time: i64, value: f64) {
+    fn add(&mut self, event: Event, time: i64) {
         self.last_sample_at = self.last_sample_at.max(time);
         match event {
-            Event::IterationEnded => self.ended += 1,
-            Event::IterationCompleted => {
+            Event::Ended => self.ended += 1,
+            Event::IterationCompleted { milliseconds } => {
                 self.completed += 1;
-                self.longest_iteration_ms = self.longest_iteration_ms.max(value);
+                self.longest_iteration_ms = self.longest_iteration_ms.max(milliseconds);
             }
-            Event::IterationsDropped => self.dropped += value as u64,
+            Event::IterationsDropped(count) => self.dropped += count,
             Event::Request => self.requests += 1,
-            Event::Other => {}
+            Event::ConnectionOpened => self.open_connections += 1,
+            Event::ConnectionClosed => self.open_connections -= 1,
         }
     }
 
@@ -187,7 +206,10 @@ impl Counts {
         scenario.requests += self.requests;
         scenario.completed += self.completed;
         scenario.dropped += self.dropped;
-        scenario.interrupted += self.ended.saturating_sub(self.completed);
+        let interrupted = self.ended.saturating_sub(self.completed);
+        scenario.interrupted += interrupted;
+        let have_all_held_connections = (1..=self.open_connections).contains(&(interrupted as i64));
+        scenario.has_long_iterations |= have_all_held_connections;
         scenario.has_long_iterations |= self.longest_iteration_ms >= 1e3 * patience_seconds;
     }
 }

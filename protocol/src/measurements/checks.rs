@@ -20,7 +20,13 @@ impl Check {
 
     /// The path in a readable form: `pay › order is paid`.
     pub fn name(&self) -> String {
-        self.path.trim_start_matches("::").replace("::", " › ")
+        let name = if self.path.ends_with("::") {
+            "(systemTags lacks check)"
+        } else {
+            ""
+        };
+        let path = format!("{}{name}", self.path);
+        path.trim_start_matches("::").replace("::", " › ")
     }
 }
 
@@ -41,10 +47,13 @@ pub fn checks(node: &Value) -> Vec<Check> {
 }
 
 /// Keeps the `most_kept` checks that failed most often, and merges the rest into one check. Returns how many it merged.
-/// If it merges any, it also flattens the tree with [`in_one_group`].
+/// If it merges any, or if there are more groups than that, it also flattens the tree with [`in_one_group`].
 pub fn keep_worst_checks(root_group: &mut Value, most_kept: usize) -> usize {
     let mut kept = checks(root_group);
     if kept.len() <= most_kept {
+        if count_groups(root_group) > most_kept {
+            *root_group = in_one_group(&kept);
+        }
         return 0;
     }
     kept.sort_by_key(|check| Reverse(check.fails));
@@ -58,6 +67,14 @@ pub fn keep_worst_checks(root_group: &mut Value, most_kept: usize) -> usize {
     kept.push(sum);
     *root_group = in_one_group(&kept);
     others.len()
+}
+
+/// How many groups there are within a group.
+fn count_groups(group: &Value) -> usize {
+    let inner_groups = group["groups"].as_object().into_iter().flatten();
+    inner_groups
+        .map(|(_name, inner)| 1 + count_groups(inner))
+        .sum()
 }
 
 /// Builds a tree in k6's format whose root group contains all checks. Their paths still name their original groups.

@@ -108,13 +108,13 @@ impl Executor {
         most.unwrap_or(1).max(1)
     }
 
-    /// Whether k6 adds VUs while it runs. It does so when an iteration finds no free one, and drops that iteration.
-    pub fn can_add_vus(&self) -> bool {
+    /// The VUs that an arrival rate begins with. None for any other executor.
+    pub fn pre_allocated_vus(&self) -> Option<u64> {
         match self {
             Self::ConstantArrivalRate { pool, .. } | Self::RampingArrivalRate { pool, .. } => {
-                pool.max > pool.pre_allocated
+                pool.pre_allocated
             }
-            _ => false,
+            _ => None,
         }
     }
 

@@ -10,7 +10,7 @@ use flate2::Compression;
 use flate2::read::{DeflateDecoder, DeflateEncoder};
 
 use super::trend_stats::{COARSE_PERCENTILES, FEW_SAMPLES, percentiles, quantiles};
-use super::{Kind, Metric, RequestCounts, RunnerResult, keep_worst_checks};
+use super::{Breakdown, Kind, Metric, RequestCounts, RunnerResult, keep_worst_checks};
 use crate::store::LEASE_CAPACITY;
 use crate::{Interval, LiveMetrics, Timeline};
 
@@ -56,7 +56,28 @@ impl RunnerResult {
     /// Makes the result smaller by one step that leaves it complete, but less precise. Returns false if there is no
     /// such step left.
     pub(super) fn lower_precision(&mut self) -> bool {
-        self.halve_interval_count() || self.leave_out_exact_values()
+        self.halve_interval_count() || self.coarsen_breakdown() || self.leave_out_exact_values()
+    }
+
+    /// Takes the samples from the Trends of scenarios and groups, or else most percentiles. Returns false if they have
+    /// neither.
+    fn coarsen_breakdown(&mut self) -> bool {
+        let Some(breakdown) = &mut self.breakdown else {
+            return false;
+        };
+        let mut has_changed = false;
+        for trend in breakdown.detailed_trends() {
+            has_changed |= !mem::take(&mut trend.samples).is_empty();
+        }
+        if has_changed {
+            return true;
+        }
+        for trend in breakdown.detailed_trends() {
+            let length = trend.distribution.len();
+            trend.leave_out_percentiles();
+            has_changed |= trend.distribution.len() < length;
+        }
+        has_changed
     }
 
     /// Leaves it to the distributions and the histograms to show percentiles. Returns false if that changes nothing.
@@ -103,6 +124,12 @@ impl RunnerResult {
             }
         }
 
+        if let Some(breakdown) = &mut self.breakdown
+            && !mem::take(&mut breakdown.groups).is_empty()
+        {
+            left_out.push("the groups".to_owned());
+        }
+
         // Keep the checks that failed most often, and merge the rest into one.
         let unnamed_checks = keep_worst_checks(&mut self.root_group, MOST_CHECKS);
         if unnamed_checks > 0 {
@@ -138,7 +165,8 @@ impl RunnerResult {
             .metrics
             .values()
             .chain(result.request_durations.values());
-        let are_metrics_sound = metrics.all(Metric::is_sound);
+        let are_metrics_sound =
+            metrics.all(Metric::is_sound) && result.breakdown.iter().all(Breakdown::is_sound);
         let is_timeline_sound = result
             .live
             .as_ref()
@@ -175,7 +203,7 @@ impl Metric {
 
     /// Whether it is safe to calculate with this metric. It is not if the result is damaged, or comes from a version
     /// that reports different percentiles.
-    fn is_sound(&self) -> bool {
+    pub(super) fn is_sound(&self) -> bool {
         let distribution = &self.distribution;
         if self.kind() != Kind::Trend {
             return distribution.is_empty();

@@ -21,6 +21,28 @@ impl PlannedScenario {
     pub fn arrivals_within(&self, seconds: f64) -> Option<f64> {
         Some(self.share * self.load.executor.arrivals_within(seconds)?)
     }
+
+    /// Finds out which of a scenario's dropped iterations made k6 add VUs. It adds one whenever an iteration finds no
+    /// free VU, until it has `maxVUs`.
+    ///
+    /// `initialized_vus`: the highest value of the metric `vus_max`, which includes other scenarios. 0 if it has none.
+    pub fn count_new_vus(&self, scenario: &mut Scenario, initialized_vus: f64) {
+        let Some(pre_allocated) = self.load.executor.pre_allocated_vus() else {
+            return;
+        };
+        let first_vus = self.share * pre_allocated as f64;
+        let most_vus = self.share * self.load.most_vus() as f64;
+        let spare_vus = (most_vus - first_vus).round() as u64;
+        // k6 deals out whole VUs, so it may have one less than `most_vus` at its limit.
+        let has_room_left = initialized_vus > 0.0 && initialized_vus < most_vus.floor() - 1.0;
+        scenario.dropped_for_new_vus = if has_room_left && spare_vus > 0 {
+            scenario.dropped
+        } else {
+            scenario.dropped.min(spare_vus)
+        };
+        let added_vus = (initialized_vus - first_vus).ceil() as u64;
+        scenario.added_vus = added_vus.min(scenario.dropped_for_new_vus);
+    }
 }
 
 impl ScriptLoad {

@@ -10,7 +10,7 @@ use std::mem::size_of;
 use anyhow::{Result, ensure};
 use serde_json::{Map, Value};
 
-use super::{Metric, RunnerResult, Scenario};
+use super::{Breakdown, GroupSums, Metric, RequestSums, RunnerResult, Scenario};
 use crate::clean::{
     clean_count, clean_map, clean_metric_name, clean_names, clean_number, clean_text, clean_texts,
     is_statistic_of_trend,
@@ -57,6 +57,7 @@ impl RunnerResult {
             metric.clean();
         }
         clean_map(&mut self.request_durations, Metric::clean);
+        self.breakdown.iter_mut().for_each(Breakdown::clean);
         clean_map(&mut self.scenarios, Scenario::clean);
         while self.scenarios.len() > MOST_SCENARIOS {
             self.scenarios.pop_last();
@@ -101,7 +102,7 @@ impl RunnerResult {
 }
 
 impl Metric {
-    fn clean(&mut self) {
+    pub(super) fn clean(&mut self) {
         clean_names(&mut self.thresholds, clean_text);
         clean_map(&mut self.fields, |value| *value = clean_number(*value));
         for value in self.distribution.iter_mut().chain(&mut self.samples) {
@@ -218,6 +219,11 @@ impl RunnerResult {
             + map_memory(&self.units, String::len)
             + map_memory(&self.aborting_thresholds, |texts| texts_memory(texts))
             + texts_memory(&self.missing_metrics);
+        if let Some(breakdown) = &self.breakdown {
+            sum += map_memory(&breakdown.protocols, RequestSums::memory)
+                + map_memory(&breakdown.scenarios, RequestSums::memory)
+                + map_memory(&breakdown.groups, GroupSums::memory);
+        }
         if let Some(unknown) = &self.unknown_types {
             sum += texts_memory(&unknown.metrics);
         }
@@ -242,6 +248,19 @@ impl Metric {
         map_memory(&self.thresholds, no_heap_memory)
             + map_memory(&self.fields, no_heap_memory)
             + (self.distribution.len() + self.samples.len()) * size_of::<f64>()
+    }
+}
+
+impl RequestSums {
+    fn memory(&self) -> usize {
+        self.durations.memory()
+    }
+}
+
+impl GroupSums {
+    fn memory(&self) -> usize {
+        self.durations.as_ref().map_or(0, Metric::memory)
+            + self.requests.as_ref().map_or(0, RequestSums::memory)
     }
 }
 

@@ -37,11 +37,18 @@ pub struct Scenario {
     pub completed: u64,
     /// Iterations that never began, because no VU was free or the time was over.
     pub dropped: u64,
+    /// Those of `dropped` that found no free VU while k6 could still add one. That is no overload.
+    #[serde(rename = "droppedForNewVUs")]
+    pub dropped_for_new_vus: u64,
+    /// How many VUs k6 added to `preAllocatedVUs`, at most. It drops one iteration for each, and more if that is slow.
+    #[serde(rename = "addedVUs")]
+    pub added_vus: u64,
     /// Iterations that began, but were cut off. k6 has no samples of the requests that they were waiting for.
     pub interrupted: u64,
     /// Iterations that are in no other count because of `--skip-first`.
     pub skipped: u64,
-    /// Whether iterations take longer than k6 waits for them at the end, so that some are bound to be interrupted.
+    /// Whether some iterations are bound to be interrupted: they take longer than k6 waits for them at the end, or hold
+    /// a connection open.
     pub has_long_iterations: bool,
 }
 
@@ -59,6 +66,10 @@ impl Scenario {
         self.requests = self.requests.saturating_add(other.requests);
         self.completed = self.completed.saturating_add(other.completed);
         self.dropped = self.dropped.saturating_add(other.dropped);
+        self.dropped_for_new_vus = self
+            .dropped_for_new_vus
+            .saturating_add(other.dropped_for_new_vus);
+        self.added_vus = self.added_vus.saturating_add(other.added_vus);
         self.interrupted = self.interrupted.saturating_add(other.interrupted);
         self.skipped = self.skipped.saturating_add(other.skipped);
         self.has_long_iterations |= other.has_long_iterations;
@@ -131,6 +142,8 @@ impl Scenario {
         ] {
             *count = clean_count(*count);
         }
+        self.dropped_for_new_vus = self.dropped_for_new_vus.min(self.dropped);
+        self.added_vus = self.added_vus.min(self.dropped_for_new_vus);
     }
 }
 

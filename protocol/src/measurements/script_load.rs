@@ -189,11 +189,6 @@ impl ScenarioLoad {
         self.executor.most_vus()
     }
 
-    /// Whether k6 adds VUs while it runs. It does so when an iteration finds no free one, and drops that iteration.
-    pub fn can_add_vus(&self) -> bool {
-        self.executor.can_add_vus()
-    }
-
     /// How many iterations it plans. None if its VUs run as many as they can.
     pub fn iterations(&self) -> Option<f64> {
         Some(self.executor.planned_iterations()?.count)

@@ -151,9 +151,12 @@ impl Finished {
                 if let Some(planned) = planned {
                     // Each runner may start one more at the very end.
                     let most = planned + self.plan.runners as f64;
-                    assert!(completed + hanging + number(&row["dropped"]) <= most, "{row}");
+                    let due = completed + hanging + number(&row["dropped"]);
+                    assert!(due <= most, "{row}");
                     all_completed += completed.min(planned);
-                    all_planned += planned;
+                    // The last iteration of a ramp is due just when its time is over, so k6 may not start it.
+                    let optional = if scenario.is_ramping_rate() { copies as f64 } else { 0.0 };
+                    all_planned += due.clamp(planned - optional, planned);
                 }
             }
         }

@@ -136,6 +136,10 @@ impl Script {
 }
 
 impl Scenario {
+    pub fn is_ramping_rate(&self) -> bool {
+        self.options["executor"] == "ramping-arrival-rate"
+    }
+
     fn new(name: &'static str, first_start: f64, hangs: bool, random: &mut Random) -> Self {
         let vus = 1 + random.below(4);
         let count = 4 + random.below(9);

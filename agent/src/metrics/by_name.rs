@@ -1,0 +1,50 @@
+//! Sums by name in a fixed amount of memory, however many names there are: the most frequent and the slowest keep their
+//! names, and the rest is added up as [`OTHERS`].
+
+use std::collections::BTreeMap;
+
+use protocol::{OTHERS, take_unimportant_names};
+
+/// How many names a runner reports. Twice as many are counted at a time.
+pub const MOST_NAMES: usize = 100;
+
+pub trait Sums: Default {
+    fn add_all(&mut self, other: &Self);
+
+    /// How frequent the name is.
+    fn count(&self) -> u64;
+
+    /// How slow it is, in ms.
+    fn slowness(&self) -> f64;
+}
+
+#[derive(Default)]
+pub struct ByName<S> {
+    sums: BTreeMap<String, S>,
+}
+
+impl<S: Sums> ByName<S> {
+    /// Changes the sums of this name. A new name may take the place of others.
+    pub fn change(&mut self, name: &str, change: impl FnOnce(&mut S)) {
+        if let Some(sums) = self.sums.get_mut(name) {
+            change(sums);
+            return;
+        }
+        if self.sums.len() >= 2 * MOST_NAMES {
+            self.merge_unimportant_names();
+        }
+        change(self.sums.entry(name.to_owned()).or_default());
+    }
+
+    pub fn all(&self) -> &BTreeMap<String, S> {
+        &self.sums
+    }
+
+    /// Leaves only [`MOST_NAMES`], and [`OTHERS`].
+    pub fn merge_unimportant_names(&mut self) {
+        for sums in take_unimportant_names(&mut self.sums, MOST_NAMES, S::count, S::slowness) {
+            let others = self.sums.entry(OTHERS.to_owned()).or_default();
+            others.add_all(&sums);
+        }
+    }
+}

@@ -1,0 +1,138 @@
+//! The record of a request. This is the only place that knows which of k6's samples are requests, and which failed.
+
+use std::sync::Arc;
+
+use protocol::error_message::shortened;
+use protocol::measurements::GroupPath;
+use protocol::{Protocol, Shortage};
+
+use super::Tags;
+use crate::health::shortage_of_error;
+use crate::url_text::{without_ids, without_url_secrets};
+
+/// How many characters of a name, and of a reason, are kept.
+const LONGEST_TEXT: usize = 200;
+/// The tags that tell which gRPC method the script called.
+const TAGS_OF_CALL: [&str; 3] = ["name", "url", "method"];
+
+/// A request that has finished.
+pub struct Request {
+    pub tags: Arc<RequestTags>,
+    /// The time of its samples, in ns since 1970.
+    pub at: i64,
+    pub milliseconds: f64,
+    pub has_failed: bool,
+}
+
+/// What all requests with the same tags have in common.
+#[derive(Debug)]
+pub struct RequestTags {
+    /// Such as `GET http://shop/orders/{id}`.
+    pub name: String,
+    pub protocol: Protocol,
+    /// None in setup() and teardown().
+    pub scenario: Option<String>,
+    /// A [`GroupPath::key`].
+    pub group: Option<String>,
+    /// Why such a request failed, if it did.
+    failure: Failure,
+    /// Whether the tags show that it failed. For HTTP, only a later sample does.
+    shows_failure: bool,
+}
+
+#[derive(Debug)]
+pub struct Failure {
+    /// Such as `status 503`.
+    pub reason: String,
+    /// The resource that the runner ran out of, such as ports. None if the request failed for another reason.
+    pub shortage: Option<Shortage>,
+}
+
+impl Request {
+    pub fn new(tags: &Arc<RequestTags>, at: i64, milliseconds: f64) -> Self {
+        Self {
+            tags: Arc::clone(tags),
+            at,
+            milliseconds,
+            has_failed: tags.shows_failure,
+        }
+    }
+
+    pub fn failure(&self) -> Option<&Failure> {
+        self.has_failed.then_some(&self.tags.failure)
+    }
+}
+
+impl RequestTags {
+    /// None unless the sample is the duration of a request that the script made.
+    ///
+    /// `scenario`: the one that the sample belongs to. None in setup() and teardown().
+    pub fn of_sample(metric: &str, tags: &impl Tags, scenario: Option<&str>) -> Option<Self> {
+        let protocol = Protocol::of_duration_metric(metric)?;
+        if protocol == Protocol::Grpc && is_call_of_k6(tags) {
+            return None;
+        }
+        Some(Self {
+            name: name(protocol, tags),
+            protocol,
+            scenario: scenario.map(str::to_owned),
+            group: scenario.and_then(|scenario| group_key(scenario, tags)),
+            failure: failure(tags),
+            shows_failure: shows_failure(protocol, tags),
+        })
+    }
+}
+
+/// The [`GroupPath::key`] of a sample. None outside any group.
+pub fn group_key(scenario: &str, tags: &impl Tags) -> Option<String> {
+    let path = GroupPath::of_tag(scenario, tags.get("group"))?;
+    Some(shortened(&path.key(), LONGEST_TEXT))
+}
+
+/// k6 makes gRPC calls of its own, such as those for reflection. They have none of the tags of a call.
+fn is_call_of_k6(tags: &impl Tags) -> bool {
+    let can_tell = TAGS_OF_CALL.iter().any(|tag| tags.is_enabled(tag));
+    can_tell && TAGS_OF_CALL.iter().all(|tag| tags.get(tag).is_empty())
+}
+
+fn name(protocol: Protocol, tags: &impl Tags) -> String {
+    // `k6/ws` sets no name by itself.
+    let name = match (tags.get("name"), tags.get("url")) {
+        ("", "") => "(systemTags lacks name)".to_owned(),
+        ("", url) => without_ids(url),
+        (name, _) => without_ids(name),
+    };
+    shortened(&protocol.request_name(tags.get("method"), &name), LONGEST_TEXT)
+}
+
+fn shows_failure(protocol: Protocol, tags: &impl Tags) -> bool {
+    let status = tags.get("status");
+    match protocol {
+        // The script decides which statuses it expects.
+        Protocol::Http => false,
+        Protocol::Browser => status.parse().is_ok_and(|status: u16| status >= 400),
+        // 0 is OK. 1 means that the script cancelled the call, for instance by closing the client of an open stream.
+        Protocol::Grpc => !matches!(status, "" | "0" | "1"),
+        Protocol::WebSocket => tags.is_enabled("status") && status != "101",
+    }
+}
+
+fn failure(tags: &impl Tags) -> Failure {
+    let error = tags.get("error");
+    let status = tags.get("status");
+    let reason = if !error.is_empty() {
+        // A Go error may name the connection: `read tcp 127.0.0.1:40312->127.0.0.1:80: connection reset`. Drop that
+        // word, because the local port changes each time, and would give every failure a different reason.
+        let mut words: Vec<&str> = error.split_whitespace().collect();
+        words.retain(|word| !word.contains("->"));
+        shortened(&without_url_secrets(&words.join(" ")), LONGEST_TEXT)
+    } else if !status.is_empty() {
+        format!("status {status}")
+    } else if tags.is_enabled("status") {
+        // k6 has no tag for the error of a WebSocket.
+        "no response".to_owned()
+    } else {
+        "(systemTags lacks status)".to_owned()
+    };
+    Failure { reason, shortage: shortage_of_error(error) }
+}

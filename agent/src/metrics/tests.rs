@@ -1,0 +1,204 @@
+//! Gives [`Metrics`] the samples that k6 writes.
+
+use std::collections::BTreeMap;
+
+use protocol::measurements::{Scenarios, ScriptLoad};
+use protocol::{OTHERS, Protocol};
+use serde_json::{Value, json};
+
+use super::by_name::MOST_NAMES;
+use super::*;
+
+const TIME: TestTime = TestTime { resumed_at: 0, seen_over_after: 100.0 };
+
+/// The metrics of a script with these scenarios.
+fn metrics_of(scenarios: Value) -> Metrics {
+    let load = ScriptLoad::of_options(&json!({"scenarios": scenarios}));
+    let mut metrics = Metrics::new([], load.plan(1.0, 1), false);
+    metrics.over_time.set_start(0);
+    metrics
+}
+
+fn users() -> Value {
+    json!({"executor": "constant-vus", "duration": "9s"})
+}
+
+/// Adds samples that have the same time and tags, such as `name=/a,status=200`.
+fn add(metrics: &mut Metrics, at_ms: i64, tags: &str, samples: &[(&str, f64)]) {
+    let mut by_name = BTreeMap::new();
+    for (name, value) in tags.split(',').filter_map(|tag| tag.split_once('=')) {
+        by_name.insert(name.to_owned(), value.to_owned());
+    }
+    let time = SampleTime { nanoseconds_since_1970: at_ms * 1_000_000, is_precise: true };
+    for (metric, value) in samples {
+        let used_tags = if metrics.uses_tags(metric) { &by_name } else { &BTreeMap::new() };
+        let series = metrics.series(metric, used_tags);
+        metrics.add(&series, time, *value);
+    }
+}
+
+fn end_iteration(metrics: &mut Metrics, tags: &str) {
+    add(metrics, 8000, tags, &[("data_sent", 1.0), ("data_received", 1.0)]);
+}
+
+fn scenarios(metrics: &Metrics) -> Scenarios {
+    metrics.scenarios.scenarios(TIME, |_tag| true)
+}
+
+#[test]
+fn each_protocol_has_its_names_and_failures() {
+    use Protocol::{Browser, Grpc, Http, WebSocket};
+    for (protocol, tags, failed_sample, expected) in [
+        (Http, "method=GET,name=/a,status=503", Some(1.0), "GET /a: status 503"),
+        (Http, "method=GET,name=GET /a,status=404", Some(0.0), "GET /a"),
+        // The script has no response callback.
+        (Http, "method=GET,name=getUser,status=503", None, "GET getUser"),
+        (Http, "", Some(1.0), "(systemTags lacks name): no response"),
+        (Browser, "method=GET,name=/a,status=503", None, "browser GET /a: status 503"),
+        (Browser, "method=GET,name=/a,status=304", Some(0.0), "browser GET /a"),
+        (
+            Grpc,
+            "method=Get,name=/shop.Cart/Get,status=14",
+            None,
+            "/shop.Cart/Get: status 14",
+        ),
+        // Reflection.
+        (Grpc, "status=12", None, ""),
+        (WebSocket, "url=ws://a/chat,status=101", None, "WS ws://a/chat"),
+    ] {
+        let mut metrics = metrics_of(json!({"a": users()}));
+        add(
+            &mut metrics,
+            5,
+            tags,
+            &[(protocol.duration_metric(), 1.0), ("http_req_waiting", 1.0)],
+        );
+        if let Some((metric, value)) = protocol.failure_metric().zip(failed_sample) {
+            add(&mut metrics, 5, tags, &[(metric, value)]);
+        }
+        end_iteration(&mut metrics, "");
+        metrics.over_time.end();
+        let live = metrics.take_requests_and_timeline();
+        let shown = live.failures.keys().chain(live.requests.keys()).next();
+        assert_eq!(shown.map_or("", String::as_str), expected);
+        let counts = (live.requests.len() as u64, live.failures.len() as u64);
+        let of_protocol = live.protocols.of(protocol);
+        let over_time = live.timeline.total();
+        assert_eq!((of_protocol.requests, of_protocol.failed), counts, "{expected}");
+        assert_eq!((over_time.requests, over_time.failed), counts, "{expected}");
+    }
+}
+
+#[test]
+fn a_request_with_its_own_tag_belongs_to_the_only_scenario_or_to_that_tag() {
+    for (planned, expected) in
+        [(json!({"a": users()}), "a"), (json!({"a": users(), "b": users()}), "checkout")]
+    {
+        let mut metrics = metrics_of(planned);
+        let request = [("http_req_duration", 1.0), ("http_req_failed", 0.0)];
+        add(&mut metrics, 1, "scenario=checkout,group=::setup", &request);
+        add(&mut metrics, 2, "scenario=checkout,group=::pay", &request);
+        let breakdown = metrics.requests.breakdown(TIME);
+        assert_eq!(Vec::from_iter(breakdown.scenarios.keys()), [expected]);
+        assert_eq!(breakdown.scenarios[expected].attempts().requests, 1);
+        assert_eq!(Vec::from_iter(breakdown.groups.into_keys()), [format!("{expected}::pay")]);
+    }
+}
+
+#[test]
+fn what_is_slow_keeps_its_name_among_any_number_of_requests_and_groups() {
+    let mut metrics = metrics_of(json!({"a": users()}));
+    for number in 0..5000 {
+        let (name, milliseconds) = match number {
+            2500 => ("checkout".to_owned(), 400.0),
+            _ => (format!("order {number}"), 1.0),
+        };
+        let tags = format!("scenario=a,group=::{name},name={name},status=500,check=paid");
+        let samples = [
+            ("http_req_duration", milliseconds),
+            ("http_req_failed", 1.0),
+            ("checks", 1.0),
+            ("group_duration", milliseconds),
+        ];
+        add(&mut metrics, number, &tags, &samples);
+    }
+    let live = metrics.take_requests_and_timeline();
+    assert_eq!(live.requests[OTHERS].requests, 4900);
+    assert_eq!(live.failures["others: status 500"], 4900);
+    assert_eq!(live.first_failures["checkout: status 500"], 2.5);
+    assert_eq!(metrics.requests.durations_by_name()[OTHERS].get("count"), Some(4900.0));
+
+    let groups = metrics.requests.breakdown(TIME).groups;
+    assert_eq!(groups.len(), MOST_NAMES + 1);
+    assert_eq!(groups["a::checkout"].first_at, 2.1);
+    let durations = groups.values().flat_map(|group| &group.durations);
+    assert_eq!(
+        durations
+            .filter_map(|trend| trend.get("count"))
+            .sum::<f64>(),
+        5000.0
+    );
+
+    let checks = protocol::checks(&metrics.groups.tree());
+    assert_eq!(checks.len(), 1001);
+    assert_eq!(checks.iter().map(|check| check.passes).sum::<u64>(), 5000);
+}
+
+#[test]
+fn only_the_end_of_an_iteration_that_did_not_complete_is_an_interruption() {
+    let mut metrics = metrics_of(json!({"a": users()}));
+    // An extension sends and receives messages.
+    add(
+        &mut metrics,
+        1,
+        "scenario=a",
+        &[("data_sent", 9.0), ("mqtt_messages_sent", 1.0)],
+    );
+    add(&mut metrics, 2, "scenario=a", &[("data_sent", 9.0)]);
+    add(&mut metrics, 3, "scenario=a", &[("data_received", 9.0)]);
+    end_iteration(&mut metrics, "scenario=a,proto=MQTT/3.1.1");
+    end_iteration(&mut metrics, "scenario=a");
+    add(&mut metrics, 8000, "scenario=a", &[("iteration_duration", 1.0)]);
+    assert_eq!(scenarios(&metrics)["a"].interrupted, 0);
+    end_iteration(&mut metrics, "scenario=a");
+    assert_eq!(scenarios(&metrics)["a"].stuck_iterations(), 1);
+}
+
+#[test]
+fn an_iteration_that_holds_a_connection_is_not_stuck() {
+    for (tags, samples, stuck) in [
+        ("status=101", &[("ws_connecting", 1.0)][..], 0),
+        ("status=101", &[("ws_connecting", 1.0), ("ws_session_duration", 1.0)], 1),
+        ("status=503", &[("ws_connecting", 1.0)], 1),
+        ("name=/a", &[("grpc_streams", 1.0)], 0),
+        ("name=/a", &[("grpc_streams", 1.0), ("grpc_req_duration", 1.0)], 1),
+    ] {
+        let mut metrics = metrics_of(json!({"a": users()}));
+        add(&mut metrics, 1, &format!("scenario=a,{tags}"), samples);
+        end_iteration(&mut metrics, "scenario=a");
+        assert_eq!(scenarios(&metrics)["a"].stuck_iterations(), stuck, "{samples:?}");
+    }
+}
+
+#[test]
+fn iterations_are_dropped_for_new_vus_only_until_there_are_all() {
+    for (max_vus, vus, dropped, expected) in [
+        (100, 30.0, 20.0, (20, 20)),
+        // New VUs take long.
+        (100, 30.0, 500.0, (20, 500)),
+        (100, 100.0, 500.0, (90, 90)),
+        (10, 10.0, 5.0, (0, 0)),
+    ] {
+        let mut metrics = metrics_of(json!({"a": {
+            "executor": "constant-arrival-rate", "rate": 99, "duration": "9s", "preAllocatedVUs": 10, "maxVUs": max_vus,
+        }}));
+        add(
+            &mut metrics,
+            1,
+            "scenario=a",
+            &[("dropped_iterations", dropped), ("vus_max", vus)],
+        );
+        let scenario = scenarios(&metrics)["a"];
+        assert_eq!((scenario.added_vus, scenario.dropped_for_new_vus), expected);
+    }
+}

@@ -1,0 +1,135 @@
+//! A runner's requests, added up by protocol, by scenario and by group.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+
+use super::{Kind, Metric};
+use crate::clean::{clean_count, clean_map, clean_number};
+use crate::{Attempts, Protocol};
+
+/// What k6 puts before each name in the path of a group.
+const SEPARATOR: &str = "::";
+
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Breakdown {
+    /// By [`Protocol::key`]. As in k6's metrics, these include the requests of setup() and teardown().
+    pub protocols: BTreeMap<String, RequestSums>,
+    /// By the name of the scenario, or else by the requests' own tag `scenario`.
+    pub scenarios: BTreeMap<String, RequestSums>,
+    /// By [`GroupPath::key`].
+    pub groups: BTreeMap<String, GroupSums>,
+}
+
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct RequestSums {
+    pub failed: u64,
+    /// A Trend with a sample for each request.
+    pub durations: Metric,
+}
+
+/// As in k6's summary, a request belongs only to its innermost group.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct GroupSums {
+    /// When a VU first entered the group, in seconds after the start. This gives the script's order.
+    pub first_at: f64,
+    /// A Trend with a sample for each time that a VU left the group. None if requests only have it as their own tag.
+    pub durations: Option<Metric>,
+    pub requests: Option<RequestSums>,
+}
+
+/// A group in a scenario.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct GroupPath<'a> {
+    /// Empty if it is unknown.
+    pub scenario: &'a str,
+    /// The names of the outer groups and of the group itself, such as `shop::pay`.
+    pub names: &'a str,
+}
+
+impl<'a> GroupPath<'a> {
+    /// `tag`: a sample's tag `group`, such as `::shop::pay`. None if it names no group.
+    pub fn of_tag(scenario: &'a str, tag: &'a str) -> Option<Self> {
+        let names = tag.strip_prefix(SEPARATOR).unwrap_or(tag);
+        (!tag.is_empty()).then_some(Self { scenario, names })
+    }
+
+    pub fn of_key(key: &'a str) -> Self {
+        let (scenario, names) = key.split_once(SEPARATOR).unwrap_or(("", key));
+        Self { scenario, names }
+    }
+
+    /// Such as `buyers::shop::pay`.
+    pub fn key(self) -> String {
+        format!("{}{SEPARATOR}{}", self.scenario, self.names)
+    }
+
+    /// The group around this one.
+    pub fn outer(self) -> Option<Self> {
+        let (names, _own_name) = self.names.rsplit_once(SEPARATOR)?;
+        Some(Self { names, ..self })
+    }
+}
+
+impl RequestSums {
+    pub fn attempts(&self) -> Attempts {
+        let requests = self.durations.get("count").unwrap_or(0.0) as u64;
+        Attempts { requests: clean_count(requests), failed: self.failed }
+    }
+}
+
+impl Breakdown {
+    pub fn of_protocol(&self, protocol: Protocol) -> Option<&RequestSums> {
+        self.protocols.get(protocol.key())
+    }
+
+    /// The Trends of all scenarios and groups.
+    pub(super) fn detailed_trends(&mut self) -> Vec<&mut Metric> {
+        let mut trends = Vec::new();
+        for sums in self.scenarios.values_mut() {
+            trends.push(&mut sums.durations);
+        }
+        for group in self.groups.values_mut() {
+            trends.extend(&mut group.durations);
+            trends.extend(group.requests.as_mut().map(|sums| &mut sums.durations));
+        }
+        trends
+    }
+
+    /// Whether it is safe to calculate with all Trends.
+    pub(super) fn is_sound(&self) -> bool {
+        let is_trend = |metric: &Metric| metric.kind() == Kind::Trend && metric.is_sound();
+        let of_groups = self.groups.values().flat_map(|group| &group.requests);
+        let mut requests = self
+            .protocols
+            .values()
+            .chain(self.scenarios.values())
+            .chain(of_groups);
+        let mut group_durations = self.groups.values().flat_map(|group| &group.durations);
+        requests.all(|sums| is_trend(&sums.durations)) && group_durations.all(is_trend)
+    }
+
+    pub(super) fn clean(&mut self) {
+        clean_map(&mut self.protocols, RequestSums::clean);
+        clean_map(&mut self.scenarios, RequestSums::clean);
+        clean_map(&mut self.groups, GroupSums::clean);
+    }
+}
+
+impl RequestSums {
+    fn clean(&mut self) {
+        self.durations.clean();
+        self.failed = self.failed.min(self.attempts().requests);
+    }
+}
+
+impl GroupSums {
+    fn clean(&mut self) {
+        self.first_at = clean_number(self.first_at);
+        self.durations.iter_mut().for_each(Metric::clean);
+        self.requests.iter_mut().for_each(RequestSums::clean);
+    }
+}
