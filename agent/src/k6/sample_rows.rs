@@ -29,6 +29,8 @@ pub struct RowReader {
     columns: Option<Columns>,
     /// The beginning of a row whose end has not arrived. It never does if k6 is killed.
     unread: Vec<u8>,
+    /// By metric: the series of all its samples. None if that depends on their tags.
+    untagged_series: FxHashMap<Vec<u8>, Option<Series>>,
     series_cache: FxHashMap<Vec<u8>, Series>,
     /// The key for the cache. One buffer serves all rows, to avoid an allocation per sample.
     metric_and_tags: Vec<u8>,
@@ -59,6 +61,17 @@ impl RowReader {
         let nanoseconds_since_1970 = times.place(row.time.nanoseconds_since_1970);
         let time = SampleTime { nanoseconds_since_1970, ..row.time };
         let value = times.without_steps(row.metric, nanoseconds_since_1970, row.value);
+
+        match self.untagged_series.get(row.metric) {
+            Some(Some(series)) => return metrics.add(series, time, value),
+            Some(None) => {}
+            None => {
+                let metric = text(row.metric);
+                let series = (!metrics.uses_tags(metric))
+                    .then(|| metrics.series(metric, &columns.tags(b"")));
+                self.untagged_series.insert(row.metric.to_owned(), series);
+            }
+        }
 
         self.metric_and_tags.clear();
         self.metric_and_tags.extend_from_slice(row.metric);
@@ -336,7 +349,8 @@ iterations,1000000003000000000,1.000000,,,,,,,,,
             ]
         );
         assert_eq!(live.first_failures["GET /orders: status 503"], 1.1);
-        let attempts = Protocol::ALL.map(|protocol| live.protocols.of(protocol));
+        let attempts =
+            [Protocol::WebSocket, Protocol::Grpc].map(|protocol| live.protocols.of(protocol));
         assert_eq!(attempts.map(|attempts| (attempts.failed, attempts.requests)), [(2, 3), (1, 2)]);
     }
 }
