@@ -127,17 +127,6 @@ pub struct K6Exit {
     pub logged_errors: LoggedErrors,
 }
 
-impl K6Exit {
-    /// How k6 would have exited if the test had ended by itself at the time when the agent stopped it.
-    pub fn after_planned_stop(mut self) -> Self {
-        if self.code == exit::STOPPED_BY_API {
-            self.code = if self.is_marked_as_failed { exit::SCRIPT_FAILED } else { 0 };
-            self.errors.clear();
-        }
-        self
-    }
-}
-
 /// How to start k6.
 pub struct Start<'a> {
     /// The user's command.

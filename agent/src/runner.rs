@@ -177,7 +177,7 @@ async fn run_k6(
 
     // All of these run concurrently, and the first to finish ends the runner. If all goes well, that is k6's exit after
     // the test.
-    let mut end = tokio::select! {
+    let trigger = tokio::select! {
         k6_exit = process.wait_for_end() => EndReason::K6Exited(k6_exit),
         // This takes k6 through the test, and returns only if something goes wrong.
         Err(end) = runner.run_load() => end,
@@ -191,7 +191,7 @@ async fn run_k6(
         never = runner.clock.keep_measuring() => match never {},
     };
 
-    if let EndReason::Setup(error) = &end
+    if let EndReason::Setup(error) = &trigger
         && runner.can_run_setup_later(error)
     {
         info!("k6 runs setup() after the start time: {error}");
@@ -201,28 +201,23 @@ async fn run_k6(
         return Outcome::RestartWithLaterSetup;
     }
 
-    // A failed request to k6 can mean that k6 has just died. In that case, report its exit instead of the request.
-    let k6_may_have_ended = matches!(end, EndReason::Setup(_) | EndReason::NotResumed(_));
-    if k6_may_have_ended
-        && let Ok(k6_exit) = timeout(SILENT_K6_TIMEOUT, process.wait_for_end()).await
-    {
-        end = EndReason::K6Exited(k6_exit);
-    }
-
-    let k6_exit = match &end {
-        EndReason::K6Exited(k6_exit) => k6_exit.clone(),
-        // In all other cases, k6 is still running.
-        _ => runner.stop_k6(&end, &mut process, signals).await,
+    // A failed request to k6 can mean that k6 has just died.
+    let has_request_failed = matches!(trigger, EndReason::Setup(_) | EndReason::NotResumed(_));
+    let exit_after_request = if has_request_failed {
+        timeout(SILENT_K6_TIMEOUT, process.wait_for_end())
+            .await
+            .ok()
+    } else {
+        None
     };
-    let is_time_over = matches!(end, EndReason::TimeOver);
-    let k6_exit = if is_time_over { k6_exit.after_planned_stop() } else { k6_exit };
-    let k6_exit = runner.teardown.add_to(k6_exit);
-    // The abort may be the scheduler's answer to this k6's failure, and must not hide it.
-    let has_failed_before_abort =
-        matches!(end, EndReason::Aborted(_)) && runner.has_k6_failed.get();
-    if matches!(end, EndReason::K6Exited(_)) || is_time_over || has_failed_before_abort {
-        end = EndReason::K6Exited(k6_exit.clone());
-    }
+    let has_k6_died = exit_after_request.is_some();
+    let k6_exit = if let EndReason::K6Exited(k6_exit) = &trigger {
+        k6_exit.clone()
+    } else if let Some(k6_exit) = exit_after_request {
+        k6_exit
+    } else {
+        runner.stop_k6(&trigger, &mut process, signals).await
+    };
     // The result needs each metric's type, such as Counter or Trend, and k6 may not have reported all of them.
     if runner.has_started() {
         tokio::select! {
@@ -233,7 +228,7 @@ async fn run_k6(
         }
     }
     // Report this runner's result first, because the summary below needs the results of all runners.
-    let exit_code = runner.report_end(end, k6_exit).await;
+    let exit_code = runner.report_end(trigger, k6_exit, has_k6_died).await;
     tokio::select! {
         // The scheduler chooses one runner per script to call handleSummary() with the merged metrics.
         () = runner.summarize_whole_test_if_chosen() => {}

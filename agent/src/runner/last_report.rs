@@ -1,5 +1,5 @@
 //! After k6 exits, the runner sends its last status report to the scheduler, with the test's result. This module
-//! creates that report, and determines the agent's exit code.
+//! creates that report.
 
 use std::time::Duration;
 
@@ -10,6 +10,7 @@ use tracing::{info, warn};
 
 use super::Runner;
 use crate::end::EndReason;
+use crate::end::decision::{End, EndFacts, decide_end};
 use crate::health::cpu_use_of_k6;
 use crate::k6::K6Exit;
 use crate::k6::results::{failed_thresholds, runner_result};
@@ -25,34 +26,36 @@ const NANOSECONDS_PER_TENTH: i64 = 100_000_000;
 impl Runner<'_> {
     /// Reports to the scheduler how this runner ended, with its result, and returns the agent's exit code.
     ///
-    /// `end`: why the runner ended. `k6_exit`: how k6 exited, by itself or because the agent stopped it.
-    pub(super) async fn report_end(&self, mut end: EndReason, k6_exit: K6Exit) -> u8 {
+    /// [`EndFacts`] explains the arguments.
+    pub(super) async fn report_end(
+        &self,
+        trigger: EndReason,
+        k6_exit: K6Exit,
+        has_k6_died: bool,
+    ) -> u8 {
         let last_sample_at = self.samples.finish();
-        let mut result = None;
         // There is no result if there was no test.
-        if self.has_started() {
-            result = Some(self.result(&k6_exit, last_sample_at));
-        }
-        if let Some(result) = &result
-            && let Some(threshold) =
-                threshold_that_ended_k6(result, &k6_exit, self.test.reads_log())
-        {
-            // This replaces any other reason, even an abort. The scheduler aborts all runners when a threshold stops
-            // one of them, so the abort may have arrived while the same threshold was already stopping k6 here.
-            end = EndReason::Threshold(threshold);
-        }
-
-        let mut exit_code = end.exit_code(k6_exit.code);
-        // If the agent evaluates the thresholds instead of k6, k6 exits with 0 even if one of them failed.
-        if let Some(result) = &result
-            && exit_code == 0
-            && self.agent_finds_failed_threshold(result)
-        {
-            exit_code = exit::THRESHOLDS;
-        }
+        let result = self
+            .has_started()
+            .then(|| self.result(&k6_exit, last_sample_at));
+        let End { reason: end, exit_code, k6_errors } = decide_end(EndFacts {
+            trigger,
+            k6_exit,
+            has_k6_died,
+            has_k6_failed: self.has_k6_failed.get(),
+            teardown: self.teardown.end(),
+            reads_log: self.test.reads_log(),
+            failed_aborting_thresholds: result
+                .as_ref()
+                .map(failed_aborting_thresholds)
+                .unwrap_or_default(),
+            agent_finds_failed_threshold: result
+                .as_ref()
+                .is_some_and(|result| self.agent_finds_failed_threshold(result)),
+        });
         let meaning = ExitMeaning::of(exit_code);
         let mut reason_in_report = end.explanation();
-        end.log_reason(&k6_exit.errors, &self.options.termination_log);
+        end.log_reason(&k6_errors, &self.options.termination_log);
         info!("exit code {exit_code}");
 
         // Compress the result, so that it fits into the report.
@@ -222,33 +225,18 @@ impl Runner<'_> {
     }
 }
 
-/// If a threshold with abortOnFail stopped k6, returns it, such as `checks rate>0.9`.
-///
-/// `reads_log`: whether the agent read k6's log.
-fn threshold_that_ended_k6(
-    result: &RunnerResult,
-    k6_exit: &K6Exit,
-    reads_log: bool,
-) -> Option<String> {
-    if ExitMeaning::of(k6_exit.code) != ExitMeaning::ThresholdFailed {
-        return None;
-    }
-    // k6 also uses this exit code if a threshold failed after the whole test. Only its log shows the difference.
-    let log_shows_no_abort = reads_log && !k6_exit.ended_by_threshold;
-    if log_shows_no_abort {
-        return None;
-    }
-    // Without the log, assume that any failed threshold with abortOnFail stopped k6.
+/// The thresholds with abortOnFail that fail for this runner's samples, such as `checks rate>0.9`.
+fn failed_aborting_thresholds(result: &RunnerResult) -> Vec<String> {
     let mut failed = Vec::new();
     for (metric, expressions) in &result.aborting_thresholds {
         for expression in expressions {
-            let has_failed = result.metrics[metric].thresholds[expression];
-            if has_failed {
+            let of_metric = result.metrics.get(metric);
+            if of_metric.is_some_and(|metric| metric.thresholds.get(expression) == Some(&true)) {
                 failed.push(format!("{metric} {expression}"));
             }
         }
     }
-    if failed.is_empty() { None } else { Some(failed.join(", ")) }
+    failed
 }
 
 /// Whether a threshold failed according to this runner's samples.

@@ -16,8 +16,9 @@ use tracing::warn;
 use super::Runner;
 use crate::agent_options::Setup;
 use crate::end::EndReason;
+use crate::end::decision::TeardownEnd;
+use crate::k6::Api;
 use crate::k6::api::{FunctionError, INTERRUPTED, has_failed};
-use crate::k6::{Api, K6Exit};
 
 /// If the scheduler's announcement never comes, teardown() runs anyway, this long after the latest possible end of the
 /// load.
@@ -52,24 +53,14 @@ impl Teardown {
         }
     }
 
-    /// How k6 would have exited if it had run teardown() itself. It decides on its exit code before it lingers.
-    pub fn add_to(&self, mut k6_exit: K6Exit) -> K6Exit {
-        let Some(outcome) = self.request.peek() else {
-            return k6_exit;
-        };
-        let has_completed_load = !k6_exit.ended_by_threshold
-            && matches!(k6_exit.code, 0 | exit::THRESHOLDS | exit::SCRIPT_FAILED);
-        if !has_completed_load {
-            // In k6, too, the reason for an early end comes first.
-            return k6_exit;
+    pub fn end(&self) -> TeardownEnd {
+        match self.request.peek() {
+            None => TeardownEnd::NotByAgent,
+            Some(Ok(_took)) => TeardownEnd::Passed,
+            Some(Err(error)) => {
+                TeardownEnd::Failed { exit_code: error.exit_code, error: error.to_string() }
+            }
         }
-        if let Err(error) = outcome {
-            k6_exit.code = error.exit_code;
-            k6_exit.errors = format!("teardown() failed: {error}");
-        } else if k6_exit.is_marked_as_failed {
-            k6_exit.code = exit::SCRIPT_FAILED;
-        }
-        k6_exit
     }
 }
 
