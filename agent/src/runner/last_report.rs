@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use protocol::measurements::PlannedLoad;
-use protocol::{ExitMeaning, Report, RunnerResult, exit};
+use protocol::{ExitMeaning, Report, RunnerResult};
 use tokio::time::Instant;
 use tracing::{info, warn};
 

@@ -4,7 +4,7 @@ use program::units::counted;
 use protocol::RunnerName;
 use results::{ENOUGH_RUNS, Finding, RunnerFinding, Summary};
 
-use crate::obstacle_text::{not_evaluated_text, ruled_out_text};
+use crate::obstacle_text::{not_evaluated_text, ruled_out_text, target_note_text};
 use crate::runner_text::{line_of_finding, runner_lines};
 use crate::verdict::verdict;
 use crate::warnings::with_name;
@@ -83,7 +83,8 @@ fn line(summary: &Summary, finding: &Finding, names_stage: bool) -> Option<Strin
             "the container {container} of {pod} starts k6 more than once, but only the first test ran: move every \
              test except the last to an init container of its own"
         ),
-        Finding::Progress(text) | Finding::TargetNotObserved(text) => text.clone(),
+        Finding::Progress(text) => text.clone(),
+        Finding::TargetNotObserved(note) => target_note_text(note),
         Finding::NeverAppeared { runners } => {
             format!("{} never appeared", counted(*runners, "runner"))
         }

@@ -15,6 +15,7 @@ use crate::findings::complete_problems;
 use crate::junit_file::CaseStatus::{Failed, Passed, Warning};
 use crate::junit_file::{self, Case, Suite};
 use crate::key_metrics::{KeyMetric, key_metrics};
+use crate::obstacle_text::target_note_text;
 use crate::runners_line::runners_line_with_stage;
 use crate::target_lines::target_warning;
 use crate::values::{compared_value_text, comparison_text, measured_text, missing_runners_text};
@@ -75,7 +76,9 @@ fn runners_cases(summary: &Summary) -> Vec<Case> {
             } else {
                 Warning
             },
-            text: text.unwrap_or_else(|| target.notes.join("; ")),
+            text: text.unwrap_or_else(|| {
+                Vec::from_iter(target.notes.iter().map(target_note_text)).join("; ")
+            }),
         });
     }
     cases.extend(errors_case(summary));

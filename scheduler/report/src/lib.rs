@@ -54,6 +54,7 @@ use serde_json::Value;
 use tracing::warn;
 
 pub use html::PAGE_RENEWED_EVERY;
+pub use obstacle_text::target_note_text;
 pub use result_files::{HTML_REPORT_FILE, remove_old, write_live, write_trial};
 pub use script_files::show_script_summary;
 pub use verdict::verdict;

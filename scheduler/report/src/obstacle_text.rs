@@ -1,7 +1,8 @@
 //! Says why something that the user asked for could not be checked.
 
+use program::units::clock_text;
 use results::history::Mismatch;
-use results::{Demand, Obstacle};
+use results::{Demand, Obstacle, TargetNote};
 
 /// `--min-load was not evaluated: no scenario plans its iterations`
 pub fn not_evaluated_text(demand: &Demand, obstacle: &Obstacle) -> String {
@@ -68,4 +69,28 @@ pub fn ruled_out_text(mismatches: &[Mismatch]) -> String {
         "--baseline-fail compared nothing, because the earlier runs {}",
         differences.join(", or ")
     )
+}
+
+/// What could not be observed of the target.
+pub fn target_note_text(note: &TargetNote) -> String {
+    match note {
+        TargetNote::BeganLate { second } => format!(
+            "the target was not observed before {}, so earlier events may be missing",
+            clock_text(*second)
+        ),
+        TargetNote::NotListed { pods } => {
+            format!("the API server did not list the pods of {pods} in time")
+        }
+        TargetNote::MetricsGap { pods, time } => format!(
+            "the CPU and memory of {pods} are unknown from {} to {}: metrics-server had no data, or tminus was not \
+             running",
+            clock_text(time.start),
+            clock_text(time.end)
+        ),
+        TargetNote::NoMetrics { pods } => format!(
+            "metrics-server did not measure {pods} during the test. By default, it measures only once a minute, so it \
+             can miss short tests"
+        ),
+        TargetNote::Problem(text) => text.clone(),
+    }
 }

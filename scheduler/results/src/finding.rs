@@ -8,7 +8,8 @@ use protocol::{Protocol, RunnerName, StageName};
 
 use crate::history::Mismatch;
 use crate::{
-    Difference, ExitReason, Outage, PartOfLoad, RunnerFinding, Summary, Threshold, Verdict,
+    Difference, ExitReason, Outage, PartOfLoad, RunnerFinding, Summary, TargetNote, Threshold,
+    Verdict,
 };
 
 /// What a finding means for the verdict.
@@ -121,8 +122,7 @@ pub enum Finding {
     // The target.
     /// The target was restarted or redeployed, or lost a pod.
     TargetDisrupted,
-    /// What could not be observed, in the words of the observer.
-    TargetNotObserved(String),
+    TargetNotObserved(TargetNote),
 }
 
 /// An error that prevented the start of a stage, or ended it early.

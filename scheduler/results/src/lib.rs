@@ -68,6 +68,7 @@ pub use script_data::metrics_for_script;
 pub use series::{AtLimit, Series};
 pub use summary::{Context, State, Summary, judge, summarize_not_started, summarize_so_far};
 pub use target_activity::{Query, TargetActivity};
+pub use target_notes::TargetNote;
 pub use target_pods::{PodCount, PodHistory, SAME_MOMENT_SECONDS};
 pub use target_threshold::is_about_target;
 pub use target_workload::{Event, Workload};

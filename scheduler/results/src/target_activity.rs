@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 
 use crate::target_notes::{are_all_events_known, target_notes};
-use crate::{ObservedPods, Reading, Recording, Series, Workload};
+use crate::{ObservedPods, Reading, Recording, Series, TargetNote, Workload};
 
 #[derive(Debug, Default)]
 pub struct TargetActivity {
@@ -16,8 +16,8 @@ pub struct TargetActivity {
     /// Over how many seconds metrics-server says that it averages CPU values.
     pub window_seconds: i64,
     pub queries: Vec<Query>,
-    /// What could not be observed, and what to do about it.
-    pub notes: Vec<String>,
+    /// What could not be observed.
+    pub notes: Vec<TargetNote>,
 }
 
 /// The answer to a `--query`.

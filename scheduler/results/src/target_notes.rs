@@ -1,22 +1,47 @@
-//! Says what could not be observed of the target during a test, and what to do about it.
+//! Finds what could not be observed of the target during a test.
 
 use std::ops::Range;
-
-use program::units::clock_text;
 
 use crate::{ObservedPods, Recording};
 
 /// By default, metrics-server measures once a minute, so a much longer time without any reading is worth a note.
 const LONGEST_USUAL_GAP_SECONDS: i64 = 90;
 
+/// Something that could not be observed. `pods` names an `--observe`, and times are in seconds after the start.
+#[derive(Debug, Clone)]
+pub enum TargetNote {
+    /// `start --wait` attached to a test that was already running.
+    BeganLate {
+        second: i64,
+    },
+    NotListed {
+        pods: String,
+    },
+    MetricsGap {
+        pods: String,
+        time: Range<i64>,
+    },
+    NoMetrics {
+        pods: String,
+    },
+    /// A problem that the observer has met, and worded.
+    Problem(String),
+}
+
 /// `test`: its start and its end, in Unix time.
-pub fn target_notes(recording: &Recording, test: &Range<i64>) -> Vec<String> {
+pub fn target_notes(recording: &Recording, test: &Range<i64>) -> Vec<TargetNote> {
     let mut notes = Vec::new();
     for observed in &recording.observed {
         notes.extend(missing_pods_note(observed).or_else(|| missing_metrics_note(observed, test)));
     }
     notes.extend(late_start_note(recording, test));
-    notes.extend(recording.prometheus_problems.iter().cloned());
+    notes.extend(
+        recording
+            .prometheus_problems
+            .iter()
+            .cloned()
+            .map(TargetNote::Problem),
+    );
     notes
 }
 
@@ -28,48 +53,37 @@ pub fn are_all_events_known(recording: &Recording, test: &Range<i64>) -> bool {
         && late_start_note(recording, test).is_none()
 }
 
-/// `start --wait` can attach to a test that is already running.
-fn late_start_note(recording: &Recording, test: &Range<i64>) -> Option<String> {
+fn late_start_note(recording: &Recording, test: &Range<i64>) -> Option<TargetNote> {
     if !recording.has_missed_start || recording.observed.is_empty() {
         return None;
     }
-    let began = clock_text(recording.seconds_missed(test));
-    Some(format!(
-        "the target was not observed before {began}, so earlier events may be missing"
-    ))
+    Some(TargetNote::BeganLate { second: recording.seconds_missed(test) })
 }
 
-fn missing_pods_note(observed: &ObservedPods) -> Option<String> {
+fn missing_pods_note(observed: &ObservedPods) -> Option<TargetNote> {
     if observed.watch_problem.is_some() {
-        observed.watch_problem.clone()
+        observed.watch_problem.clone().map(TargetNote::Problem)
     } else if !observed.are_listed {
-        Some(format!("the API server did not list the pods of {} in time", observed.name))
+        Some(TargetNote::NotListed { pods: observed.name.clone() })
     } else {
-        observed.pods.is_empty().then(|| observed.no_pods_text())
+        observed
+            .pods
+            .is_empty()
+            .then(|| TargetNote::Problem(observed.no_pods_text()))
     }
 }
 
-fn missing_metrics_note(observed: &ObservedPods, test: &Range<i64>) -> Option<String> {
-    let name = &observed.name;
+fn missing_metrics_note(observed: &ObservedPods, test: &Range<i64>) -> Option<TargetNote> {
+    let pods = observed.name.clone();
     if observed.metrics_problem.is_some() {
-        return observed.metrics_problem.clone();
+        return observed.metrics_problem.clone().map(TargetNote::Problem);
     }
     let gap = longest_gap(observed, test);
     if gap.end - gap.start > LONGEST_USUAL_GAP_SECONDS {
-        let from = clock_text(gap.start - test.start);
-        let to = clock_text(gap.end - test.start);
-        return Some(format!(
-            "the CPU and memory of {name} are unknown from {from} to {to}: metrics-server had no data, or tminus was \
-             not running"
-        ));
+        let time = gap.start - test.start..gap.end - test.start;
+        return Some(TargetNote::MetricsGap { pods, time });
     }
-    if gap == *test {
-        return Some(format!(
-            "metrics-server did not measure {name} during the test. By default, it measures only once a minute, so it \
-             can miss short tests"
-        ));
-    }
-    None
+    (gap == *test).then_some(TargetNote::NoMetrics { pods })
 }
 
 /// The longest part of the test for which no pod has a reading, in Unix time.

@@ -239,7 +239,9 @@ async fn target_activity(
     let activity = TargetActivity::new(&target.recording(), &test_period);
     if run.is_trial() {
         // The log does not show a trial's result, so its notes would go unseen.
-        activity.notes.iter().for_each(warn_once);
+        for note in &activity.notes {
+            warn_once(report::target_note_text(note));
+        }
     }
     Some(activity)
 }

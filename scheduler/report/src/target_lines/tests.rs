@@ -15,7 +15,7 @@ use crate::document::VerdictKind;
 use crate::run_document::document;
 use crate::target_table::target_table;
 use crate::values::MEBIBYTE;
-use crate::{html, junit, markdown, text};
+use crate::{html, junit, markdown, target_note_text, text};
 
 const TEST: Range<i64> = 0..90;
 /// In place of a value: there is no reading.
@@ -257,7 +257,7 @@ fn what_was_not_observed_gets_a_note() {
         (recording(Vec::new()), TEST, "--observe found no pods in shop", false),
     ] {
         let target = TargetActivity::new(&recording, &test);
-        let notes = target.notes.join("; ");
+        let notes = Vec::from_iter(target.notes.iter().map(target_note_text)).join("; ");
         assert!(notes.starts_with(note) && notes.is_empty() == note.is_empty(), "{notes}");
         assert_eq!(target.are_all_events_known, are_all_events_known, "{notes}");
     }
