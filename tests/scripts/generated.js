@@ -11,19 +11,32 @@ const points = new Trend('points');
 export const options = plan.options;
 
 function get(path) {
-  http.get(`${__ENV.TARGET}/${__ENV.TMINUS_STAGE}/${path}`, { tags: { name: 'shop' } });
+  http.get(`${__ENV.TARGET}/${__ENV.TMINUS_STAGE}/${path}`, { tags: { name: plan.tag } });
 }
 
 export function setup() {
   get(`setup/${plan.name}`);
 }
 
+// In a pair of runs, an iteration's number and sample must not depend on the runner that gets it.
+function numberOfIteration() {
+  if (!plan.isRepeatable) {
+    return exec.scenario.iterationInInstance;
+  }
+  return exec.scenario.executor === 'per-vu-iterations' ? exec.vu.iterationInScenario : exec.scenario.iterationInTest;
+}
+
 export default function () {
-  const number = exec.scenario.iterationInInstance;
+  const number = numberOfIteration();
+  const sample = (37 * number + (plan.isRepeatable ? 0 : 11 * Number(__ENV.TMINUS_INDEX))) % 101;
+  const request = (answer) => get(`load/${plan.name}/${exec.scenario.name}/${answer}/${sample}`);
+  if (exec.scenario.name === 'cold' && number === 0) {
+    // This request and its iteration begin before the cut of --skip-first, and end after it.
+    request('crosses');
+    return;
+  }
   const usual = exec.scenario.name === 'cold' ? 'refused' : 'quick';
-  const answer = number % 4 === 3 ? plan.trouble : usual;
-  const sample = (37 * number + 11 * Number(__ENV.TMINUS_INDEX)) % 101;
-  get(`load/${plan.name}/${exec.scenario.name}/${answer}/${sample}`);
+  request(number % 4 === 3 ? plan.trouble : usual);
   points.add(sample);
   sleep(0.1);
 }

@@ -1,18 +1,23 @@
 //! Random load tests, with each result held against what the target saw: executors × scenarios × scripts × runners ×
 //! `--split` × `--setup` × `--warm-up` × `--skip-first` × a target that is slow, refuses or hangs.
-//! `make test-generated` runs as many as you like.
+//! Half of them run twice, with a difference that must not matter. `make test-generated` runs as many as you like.
 
+mod choices;
+mod execution;
 mod load_plan;
+mod pairs;
 
 use std::sync::Mutex;
 use std::time::{Duration, Instant};
-use std::{panic, thread};
+use std::{env, panic, thread};
 
 use serde_json::Value;
-use tminus_tests::run::summary;
-use tminus_tests::{Local, Process, number, percentile, random};
+use tminus_tests::{number, percentile, random};
 
-use load_plan::{GRACEFUL_STOP, LoadPlan};
+use choices::{Choices, seeds_for_all_values};
+use execution::Execution;
+use load_plan::{GRACEFUL_STOP, LoadPlan, SKIPPED};
+use pairs::{check_pair, twin_of};
 
 /// How long the target takes for a slow request, in ms.
 const SLOW: f64 = 200.0;
@@ -22,6 +27,8 @@ const LEEWAY: f64 = 2.0;
 fn latency(path: &str) -> Duration {
     if path.contains("/hangs/") {
         Duration::from_secs(50)
+    } else if path.contains("/crosses/") && path.contains("/main/") {
+        Duration::from_secs_f64(SKIPPED)
     } else if path.contains("/slow/") {
         Duration::from_secs_f64(SLOW / 1e3)
     } else {
@@ -61,14 +68,8 @@ struct Finished {
 }
 
 impl Finished {
-    fn run(plan: LoadPlan) -> Self {
-        let local = Local::with_latency(latency);
-        let scripts = plan.write(local.directory.path());
-        let scripts = Vec::from_iter(scripts.iter().map(|path| path.as_path()));
-        let mut command = local.command(&scripts, "--output json");
-        let mut process = Process::start(command.args(plan.options()));
-        let code = process.code();
-        let requests = local.target.all_requests().into_iter();
+    fn new(plan: LoadPlan, run: &Execution) -> Self {
+        let requests = run.requests.iter().cloned();
         let requests = Vec::from_iter(requests.map(|(path, at)| Request { path, at }));
         let is_judged_load = |it: &&Request| it.is("main") && it.is("load") && !it.is("cold");
         let first_judged = requests.iter().filter(is_judged_load).map(|it| it.at).min();
@@ -76,11 +77,13 @@ impl Finished {
             request.is("main") && (!plan.skips_first || Some(request.at) >= first_judged)
         };
         let (requests, other_requests) = requests.into_iter().partition(is_judged);
-        // The first result is that of the warm-up.
-        let output = process.output();
-        let last_result = output.lines().rfind(|line| line.starts_with('{'));
-        let summary = summary(last_result.unwrap_or(&output));
-        Self { plan, requests, other_requests, summary, code }
+        Self {
+            plan,
+            requests,
+            other_requests,
+            summary: run.summary.clone(),
+            code: run.code,
+        }
     }
 
     /// The warm-up comes before the load, and teardown() after it.
@@ -93,6 +96,11 @@ impl Finished {
         };
         let warm_up = self.other_requests.iter().filter(|it| it.is("warm-up"));
         let end_of_warm_up = warm_up.map(|it| it.at).max();
+        let crosses_cut = self
+            .other_requests
+            .iter()
+            .any(|it| it.is("main") && it.is("crosses"));
+        assert_eq!(crosses_cut, self.plan.skips_first);
         assert_eq!(end_of_warm_up.is_some(), self.plan.has_warm_up);
         assert!(end_of_warm_up < times("load").min());
         // Otherwise, k6 runs teardown() itself, and the result says so.
@@ -130,11 +138,13 @@ impl Finished {
         assert_eq!(self.metric("iterations", "count"), self.points().len() as f64);
     }
 
-    /// Returns how many of the planned iterations completed, and how many were planned.
-    fn check_scenarios(&self) -> (f64, f64) {
+    /// Returns the share of its planned iterations that each script completed, if it plans any.
+    fn check_scenarios(&self) -> Vec<f64> {
         let copies = if self.plan.is_split { 1 } else { self.plan.runners };
         let (mut all_completed, mut all_planned) = (0.0, 0.0);
+        let mut shares = Vec::new();
         for script in &self.plan.scripts {
+            let (mut script_completed, mut script_planned) = (0.0, 0.0);
             for scenario in &script.scenarios {
                 let is_row = |row: &&Value| {
                     row["name"] == scenario.name
@@ -153,17 +163,22 @@ impl Finished {
                     let most = planned + self.plan.runners as f64;
                     let due = completed + hanging + number(&row["dropped"]);
                     assert!(due <= most, "{row}");
-                    all_completed += completed.min(planned);
+                    script_completed += completed.min(planned);
                     // The last iteration of a ramp is due just when its time is over, so k6 may not start it.
                     let optional = if scenario.is_ramping_rate() { copies as f64 } else { 0.0 };
-                    all_planned += due.clamp(planned - optional, planned);
+                    script_planned += due.clamp(planned - optional, planned);
                 }
+            }
+            all_completed += script_completed;
+            all_planned += script_planned;
+            if script_planned > 0.0 {
+                shares.push(script_completed / script_planned);
             }
         }
         let load = &self.summary["tminus"]["load"];
         assert_eq!(load["planned"].as_f64().unwrap_or(0.0), all_planned);
         assert_eq!(load["made"].as_f64().unwrap_or(0.0), all_completed);
-        (all_completed, all_planned)
+        shares
     }
 
     fn check_duration_and_rate(&self) {
@@ -204,7 +219,7 @@ impl Finished {
         for request in self.requests.iter().filter(|it| it.is_answered()) {
             latencies.push(if request.is("slow") { SLOW } else { 0.0 });
         }
-        let by_name = &self.summary["tminus"]["byRequest"]["GET shop"];
+        let by_name = &self.summary["tminus"]["byRequest"][format!("GET {}", self.plan.tag)];
         for (statistic, percent) in [("med", 50.0), ("p(95)", 95.0), ("p(99)", 99.0)] {
             // With more samples, a runner reports only their percentiles.
             let tolerance = if points.len() <= 200 { 1e-9 } else { 2.0 };
@@ -217,7 +232,7 @@ impl Finished {
         }
     }
 
-    fn check_verdict(&self, completed: f64, planned: f64) {
+    fn check_verdict(&self, completed_shares: &[f64]) {
         let mut has_failed = percentile(&self.points(), 90.0) >= self.plan.most_points;
         for script in self
             .plan
@@ -229,7 +244,9 @@ impl Finished {
             let refused = self.count(|it| is_own(it) && it.is("refused"));
             has_failed |= refused / self.count(|it| is_own(it) && it.is_answered()) >= 0.1;
         }
-        has_failed |= self.plan.has_min_load && (planned == 0.0 || completed / planned < 0.9);
+        let has_enough_load =
+            !completed_shares.is_empty() && completed_shares.iter().all(|share| *share >= 0.9);
+        has_failed |= self.plan.has_min_load && !has_enough_load;
         assert_eq!(self.code, if has_failed { 99 } else { 0 });
     }
 }
@@ -238,32 +255,59 @@ fn highest(numbers: impl Iterator<Item = f64>) -> f64 {
     numbers.fold(0.0, f64::max)
 }
 
-fn agrees_with_target(seed: u64) -> bool {
-    let finished = Finished::run(LoadPlan::new(seed));
+/// Runs a test, and holds its result against what the target saw.
+fn run_and_check(plan: LoadPlan) -> Execution {
+    let run = Execution::of(&plan, latency);
+    let finished = Finished::new(plan, &run);
     let checked = panic::catch_unwind(|| {
+        run.check_agreement();
         finished.check_order();
         finished.check_counts();
-        let (completed, planned) = finished.check_scenarios();
+        let completed_shares = finished.check_scenarios();
         finished.check_duration_and_rate();
         finished.check_percentiles();
-        finished.check_verdict(completed, planned);
+        finished.check_verdict(&completed_shares);
+    });
+    assert!(checked.is_ok(), "{:?}\n{}\n", finished.plan, finished.summary["tminus"]);
+    run
+}
+
+fn is_right(seed: u64) -> bool {
+    let plan = LoadPlan::new(&mut Choices::new(seed));
+    let checked = panic::catch_unwind(|| {
+        thread::scope(|scope| {
+            let twin = twin_of(&plan).map(|twin| scope.spawn(|| run_and_check(twin)));
+            let first = run_and_check(plan.clone());
+            if let Some(twin) = twin {
+                check_pair(&first, &twin.join().expect("the second run is right by itself"));
+            }
+        });
     });
     if checked.is_err() {
-        eprintln!("TMINUS_SEED={seed}: {:?}\n{}\n", finished.plan, finished.summary["tminus"]);
+        eprintln!("TMINUS_SEED={seed}: {plan:?}\n");
     }
     checked.is_ok()
 }
 
+/// Those that the user has asked for, or else a few that reach every value of every choice.
+fn seeds() -> Vec<u64> {
+    if env::var_os("TMINUS_SEED").is_some() || env::var_os("TMINUS_ROUNDS").is_some() {
+        random::seeds_from(1, 1)
+    } else {
+        seeds_for_all_values(|choices| drop(LoadPlan::new(choices)))
+    }
+}
+
 #[test]
 fn every_number_is_what_the_target_saw() {
-    let seeds = Mutex::new(random::seeds_from(1, 8));
+    let seeds = Mutex::new(seeds());
     let wrong = Mutex::new(Vec::new());
     let next_seed = || seeds.lock().expect("no thread panics with it").pop();
     thread::scope(|scope| {
         for _ in 0..4 {
             scope.spawn(|| {
                 while let Some(seed) = next_seed() {
-                    if !agrees_with_target(seed) {
+                    if !is_right(seed) {
                         wrong.lock().expect("no thread panics with it").push(seed);
                     }
                 }

@@ -4,16 +4,27 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use serde_json::{Value, json};
-use tminus_tests::{Random, script};
+use tminus_tests::script;
+
+use super::choices::Choices;
+use super::pairs::{Variation, Way};
 
 /// How long k6 waits for an iteration that hangs, in seconds. A busy machine must finish all others within this time.
 pub const GRACEFUL_STOP: f64 = 4.0;
 /// When the judged scenarios begin with `--skip-first`, in seconds. A busy machine must finish a few requests before.
-const SKIPPED: f64 = 4.0;
+pub const SKIPPED: f64 = 4.0;
 /// How long each timed scenario runs, in seconds.
 const DURATION: f64 = 2.0;
+const EXECUTORS: [&str; 6] = [
+    "constant-vus",
+    "ramping-vus",
+    "shared-iterations",
+    "per-vu-iterations",
+    "constant-arrival-rate",
+    "ramping-arrival-rate",
+];
 
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub struct LoadPlan {
     pub scripts: Vec<Script>,
     /// For each script.
@@ -26,9 +37,14 @@ pub struct LoadPlan {
     pub has_warm_up: bool,
     /// Whether each script begins with a scenario against a cold target, which `--skip-first` leaves out.
     pub skips_first: bool,
+    /// The tag `name` of all requests.
+    pub tag: &'static str,
+    pub way: Way,
+    /// How a second run differs. If there is one, no count depends on timing.
+    pub variation: Option<Variation>,
 }
 
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub struct Script {
     pub name: &'static str,
     pub scenarios: Vec<Scenario>,
@@ -38,7 +54,7 @@ pub struct Script {
     pub limits_failures: bool,
 }
 
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub struct Scenario {
     pub name: &'static str,
     options: Value,
@@ -49,28 +65,54 @@ pub struct Scenario {
 }
 
 impl LoadPlan {
-    pub fn new(seed: u64) -> Self {
-        let random = &mut Random::new(seed);
-        let names = random.one_of(&[&["shop"][..], &["shop"], &["pay", "browse"]]);
-        let setups = if names.len() == 1 {
+    pub fn new(choices: &mut Choices) -> Self {
+        let variation = if choices.one_in("pair", 2) {
+            let variations = [
+                Variation::OrderOfScripts,
+                Variation::NumberOfRunners,
+                Variation::Names,
+                Variation::Way(Way::InCommand),
+                Variation::Way(Way::StartedTwice),
+            ];
+            Some(choices.one_of("variation", &variations))
+        } else {
+            None
+        };
+        let (one_script, two_scripts) = (&["shop"][..], &["pay", "browse"][..]);
+        let names = match variation {
+            Some(Variation::OrderOfScripts) => two_scripts,
+            Some(Variation::NumberOfRunners | Variation::Way(_)) => one_script,
+            Some(Variation::Names) | None => {
+                choices.one_of("scripts", &[one_script, one_script, two_scripts])
+            }
+        };
+        let varies_runners = variation == Some(Variation::NumberOfRunners);
+        let setups = if varies_runners {
+            &["once"][..]
+        } else if names.len() == 1 {
             &["early", "k6", "once"][..]
         } else {
             &["early", "k6"]
         };
-        let skips_first = random.below(4) == 0;
+        let can_warm_up = variation != Some(Variation::Way(Way::StartedTwice));
+        let skips_first = choices.one_in("--skip-first", 4);
         let first_start = if skips_first { SKIPPED } else { 0.0 };
+        let mut scripts = Vec::new();
+        for name in names {
+            scripts.push(Script::new(name, first_start, variation.is_some(), choices));
+        }
         Self {
-            scripts: names
-                .iter()
-                .map(|name| Script::new(name, first_start, random))
-                .collect(),
+            scripts,
             skips_first,
-            has_warm_up: random.below(5) == 0,
-            runners: 1 + random.below(3),
-            is_split: random.below(3) == 0,
-            setup: random.one_of(setups),
-            most_points: random.one_of(&[70.25, 1000.0, 1000.0]),
-            has_min_load: random.below(3) == 0,
+            has_warm_up: can_warm_up && choices.one_in("--warm-up", 5),
+            runners: choices.one_of("--runners", &[1, 2, 3]),
+            is_split: varies_runners || choices.one_in("--split", 3),
+            setup: choices.one_of("--setup", setups),
+            most_points: choices.one_of("--threshold", &[70.25, 1000.0, 1000.0]),
+            has_min_load: choices.one_in("--min-load", 3),
+            tag: "shop",
+            way: Way::Local,
+            variation,
         }
     }
 
@@ -80,48 +122,77 @@ impl LoadPlan {
         let mut paths = Vec::new();
         for script in &self.scripts {
             let path = directory.join(format!("{}.js", script.name));
-            let code =
-                template.replace("= PLAN", &format!("= {}", script.as_json(self.skips_first)));
+            let code = template.replace("= PLAN", &format!("= {}", script.as_json(self)));
             fs::write(&path, code).expect("there is room");
             paths.push(path);
         }
         paths
     }
 
-    /// The options of `tminus local`.
-    pub fn options(&self) -> Vec<String> {
-        let mut options = vec![
-            format!("--runners={}", self.runners),
-            format!("--setup={}", self.setup),
-            format!("--threshold=points: p(90)<{}", self.most_points),
-            // A busy machine is no reason to fail.
-            "--late-tolerance=1m".to_owned(),
-        ];
+    /// The options that both `tminus local` and the agents have.
+    pub fn options_of_runners(&self) -> Vec<String> {
+        let mut options = words(&format!("--runners {} --setup {}", self.runners, self.setup));
         options.extend(self.is_split.then(|| "--split".to_owned()));
-        options.extend(self.has_min_load.then(|| "--min-load=90%".to_owned()));
-        options.extend(self.has_warm_up.then(|| "--warm-up=50%,1s".to_owned()));
-        options.extend(
-            self.skips_first
-                .then(|| format!("--skip-first={}s", SKIPPED - 0.5)),
-        );
+        options.extend(self.skip_first());
         options
+    }
+
+    /// The options that only `tminus` has.
+    pub fn options_of_test(&self) -> Vec<String> {
+        // A busy machine is no reason to fail.
+        let mut line = format!("--late-tolerance 1m --threshold points:p(90)<{}", self.most_points);
+        if self.has_min_load {
+            line += " --min-load 90%";
+        }
+        if self.has_warm_up {
+            line += " --warm-up 50%,1s";
+        }
+        words(&line)
+    }
+
+    pub fn skip_first(&self) -> Vec<String> {
+        if self.skips_first {
+            words(&format!("--skip-first {}s", SKIPPED - 0.5))
+        } else {
+            Vec::new()
+        }
     }
 }
 
+fn words(line: &str) -> Vec<String> {
+    line.split(' ').map(str::to_owned).collect()
+}
+
 impl Script {
-    fn new(name: &'static str, first_start: f64, random: &mut Random) -> Self {
-        let trouble = random.one_of(&["quick", "slow", "refused", "hangs"]);
-        let names = &["first", "second", "third"][..=random.below(3)];
-        let scenarios = names
-            .iter()
-            .map(|name| Scenario::new(name, first_start, trouble == "hangs", random));
-        let scenarios = scenarios.collect();
-        Self { name, scenarios, trouble, limits_failures: random.below(2) == 0 }
+    fn new(
+        name: &'static str,
+        first_start: f64,
+        is_repeatable: bool,
+        choices: &mut Choices,
+    ) -> Self {
+        let trouble = choices.one_of("trouble", &["quick", "slow", "refused", "hangs"]);
+        let hangs = trouble == "hangs";
+        let executors = match (is_repeatable, hangs) {
+            (true, true) => &["per-vu-iterations"][..],
+            (true, false) => &["per-vu-iterations", "shared-iterations"],
+            (false, _) => &EXECUTORS,
+        };
+        let mut scenarios = Vec::new();
+        for name in &["first", "second", "third"][..choices.one_of("scenarios", &[1, 2, 3])] {
+            let executor = choices.one_of("executor", executors);
+            scenarios.push(Scenario::new(name, executor, first_start, hangs, choices));
+        }
+        Self {
+            name,
+            scenarios,
+            trouble,
+            limits_failures: choices.one_in("own threshold", 2),
+        }
     }
 
-    fn as_json(&self, begins_cold: bool) -> Value {
+    fn as_json(&self, plan: &LoadPlan) -> Value {
         let mut options = json!({});
-        if begins_cold {
+        if plan.skips_first {
             options["scenarios"]["cold"] =
                 json!({"executor": "shared-iterations", "vus": 3, "iterations": 3});
         }
@@ -131,7 +202,7 @@ impl Script {
         if self.limits_failures {
             options["thresholds"] = json!({"http_req_failed": ["rate<0.1"]});
         }
-        json!({"name": self.name, "trouble": self.trouble, "options": options})
+        json!({"name": self.name, "trouble": self.trouble, "options": options, "tag": plan.tag, "isRepeatable": plan.variation.is_some()})
     }
 }
 
@@ -140,42 +211,48 @@ impl Scenario {
         self.options["executor"] == "ramping-arrival-rate"
     }
 
-    fn new(name: &'static str, first_start: f64, hangs: bool, random: &mut Random) -> Self {
-        let vus = 1 + random.below(4);
-        let count = 4 + random.below(9);
+    fn new(
+        name: &'static str,
+        executor: &str,
+        first_start: f64,
+        hangs: bool,
+        choices: &mut Choices,
+    ) -> Self {
+        let vus = choices.one_of("vus", &[1, 2, 3, 4]);
+        let count = choices.one_of("count", &Vec::from_iter(4..=12));
         let duration = format!("{DURATION}s");
         let max_duration = if hangs { &duration } else { "10m" };
         let graceful_stop = if hangs { format!("{GRACEFUL_STOP}s") } else { "1m".to_owned() };
-        let (mut options, iterations) = match random.below(6) {
-            0 => (json!({"executor": "constant-vus", "vus": vus, "duration": duration}), None),
-            1 => {
+        let (mut options, iterations) = match executor {
+            "constant-vus" => (json!({"vus": vus, "duration": duration}), None),
+            "ramping-vus" => {
                 let options = json!({
-                    "executor": "ramping-vus", "startVUs": 1, "gracefulRampDown": graceful_stop,
+                    "startVUs": 1, "gracefulRampDown": graceful_stop,
                     "stages": [{"duration": duration, "target": vus}],
                 });
                 (options, None)
             }
-            2 => {
+            "shared-iterations" => {
                 let options = json!({
-                    "executor": "shared-iterations", "vus": vus, "iterations": count, "maxDuration": max_duration,
+                    "vus": vus, "iterations": count, "maxDuration": max_duration,
                 });
                 (options, Some(count))
             }
-            3 => {
+            "per-vu-iterations" => {
                 let options = json!({
-                    "executor": "per-vu-iterations", "vus": vus, "iterations": count, "maxDuration": max_duration,
+                    "vus": vus, "iterations": count, "maxDuration": max_duration,
                 });
                 (options, Some(vus * count))
             }
-            4 => {
+            "constant-arrival-rate" => {
                 let options = json!({
-                    "executor": "constant-arrival-rate", "rate": count, "duration": duration, "preAllocatedVUs": vus,
+                    "rate": count, "duration": duration, "preAllocatedVUs": vus,
                 });
                 (options, Some(2 * count))
             }
             _ => {
                 let options = json!({
-                    "executor": "ramping-arrival-rate", "startRate": 2, "preAllocatedVUs": vus,
+                    "startRate": 2, "preAllocatedVUs": vus,
                     "stages": [{"duration": duration, "target": count}],
                 });
                 (options, Some(2 + count))
@@ -184,9 +261,10 @@ impl Scenario {
         let start = if name == "first" {
             0.0
         } else {
-            random.one_of(&[0.0, 1.0, DURATION])
+            choices.one_of("startTime", &[0.0, 1.0, DURATION])
         };
         let start = first_start + start;
+        options["executor"] = executor.into();
         options["startTime"] = format!("{start}s").into();
         options["gracefulStop"] = graceful_stop.into();
         Self { name, options, iterations, planned_end: start + DURATION }

@@ -1,0 +1,135 @@
+//! Runs a generated test, and collects what it has left behind.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant};
+
+use serde_json::Value;
+use tminus_tests::{Local, Process, Run, Target};
+
+use super::load_plan::LoadPlan;
+use super::pairs::Way;
+
+pub struct Execution {
+    pub code: i32,
+    pub output: String,
+    /// The path and the time of each request that arrived at the target.
+    pub requests: Vec<(String, Instant)>,
+    pub summary: Value,
+    markdown: String,
+    page: String,
+    junit: String,
+}
+
+impl Execution {
+    /// `latency`: how long the target takes to answer a path.
+    pub fn of(plan: &LoadPlan, latency: fn(&str) -> Duration) -> Self {
+        if plan.way == Way::StartedTwice {
+            return Self::start_twice(plan, latency);
+        }
+        let local = Local::with_latency(latency);
+        let mut command = local.command(&[], "");
+        command
+            .args(plan.options_of_runners())
+            .args(plan.options_of_test());
+        let scripts = plan.write(local.directory.path());
+        if plan.way == Way::InCommand {
+            command.args(["--", "sh", "-c", &format!("k6 run {}", scripts[0].display())]);
+        } else {
+            command.args(scripts);
+        }
+        Self::collect(
+            Process::start(&mut command),
+            &local.target,
+            &local.directory.path().join("out"),
+        )
+    }
+
+    /// Starts the agents by hand. The result is that of a second `tminus start`, which is given none of the gates.
+    fn start_twice(plan: &LoadPlan, latency: fn(&str) -> Duration) -> Self {
+        let target = Target::start("127.0.0.1:0", latency).expect("it listens");
+        let run = Run { target, ..Run::default() };
+        let script = plan.write(run.directory.path()).remove(0);
+        let mut agents = Vec::new();
+        for index in 0..plan.runners {
+            let mut options = plan.options_of_runners();
+            options.extend(["--index".to_owned(), index.to_string()]);
+            agents.push(run.agent_with(
+                &script,
+                &format!("runner-{}", index + 1),
+                &words(&options),
+            ));
+        }
+        let runners = plan.runners.to_string();
+        let common = ["--runners", &runners, "--lead", "1s", "--wait"];
+        let mut first = plan.options_of_test();
+        first.extend(plan.skip_first());
+        run.start(&[&common, &words(&first)[..]].concat()).code();
+
+        let results: PathBuf = run.directory.path().join("out");
+        let second = run.start(&[&common[..], &["--results", &results.to_string_lossy()]].concat());
+        Self::collect(second, &run.target, &results.join("main"))
+    }
+
+    fn collect(mut tminus: Process, target: &Target, results: &Path) -> Self {
+        let code = tminus.code();
+        let output = tminus.output();
+        let read = |name| {
+            let content = fs::read_to_string(results.join(name));
+            content.unwrap_or_else(|error| panic!("{name}: {error}\n{output}"))
+        };
+        Self {
+            code,
+            requests: target.all_requests(),
+            summary: serde_json::from_str(&read("summary.json")).expect("it is JSON"),
+            markdown: unescaped(&read("summary.md")),
+            page: unescaped(&read("report.html")),
+            junit: unescaped(&read("junit.xml")),
+            output,
+        }
+    }
+
+    pub fn verdict(&self) -> &str {
+        self.summary["tminus"]["verdict"]
+            .as_str()
+            .expect("it is a text")
+    }
+
+    /// The exit code, the last line and all four files must have the same verdict.
+    pub fn check_agreement(&self) {
+        let Self { code, markdown, page, junit, .. } = self;
+        let verdict = self.verdict();
+        let (mark, beginning, colours) = match code {
+            0 if verdict.contains(", but ") => ("✓", "passed".to_owned(), &["doubtful"][..]),
+            // A runner that lacked CPU time also makes it amber.
+            0 => ("✓", "passed".to_owned(), &["passed", "doubtful"][..]),
+            _ => ("✗", format!("failed with exit code {code}"), &["failed"][..]),
+        };
+        assert!(verdict.starts_with(&beginning), "{code}: {verdict}");
+        assert_eq!(self.summary["tminus"]["exitCode"], *code);
+
+        let last_line = self
+            .output
+            .trim_end()
+            .lines()
+            .last()
+            .unwrap_or_default()
+            .trim();
+        assert!(last_line.starts_with(mark) && last_line.ends_with(verdict), "{last_line}");
+        let heading = markdown.lines().next().unwrap_or_default();
+        assert!(heading.contains(mark) && heading.ends_with(verdict), "{heading}");
+        let has_colour =
+            |colour: &&str| page.contains(&format!(r#"<b class="{colour}">{verdict}</b>"#));
+        assert!(colours.iter().any(has_colour), "the page is not {colours:?}: {verdict}");
+        assert!(junit.contains(&format!(r#"name="verdict" value="{verdict}""#)), "{junit}");
+        assert_eq!(junit.contains("<failure"), *code != 0, "{junit}");
+    }
+}
+
+fn words(options: &[String]) -> Vec<&str> {
+    options.iter().map(String::as_str).collect()
+}
+
+fn unescaped(text: &str) -> String {
+    text.replace("&lt;", "<").replace("&gt;", ">")
+}
