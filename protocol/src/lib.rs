@@ -9,7 +9,7 @@
 //! - The [`Store`] carries messages and reports.
 //!
 //! Users' images may contain older agents, which also read and write these documents. So each new field must be
-//! optional, with a default that is correct for documents from those agents.
+//! optional, with a default that is correct for documents from those agents. `old_agents.rs` lists what they lack.
 
 mod added_threshold;
 pub mod clean;
@@ -23,6 +23,7 @@ mod load_part;
 mod logged_errors;
 pub mod measurements;
 mod names;
+mod old_agents;
 mod plan;
 mod protocol_counts;
 mod report;
@@ -43,6 +44,7 @@ pub use logged_errors::{
 };
 pub use measurements::{Check, Kind, Metric, RunnerResult, checks, keep_worst_checks, percent_of};
 pub use names::{RunnerName, StageName};
+pub use old_agents::Feature;
 pub use plan::{LatePolicy, MAX_OFFSET, Offsets, Plan, SharedSetup, WrongClock};
 pub use protocol_counts::{Attempts, Protocol, ProtocolCounts, WEBSOCKET_METHOD, duration_metric};
 pub use report::{

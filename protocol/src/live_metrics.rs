@@ -23,12 +23,11 @@ pub struct LiveMetrics {
     pub requests: BTreeMap<String, Interval>,
     /// How many requests failed for each reason, such as `GET /orders: status 503`.
     pub failures: BTreeMap<String, u64>,
-    /// When the first request failed for each of these reasons, in seconds after the start time. Empty in results up to
-    /// version 0.6.0.
+    /// When the first request failed for each of these reasons, in seconds after the start time.
     pub first_failures: BTreeMap<String, f64>,
-    /// The same requests by protocol. 0 in results up to version 0.6.0.
+    /// The same requests by protocol.
     pub protocols: ProtocolCounts,
-    /// The errors in k6's log. Empty in results up to version 0.6.0.
+    /// The errors in k6's log.
     pub errors: LoggedErrors,
     /// Warnings about the runner, which `tminus` prints after its name, such as `was short of memory: raise its limit`.
     /// [`Shortage`](crate::Shortage) parses them. Version 0.4.0 also warns here about incomplete metrics.

@@ -40,6 +40,9 @@ use crate::{LiveMetrics, RunnerName, Shortage};
 #[serde(default)]
 pub struct RunnerResult {
     pub runner: RunnerName,
+    /// From the report that contained this result.
+    #[serde(skip)]
+    pub agent_version: String,
     pub metrics: BTreeMap<String, Metric>,
     /// The script's groups and checks, as k6 writes them: a group contains its checks and further groups.
     pub root_group: Value,
@@ -54,12 +57,12 @@ pub struct RunnerResult {
     /// The unit that the user chose for times: `s`, `ms` or `us`. None to choose a suitable unit for each value.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub time_unit: Option<String>,
-    /// What each scenario planned and did. Empty in results up to version 0.6.
+    /// What each scenario planned and did.
     pub scenarios: Scenarios,
-    /// The durations of each kind of request in `live`, as Trends. Empty in results up to version 0.6.
+    /// The durations of each kind of request in `live`, as Trends.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub request_durations: BTreeMap<String, Metric>,
-    /// The requests by protocol, scenario and group. None in results up to version 0.7.
+    /// The requests by protocol, scenario and group.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub breakdown: Option<Breakdown>,
     /// The [`Metric::samples`] of `metrics` while the result is packed. tminus up to 0.6 rejects a list in a metric.
@@ -77,7 +80,7 @@ pub struct RunnerResult {
     /// How many iterations threw an exception. None if they were not counted.
     #[serde(rename = "threw", skip_serializing_if = "Option::is_none")]
     pub exceptions: Option<u64>,
-    /// The runner's k6 version, variable names, and CPU and memory limits. None in results from version 0.3.0.
+    /// The runner's k6 version, variable names, and CPU and memory limits.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub made_with: Option<MadeWith>,
     /// The share of the available CPU time that k6 used, from 0 to 1. None if it is unknown.
@@ -87,7 +90,7 @@ pub struct RunnerResult {
     /// samples, but its `rate` was calculated without this time.
     #[serde(skip_serializing_if = "is_zero")]
     pub setup_seconds: f64,
-    /// How long the test took, until its last scenario ended. Versions up to 0.4 report it only if the test was stopped
+    /// How long the test took, until its last scenario ended. Old agents report it only if the test was stopped
     /// early, so read it with [`load_seconds`](Self::load_seconds).
     #[serde(skip_serializing_if = "Option::is_none")]
     pub load_seconds: Option<f64>,
@@ -161,11 +164,6 @@ impl RunnerResult {
             .is_some_and(|unknown| unknown.metrics.iter().any(|name| name == metric))
     }
 
-    /// Whether the runner's agent is older than 0.4, and so reports neither planned iterations nor exceptions.
-    pub fn is_from_agent_before_0_4(&self) -> bool {
-        self.made_with.is_none()
-    }
-
     /// Whether the result contains any of the errors that k6 logged.
     pub fn lists_errors(&self) -> bool {
         self.live
@@ -221,8 +219,7 @@ pub struct Metric {
     pub fields: BTreeMap<String, f64>,
 }
 
-/// The field of a Gauge that says when it got its `value`, in seconds after the runner's start. Agents up to 0.6.0 do
-/// not report it.
+/// The field of a Gauge that says when it got its `value`, in seconds after the runner's start.
 pub const SET_AT: &str = "set_at";
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]

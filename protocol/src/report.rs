@@ -56,23 +56,23 @@ pub struct Report {
     pub exit_code: Option<u8>,
     /// Why the runner is not ready yet, or why it ended.
     pub reason: Option<String>,
-    /// Whether a threshold with abortOnFail stopped k6 early. None until the test is over, and in reports from 0.2.0.
+    /// Whether a threshold with abortOnFail stopped k6 early. None until the test is over.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ended_by_threshold: Option<bool>,
     /// The number of requests so far.
     pub requests: u64,
     pub failed_requests: u64,
-    /// The number of iterations so far. None before the test, and in reports from 0.3.0.
+    /// The number of iterations so far. None before the test.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub iterations: Option<u64>,
     /// How far k6 is behind with writing its samples, and so how old this report's metrics are. Zero unless the test is
-    /// running, and in reports up to 0.7.0.
+    /// running.
     #[serde(default, skip_serializing_if = "Duration::is_zero")]
     pub lag: Duration,
     /// The longest such lag since the start time.
     #[serde(default, skip_serializing_if = "Duration::is_zero")]
     pub longest_lag: Duration,
-    /// None if the machine's clock has not been set since k6 started, and in reports up to 0.7.0.
+    /// None if the machine's clock has not been set since k6 started.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub clock_steps: Option<ClockSteps>,
     /// Whether the samples that k6 keeps for a summary of its own may outgrow the runner's memory.
@@ -118,7 +118,7 @@ pub struct Report {
     /// 0.4 cannot do that, and never set it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub scaled_load: Option<ScaledLoad>,
-    /// The beat of this runner's arrival rates. None in reports up to 0.6.0, whose agents cannot start at an offset.
+    /// The beat of this runner's arrival rates. None if its agent cannot start at an offset.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub arrivals: Option<Arrivals>,
     /// How long after the start time this runner is due to resume k6. Zero until it knows the start time.
@@ -159,10 +159,10 @@ pub struct ScaledLoad {
     pub has_thresholds: bool,
     /// Whether a scenario starts iterations at its own rate, however long responses take. Up to 0.6.0: whether all do.
     pub has_arrival_rate: bool,
-    /// How many VUs the script's largest scenario has. k6 can divide the load no finer. None in reports up to 0.6.0.
+    /// How many VUs the script's largest scenario has. k6 can divide the load no finer.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub most_vus: Option<u64>,
-    /// How long k6 keeps starting iterations. `None` if the script does not specify it, and in reports from 0.4.0.
+    /// How long k6 keeps starting iterations. `None` if the script does not specify it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub planned_milliseconds: Option<u64>,
 }
@@ -176,15 +176,15 @@ pub struct Start {
     /// That clock's largest possible error. None if it is unknown.
     pub clock_error: Option<Duration>,
     /// When the runner sent its first request, or began its first iteration if it makes no requests. None until that
-    /// request or iteration has finished, and in reports up to 0.5.0.
+    /// request or iteration has finished.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub load_began_at: Option<DateTime<Utc>>,
     /// When the runner got its first response, which proves that its load had reached the target. None without
-    /// requests, and in reports up to 0.5.0.
+    /// requests.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub answered_at: Option<DateTime<Utc>>,
     /// When k6 really got going: the beginning of its first iteration, minus the `startTime` of its scenario. None if
-    /// it is unknown when that iteration was due, until an iteration has finished, and in reports up to 0.6.0.
+    /// it is unknown when that iteration was due, until an iteration has finished.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub running_since: Option<DateTime<Utc>>,
 }
@@ -200,12 +200,6 @@ impl Start {
 }
 
 impl Report {
-    /// Whether the agent is older than 0.7, and so can neither interleave arrivals nor warm up by itself. Ask this only
-    /// about a runner that has started k6.
-    pub fn is_from_agent_before_0_7(&self) -> bool {
-        self.arrivals.is_none()
-    }
-
     /// Whether k6 could not keep up with its own samples at any time of the test.
     pub fn was_overloaded(&self) -> bool {
         self.longest_lag >= OVERLOADED_FROM_LAG || self.ended_by_overload()
@@ -253,6 +247,7 @@ impl Report {
         if !has_plausible_times || !has_valid_names {
             return Ok(None);
         }
+        report.upgrade();
         report.clean();
         Ok(Some(report))
     }
@@ -262,11 +257,6 @@ impl Report {
         clean_texts([&mut self.version]);
         if let Some(start) = &mut self.start {
             start.clean();
-        }
-        // An agent of version 0.2.0 does not set this field, but writes `abortOnFail` in any line of its reason. So
-        // derive the field now, before the reason is cut to its first line.
-        if self.phase == Phase::Finished {
-            self.ended_by_threshold = Some(self.ended_by_threshold());
         }
         if let Some(reason) = &mut self.reason {
             *reason = first_clean_line(reason);
@@ -294,17 +284,6 @@ impl Report {
             interval.clean();
         }
         self.setup_parts = self.setup_parts.map(|parts| parts.min(MOST_PARTS));
-    }
-
-    /// Whether a threshold with abortOnFail stopped k6 early.
-    pub fn ended_by_threshold(&self) -> bool {
-        if let Some(ended_by_threshold) = self.ended_by_threshold {
-            return ended_by_threshold;
-        }
-        // An agent of version 0.2.0 does not set the field, and only mentions this in its reason.
-        self.reason
-            .as_ref()
-            .is_some_and(|reason| reason.contains("abortOnFail"))
     }
 }
 

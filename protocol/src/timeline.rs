@@ -27,11 +27,11 @@ const IMPOSSIBLE_STEP: usize = 1 << 20;
 pub struct Interval {
     /// How many requests finished.
     pub requests: u64,
-    /// How long these requests took. Empty for runners of version 0.2, which do not measure it.
+    /// How long these requests took.
     // The JSON name stays `took`, for compatibility with version 0.3.0.
     #[serde(rename = "took")]
     pub latency: LatencyHistogram,
-    /// The shortest and the longest of these times, in µs. None without requests, and for runners up to version 0.6.
+    /// The shortest and the longest of these times, in µs. None without requests.
     #[serde(rename = "range", skip_serializing_if = "Option::is_none")]
     pub latency_range: Option<(u64, u64)>,
     /// The latencies for each request name, such as `GET /orders`. Empty once the test has used more than [`FEW_NAMES`]
@@ -42,7 +42,7 @@ pub struct Interval {
     pub failed: u64,
     /// How many VUs were active.
     pub vus: u64,
-    /// How many iterations finished. 0 for runners of version 0.3, which do not count them.
+    /// How many iterations finished.
     #[serde(skip_serializing_if = "is_zero")]
     pub iterations: u64,
     /// The iterations that k6 dropped, because no VU was free to run them.

@@ -81,7 +81,7 @@ fn seconds_reported_by_all(reported: &ReportedMetrics, runners: &[Runner]) -> u3
             continue;
         }
         if let Some(metrics) = reported.of_runner(&runner.name) {
-            // Agents of version 0.2 never report metrics per second, so do not wait for them.
+            // Do not wait for an agent that reports no metrics per second.
             let reports_seconds = metrics.seconds > 0;
             if reports_seconds {
                 fewest_seconds = fewest_seconds.min(metrics.seconds);

@@ -12,7 +12,7 @@ use flate2::read::{DeflateDecoder, DeflateEncoder};
 use super::trend_stats::{COARSE_PERCENTILES, FEW_SAMPLES, percentiles, quantiles};
 use super::{Breakdown, Kind, Metric, RequestCounts, RunnerResult, keep_worst_checks};
 use crate::store::LEASE_CAPACITY;
-use crate::{Interval, LiveMetrics, Timeline};
+use crate::{Interval, Timeline};
 
 /// The maximum size of a result in JSON, before it is compressed. Most are about 20 kB. Without a maximum, a small text
 /// in an annotation could fill the memory of `tminus` when it is unpacked.
@@ -143,19 +143,7 @@ impl RunnerResult {
     pub fn unpack(packed: &str) -> anyhow::Result<Self> {
         let json = inflate(packed, MOST_JSON_BYTES)?;
         let mut result: Self = serde_json::from_slice(&json)?;
-        // A result from version 0.2 has no `live`, so build a timeline from its request counts.
-        let requests = mem::take(&mut result.requests);
-        if result.live.is_none() && !requests.counts.is_empty() {
-            let timeline = Timeline::from(requests);
-            result.live = Some(LiveMetrics { timeline, ..LiveMetrics::default() });
-        }
-        // Nor does it have units.
-        if result.units.is_empty() {
-            let names = result.metrics.keys();
-            let units =
-                names.filter_map(|name| Some((name.clone(), unit_by_name(name)?.to_owned())));
-            result.units = units.collect();
-        }
+        result.upgrade_layout();
         for (name, samples) in mem::take(&mut result.packed_samples) {
             if let Some(metric) = result.metrics.get_mut(&name) {
                 metric.samples = samples;
@@ -188,7 +176,7 @@ impl Metric {
         };
         let all_percentiles: Vec<f64> = percentiles().collect();
         if percentile_values.len() != all_percentiles.len() {
-            // This Trend already has only a few percentiles, as in some results from versions up to 0.4.
+            // This Trend already has only a few percentiles, as in some results of old agents.
             return;
         }
         let mut kept = vec![*min];
@@ -218,19 +206,6 @@ impl Metric {
             && distribution.first().copied() == self.get("min")
             && distribution.last().copied() == self.get("max")
     }
-}
-
-/// Guesses a metric's unit from its name. This works for k6's own metrics. Most custom ones count as plain numbers.
-fn unit_by_name(metric: &str) -> Option<&'static str> {
-    if metric.starts_with("data_") {
-        return Some("data");
-    }
-    // All of k6's own Trends are times. These patterns also match a few other metrics, such as `http_req_failed`. That
-    // is harmless, because only a Trend is ever formatted as a time.
-    let is_builtin_trend = metric.starts_with("http_req_")
-        || metric.starts_with("ws_")
-        || metric.ends_with("duration");
-    is_builtin_trend.then_some("time")
 }
 
 impl From<&Timeline> for RequestCounts {
@@ -278,6 +253,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+    use crate::LiveMetrics;
     use crate::{Check, LatencyHistogram, checks};
 
     #[test]

@@ -6,7 +6,6 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use super::{Kind, RunnerResult, is_zero};
-use crate::ScaledLoad;
 use crate::clean::{clean_count, clean_number};
 
 /// Scenarios by name.
@@ -125,7 +124,7 @@ impl Scenario {
         self.sending_seconds() / (self.end - self.start)
     }
 
-    pub(super) fn clean(&mut self) {
+    pub(crate) fn clean(&mut self) {
         let optional = [&mut self.planned_seconds, &mut self.planned, &mut self.looping_vus];
         for number in optional.into_iter().flatten() {
             *number = clean_number(*number).max(0.0);
@@ -148,45 +147,6 @@ impl Scenario {
 }
 
 impl RunnerResult {
-    /// Agents up to 0.6 only count for the whole script. This makes one scenario of their counts.
-    ///
-    /// `scaled_load`: from the runner's report.
-    pub fn add_scenario_if_missing(&mut self, scaled_load: Option<ScaledLoad>) {
-        if !self.scenarios.is_empty() {
-            return;
-        }
-        let planned_milliseconds = scaled_load.and_then(|load| load.planned_milliseconds);
-        let mut scenario = Scenario {
-            planned_seconds: planned_milliseconds.map(|ms| ms as f64 / 1e3),
-            planned: self.planned.map(|load| load.iterations),
-            end: self.load_seconds(),
-            requests: self.count_of("http_reqs"),
-            completed: self.count_of("iterations"),
-            dropped: self.count_of("dropped_iterations"),
-            ..Scenario::default()
-        };
-        // Unlike `http_reqs`, the timeline includes gRPC requests, and not those of setup().
-        if let Some(live) = &self.live
-            && !live.timeline.intervals.is_empty()
-        {
-            let intervals = live.timeline.intervals.iter();
-            scenario.requests = intervals.map(|interval| interval.requests).sum();
-        }
-        if let Some(load) = self.planned
-            && load.has_other_scenarios
-        {
-            let not_dropped = load.iterations - scenario.dropped as f64;
-            scenario.completed = scenario.completed.min(not_dropped as u64);
-            self.live.get_or_insert_default().remarks.push(
-                "may have completed fewer planned iterations than shown: tminus-agent counts them by scenario \
-                 since 0.7"
-                    .to_owned(),
-            );
-        }
-        scenario.clean();
-        self.scenarios.insert(ALL_SCENARIOS.to_owned(), scenario);
-    }
-
     /// A Counter's value. 0 if the runner has no such Counter.
     pub fn count_of(&self, counter: &str) -> u64 {
         let metric = self.metrics.get(counter);

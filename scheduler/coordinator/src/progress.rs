@@ -5,7 +5,7 @@ use std::time::Duration;
 use chrono::TimeDelta;
 use model::{GroupedRunners, ReportedMetrics, Runner, Status, Waiting};
 use program::units::{counted, duration_text};
-use protocol::{LatencyHistogram, OVERLOADED_FROM_LAG, Phase, Report};
+use protocol::{Feature, LatencyHistogram, OVERLOADED_FROM_LAG, Phase, Report};
 
 use crate::quorum::count_with_status;
 
@@ -163,8 +163,7 @@ fn requests_now(reports: &[&Report]) -> String {
 
 /// Whether a runner has started the test, and its first per-second metrics are still to come.
 fn is_waiting_for_first_metrics(report: &Report) -> bool {
-    // tminus-agent 0.2 never reports such metrics.
-    let can_report_metrics = !report.version.starts_with("0.2.");
+    let can_report_metrics = !report.lacks(Feature::LiveMetrics);
     can_report_metrics && report.phase == Phase::Running && report.recent.is_empty()
 }
 

@@ -2,7 +2,7 @@
 //! announces its choice in messages to all runners. `Published` contains the messages sent so far.
 
 use model::{GroupedRunners, Runner, Status};
-use protocol::{Message, Published, RunnerName, SharedSetup};
+use protocol::{Feature, Message, Published, RunnerName, SharedSetup};
 
 /// Returns the next message that the runners need to share one setup(): first which runner should run it, then where the
 /// others find its data. `None` if there is no new message, or no runner has `--setup once`.
@@ -52,7 +52,7 @@ pub fn notes_on_old_agents(runners: &[Runner], published: &Published) -> Vec<Str
     for runner in runners {
         if is_shared
             && let Some(report) = &runner.report
-            && report.version.starts_with("0.2.")
+            && report.lacks(Feature::SharedSetup)
         {
             let version = &report.version;
             old_agents.add(

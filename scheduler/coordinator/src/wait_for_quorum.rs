@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use model::{Error, GroupedRunners, Runner, Status, Stuck};
 use program::warn_once;
-use protocol::{Message, Plan, Published, RENEW_EVERY};
+use protocol::{Feature, Message, Plan, Published, RENEW_EVERY};
 use tokio::time::sleep;
 use tracing::info;
 
@@ -282,7 +282,7 @@ fn notes_on_agents_without_warm_up(runners: &[Runner]) -> Vec<String> {
     let mut old_agents = GroupedRunners::default();
     for runner in runners {
         if let Some(report) = &runner.report
-            && report.is_from_agent_before_0_7()
+            && report.lacks(Feature::WarmUp)
         {
             let version = &report.version;
             let text = format!(

@@ -45,7 +45,7 @@ pub struct MetricsOfRunner {
     /// How many requests the runner made.
     pub requests: u64,
     pub failed_requests: u64,
-    /// `None` if the runner uses tminus-agent 0.3, which does not count iterations.
+    /// `None` if the runner's agent does not count iterations.
     pub iterations: Option<u64>,
     /// How long the runner had been running at its last report, in seconds.
     pub load_seconds: f64,
@@ -76,7 +76,7 @@ impl ReportedMetrics {
             let mut result =
                 read_result(&runner.name, packed_result, memory_per_runner, &mut self.names);
             if let Ok(usable_result) = &mut result {
-                usable_result.add_scenario_if_missing(report.scaled_load);
+                usable_result.upgrade(report);
                 metrics.add_result(usable_result);
             }
             self.results.insert(runner.name.clone(), result);

@@ -172,7 +172,7 @@ impl Runner {
     pub fn ended_by_threshold(&self) -> bool {
         self.report
             .as_ref()
-            .is_some_and(|report| report.ended_by_threshold())
+            .is_some_and(|report| report.ended_by_threshold == Some(true))
     }
 
     /// Whether the runner ended its load early, because it was overloaded.

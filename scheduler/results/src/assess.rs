@@ -324,7 +324,7 @@ fn assess_end(
         && let Some(errors) = &end.reason
         && !result.as_ref().is_ok_and(RunnerResult::lists_errors)
     {
-        // Agents up to 0.6.0 report only the last error that k6 logged, as the reason of a runner that passed.
+        // Old agents report only the last error that k6 logged, as the reason of a runner that passed.
         return Some(RunnerFinding::LoggedError(errors.clone()));
     }
     None

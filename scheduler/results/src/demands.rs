@@ -2,7 +2,7 @@
 //! that says why it was not evaluated.
 
 use protocol::measurements::ALL_SCENARIOS;
-use protocol::{AddedThreshold, RunnerResult, tags_of_metric};
+use protocol::{AddedThreshold, Feature, RunnerResult, tags_of_metric};
 
 use crate::compare::compare;
 use crate::finding::is_named_as_warm_up;
@@ -156,7 +156,7 @@ impl Summary {
         if self.completed_iterations.is_none() {
             let has_old_agent = results
                 .iter()
-                .any(|result| result.is_from_agent_before_0_4());
+                .any(|result| result.lacks(Feature::PlannedLoad));
             let obstacle = if has_old_agent {
                 Obstacle::AgentCountsNoPlan
             } else {

@@ -2,7 +2,7 @@
 
 use chrono::{DateTime, TimeDelta, Utc};
 use model::{Outcome, Runner, Status};
-use protocol::{ExitMeaning, Plan, RunnerName, RunnerResult, Shortage};
+use protocol::{ExitMeaning, Feature, Plan, RunnerName, RunnerResult, Shortage};
 use serde::Serialize;
 
 use crate::merge::merged_value;
@@ -31,7 +31,7 @@ pub struct RunnerRow {
     /// How long after the start time the runner began to generate load. None if it did not report its start.
     ///
     /// The load begins with the first request, or with the first iteration if the test sends no requests. If the runner
-    /// reported neither, as with agents up to 0.5.0, the time at which it told k6 to start is used instead.
+    /// reported neither, the time at which it told k6 to start is used instead.
     pub lateness: Option<f64>,
     /// How long after the start time the runner got its first answer. None if that is unknown.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -66,7 +66,7 @@ pub struct MeasuredByRunner {
     pub cpu_use: Option<f64>,
     /// The metrics with thresholds that this runner could not report.
     pub missing_metrics: Vec<String>,
-    /// Whether the runner could not see the exceptions in k6's log. Agents before 0.4 never look for them.
+    /// Whether the runner could not see the exceptions in k6's log. False if its agent never looks for them.
     pub has_unreadable_log: bool,
 }
 
@@ -78,7 +78,7 @@ impl MeasuredByRunner {
             shortages: result.shortages(),
             cpu_use: result.cpu_use,
             missing_metrics: result.missing_metrics.clone(),
-            has_unreadable_log: result.exceptions.is_none() && !result.is_from_agent_before_0_4(),
+            has_unreadable_log: result.exceptions.is_none() && !result.lacks(Feature::Exceptions),
             ..Self::default()
         };
         // Use the first of these metrics that has samples, so a test with several kinds of requests shows HTTP.

@@ -237,7 +237,7 @@ mod tests {
                     "dropped_iterations": {"count": dropped, "rate": 3},
                 },
             }));
-            old.add_scenario_if_missing(None);
+            old.upgrade(&protocol::Report::default());
             old
         };
         for (runners, wanted, expected) in [

@@ -246,7 +246,7 @@ pub fn failed_aborting_thresholds(result: &RunnerResult) -> Vec<Threshold> {
 /// Whether a threshold has abortOnFail, or may have it. Call this only for a runner that such a threshold stopped.
 fn may_abort(threshold: &Threshold, result: &RunnerResult) -> bool {
     if result.aborting_thresholds.is_empty() {
-        // The result must be from an agent of version 0.3.0, which does not list them. Any threshold may be the one.
+        // The result must be from an old agent, which does not list them. Any threshold may be the one.
         return true;
     }
     result

@@ -29,7 +29,7 @@ pub fn findings_about_types(result: &RunnerResult) -> Vec<RunnerFinding> {
     findings
 }
 
-/// Agents up to version 0.6 report a metric of an unknown type as a Trend. That shows if it has a threshold that only
+/// Old agents report a metric of an unknown type as a Trend. That shows if it has a threshold that only
 /// another type can have.
 fn is_mistaken_for_trend(metric: &Metric) -> bool {
     // Without samples, the type makes no difference to the merged result.

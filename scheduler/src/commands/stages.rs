@@ -9,7 +9,7 @@ use kubernetes::observe::Observation;
 use model::{Error, Outcome, on_file};
 use program::terminal::print_error_line;
 use program::warn_once;
-use protocol::{RunMessage, RunnerResult, ScriptSummary, StageName};
+use protocol::{Feature, RunMessage, ScriptSummary, StageName};
 use results::history::{History, LoadToCompare};
 use results::{
     Assessment, Context, ExitReason, Finding, OutputDirectory, Pipeline, ResultOptions, Summary,
@@ -328,11 +328,11 @@ fn context<'a>(
 /// The total number of VUs. If a script does not plan a fixed number of iterations, its run is compared only with
 /// earlier runs that had about as many VUs.
 ///
-/// `None` if a runner has an agent from version 0.3, which never reports planned iterations. Its script may then use
+/// `None` if a runner's agent never reports planned iterations. Its script may then use
 /// an arrival rate, where the number of VUs depends on the target's speed and does not identify the load.
 fn vus_to_compare(assessment: &Assessment) -> Option<f64> {
     let mut results = assessment.results.iter();
-    if results.any(RunnerResult::is_from_agent_before_0_4) {
+    if results.any(|result| result.lacks(Feature::PlannedLoad)) {
         return None;
     }
     assessment.merged.value("vus_max", "max")

@@ -5,7 +5,7 @@ use std::cell::Cell;
 
 use coordinator::Supervisor;
 use model::{Error, Outcome, Runner, Status, check};
-use protocol::{ExitMeaning, LoadPart};
+use protocol::{ExitMeaning, Feature, LoadPart, Report};
 use report::findings::{line_of, problems};
 use results::search::RecoveryGoal;
 use results::{ExitReason, Finding, Summary, ThresholdVerdict, is_about_target};
@@ -63,7 +63,7 @@ impl Supervisor for TrialRun {
                 continue;
             }
             let Some(load) = &report.scaled_load else {
-                let why = why_not_scalable(&report.version);
+                let why = why_not_scalable(report);
                 return Err(Error::Usage(format!("{} {why}", runner.name)));
             };
             // The parts can differ if the user sets TMINUS_LOAD, for example with `-e`. `--warm-up` has its own.
@@ -103,12 +103,9 @@ impl Supervisor for TrialRun {
 }
 
 /// Why a runner cannot generate only part of the script's load. Such a runner reports no `scaled_load`.
-///
-/// `version`: the version of the runner's tminus-agent.
-fn why_not_scalable(version: &str) -> String {
-    // Version 0.1 is too old as well, but cannot occur here, because it writes no status reports.
-    let is_too_old = version.starts_with("0.2.") || version.starts_with("0.3.");
-    if is_too_old {
+fn why_not_scalable(report: &Report) -> String {
+    if report.lacks(Feature::ScaledLoad) {
+        let version = &report.version;
         return format!(
             "has tminus-agent {version}, which cannot scale its load: --find-limit needs 0.4 or later"
         );
@@ -167,7 +164,7 @@ mod tests {
     use std::sync::Arc;
 
     use model::Waiting;
-    use protocol::{Phase, Report, ScaledLoad, StageName, VERSION, exit};
+    use protocol::{Phase, ScaledLoad, StageName, VERSION, exit};
     use results::samples;
     use serde_json::json;
 

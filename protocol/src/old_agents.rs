@@ -1,0 +1,164 @@
+//! What old agents lack, and how their reports and results are upgraded. Users' images may contain any of them.
+//!
+//! | lacking before | | instead |
+//! |---|---|---|
+//! | 0.3 | [`Feature::SharedSetup`], [`Feature::LiveMetrics`] | a timeline is built from the request counts |
+//! | | `ended_by_threshold`, `units` | derived from the reason, and from the metrics' names |
+//! | 0.4 | [`Feature::ScaledLoad`], [`Feature::PlannedLoad`], [`Feature::Exceptions`] | unknown |
+//! | | `iterations` during the test, `made_with`, `aborting_thresholds` | unknown |
+//! | 0.5 | `planned_milliseconds`, and mostly `load_seconds` | unknown, and derived from the Counters' rates |
+//! | 0.6 | `awaits_setup`, `load_began_at`, `answered_at` | setup() runs at once; the time of the resume |
+//! | 0.7 | `scenarios` | one scenario is built from the totals |
+//! | | [`Feature::WarmUp`], `arrivals`, `most_vus`, `running_since` | no offsets; the time of the resume |
+//! | | `request_durations`, an interval's shortest and longest time | the coarser histograms |
+//! | | `errors`, `protocols`, `first_failures`, a Gauge's time | the last error, as the report's reason |
+//! | | `unknown_types` | such a metric is reported as a Trend |
+//! | 0.8 | `breakdown`, `lag`, `clock_steps`, `has_bursts` | unknown |
+
+use std::mem;
+
+use crate::measurements::{ALL_SCENARIOS, Scenario};
+use crate::{LiveMetrics, Phase, Report, RunnerResult, ScaledLoad, Timeline};
+
+/// Something whose absence cannot be told from a field alone, because a new agent may omit that field too.
+#[derive(Debug, Clone, Copy)]
+pub enum Feature {
+    /// `--setup once`
+    SharedSetup,
+    /// Metrics for each second, in status reports.
+    LiveMetrics,
+    /// Generating a part of the script's load, for `--find-limit`.
+    ScaledLoad,
+    /// Counting the planned iterations.
+    PlannedLoad,
+    /// Counting exceptions.
+    Exceptions,
+    /// `--warm-up`
+    WarmUp,
+}
+
+impl Feature {
+    /// A version that cannot be read counts as new.
+    fn is_lacking_in(self, version: &str) -> bool {
+        let first_minor_version = match self {
+            Self::SharedSetup | Self::LiveMetrics => 3,
+            Self::ScaledLoad | Self::PlannedLoad | Self::Exceptions => 4,
+            Self::WarmUp => 7,
+        };
+        let mut numbers = version.split('.').map(str::parse::<u32>);
+        match (numbers.next(), numbers.next()) {
+            (Some(Ok(0)), Some(Ok(minor))) => minor < first_minor_version,
+            _ => false,
+        }
+    }
+}
+
+impl Report {
+    pub fn lacks(&self, feature: Feature) -> bool {
+        feature.is_lacking_in(&self.version)
+    }
+
+    /// Call this before the reason is cut to its first line.
+    pub(crate) fn upgrade(&mut self) {
+        if self.phase == Phase::Finished && self.ended_by_threshold.is_none() {
+            let reason = self.reason.as_deref().unwrap_or_default();
+            self.ended_by_threshold = Some(reason.contains("abortOnFail"));
+        }
+    }
+}
+
+impl RunnerResult {
+    pub fn lacks(&self, feature: Feature) -> bool {
+        feature.is_lacking_in(&self.agent_version)
+    }
+
+    /// The first step of the upgrade. Its input is not trusted, so call it before the result is checked and cleaned.
+    pub(crate) fn upgrade_layout(&mut self) {
+        let requests = Timeline::from(mem::take(&mut self.requests));
+        if self.live.is_none() && !requests.intervals.is_empty() {
+            self.live = Some(LiveMetrics { timeline: requests, ..LiveMetrics::default() });
+        }
+        if self.units.is_empty() {
+            for name in self.metrics.keys() {
+                if let Some(unit) = unit_by_name(name) {
+                    self.units.insert(name.clone(), unit.to_owned());
+                }
+            }
+        }
+    }
+
+    /// The second step, for a result that was unpacked from this report.
+    pub fn upgrade(&mut self, report: &Report) {
+        self.agent_version.clone_from(&report.version);
+        if self.scenarios.is_empty() {
+            self.add_scenario_from_totals(report.scaled_load);
+        }
+    }
+
+    fn add_scenario_from_totals(&mut self, scaled_load: Option<ScaledLoad>) {
+        let planned_milliseconds = scaled_load.and_then(|load| load.planned_milliseconds);
+        let mut scenario = Scenario {
+            planned_seconds: planned_milliseconds.map(|ms| ms as f64 / 1e3),
+            planned: self.planned.map(|load| load.iterations),
+            end: self.load_seconds(),
+            requests: self.count_of("http_reqs"),
+            completed: self.count_of("iterations"),
+            dropped: self.count_of("dropped_iterations"),
+            ..Scenario::default()
+        };
+        // Unlike `http_reqs`, the timeline includes gRPC requests, and not those of setup().
+        if let Some(live) = &self.live
+            && !live.timeline.intervals.is_empty()
+        {
+            let intervals = live.timeline.intervals.iter();
+            scenario.requests = intervals.map(|interval| interval.requests).sum();
+        }
+        if let Some(load) = self.planned
+            && load.has_other_scenarios
+        {
+            let not_dropped = load.iterations - scenario.dropped as f64;
+            scenario.completed = scenario.completed.min(not_dropped as u64);
+            self.live.get_or_insert_default().remarks.push(
+                "may have completed fewer planned iterations than shown: tminus-agent counts them by scenario \
+                 since 0.7"
+                    .to_owned(),
+            );
+        }
+        scenario.clean();
+        self.scenarios.insert(ALL_SCENARIOS.to_owned(), scenario);
+    }
+}
+
+/// Guesses a metric's unit from its name. This works for k6's own metrics. Most custom ones count as plain numbers.
+fn unit_by_name(metric: &str) -> Option<&'static str> {
+    if metric.starts_with("data_") {
+        return Some("data");
+    }
+    // All of k6's own Trends are times. These patterns also match a few other metrics, such as `http_req_failed`. That
+    // is harmless, because only a Trend is ever formatted as a time.
+    let is_builtin_trend = metric.starts_with("http_req_")
+        || metric.starts_with("ws_")
+        || metric.ends_with("duration");
+    is_builtin_trend.then_some("time")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::VERSION;
+
+    #[test]
+    fn only_older_versions_lack_a_feature() {
+        for (version, is_lacking) in [
+            ("0.2.0", true),
+            ("0.3.9", true),
+            ("0.4.0", false),
+            ("0.10.0", false),
+            ("1.0.0", false),
+            (VERSION, false),
+            ("", false),
+        ] {
+            assert_eq!(Feature::ScaledLoad.is_lacking_in(version), is_lacking, "{version}");
+        }
+    }
+}
