@@ -14,7 +14,7 @@ use tempfile::{NamedTempFile, TempDir};
 use tminus_tests::project;
 use tminus_tests::target::read_request;
 
-use crate::Version::{self, Today, V0_2, V0_3, V0_4, V0_5, V0_6};
+use crate::Version::{self, Today, V0_2, V0_3, V0_4, V0_5, V0_6, V0_7};
 use crate::words;
 
 /// What the server answers to a command that asks for the Job `load-test` in the namespace `load-test`.
@@ -124,6 +124,20 @@ const COMMAND_LINES: [(Version, &str, i32, &str); 35] = [
         LOAD_TEST,
     ),
     (V0_6, "setup -n load-test", 0, "{"),
+    // From the documentation of 0.7.0.
+    (
+        V0_7,
+        "run examples/checkout.js --runners 6 -n load-test -e TARGET=http://target --warm-up 25%,1m --skip-first 30s",
+        69,
+        "/jobs/checkout is forbidden",
+    ),
+    (
+        V0_7,
+        "run -f job.yaml -n load-test --history history/ --baseline-fail 10% --no-interleave",
+        69,
+        LOAD_TEST,
+    ),
+    (V0_7, "setup -n load-test", 0, "{"),
     // Mistakes that are refused without asking the cluster.
     (V0_2, "run -f typo.yaml -n load-test", 64, "typo.yaml"),
     (V0_2, "run -f examples/target.yaml -n load-test", 64, "one Job"),

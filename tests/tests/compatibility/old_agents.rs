@@ -5,7 +5,7 @@ use std::io::{self, Write};
 use tminus_tests::run::summary;
 use tminus_tests::{Local, Process, Run, script};
 
-use crate::Version::{self, V0_2, V0_3, V0_4, V0_6};
+use crate::Version::{self, V0_2, V0_3, V0_4, V0_6, V0_7};
 use crate::{tested_releases, words};
 
 /// The tested releases that `is_old` accepts.
@@ -30,6 +30,31 @@ fn an_agent_that_cannot_interleave_starts_at_the_start_time() {
         assert_eq!(output.matches(&note).count(), 1, "{output}");
         let runners = &summary(&output)["tminus"]["runners"];
         assert_eq!([&runners[0]["offset"], &runners[1]["offset"]], [500.0, 0.0], "{output}");
+    }
+}
+
+#[test]
+fn only_an_agent_of_0_7_lets_a_rate_spread_a_spike_and_is_named() {
+    if !V0_7.is_tested() {
+        // The test harness would hide `eprintln!`.
+        let _ = writeln!(
+            io::stderr(),
+            "not tested, because RELEASES lacks 0.7.0: a spike beside a rate"
+        );
+        return;
+    }
+    for (scheduler, agent, offset) in [(V0_7, Version::Today, 0.0), (Version::Today, V0_7, 500.0)] {
+        let run = Run {
+            scheduler: scheduler.program("tminus-scheduler"),
+            agent: agent.program("tminus-agent"),
+            ..Run::default()
+        };
+        let mut scheduler = run.start(&words("--runners 2 --lead 2s --wait --output json"));
+        let _agents = ["a", "b"].map(|name| run.agent_with(&script("pack.js"), name, &["RATE=1"]));
+        let output = scheduler.ends_with(0);
+        assert_eq!(summary(&output)["tminus"]["runners"][1]["offset"], offset, "{output}");
+        let note = "a, b: tminus-agent 0.7.0 delays a scenario without a rate";
+        assert_eq!(output.contains(note), agent == V0_7, "{output}");
     }
 }
 
