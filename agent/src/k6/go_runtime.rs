@@ -12,6 +12,8 @@ use crate::health::{Cgroup, usable_memory};
 /// k6 spends a sixth of its CPU time collecting garbage. Going above 400 saves little more. It takes more than twice
 /// the memory, so only a k6 with few VUs gets it.
 const HEAP_GROWTH_PERCENT: &str = "400";
+/// This saves most of that CPU time, and takes one and a half times the memory.
+const HEAP_GROWTH_PERCENT_WITH_MANY_VUS: &str = "200";
 /// The percentage of its container's memory above which k6 collects garbage more often. The rest is for the agent, and
 /// for memory that Go does not count.
 const MEMORY_PERCENT_FOR_K6: u64 = 75;
@@ -27,9 +29,12 @@ pub fn variables(runners: u32, has_many_vus: bool) -> Variables {
     if let Some(memory) = usable_memory() {
         let bytes_for_all_k6 = memory / 100 * MEMORY_PERCENT_FOR_K6;
         let bytes_per_k6 = bytes_for_all_k6 / u64::from(runners.max(1));
-        if !has_many_vus {
-            variables.push(("GOGC", HEAP_GROWTH_PERCENT.to_owned()));
-        }
+        let heap_growth = if has_many_vus {
+            HEAP_GROWTH_PERCENT_WITH_MANY_VUS
+        } else {
+            HEAP_GROWTH_PERCENT
+        };
+        variables.push(("GOGC", heap_growth.to_owned()));
         variables.push(("GOMEMLIMIT", bytes_per_k6.to_string()));
     }
     if let Some(cpu_limit) = container.cpu_limit()

@@ -39,6 +39,8 @@ const LARGE_PIPE_SIZE: i32 = 1 << 20;
 /// How long to leave a large pipe alone after emptying it. k6 writes 4 kB at a time, and waking the reader for each
 /// write costs it 4% of its CPU time. k6 cannot fill the pipe in this time.
 const PAUSE_BETWEEN_READS: Duration = Duration::from_millis(10);
+/// k6 measures its VUs this often for as long as it runs.
+const VUS_SAMPLE_EVERY: Duration = Duration::from_secs(1);
 
 /// The samples of one k6 process.
 pub struct Samples {
@@ -48,7 +50,7 @@ pub struct Samples {
     pipe: PathBuf,
     /// A write end that the agent holds until k6 has opened its own. A pipe without any writer reads as end of file.
     write_end: RefCell<Option<File>>,
-    /// The thread that reads the pipe. It returns the time at which k6 had written its last samples.
+    /// The thread that reads the pipe. It returns the latest time at which k6 can have stopped measuring.
     reader: RefCell<Option<JoinHandle<Instant>>>,
 }
 
@@ -78,7 +80,7 @@ impl Samples {
             }
             // No more samples can arrive, so the last seconds of the timeline are now complete.
             lock(&metrics_of_reader).over_time.end();
-            Instant::now()
+            end_of_measuring(&lock(&times_of_reader))
         });
         Ok(Self {
             metrics,
@@ -129,8 +131,8 @@ impl Samples {
         }
     }
 
-    /// Waits until all samples have been added, and returns the time at which k6 had written the last ones. Call this
-    /// once, after k6 exits.
+    /// Waits until all samples have been added, and returns the latest time at which k6 can have stopped measuring.
+    /// Call this once, after k6 exits.
     pub fn finish(&self) -> Instant {
         // Close the agent's write end, or the reader would wait forever. It is still open if k6 exited early.
         self.write_end.take();
@@ -184,6 +186,14 @@ fn add_batch(bytes: &[u8], rows: &mut RowReader, metrics: &mut Metrics, times: &
     times.begin_batch(now, nanoseconds_of_steps());
     rows.read(bytes, metrics, times);
     times.end_batch();
+}
+
+/// The latest time at which k6 can have stopped measuring. Call this when its last samples arrive, which may be long
+/// after that.
+fn end_of_measuring(times: &SampleTimes) -> Instant {
+    let now = Instant::now();
+    let time_to_catch_up = times.lag().saturating_sub(VUS_SAMPLE_EVERY);
+    now.checked_sub(time_to_catch_up).unwrap_or(now)
 }
 
 fn nanoseconds_of_steps() -> i64 {
