@@ -60,7 +60,7 @@ impl LiveMetrics {
                     .or_insert(*first_at);
                 *earliest = earliest.min(*first_at);
             }
-            for protocol in Protocol::EVERY {
+            for protocol in Protocol::ALL {
                 all.protocols.add(protocol, runner.protocols.of(protocol));
             }
         }

@@ -13,7 +13,8 @@
 //! | | `request_durations`, an interval's shortest and longest time | the coarser histograms |
 //! | | `errors`, `protocols`, `first_failures`, a Gauge's time | the last error, as the report's reason |
 //! | | `unknown_types` | such a metric is reported as a Trend |
-//! | 0.8 | `breakdown`, `lag`, `clock_steps`, `has_bursts` | unknown |
+//! | 0.8 | `lag`, `clock_steps`, `has_bursts`, a scenario's new VUs | unknown |
+//! | | `breakdown` | the requests by protocol come from k6's metrics; by scenario and group they are unknown |
 
 use std::mem;
 

@@ -30,11 +30,10 @@ pub enum Protocol {
 }
 
 impl Protocol {
-    pub const ALL: [Self; 2] = [Self::WebSocket, Self::Grpc];
-    pub const EVERY: [Self; 4] = [Self::Http, Self::WebSocket, Self::Grpc, Self::Browser];
+    pub const ALL: [Self; 4] = [Self::Http, Self::WebSocket, Self::Grpc, Self::Browser];
 
     pub fn of_duration_metric(metric: &str) -> Option<Self> {
-        Self::EVERY
+        Self::ALL
             .into_iter()
             .find(|protocol| protocol.duration_metric() == metric)
     }
@@ -122,6 +121,12 @@ pub struct Attempts {
 }
 
 impl Attempts {
+    /// Adds numbers that may come from anyone, and keeps the sums small enough to be added up again.
+    pub fn add(&mut self, other: Self) {
+        self.requests = clean_count(self.requests.saturating_add(other.requests));
+        self.failed = clean_count(self.failed.saturating_add(other.failed));
+    }
+
     /// From 0 to 1. None without requests.
     pub fn failed_share(self) -> Option<f64> {
         (self.requests > 0).then(|| self.failed as f64 / self.requests as f64)
@@ -143,7 +148,6 @@ impl ProtocolCounts {
         }
     }
 
-    /// Adds numbers that may come from anyone, and keeps the sums small enough to be added up again.
     pub fn add(&mut self, protocol: Protocol, attempts: Attempts) {
         let sum = match protocol {
             Protocol::Http => &mut self.http,
@@ -151,15 +155,14 @@ impl ProtocolCounts {
             Protocol::WebSocket => &mut self.websocket,
             Protocol::Grpc => &mut self.grpc,
         };
-        sum.requests = clean_count(sum.requests.saturating_add(attempts.requests));
-        sum.failed = clean_count(sum.failed.saturating_add(attempts.failed));
+        sum.add(attempts);
     }
 
     /// The highest share of failed requests in any protocol. None without requests.
     ///
     /// `http_share`: the rate of `http_req_failed`.
     pub fn highest_failed_share(&self, http_share: Option<f64>) -> Option<f64> {
-        let shares = Protocol::EVERY.map(|protocol| self.of(protocol).failed_share());
+        let shares = Protocol::ALL.map(|protocol| self.of(protocol).failed_share());
         shares
             .into_iter()
             .chain([http_share])

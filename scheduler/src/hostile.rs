@@ -111,7 +111,14 @@ fn result() -> Value {
     let mut distribution = vec![1.0];
     distribution.extend(percentiles().map(|_| 2.0));
     distribution.push(4.0);
+    let trend = json!({"count": 9, "avg": 2.5, "min": 1.0, "max": 4.0, "distribution": [1.0, 2.0, 2.0, 3.0, 4.0]});
+    let sums = json!({"failed": 1, "durations": trend});
     json!({
+        "breakdown": {
+            "protocols": {"http": sums},
+            "scenarios": {HARMFUL_TEXT: sums},
+            "groups": {HARMFUL_TEXT: {"first_at": 0.5, "durations": trend}, "a::b::c": {"requests": sums}},
+        },
         "metrics": {
             "http_req_duration": {
                 "count": 9, "avg": 2.5, "min": 1.0, "med": 2.0, "max": 4.0,

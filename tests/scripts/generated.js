@@ -2,7 +2,7 @@
 // answer it, and which sample the iteration adds to the Trend `points`.
 import http from 'k6/http';
 import exec from 'k6/execution';
-import { sleep } from 'k6';
+import { group, sleep } from 'k6';
 import { Trend } from 'k6/metrics';
 
 const plan = PLAN;
@@ -11,7 +11,11 @@ const points = new Trend('points');
 export const options = plan.options;
 
 function get(path) {
-  http.get(`${__ENV.TARGET}/${__ENV.TMINUS_STAGE}/${path}`, { tags: { name: plan.tag } });
+  http.get(`${__ENV.TARGET}/${__ENV.TMINUS_STAGE}/${path}`, { tags: plan.tags });
+}
+
+function inGroups(step) {
+  return plan.hasGroups ? group('visit', () => group('ask', step)) : step();
 }
 
 export function setup() {
@@ -29,7 +33,7 @@ function numberOfIteration() {
 export default function () {
   const number = numberOfIteration();
   const sample = (37 * number + (plan.isRepeatable ? 0 : 11 * Number(__ENV.TMINUS_INDEX))) % 101;
-  const request = (answer) => get(`load/${plan.name}/${exec.scenario.name}/${answer}/${sample}`);
+  const request = (answer) => inGroups(() => get(`load/${plan.name}/${exec.scenario.name}/${answer}/${sample}`));
   if (exec.scenario.name === 'cold' && number === 0) {
     // This request and its iteration begin before the cut of --skip-first, and end after it.
     request('crosses');

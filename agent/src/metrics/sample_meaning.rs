@@ -107,7 +107,7 @@ impl Meaning {
 }
 
 fn is_about_failure(metric: &str) -> bool {
-    Protocol::EVERY
+    Protocol::ALL
         .iter()
         .any(|protocol| protocol.failure_metric() == Some(metric))
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Kind, Metric};
+use super::{Kind, Metric, RunnerResult};
 use crate::clean::{clean_count, clean_map, clean_number};
 use crate::{Attempts, Protocol};
 
@@ -81,11 +81,57 @@ impl RequestSums {
     }
 }
 
-impl Breakdown {
-    pub fn of_protocol(&self, protocol: Protocol) -> Option<&RequestSums> {
-        self.protocols.get(protocol.key())
+impl RunnerResult {
+    /// How many requests of a protocol finished, and how many of them failed.
+    pub fn attempts(&self, protocol: Protocol) -> Attempts {
+        let Some(breakdown) = &self.breakdown else {
+            return self.attempts_in_metrics(protocol);
+        };
+        breakdown
+            .protocols
+            .get(protocol.key())
+            .map(RequestSums::attempts)
+            .unwrap_or_default()
     }
 
+    /// The Trend of their durations.
+    pub fn durations(&self, protocol: Protocol) -> Option<&Metric> {
+        let durations = match &self.breakdown {
+            Some(breakdown) => &breakdown.protocols.get(protocol.key())?.durations,
+            None => self.metrics.get(protocol.duration_metric())?,
+        };
+        (durations.kind() == Kind::Trend).then_some(durations)
+    }
+
+    /// For a result without a [`Breakdown`]: that of an old agent, or of a runner that was killed.
+    fn attempts_in_metrics(&self, protocol: Protocol) -> Attempts {
+        let field = |metric: Option<&Metric>, name| {
+            metric.and_then(|metric| metric.get(name)).unwrap_or(0.0) as u64
+        };
+        let mut attempts = self
+            .live
+            .as_ref()
+            .map(|live| live.protocols.of(protocol))
+            .unwrap_or_default();
+        if let Some(rate) = protocol
+            .failure_metric()
+            .and_then(|name| self.metrics.get(name))
+        {
+            // In a Rate, `passes` counts the samples that are true.
+            attempts.failed = field(Some(rate), "passes");
+            attempts.requests = attempts.failed.saturating_add(field(Some(rate), "fails"));
+        }
+        attempts.requests = attempts
+            .requests
+            .max(field(self.durations(protocol), "count"));
+        if protocol == Protocol::Http {
+            attempts.requests = attempts.requests.max(self.count_of("http_reqs"));
+        }
+        attempts
+    }
+}
+
+impl Breakdown {
     /// The Trends of all scenarios and groups.
     pub(super) fn detailed_trends(&mut self) -> Vec<&mut Metric> {
         let mut trends = Vec::new();

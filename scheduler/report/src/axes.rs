@@ -2,6 +2,8 @@
 
 use maud::{Markup, html};
 
+/// The room that `report.css` leaves on the left of the plot area.
+const LEFT_MARGIN: f64 = 52.0;
 /// How far a label is from the left edge of the plot area.
 const LABEL_GAP: f64 = 8.0;
 /// SVG positions a text by its baseline. Moving a label down by this much centres it on its grid line.
@@ -48,6 +50,20 @@ impl Axes {
     pub fn label_below(&self, x: &str, label: &str) -> Markup {
         html! {
             text x=(x) y=(self.bottom + LABEL_ROW_HEIGHT) text-anchor="middle" { (label) }
+        }
+    }
+
+    /// A label in the second row below the horizontal axis.
+    pub fn second_label_below(&self, x: &str, label: &str) -> Markup {
+        html! {
+            text.second x=(x) y=(self.bottom + 2.0 * LABEL_ROW_HEIGHT) text-anchor="middle" { (label) }
+        }
+    }
+
+    /// What the second row of labels shows, in the margin before them.
+    pub fn name_of_second_labels(&self, name: &str) -> Markup {
+        html! {
+            text.second x=(-LEFT_MARGIN) y=(self.bottom + 2.0 * LABEL_ROW_HEIGHT) { (name) }
         }
     }
 

@@ -15,8 +15,14 @@ use crate::document::{Document, Part, Row, TARGET_TITLE, Table, VerdictKind};
 use crate::facts::Fact;
 use crate::key_metrics::KeyMetric;
 
+/// A longer cell is a text, which may take several lines.
+const LONGEST_VALUE: usize = 24;
+
 pub fn render(document: &Document) -> String {
     let Document { name, verdict, verdict_kind, lines, target, facts, parts } = document;
+    // A chart at the beginning stays on the first screen, however much there is to say about the target.
+    let begins_with_chart = matches!(parts.first(), Some(Part::Charts(_)));
+    let (first_chart, other_parts) = parts.split_at(usize::from(begins_with_chart));
     let body = html! {
         header {
             h1 { (name) " " b class=(verdict_class(*verdict_kind)) { (verdict) } }
@@ -24,6 +30,7 @@ pub fn render(document: &Document) -> String {
             @for line in lines { p data-mark=(line.mark) { (line.text) } }
             (draw_facts(facts))
         }
+        @for part in first_chart { (draw_part(part)) }
         @if let Some(target) = target {
             section {
                 h2 { (TARGET_TITLE) }
@@ -31,17 +38,18 @@ pub fn render(document: &Document) -> String {
                 @if !target.workloads.rows.is_empty() { (draw_rows(&target.workloads)) }
             }
         }
-        @for part in parts {
-            @match part {
-                Part::Metrics(key_metrics) => (draw_metrics(key_metrics)),
-                Part::Table(table) => (draw_table(table)),
-                // Charts are already markup.
-                Part::Charts(charts) => (charts),
-            }
-        }
+        @for part in other_parts { (draw_part(part)) }
     };
     let reloads_itself = *verdict_kind == VerdictKind::Unfinished;
     page(&format!("{name}: {verdict}"), reloads_itself, &body)
+}
+
+fn draw_part(part: &Part) -> Markup {
+    match part {
+        Part::Metrics(key_metrics) => draw_metrics(key_metrics),
+        Part::Table(table) => draw_table(table),
+        Part::Charts(charts) => charts.clone(),
+    }
 }
 
 /// The class in report.css that sets the verdict's colour.
@@ -113,7 +121,7 @@ fn draw_row(row: &Row) -> Markup {
         tr data-mark=(row.mark) {
             td { (row.mark) }
             @for (column, cell) in row.cells.iter().enumerate() {
-                td {
+                td class=[(column > 0 && cell.len() > LONGEST_VALUE).then_some("text")] {
                     // The first cell contains the row's name, which may link to another page.
                     @if column == 0 && let Some(link) = &row.link {
                         a href=(link) { (cell) }

@@ -2,7 +2,7 @@
 //! fields are under the key `tminus`.
 
 use protocol::{Interval, Kind, Timeline};
-use results::{Group, MergedResult, Summary, TREND_STATISTICS, Threshold};
+use results::{Group, MergedResult, RequestRow, Summary, TREND_STATISTICS, Threshold};
 use serde_json::{Map, Value, json};
 
 use crate::findings::{complete_problems, notes};
@@ -93,7 +93,9 @@ fn tminus_fields(summary: &Summary) -> Value {
         "tested": summary.run_metadata,
         // How many iterations the script planned, and how many completed.
         "load": summary.completed_iterations,
-        "scenarios": summary.scenarios,
+        "scenarios": scenarios(summary),
+        "scenarioTags": scenario_tags(summary),
+        "groups": groups(summary),
         "figures": metric_texts,
         "iterationsThatThrew": summary.iterations_that_threw,
         "errors": summary.merged.live_metrics.errors,
@@ -136,13 +138,14 @@ fn tminus_fields(summary: &Summary) -> Value {
 /// What the runners of a cluster or a script measured. `name_key`: "cluster" or "script".
 fn group_fields(name_key: &str, group: &Group) -> Value {
     let Group { name, started, merged } = group;
+    let all = &merged.all_requests;
     json!({
         name_key: name,
         "started": started,
-        "requests": merged.value("http_reqs", "count").map(number),
-        "failed": merged.value("http_req_failed", "rate"),
-        "med": merged.value("http_req_duration", "med"),
-        "p(95)": merged.value("http_req_duration", "p(95)"),
+        "requests": (all.requests > 0).then_some(all.requests),
+        "failed": all.attempts().failed_share(),
+        "med": all.median(),
+        "p(95)": all.p95(),
         "iterations": merged.value("iterations", "count").map(number),
     })
 }
@@ -151,16 +154,74 @@ fn group_fields(name_key: &str, group: &Group) -> Value {
 fn by_request(summary: &Summary) -> Value {
     let mut requests = Map::new();
     for row in &summary.merged.requests {
-        let fields = json!({
-            "requests": row.requests,
-            "failed": row.failed,
-            "med": row.median,
-            "p(95)": row.p95,
-            "p(99)": row.p99,
-        });
-        requests.insert(row.name.clone(), fields);
+        requests.insert(row.name.clone(), request_fields(row));
     }
     requests.into()
+}
+
+fn request_fields(row: &RequestRow) -> Value {
+    let mut fields = row.latency.map_or(json!({}), |latency| json!(latency));
+    fields["requests"] = row.requests.into();
+    fields["failed"] = row.failed.into();
+    fields
+}
+
+/// Each scenario's plan, iterations and requests.
+fn scenarios(summary: &Summary) -> Vec<Value> {
+    let mut all = Vec::new();
+    for scenario in summary.scenarios_with_requests() {
+        if let Some(load) = scenario.load {
+            let mut fields = json!(load);
+            // The load's own count of requests includes those of old agents.
+            if let Some(requests) = scenario.requests {
+                add_missing(&mut fields, request_fields(requests));
+            }
+            all.push(with_names(fields, scenario.script, scenario.name));
+        }
+    }
+    all
+}
+
+/// The requests whose own tag `scenario` names none of the script's scenarios.
+fn scenario_tags(summary: &Summary) -> Vec<Value> {
+    let mut all = Vec::new();
+    for scenario in summary.scenarios_with_requests() {
+        if let (None, Some(requests)) = (scenario.load, scenario.requests) {
+            all.push(with_names(request_fields(requests), scenario.script, scenario.name));
+        }
+    }
+    all
+}
+
+/// The script's groups, in its order.
+fn groups(summary: &Summary) -> Vec<Value> {
+    let mut all = Vec::new();
+    for (script, merged) in summary.merged_by_script() {
+        for group in &merged.groups {
+            let mut fields = request_fields(&group.requests);
+            fields["scenario"] = json!(group.scenario);
+            fields["count"] = group.count.into();
+            fields["duration"] = json!(group.duration);
+            all.push(with_names(fields, script, &group.names));
+        }
+    }
+    all
+}
+
+fn with_names(mut fields: Value, script: Option<&str>, name: &str) -> Value {
+    if let Some(script) = script {
+        fields["script"] = script.into();
+    }
+    fields["name"] = name.into();
+    fields
+}
+
+fn add_missing(fields: &mut Value, others: Value) {
+    for (name, value) in others.as_object().into_iter().flatten() {
+        if fields[name].is_null() {
+            fields[name] = value.clone();
+        }
+    }
 }
 
 fn over_time(timeline: &Timeline) -> Value {

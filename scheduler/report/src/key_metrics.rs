@@ -46,6 +46,7 @@ pub fn key_metrics(summary: &Summary) -> Vec<KeyMetric> {
     for (name, protocol) in [
         ("Failed WebSockets", Protocol::WebSocket),
         ("Failed gRPC calls", Protocol::Grpc),
+        ("Failed browser requests", Protocol::Browser),
     ] {
         if let Some(share) = summary
             .merged

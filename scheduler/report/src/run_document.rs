@@ -11,16 +11,19 @@ use crate::marks::{FAILED, NOTE};
 use crate::runners_line::{runners_line, runners_line_with_stage};
 use crate::target_lines::target_lines;
 use crate::target_table::target_table;
+use crate::values::date_text;
 use crate::verdict::verdict;
 use crate::{PAGE_RENEWED_EVERY, errors, tables};
 
 pub fn document(summary: &Summary) -> Document {
+    let (first_chart, other_charts) = all_charts(summary);
     let mut parts = vec![
+        Part::Charts(first_chart),
         Part::Table(tables::thresholds(summary)),
         Part::Metrics(key_metrics(summary)),
         Part::Table(tables::failures(summary)),
         Part::Table(errors::table(summary)),
-        Part::Charts(all_charts(summary)),
+        Part::Charts(other_charts),
     ];
     for table in tables::all_others(summary) {
         parts.push(Part::Table(table));
@@ -73,7 +76,7 @@ fn lines(summary: &Summary) -> Vec<Line> {
     }
     if summary.state != State::Ended {
         // If tminus is killed, this time shows that the page is out of date.
-        let written_at = summary.made_at.format("%H:%M:%S UTC on %-d %B %Y");
+        let written_at = date_text(summary.made_at);
         let seconds = PAGE_RENEWED_EVERY.as_secs();
         let text = format!(
             "This page was written at {written_at}, and is refreshed every {seconds} s. If that time is more than a \
@@ -88,7 +91,7 @@ fn lines(summary: &Summary) -> Vec<Line> {
 fn facts_with_start(summary: &Summary) -> Vec<Fact> {
     let mut all = Vec::new();
     if let Some(at) = summary.start_at {
-        let text = at.format("%A, %-d %B %Y, %H:%M:%S UTC").to_string();
+        let text = date_text(at);
         all.push(Fact { name: "started", text, is_link: false });
     }
     all.extend(facts(&summary.run_metadata));

@@ -4,13 +4,16 @@
 //! A row consists of a mark such as ✗, which can be empty, and its cells. The first cell is the row's name and has no
 //! column heading, so each row has one more cell than its table has `columns`.
 
+pub(crate) mod load_parts;
+
 use std::cmp::Reverse;
 use std::ops::Range;
 
 use program::units::{duration_text, number_text};
-use protocol::measurements::ALL_SCENARIOS;
 use protocol::{Kind, checks};
-use results::{Group, RunnerRow, ScenarioRow, Summary, Threshold};
+use results::{Group, RunnerRow, Summary, Threshold};
+
+use load_parts::{REQUEST_COLUMNS, request_cells, time_cell};
 
 use crate::document::{Row, Table, shown_count};
 use crate::marks::{FAILED, PASSED, difference_mark, threshold_mark};
@@ -26,15 +29,15 @@ const TREND_STATISTICS: [&str; 8] =
 // How many rows of these tables the log and the Markdown summary show.
 const CHECKS_IN_LOG: usize = 8;
 const REQUESTS_IN_LOG: usize = 3;
-const SCENARIOS_IN_LOG: usize = 10;
 const FAILURES_IN_LOG: usize = 5;
 
 /// The tables that follow the charts.
 pub fn all_others(summary: &Summary) -> Vec<Table> {
     vec![
-        groups("Scripts", &summary.scripts),
-        scenarios(summary),
-        groups("Clusters", &summary.clusters),
+        runner_groups("Scripts", &summary.scripts),
+        load_parts::scenarios(summary),
+        load_parts::groups(summary),
+        runner_groups("Clusters", &summary.clusters),
         requests(summary),
         comparison(summary),
         checks_table(summary),
@@ -47,48 +50,16 @@ pub fn all_others(summary: &Summary) -> Vec<Table> {
 }
 
 /// A row for each script or cluster. `groups` is empty if the test has only one.
-fn groups(title: &str, groups: &[Group]) -> Table {
+fn runner_groups(title: &str, groups: &[Group]) -> Table {
     let mut rows = Vec::new();
     for Group { name, started: started_runners, merged } in groups {
         let mut cells = vec![name.clone(), started_runners.to_string()];
-        for (metric, statistic) in [
-            ("http_reqs", "count"),
-            ("http_req_failed", "rate"),
-            ("http_req_duration", "med"),
-            ("http_req_duration", "p(95)"),
-            ("iterations", "count"),
-        ] {
-            cells.push(merged.text(metric, statistic));
-        }
+        cells.extend(request_cells(&merged.all_requests));
+        cells.push(merged.text("iterations", "count"));
         rows.push(Row::new("", cells));
     }
-    let columns = ["runners", "requests", "failed", "median", "p(95)", "iterations"];
+    let columns = [&["runners"][..], &REQUEST_COLUMNS, &["iterations"]].concat();
     Table::new(title, &columns, rows).with_rows_in_log(usize::MAX)
-}
-
-/// What became of each scenario's iterations. Empty if the test has only one.
-fn scenarios(summary: &Summary) -> Table {
-    let mut rows = Vec::new();
-    for ScenarioRow { script, name, load } in &summary.scenarios {
-        let name = if name == ALL_SCENARIOS { "all scenarios" } else { name };
-        let time = |seconds: f64| format!("{}s", number_text(seconds.round()));
-        let cells = vec![
-            script
-                .as_ref()
-                .map_or(name.to_owned(), |script| format!("{script}: {name}")),
-            format!("{} to {}", time(load.start), time(load.end)),
-            load.judged_plan().map(number_text).unwrap_or_default(),
-            load.completed.to_string(),
-            load.dropped.to_string(),
-            load.interrupted.to_string(),
-        ];
-        rows.push(Row::new("", cells));
-    }
-    if rows.len() == 1 {
-        rows.clear();
-    }
-    let columns = ["time", "planned", "completed", "dropped", "interrupted"];
-    Table::new("Scenarios", &columns, rows).with_rows_in_log(SCENARIOS_IN_LOG)
 }
 
 /// The requests by name, such as `GET /orders`.
@@ -96,7 +67,9 @@ fn requests(summary: &Summary) -> Table {
     let mut rows = Vec::new();
     for row in &summary.merged.requests {
         let mut cells = vec![row.name.clone(), row.requests.to_string(), row.failed.to_string()];
-        cells.extend([row.median, row.p95, row.p99].map(duration_text));
+        cells.extend(
+            [row.median(), row.p95(), row.latency.map(|latency| latency.p99)].map(time_cell),
+        );
         rows.push(Row::new("", cells));
     }
     let columns = ["count", "failed", "median", "p(95)", "p(99)"];

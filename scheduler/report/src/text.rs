@@ -39,6 +39,8 @@ fn write_all(text: &mut String, summary: &Summary) -> fmt::Result {
         // k6 printed its own summary, as with a single local runner. It lacks only these tables.
         write_table(text, &tables::failures(summary))?;
         write_table(text, &errors::table(summary))?;
+        write_table(text, &tables::load_parts::scenarios(summary))?;
+        write_table(text, &tables::load_parts::groups(summary))?;
         write_table(text, &tables::comparison(summary))?;
     } else if summary.has_results() {
         for part in &document.parts {

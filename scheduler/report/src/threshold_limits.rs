@@ -107,10 +107,11 @@ impl LimitedMetric<'_> {
 
 /// Whether a request such as `GET /orders` has the name `/orders`.
 pub fn is_named(full_name: &str, name: &str) -> bool {
-    match full_name.split_once(' ') {
-        Some((_method, name_without_method)) => name_without_method == name,
-        None => false,
-    }
+    // The script's name may begin with the method.
+    full_name == name
+        || full_name
+            .split_once(' ')
+            .is_some_and(|(_method, rest)| rest == name)
 }
 
 #[cfg(test)]

@@ -1,5 +1,6 @@
 //! Measured values and their changes as text.
 
+use chrono::{DateTime, Utc};
 use program::units::{counted, number_text};
 use protocol::RunnerName;
 use results::{Difference, Meaning, Summary, Threshold, ThresholdVerdict, is_about_target};
@@ -162,6 +163,11 @@ pub fn whole_number_text(value: f64) -> String {
     } else {
         String::new()
     }
+}
+
+/// `2026-03-01 14:03:20 UTC`
+pub fn date_text(time: DateTime<Utc>) -> String {
+    time.format("%Y-%m-%d %H:%M:%S UTC").to_string()
 }
 
 #[cfg(test)]

@@ -2,13 +2,13 @@
 
 use chrono::{DateTime, Utc};
 use program::units::{counted, number_text};
-use protocol::Protocol;
 use results::{Finding, PartOfLoad, RunnerFinding, Severity, Summary};
 
 use crate::findings::options_not_applied_text;
 use crate::obstacle_text::ruled_out_text;
 use crate::stretches::outage_text;
 use crate::target_lines::target_warning;
+use crate::values::date_text;
 use crate::verdict::regression_text;
 
 /// Such as `6 of 6 checks failed, and refused has no samples`. None if there is nothing to say.
@@ -58,7 +58,7 @@ pub fn warning_text(summary: &Summary, finding: &Finding) -> Option<String> {
         }
         Finding::FailedChecks { failed, all } => format!("{failed} of {all} checks failed"),
         Finding::FailedRequests { script, protocol, failed, all } => {
-            let requests = protocol.map_or("requests", Protocol::requests_noun);
+            let requests = protocol.requests_noun();
             with_name(script.as_deref(), format!("{failed} of {all} {requests} failed"))
         }
         Finding::Outage(outage) => outage_text(outage, &summary.merged.live_metrics.timeline)?,
@@ -72,7 +72,7 @@ pub fn warning_text(summary: &Summary, finding: &Finding) -> Option<String> {
 }
 
 pub fn old_result_text(start_at: DateTime<Utc>) -> String {
-    let time = start_at.format("%Y-%m-%d %H:%M:%S UTC");
+    let time = date_text(start_at);
     format!("this is an old result, from {time}: the test was not run again")
 }
 

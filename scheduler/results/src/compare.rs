@@ -235,7 +235,8 @@ fn compare_totals(
     for compared in compared_metrics(merged) {
         differences.extend(compare_metric(compared, merged, runs, allowed_change));
     }
-    for protocol in Protocol::ALL {
+    // `http_req_failed` is among the metrics above.
+    for protocol in [Protocol::WebSocket, Protocol::Grpc, Protocol::Browser] {
         let now = merged.live_metrics.protocols.of(protocol).failed_share();
         let earlier = runs.iter().map(|run| run.protocols().of(protocol));
         let before = Vec::from_iter(earlier.filter_map(Attempts::failed_share));
@@ -318,13 +319,14 @@ fn compare_requests(slowest_first: &[RequestRow], baselines: &[&Baseline]) -> Ve
         return Vec::new();
     }
     let mut differences = Vec::new();
-    for RequestRow { name, p95, .. } in slowest_first.iter().take(MAX_REQUEST_NAMES) {
+    for row in slowest_first.iter().take(MAX_REQUEST_NAMES) {
+        let name = &row.name;
         let value_in = |run: &&Baseline| run.value_of_request(name, STATISTIC);
         let before = Vec::from_iter(baselines.iter().filter_map(value_in));
-        if !before.is_empty() {
+        if let Some(p95) = row.p95().filter(|_| !before.is_empty()) {
             let metric = format!("{}{{name:{name}}}", duration_metric(name));
             let compared = ComparedMetric { metric, statistic: STATISTIC, worse: Worse::Neither };
-            differences.push(Difference::new(compared, *p95, before, None));
+            differences.push(Difference::new(compared, p95, before, None));
         }
     }
     differences

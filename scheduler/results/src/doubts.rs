@@ -1,7 +1,7 @@
 //! Finds what k6 lets pass, but what can make a result worthless: missing load, exceptions and failures. Each script
 //! is looked at by itself too, because a small one hides in the sum.
 
-use protocol::{Attempts, Protocol, checks};
+use protocol::{Protocol, checks};
 
 use crate::scenario_rows::incomplete_parts;
 use crate::{Finding, MergedResult, Outage, Summary, ThresholdVerdict, Workload};
@@ -94,10 +94,10 @@ fn failed_checks(summary: &Summary) -> Option<Finding> {
 /// A finding for each protocol in which many requests failed: in all runners together, or else in single scripts.
 fn failed_requests(summary: &Summary) -> Vec<Finding> {
     let mut findings = Vec::new();
-    let http = None;
-    for protocol in [http].into_iter().chain(Protocol::ALL.map(Some)) {
-        // A threshold decides how many HTTP requests may fail.
-        if protocol == http && summary.has_threshold_on("http_req_failed") {
+    for protocol in Protocol::ALL {
+        let rate = protocol.failure_metric();
+        // A threshold decides how many requests may fail.
+        if rate.is_some_and(|rate| summary.has_threshold_on(rate)) {
             continue;
         }
         if let Some(finding) = many_failures(&summary.merged, None, protocol) {
@@ -107,7 +107,7 @@ fn failed_requests(summary: &Summary) -> Vec<Finding> {
         for script in &summary.scripts {
             let own_thresholds = summary.thresholds_of(Some(&script.name));
             let mut own_metrics = own_thresholds.iter().map(|threshold| &threshold.metric);
-            let is_limited = protocol == http && own_metrics.any(|name| name == "http_req_failed");
+            let is_limited = own_metrics.any(|name| Some(name.as_str()) == rate);
             if !is_limited {
                 findings.extend(many_failures(&script.merged, Some(&script.name), protocol));
             }
@@ -119,16 +119,9 @@ fn failed_requests(summary: &Summary) -> Vec<Finding> {
 fn many_failures(
     merged: &MergedResult,
     script: Option<&str>,
-    protocol: Option<Protocol>,
+    protocol: Protocol,
 ) -> Option<Finding> {
-    let attempts = match protocol {
-        Some(protocol) => merged.live_metrics.protocols.of(protocol),
-        // In a Rate, `passes` counts the samples that are true.
-        None => Attempts {
-            requests: merged.value("http_req_failed", "count")? as u64,
-            failed: merged.value("http_req_failed", "passes")? as u64,
-        },
-    };
+    let attempts = merged.live_metrics.protocols.of(protocol);
     if attempts.failed_share()? < MANY_FAILED_REQUESTS {
         return None;
     }

@@ -104,10 +104,10 @@ pub enum Finding {
         failed: u64,
         all: u64,
     },
-    /// `script`: None for all runners together. `protocol`: None for HTTP.
+    /// `script`: None for all runners together.
     FailedRequests {
         script: Option<String>,
-        protocol: Option<Protocol>,
+        protocol: Protocol,
         failed: u64,
         all: u64,
     },

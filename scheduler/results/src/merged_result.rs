@@ -1,16 +1,23 @@
 //! What several runners measured together: all runners of a test, or those that ran one of its scripts.
 
+mod group_rows;
+mod request_rows;
+
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use program::units::{bytes_text, duration_text, number_text};
 use protocol::measurements::USUAL_STATS;
-use protocol::{Interval, Kind, LiveMetrics, RunnerResult};
+use protocol::{Kind, LiveMetrics, RunnerResult};
 use serde_json::Value;
+
+use group_rows::{GroupRow, group_rows};
+pub use request_rows::{RequestRow, all_requests};
+use request_rows::{counts_by_protocol, rows_by_name, rows_by_scenario};
 
 use crate::merge::{
     common_setting, load_seconds, merged_live_metrics, merged_value, metric_kind, metric_names,
-    root_group, seconds_of_counters, trend_value,
+    root_group, seconds_of_counters,
 };
 use crate::unit::{Unit, metric_unit, without_tags};
 
@@ -35,45 +42,17 @@ pub struct MergedResult {
     pub total_seconds: f64,
     /// The metrics over time and by request.
     pub live_metrics: LiveMetrics,
-    /// The requests by method and name. Those with the highest p(95) come first.
+    /// The requests of all protocols together.
+    pub all_requests: RequestRow,
+    /// The requests by method and name, the slowest first.
     pub requests: Vec<RequestRow>,
+    /// The requests by scenario, or else by their own tag `scenario`. Those of setup() and teardown() are in none.
+    pub scenarios: Vec<RequestRow>,
+    pub groups: Vec<GroupRow>,
+    /// How many runners are in `scenarios` and `groups`.
+    pub runners_with_breakdown: usize,
     /// k6's tree of groups and checks.
     pub root_group: Value,
-}
-
-/// The requests with one name, such as `GET /orders`. Times are in ms.
-#[derive(Debug, Clone)]
-pub struct RequestRow {
-    pub name: String,
-    pub requests: u64,
-    pub failed: u64,
-    pub median: f64,
-    pub p95: f64,
-    pub p99: f64,
-}
-
-impl RequestRow {
-    fn new(name: &str, totals: &Interval, runners: &[&RunnerResult]) -> Self {
-        let by_runner = runners
-            .iter()
-            .filter_map(|runner| runner.request_durations.get(name));
-        let durations = Vec::from_iter(by_runner.filter(|durations| durations.has_samples()));
-        let value = |statistic: &str| trend_value(&durations, statistic).map(|merged| merged.value);
-        // Old agents and very large results only have the coarser histogram.
-        let has_all_durations = value("count") == Some(totals.requests as f64);
-        let percentile = |percent: f64| {
-            let precise = value(&format!("p({percent})")).filter(|_| has_all_durations);
-            precise.or(totals.percentile(percent)).unwrap_or_default()
-        };
-        Self {
-            name: name.to_owned(),
-            requests: totals.requests,
-            failed: totals.failed,
-            median: percentile(50.0),
-            p95: percentile(95.0),
-            p99: percentile(99.0),
-        }
-    }
 }
 
 #[derive(Debug, Clone)]
@@ -102,12 +81,8 @@ impl MergedResult {
             let metric = MergedMetric { kind, unit: metric_unit(runners, name), values };
             metrics.insert(name.to_owned(), metric);
         }
-        let live_metrics = merged_live_metrics(runners);
-        let mut requests = Vec::new();
-        for (name, totals) in &live_metrics.requests {
-            requests.push(RequestRow::new(name, totals, runners));
-        }
-        requests.sort_by(|one, other| other.p95.total_cmp(&one.p95));
+        let mut live_metrics = merged_live_metrics(runners);
+        live_metrics.protocols = counts_by_protocol(runners);
         Self {
             runners: runners.len(),
             metrics,
@@ -116,8 +91,12 @@ impl MergedResult {
             load_seconds: load_seconds(runners),
             // This is the time by which a Counter is divided to get its rate. It includes setup() and teardown().
             total_seconds: seconds_of_counters(runners),
+            all_requests: all_requests(runners),
+            requests: rows_by_name(&live_metrics.requests, runners),
+            scenarios: rows_by_scenario(runners),
+            groups: group_rows(runners),
+            runners_with_breakdown: runners.iter().flat_map(|runner| &runner.breakdown).count(),
             live_metrics,
-            requests,
             root_group: root_group(runners),
         }
     }

@@ -5,7 +5,7 @@ use model::{Outcome, Runner, Status};
 use protocol::{ExitMeaning, Feature, Plan, RunnerName, RunnerResult, Shortage};
 use serde::Serialize;
 
-use crate::merge::merged_value;
+use crate::merged_result::all_requests;
 
 /// What is shown about one runner. Times are in milliseconds.
 #[derive(Debug, Clone, Default, Serialize)]
@@ -81,16 +81,10 @@ impl MeasuredByRunner {
             has_unreadable_log: result.exceptions.is_none() && !result.lacks(Feature::Exceptions),
             ..Self::default()
         };
-        // Use the first of these metrics that has samples, so a test with several kinds of requests shows HTTP.
-        for metric in ["http_req_duration", "grpc_req_duration", "ws_connecting"] {
-            if let Some(requests) = merged_value(&[result], metric, "count")
-                && requests.value > 0.0
-            {
-                measured.requests = Some(requests.value);
-                let p95 = merged_value(&[result], metric, "p(95)");
-                measured.p95 = p95.map(|estimate| estimate.value);
-                break;
-            }
+        let requests = all_requests(&[result]);
+        if requests.requests > 0 {
+            measured.requests = Some(requests.requests as f64);
+            measured.p95 = requests.p95();
         }
         if measured.shortages.contains(&Shortage::WaitedForCpu)
             && let Some(live) = &result.live

@@ -1,5 +1,7 @@
 //! Evaluates a test stage (a warm-up or the main test), and collects everything that the reports show about it.
 
+mod by_script;
+
 use std::ops::Range;
 use std::rc::Rc;
 use std::time::Duration;

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use model::{MetricsOfRunner, ReportedMetrics};
-use protocol::{Interval, LiveMetrics, Metric, RunnerName, RunnerResult};
+use protocol::{Interval, LiveMetrics, Metric, Protocol, RunnerName, RunnerResult};
 use serde::Serialize;
 
 /// A runner that started, but ended without reporting a result.
@@ -56,8 +56,14 @@ fn has_any_load(so_far: &MetricsOfRunner) -> bool {
 }
 
 fn have_other_protocols(results: &[RunnerResult]) -> bool {
-    let mut metrics = results.iter().flat_map(|result| result.metrics.keys());
-    metrics.any(|metric| metric == "grpc_req_duration" || metric == "ws_connecting")
+    let has_requests = |protocol| {
+        results
+            .iter()
+            .any(|result| result.attempts(protocol).requests > 0)
+    };
+    Protocol::ALL
+        .into_iter()
+        .any(|protocol| protocol != Protocol::Http && has_requests(protocol))
 }
 
 /// Builds a result from what a runner reported while it ran.

@@ -172,6 +172,19 @@ fn a_scenario_without_a_vu_is_named_and_passes_no_threshold() {
 }
 
 #[test]
+fn new_vus_are_no_overload_and_the_full_load_must_reach_a_minimum() {
+    for (options, code, says) in [
+        ("", 0, "requests/s, the script's full load"),
+        ("ORDERS=1", 99, "requests/s: orders count>=1"),
+    ] {
+        let local = Local::default();
+        let mut command = local.command(&[&script("new-vus.js")], options);
+        let output = Process::start(command.arg("--find-limit=50%")).ends_with(code);
+        assert!(output.contains(says), "{options}: {output}");
+    }
+}
+
+#[test]
 fn a_runner_that_can_open_no_more_connections_says_nothing_about_the_target() {
     let directory = TempDir::new().expect("there is room");
     let target = Limited::new(10_000.0, Overload::Queue);

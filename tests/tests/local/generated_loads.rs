@@ -1,5 +1,6 @@
 //! Random load tests, with each result held against what the target saw: executors × scenarios × scripts × runners ×
-//! `--split` × `--setup` × `--warm-up` × `--skip-first` × a target that is slow, refuses or hangs.
+//! `--split` × `--setup` × `--warm-up` × `--skip-first` × groups × tags × growing VUs × a target that is slow, refuses
+//! or hangs.
 //! Half of them run twice, with a difference that must not matter. `make test-generated` runs as many as you like.
 
 mod choices;
@@ -158,6 +159,12 @@ impl Finished {
                 assert_eq!(number(&row["completed"]), completed, "{row}");
                 assert_eq!(number(&row["interrupted"]), hanging, "{row}");
                 assert_eq!(row["planned"].as_f64(), planned, "{row}");
+                assert_eq!(number(&row["droppedForNewVUs"]) > 0.0, scenario.adds_vus(), "{row}");
+                if !script.tags_scenario {
+                    let refused = self.count(|it| it.is(&name) && it.is("refused"));
+                    assert_eq!(number(&row["requests"]), completed, "{row}");
+                    assert_eq!(row["failed"].as_f64().unwrap_or(0.0), refused, "{row}");
+                }
                 if let Some(planned) = planned {
                     // Each runner may start one more at the very end.
                     let most = planned + self.plan.runners as f64;
@@ -179,6 +186,46 @@ impl Finished {
         assert_eq!(load["planned"].as_f64().unwrap_or(0.0), all_planned);
         assert_eq!(load["made"].as_f64().unwrap_or(0.0), all_completed);
         shares
+    }
+
+    /// Each request is in one scenario or has its own tag, and belongs only to its innermost group.
+    fn check_groups_and_tags(&self) {
+        for script in &self.plan.scripts {
+            let sum = |list: &str, name: Option<&str>, field: &str| -> f64 {
+                let rows = self.summary["tminus"][list]
+                    .as_array()
+                    .expect("there is a list");
+                let own_rows = rows
+                    .iter()
+                    .filter(|row| row["script"].is_null() || row["script"] == script.name);
+                let named_rows = own_rows.filter(|row| name.is_none_or(|name| row["name"] == name));
+                named_rows.filter_map(|row| row[field].as_f64()).sum()
+            };
+            let load = format!("load/{}", script.name);
+            let answered = self.count(|it| it.is(&load) && it.is_answered());
+            let refused = self.count(|it| it.is(&load) && it.is("refused"));
+            let share_in_groups = if script.has_groups { 1.0 } else { 0.0 };
+            for (field, count) in [("requests", answered), ("failed", refused)] {
+                assert_eq!(
+                    sum("scenarios", None, field) + sum("scenarioTags", None, field),
+                    count,
+                    "{field}"
+                );
+                assert_eq!(
+                    sum("groups", Some("visit::ask"), field),
+                    share_in_groups * count,
+                    "{field}"
+                );
+                assert_eq!(sum("groups", Some("visit"), field), 0.0, "{field}");
+            }
+            for group in ["visit", "visit::ask"] {
+                assert_eq!(
+                    sum("groups", Some(group), "count"),
+                    share_in_groups * answered,
+                    "{group}"
+                );
+            }
+        }
     }
 
     fn check_duration_and_rate(&self) {
@@ -264,6 +311,7 @@ fn run_and_check(plan: LoadPlan) -> Execution {
         finished.check_order();
         finished.check_counts();
         let completed_shares = finished.check_scenarios();
+        finished.check_groups_and_tags();
         finished.check_duration_and_rate();
         finished.check_percentiles();
         finished.check_verdict(&completed_shares);

@@ -8,7 +8,7 @@ use program::units::{duration_text, number_text};
 use protocol::{FEW_NAMES, Interval, Timeline};
 use results::{MergedResult, State, Summary, TargetActivity};
 
-use super::line_chart::{BLUE, COLOURS, Chart, GREY, LimitLine, Line, Mark, RED, YELLOW};
+use super::line_chart::{BLUE, COLOURS, Chart, GREY, LimitLine, Line, Mark, RED, VIOLET, YELLOW};
 use super::target_charts::{marks, target_charts};
 use crate::threshold_limits::{LimitedMetric, is_named, limit};
 use crate::values::whole_number_text;
@@ -26,36 +26,41 @@ enum Placement {
     WithoutLine,
 }
 
-pub fn all_charts(summary: &Summary) -> Markup {
+/// The first chart, which goes to the top of the page, and all others. They have the same time axis, so that it is easy
+/// to see what happened first.
+pub fn all_charts(summary: &Summary) -> (Markup, Markup) {
     let timeline = &complete_intervals(summary, &summary.merged);
     let has_results = summary.state == State::Ended && summary.has_results();
-    html! {
-        @if !timeline.intervals.is_empty() {
-            (charts_over_time(summary, timeline))
-        } @else if has_results {
-            p {
-                "There are no metrics over time: k6 generated no load, or the runners' tminus-agent is older than 0.5."
-            }
-        }
+    if timeline.intervals.is_empty() && has_results {
+        let why = "There are no metrics over time: k6 generated no load, or the runners' tminus-agent is older than 0.5.";
+        return (Markup::default(), html! { p { (why) } });
     }
+    let charts = charts_over_time(summary, timeline);
+    let mut drawn = charts
+        .iter()
+        .filter_map(|chart| chart.draw(summary.start_at));
+    let first = drawn.next();
+    let others = Vec::from_iter(drawn);
+    (
+        html! { @if let Some(chart) = first { section.charts { (chart) } } },
+        html! { @if !others.is_empty() { section.charts { @for chart in others { (chart) } } } },
+    )
 }
 
-/// The charts are below each other and have the same time axis, so that it is easy to see what happened first.
-fn charts_over_time(summary: &Summary, timeline: &Timeline) -> Markup {
+fn charts_over_time(summary: &Summary, timeline: &Timeline) -> Vec<Chart> {
     let no_target = TargetActivity::default();
     let target = summary.target.as_ref().unwrap_or(&no_target);
-    html! {
-        section.charts {
-            (latency_chart(summary, timeline, marks(target)))
-            (requests(timeline, marks(target)))
-            (target_charts(target, timeline))
-            (charts_by_script(summary, timeline))
-            (latency_by_request(summary, timeline))
-            (vus(timeline))
-            (iterations(timeline))
-            (waits_for_cpu(summary, timeline))
-        }
-    }
+    let mut charts = vec![
+        latency_chart(summary, timeline, marks(target)),
+        requests(timeline, marks(target)),
+    ];
+    charts.extend(target_charts(target, timeline));
+    charts.extend(charts_by_script(summary, timeline));
+    charts.extend(latency_by_request(summary, timeline));
+    charts.push(vus(timeline));
+    charts.extend(iterations(timeline));
+    charts.push(waits_for_cpu(summary, timeline));
+    charts
 }
 
 /// The timeline of `merged`, without its last interval if the test ended partway through it. That interval has fewer
@@ -85,11 +90,11 @@ fn line(
     Line { name: name.to_owned(), colour, values }
 }
 
-fn latency_chart(summary: &Summary, timeline: &Timeline, marks: Vec<Mark>) -> Markup {
+fn latency_chart(summary: &Summary, timeline: &Timeline, marks: Vec<Mark>) -> Chart {
     let percentiles = [
         ("median", BLUE, 50.0),
         ("95th percentile", YELLOW, 95.0),
-        ("99th percentile", RED, 99.0),
+        ("99th percentile", VIOLET, 99.0),
     ];
     let mut lines = Vec::new();
     for (name, colour, percent) in percentiles {
@@ -108,15 +113,14 @@ fn latency_chart(summary: &Summary, timeline: &Timeline, marks: Vec<Mark>) -> Ma
         Placement::WithoutLine
     });
     let title = "Latency over time";
-    let chart = Chart { limits, marks, ..Chart::new(title, timeline, lines, duration_text) };
-    chart.draw()
+    Chart { limits, marks, ..Chart::new(title, timeline, lines, duration_text) }
 }
 
 /// Shows each script's latency and requests, if there are several scripts.
 ///
 /// All scripts' timelines are converted to the interval length of `whole_test`, because a script that ran for less time
 /// can have shorter intervals.
-fn charts_by_script(summary: &Summary, whole_test: &Timeline) -> Markup {
+fn charts_by_script(summary: &Summary, whole_test: &Timeline) -> [Chart; 2] {
     let seconds_per_value = whole_test.step;
     let mut latency_lines = Vec::new();
     let mut request_lines = Vec::new();
@@ -143,15 +147,15 @@ fn charts_by_script(summary: &Summary, whole_test: &Timeline) -> Markup {
     };
     let title = "Finished requests per second by script";
     let requests = Chart::new(title, whole_test, request_lines, number_text);
-    html! { (latency.draw()) (requests.draw()) }
+    [latency, requests]
 }
 
-fn latency_by_request(summary: &Summary, timeline: &Timeline) -> Markup {
+fn latency_by_request(summary: &Summary, timeline: &Timeline) -> Option<Chart> {
     // If all requests have the same name, this chart would only repeat the first one. Above `FEW_NAMES` names, the
     // runners do not report the latency of each.
     let name_count = summary.merged.live_metrics.requests.len();
     if !(2..=FEW_NAMES).contains(&name_count) {
-        return Markup::default();
+        return None;
     }
     let mut lines = Vec::new();
     let slowest_first = summary.merged.requests.iter().map(|row| &row.name);
@@ -172,8 +176,7 @@ fn latency_by_request(summary: &Summary, timeline: &Timeline) -> Markup {
         }
     });
     let title = "95th percentile by request";
-    let chart = Chart { limits, ..Chart::new(title, timeline, lines, duration_text) };
-    chart.draw()
+    Some(Chart { limits, ..Chart::new(title, timeline, lines, duration_text) })
 }
 
 /// The horizontal lines for the thresholds that belong in a chart.
@@ -208,27 +211,27 @@ fn limit_lines(
     lines
 }
 
-fn requests(timeline: &Timeline, marks: Vec<Mark>) -> Markup {
+fn requests(timeline: &Timeline, marks: Vec<Mark>) -> Chart {
     let seconds = timeline.step as f64;
     let lines = vec![
         line("failed", RED, timeline, |interval| Some(interval.failed as f64 / seconds)),
         line("all", BLUE, timeline, |interval| Some(interval.requests as f64 / seconds)),
     ];
     let title = "Finished requests per second";
-    Chart { marks, ..Chart::new(title, timeline, lines, number_text) }.draw()
+    Chart { marks, ..Chart::new(title, timeline, lines, number_text) }
 }
 
-fn vus(timeline: &Timeline) -> Markup {
+fn vus(timeline: &Timeline) -> Chart {
     let lines = vec![line("VUs", BLUE, timeline, |interval| Some(interval.vus as f64))];
     let title = "Active VUs, which can rise when responses slow down";
-    Chart::new(title, timeline, lines, whole_number_text).draw()
+    Chart::new(title, timeline, lines, whole_number_text)
 }
 
-/// Shows when the runners ran fewer iterations than the script plans. Draws nothing if they ran all.
-fn iterations(timeline: &Timeline) -> Markup {
+/// Shows when the runners ran fewer iterations than the script plans. None if they ran all.
+fn iterations(timeline: &Timeline) -> Option<Chart> {
     let mut intervals = timeline.intervals.iter();
     if intervals.all(|interval| interval.dropped == 0) {
-        return Markup::default();
+        return None;
     }
     let seconds = timeline.step as f64;
     let completed = |interval: &Interval| Some(interval.iterations as f64 / seconds);
@@ -240,11 +243,11 @@ fn iterations(timeline: &Timeline) -> Markup {
         line("planned", RED, timeline, planned),
     ];
     let title = "Iterations per second: some were dropped, because no VU was free";
-    Chart::new(title, timeline, lines, number_text).draw()
+    Some(Chart::new(title, timeline, lines, number_text))
 }
 
 /// Shows runners that had to wait for a CPU, because their latencies may be too high.
-fn waits_for_cpu(summary: &Summary, timeline: &Timeline) -> Markup {
+fn waits_for_cpu(summary: &Summary, timeline: &Timeline) -> Chart {
     let mut lines = Vec::new();
     for runner in &summary.runners {
         if let Some(measured) = &runner.measured
@@ -260,7 +263,7 @@ fn waits_for_cpu(summary: &Summary, timeline: &Timeline) -> Markup {
     }
     let title = "Share of the time that runners had to wait for a CPU";
     // `draw` draws nothing if there are no lines, which means that no runner was short of CPU time.
-    Chart::new(title, timeline, lines, percent_text).draw()
+    Chart::new(title, timeline, lines, percent_text)
 }
 
 fn percent_text(percent: f64) -> String {

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::ops::Range;
 
+use chrono::{DateTime, TimeDelta, Utc};
 use maud::{Markup, html};
 use program::units::clock_text;
 use protocol::Timeline;
@@ -21,6 +22,7 @@ pub const COLOURS: usize = 6;
 // The colours that charts choose by name. For example, `BLUE` is the class `.c0`.
 pub const BLUE: usize = 0;
 pub const YELLOW: usize = 2;
+pub const VIOLET: usize = 3;
 pub const RED: usize = 5;
 pub const GREY: usize = 6;
 
@@ -79,6 +81,7 @@ struct Scale {
     seconds: f64,
     /// The highest value, which is at the top.
     peak: f64,
+    start_at: Option<DateTime<Utc>>,
 }
 
 impl Chart {
@@ -101,8 +104,8 @@ impl Chart {
         }
     }
 
-    /// Draws nothing if all values are 0 or there are none.
-    pub fn draw(&self) -> Markup {
+    /// None if all values are 0 or there are none. `start_at`: the time of day at which the time axis begins.
+    pub fn draw(&self, start_at: Option<DateTime<Utc>>) -> Option<Markup> {
         let mut peak: f64 = 0.0;
         for line in &self.lines {
             for value in line.values.iter().take(self.number_of_values).flatten() {
@@ -111,7 +114,7 @@ impl Chart {
         }
         // The scale divides by the peak, so it must not be 0, or so small that the result is infinite.
         if peak <= f64::MIN_POSITIVE {
-            return html! {};
+            return None;
         }
 
         let highest_drawn_value = MAX_THRESHOLD_TO_PEAK_RATIO * peak;
@@ -127,7 +130,7 @@ impl Chart {
             }
         }
         let seconds = self.number_of_values * self.seconds_per_value;
-        let scale = Scale { seconds: seconds as f64, peak };
+        let scale = Scale { seconds: seconds as f64, peak, start_at };
         // Later elements of the drawing cover earlier ones.
         let content = html! {
             @if self.skipped_seconds > 0.0 {
@@ -143,7 +146,9 @@ impl Chart {
             }
             @for second in time_ticks(seconds) {
                 (AXES.label_below(&scale.x(second as f64), &clock_text(second as i64)))
+                @if let Some(time) = scale.time_of_day(second) { (AXES.second_label_below(&scale.x(second as f64), &time)) }
             }
+            @if start_at.is_some() { (AXES.name_of_second_labels("UTC")) }
             // A path cannot have percentages. This inner drawing is one unit wide per value, and is stretched instead.
             svg viewBox={ "0 0 " (self.number_of_values) " " (AXES.bottom) } height=(AXES.bottom) preserveAspectRatio="none" {
                 // The first line is the most important one, so it is on top.
@@ -153,7 +158,7 @@ impl Chart {
             (self.values_on_hover(&scale))
             @for mark in &self.marks { (draw_mark(mark, &scale)) }
         };
-        html! {
+        Some(html! {
             figure {
                 h2 {
                     (self.title) " "
@@ -161,9 +166,9 @@ impl Chart {
                     (legend_of_marks(&self.marks))
                     @for limit in &limits_above_chart { small { "↑ " (limit.name) " is above this chart" } }
                 }
-                (AXES.svg(1.0, content))
+                (AXES.svg(2.0, content))
             }
-        }
+        })
     }
 
     fn legend_of_lines(&self) -> Markup {
@@ -201,7 +206,13 @@ impl Chart {
         let mut from = 0;
         for same in texts.chunk_by(|one, other| one == other) {
             let to = from + same.len() * self.seconds_per_value;
-            let title = html! { title { (clock_text(from as i64)) " to " (clock_text(to as i64)) (same[0]) } };
+            let title = html! {
+                title {
+                    (clock_text(from as i64)) " to " (clock_text(to as i64))
+                    @if let Some(time) = scale.time_of_day(from) { " (from " (time) " UTC)" }
+                    (same[0])
+                }
+            };
             columns.push(scale.column("hover", from as f64..to as f64, title));
             from = to;
         }
@@ -255,6 +266,14 @@ fn legend_of_marks(marks: &[Mark]) -> Markup {
 }
 
 impl Scale {
+    /// `14:03:20`, in UTC.
+    fn time_of_day(&self, second: usize) -> Option<String> {
+        let time = self
+            .start_at?
+            .checked_add_signed(TimeDelta::try_seconds(second as i64)?)?;
+        Some(time.format("%H:%M:%S").to_string())
+    }
+
     fn x(&self, seconds: f64) -> String {
         percent(seconds, self.seconds)
     }

@@ -1,6 +1,5 @@
 //! The charts of what the target did during the test.
 
-use maud::{Markup, html};
 use protocol::Timeline;
 use results::{EventKind, Reading, Series, TargetActivity, Workload};
 
@@ -18,7 +17,7 @@ const MOST_LINES: usize = 50;
 const MOST_MARKS: usize = 100;
 
 /// The CPU and memory of the most notable workloads, their numbers of pods, and each `--query`.
-pub fn target_charts(target: &TargetActivity, timeline: &Timeline) -> Markup {
+pub fn target_charts(target: &TargetActivity, timeline: &Timeline) -> Vec<Chart> {
     let mut charts = Vec::new();
     let mut pod_lines = Vec::new();
     for (colour, workload) in charted(target).enumerate() {
@@ -51,7 +50,7 @@ pub fn target_charts(target: &TargetActivity, timeline: &Timeline) -> Markup {
         let lines = lines(series, timeline, 1.0);
         charts.push(Chart::new(query.title(), timeline, lines, short_number_text));
     }
-    html! { @for chart in charts { (chart.draw()) } }
+    charts
 }
 
 /// A mark for each event of the charted workloads.

@@ -232,6 +232,9 @@ fn reason_text(verdict: &Verdict) -> String {
         Verdict::RunnersTooWeak(Weakness::Loss(MissingRunner::Overloaded)) => {
             "a runner was overloaded".to_owned()
         }
+        Verdict::RunnersTooWeak(Weakness::PreAllocatedVus) => {
+            "k6 could not add VUs fast enough: raise preAllocatedVUs in the script".to_owned()
+        }
         Verdict::RunnersTooWeak(Weakness::Vus) => {
             "all VUs were busy, although responses were fast: raise maxVUs in the script".to_owned()
         }

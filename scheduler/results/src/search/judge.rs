@@ -1,12 +1,16 @@
 //! Decides what a trial shows about the target. A *trial* is one of the tests that `--find-limit` runs, each with part
 //! of the script's load. A load *holds* if the target sustains it.
 
+use protocol::LoadPart;
+
 use super::bounds::lightest_that_holds;
 use super::failures::usual_failures;
 use super::{FailedShares, Failure, Measurements, Trial, Verdict, Weakness};
 
 /// k6 may drop or interrupt this share of the iterations.
 const MAX_DROPPED_SHARE: f64 = 0.001;
+/// While k6 adds a VU, further iterations may find none. It may drop this share of all iterations for that.
+const MAX_SHARE_LOST_TO_NEW_VUS: f64 = 0.1;
 /// If iterations are so long that some are always interrupted, their share may rise by this much.
 const MAX_RISE_OF_INTERRUPTIONS: f64 = 0.1;
 /// Waiting counts as a backlog from this share of the trial's planned time on, and from one second on.
@@ -18,6 +22,7 @@ const SLOW_FACTOR: f64 = 1.5;
 /// can be, and what fails under any load.
 pub fn judge_all(trials: &mut [Trial]) {
     let usual_failures = usual_failures(trials);
+    add_missed_minimums(trials);
     // First judge each trial without a light load to compare with, to find the lightest load that holds.
     for trial in &mut *trials {
         trial.verdict = judge(&trial.measured, None, &usual_failures);
@@ -32,6 +37,27 @@ pub fn judge_all(trials: &mut [Trial]) {
     }
 }
 
+/// The full load must reach all lower limits on Counters. If even that load counts nothing, the size of the load is not
+/// the reason, so a lighter one that counts nothing fails too.
+fn add_missed_minimums(trials: &mut [Trial]) {
+    let mut never_counted = Vec::new();
+    for trial in trials.iter().filter(|trial| trial.part == LoadPart::WHOLE) {
+        never_counted.extend(trial.measured.missed_minimums.clone());
+    }
+    never_counted.retain(|minimum| minimum.has_counted_nothing);
+    for Trial { part, measured, .. } in trials {
+        let mut missed = Vec::new();
+        for minimum in &measured.missed_minimums {
+            if *part == LoadPart::WHOLE || never_counted.contains(minimum) {
+                missed.push(minimum.threshold.clone());
+            }
+        }
+        if measured.failed_test.is_none() && !missed.is_empty() {
+            measured.failed_test = Some(Failure::Thresholds(missed));
+        }
+    }
+}
+
 /// - `light`: the measurements under the lightest load that holds. `None` if none has held yet.
 /// - `usual_failures`: what fails under any load.
 fn judge(
@@ -43,19 +69,21 @@ fn judge(
     if let Some(missing_runner) = &measured.missing_runner {
         return Verdict::RunnersTooWeak(Weakness::Loss(missing_runner.clone()));
     }
-    let has_dropped_iterations = measured.left_out_share > MAX_DROPPED_SHARE;
+    let has_used_all_vus = measured.left_out_share > MAX_DROPPED_SHARE;
+    let has_dropped_iterations =
+        has_used_all_vus || measured.share_lost_to_new_vus > MAX_SHARE_LOST_TO_NEW_VUS;
     let has_finished_no_iteration = measured.iterations == 0.0;
     if has_finished_no_iteration && !has_dropped_iterations {
         let light_load_had_iterations = light.is_some_and(|trial| trial.iterations > 0.0);
         let has_vus = measured.users > 0.0;
-        let got_no_response = measured.interrupted_share > 0.0 && !measured.has_requests;
+        let got_no_response = measured.interrupted_share > 0.0 && !measured.has_responses;
         if (light_load_had_iterations && has_vus) || got_no_response {
             return Verdict::Fails(Failure::Hangs);
         }
         // A script may fail the test before its first iteration ends, as with `exec.test.abort()`. That shows that it
         // ran, so it counts as load even without requests.
         let has_runner_failed_test = matches!(measured.failed_test, Some(Failure::Runners(_)));
-        let has_generated_load = measured.has_requests || has_runner_failed_test;
+        let has_generated_load = measured.has_responses || has_runner_failed_test;
         if !has_generated_load {
             return Verdict::NoLoad;
         }
@@ -75,6 +103,9 @@ fn judge(
     }
     if let Some(failure) = failure {
         return Verdict::Fails(failure);
+    }
+    if !has_used_all_vus {
+        return Verdict::RunnersTooWeak(Weakness::PreAllocatedVus);
     }
     // The only problem left is that k6 dropped iterations, because no VU was free. If responses are as fast as under a
     // light load, the script has too few VUs. Otherwise, or if no load has held yet, the target counts as the cause.
@@ -129,7 +160,9 @@ mod tests {
 
     use super::*;
     use crate::search::MissingRunner;
+    use crate::search::calculated_targets::{answers, trial};
     use crate::search::failures::Failing;
+    use crate::search::measured::Minimum;
 
     #[test]
     fn only_the_target_can_make_a_load_fail() {
@@ -158,6 +191,11 @@ mod tests {
             ),
             (Measurements { shortage, ..fine.clone() }, Verdict::Holds),
             (Measurements { left_out_share: 0.0005, ..fine.clone() }, Verdict::Holds),
+            (Measurements { share_lost_to_new_vus: 0.05, ..fine.clone() }, Verdict::Holds),
+            (
+                Measurements { share_lost_to_new_vus: 0.5, ..fine.clone() },
+                Verdict::RunnersTooWeak(Weakness::PreAllocatedVus),
+            ),
             (too_slow.clone(), Verdict::Fails(threshold.clone())),
             (Measurements { shortage, ..too_slow.clone() }, too_weak.clone()),
             // Other programs used the CPUs.
@@ -185,6 +223,32 @@ mod tests {
             assert_eq!(judge(&measured, Some(&fine), &usual), expected, "{measured:?}");
         }
         assert_eq!(judge(&left_out, None, &usual), Verdict::Fails(no_free_vu));
+    }
+
+    #[test]
+    fn a_lower_limit_on_a_counter_is_judged_at_the_full_load() {
+        // Each trial: the denominator of its part of the load, and whether it counted nothing.
+        for (trials, expected) in [
+            (&[(2, true)][..], &[true][..]),
+            (&[(2, true), (1, false)], &[true, false]),
+            (&[(2, true), (1, true)], &[false, false]),
+            (&[(2, false), (1, true)], &[true, false]),
+        ] {
+            let mut judged = Vec::new();
+            for (denominator, has_counted_nothing) in trials.iter().copied() {
+                let missed_minimums =
+                    vec![Minimum { threshold: "orders count>9".to_owned(), has_counted_nothing }];
+                let measured = Measurements { missed_minimums, ..answers(50.0, 20.0) };
+                judged.push(trial(
+                    LoadPart { numerator: 1, denominator },
+                    measured,
+                    Verdict::NoLoad,
+                ));
+            }
+            judge_all(&mut judged);
+            let holds = judged.iter().map(|trial| trial.verdict == Verdict::Holds);
+            assert_eq!(Vec::from_iter(holds), expected, "{trials:?}");
+        }
     }
 
     #[test]
@@ -223,7 +287,7 @@ mod tests {
 
     #[test]
     fn iterations_that_are_longer_than_a_trial_are_judged_by_their_requests() {
-        let fine = Measurements { users: 8.0, has_requests: true, ..Measurements::default() };
+        let fine = Measurements { users: 8.0, has_responses: true, ..Measurements::default() };
         let threshold = Failure::Thresholds(vec!["http_req_duration p(95)<200".to_owned()]);
         let too_slow = Measurements { failed_test: Some(threshold.clone()), ..fine.clone() };
         let usual = FailedShares::default();

@@ -1,7 +1,7 @@
 //! The parts of a trial's result that a search for the highest load needs.
 
 use protocol::measurements::{Scenario, peak_rate};
-use protocol::{ExitMeaning, Kind, RunnerName, Shortage, exit};
+use protocol::{Attempts, ExitMeaning, Kind, Protocol, RunnerName, Shortage, exit};
 
 use super::failures::{FailedShares, Failure};
 use crate::scenario_rows::idle_scenarios;
@@ -26,23 +26,29 @@ pub struct Measurements {
     pub rate: f64,
     /// Whether the script makes HTTP requests.
     pub has_requests: bool,
+    /// Whether the target answered in any protocol.
+    pub has_responses: bool,
     pub failed: FailedShares,
     /// The highest number of active VUs.
     pub users: f64,
-    /// The median duration of requests in ms, or of iterations if there are no requests. `None` if there are neither.
+    /// The median duration of requests in ms, or of iterations without HTTP requests. `None` if there are neither.
     pub median: Option<f64>,
     /// The 95th percentile of the same durations.
     pub p95: Option<f64>,
     /// Why the test failed according to its thresholds or the script itself. `None` if it passed.
     pub failed_test: Option<Failure>,
+    /// The failed thresholds that `failed_test` leaves out, because a part of the load cannot be expected to reach them.
+    pub missed_minimums: Vec<Minimum>,
     /// The scenarios that did not run, although others did.
     pub idle_scenarios: Vec<String>,
     /// Whether a threshold passed without any samples. On a Counter, that can be a measurement.
     pub has_threshold_without_samples: bool,
     /// Whether the thresholds all passed without samples, for example because no gRPC call was answered.
     pub has_checked_nothing: bool,
-    /// The share of iterations that k6 dropped because no VU was free.
+    /// The share of iterations that k6 dropped because no VU was free, and it could add none.
     pub left_out_share: f64,
+    /// The share that it dropped while it was adding VUs, beyond the one iteration that each new VU costs.
+    pub share_lost_to_new_vus: f64,
     /// The share of the started iterations that k6 cut off.
     pub interrupted_share: f64,
     /// Whether iterations take so long that k6 is bound to cut some off.
@@ -65,6 +71,14 @@ pub struct Measurements {
     pub missing_runner: Option<MissingRunner>,
     /// The resources that the target ran short of. Empty without `--observe`.
     pub target_shortages: Vec<TargetShortage>,
+}
+
+/// A threshold that is a lower limit on a Counter, such as `http_reqs count>5000`.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Minimum {
+    pub threshold: String,
+    /// Whether the Counter stayed at 0.
+    pub has_counted_nothing: bool,
 }
 
 /// What a workload of the target lacked. Each variant contains the workload's name.
@@ -96,18 +110,23 @@ impl Measurements {
             |number: fn(&Scenario) -> f64| scenarios.iter().map(number).fold(0.0, f64::max);
         let iterations = value("iterations", "count").unwrap_or_default();
         let interrupted = sum(|scenario| scenario.interrupted);
-        let requests = sum(|scenario| scenario.requests);
+        let requests = requests_of_load(summary);
         let checks = value("checks", "count").unwrap_or_default();
         let failed_checks = value("checks", "fails").unwrap_or_default();
         let exceptions = summary.iterations_that_threw.unwrap_or_default() as f64;
         let dropped = value("dropped_iterations", "count").unwrap_or_default();
-        // The test itself made HTTP requests only if both counts are above 0, because `requests` has all protocols, and
-        // `http_reqs` includes requests in setup().
-        let has_requests = requests > 0.0 && value("http_reqs", "count").unwrap_or_default() > 0.0;
-        let finished = |scenario: &Scenario| {
-            (if has_requests { scenario.requests } else { scenario.completed }) as f64
+        let dropped_for_new_vus = sum(|scenario| scenario.dropped_for_new_vus);
+        let due = (iterations + interrupted + dropped).max(1.0);
+        // The count by protocol includes the requests of setup().
+        let http = summary.merged.live_metrics.protocols.of(Protocol::Http);
+        let has_requests = requests.requests > 0 && http.requests > 0;
+        let served = |scenario: &Scenario| served(scenario, has_requests);
+        let senders = with_tagged_requests(&scenarios, summary);
+        let all_requests = &summary.merged.all_requests;
+        let latency = |of_requests: Option<f64>, statistic| {
+            let of_iterations = value("iteration_duration", statistic).filter(|_| !has_requests);
+            of_iterations.or(of_requests)
         };
-        let duration_metric = if has_requests { "http_req_duration" } else { "iteration_duration" };
         let (due_to_load, due_to_others) = shortages(summary);
         let planned = summary.completed_iterations.map(|load| load.planned);
         // k6 counts its active VUs once a second, which a very short trial can miss.
@@ -120,23 +139,28 @@ impl Measurements {
         Self {
             iterations,
             planned_iterations: planned.map(|planned| planned / summary.wanted as f64),
-            sent_rate: peak_rate(&scenarios, |it| finished(it) + it.stuck_iterations() as f64),
-            rate: peak_rate(&scenarios, |it| finished(it) * it.pace()),
+            sent_rate: peak_rate(&senders, |it| served(it) + it.stuck_iterations() as f64),
+            rate: peak_rate(&senders, |it| served(it) * it.pace()),
             has_requests,
+            // k6 measures a gRPC stream only when it ends.
+            has_responses: requests.requests > 0
+                || summary.merged.has_samples("grpc_streams_msgs_received"),
             // `max(1.0)` prevents a division by 0.
             failed: FailedShares {
-                requests: failed_requests(summary) / requests.max(1.0),
+                requests: requests.failed_share().unwrap_or_default(),
                 checks: failed_checks / checks.max(1.0),
                 iterations: exceptions / iterations.max(1.0),
             },
             users: active_vus.or(value("vus_max", "max")).unwrap_or_default(),
-            median: value(duration_metric, "med"),
-            p95: value(duration_metric, "p(95)"),
+            median: latency(all_requests.median(), "med"),
+            p95: latency(all_requests.p95(), "p(95)"),
             failed_test: failed_test(summary),
+            missed_minimums: missed_minimums(summary),
             idle_scenarios: idle_scenarios(&summary.scenarios),
             has_threshold_without_samples: summary.thresholds.iter().any(lacks_samples),
             has_checked_nothing: summary.thresholds.iter().all(is_unchecked),
-            left_out_share: dropped / (iterations + interrupted + dropped).max(1.0),
+            left_out_share: (dropped - dropped_for_new_vus) / due,
+            share_lost_to_new_vus: (dropped_for_new_vus - sum(|it| it.added_vus)) / due,
             interrupted_share: interrupted / (iterations + interrupted).max(1.0),
             has_long_iterations: iterations == 0.0
                 || scenarios.iter().any(|it| it.has_long_iterations),
@@ -208,28 +232,60 @@ fn shortages(summary: &Summary) -> (Vec<Shortage>, Vec<Shortage>) {
     (due_to_load, due_to_others)
 }
 
-/// Unlike `http_req_failed`, this includes all protocols, and excludes those of a setup() before the start time.
-fn failed_requests(summary: &Summary) -> f64 {
-    if !summary.merged.skipped().is_zero() {
-        return summary
-            .merged
-            .requests
+/// The requests of all protocols, without those of setup().
+fn requests_of_load(summary: &Summary) -> Attempts {
+    let merged = &summary.merged;
+    if merged.runners_with_breakdown == merged.runners {
+        let mut sum = Attempts::default();
+        merged
+            .scenarios
             .iter()
-            .map(|row| row.failed as f64)
-            .sum();
+            .for_each(|row| sum.add(row.attempts()));
+        return sum;
     }
-    let intervals = &summary.merged.live_metrics.timeline.intervals;
-    if intervals.is_empty() {
-        // Agents of version 0.4 may send no timeline. A Rate's `passes` are its true samples.
-        return summary
-            .merged
-            .value("http_req_failed", "passes")
-            .unwrap_or_default();
+    // Old agents and killed runners have no sums by scenario, and some not even a timeline.
+    let timeline = &merged.live_metrics.timeline;
+    if timeline.intervals.is_empty() || !timeline.skipped.is_zero() {
+        return merged.all_requests.attempts();
     }
-    intervals
+    let total = timeline.total();
+    Attempts { requests: total.requests, failed: total.failed }
+}
+
+/// Adds a scenario for the requests whose own tag `scenario` hides which one sent them. It lasts as long as all.
+fn with_tagged_requests(scenarios: &[Scenario], summary: &Summary) -> Vec<Scenario> {
+    let mut senders = scenarios.to_vec();
+    let Some((first, others)) = scenarios.split_first() else {
+        return senders;
+    };
+    let mut all = *first;
+    others.iter().for_each(|other| all.add(other));
+    let sent = summary
+        .merged
+        .scenarios
         .iter()
-        .map(|interval| interval.failed as f64)
-        .sum()
+        .map(|row| row.requests)
+        .fold(0, u64::saturating_add);
+    if sent > all.requests {
+        let Scenario { start, planned_seconds, end, .. } = all;
+        senders.push(Scenario {
+            start,
+            planned_seconds,
+            end,
+            requests: sent - all.requests,
+            ..Scenario::default()
+        });
+    }
+    senders
+}
+
+/// How many of a scenario's requests were answered, or without HTTP requests, how many iterations were served. One that
+/// holds its connection until it is interrupted was served too.
+fn served(scenario: &Scenario, has_requests: bool) -> f64 {
+    if has_requests {
+        return scenario.requests as f64;
+    }
+    scenario.completed as f64 + (scenario.interrupted - scenario.stuck_iterations()) as f64
 }
 
 /// Why the test failed: the thresholds that failed because of the target, or else runners that were stopped by a
@@ -257,8 +313,19 @@ fn failed_test(summary: &Summary) -> Option<Failure> {
     (!failed_runners.is_empty()).then_some(Failure::Runners(failed_runners))
 }
 
-/// Whether a threshold only requires a high load, such as `http_reqs: count>5000`. It fails however fast the target is,
-/// because a trial generates only part of the load.
+fn missed_minimums(summary: &Summary) -> Vec<Minimum> {
+    let mut minimums = Vec::new();
+    for threshold in &summary.thresholds {
+        if threshold.has_failed() && needs_full_load(summary, threshold) {
+            let has_counted_nothing = !summary.merged_for(threshold).has_samples(&threshold.metric);
+            minimums.push(Minimum { threshold: threshold.name(), has_counted_nothing });
+        }
+    }
+    minimums
+}
+
+/// Whether a threshold requires a high load, such as `http_reqs: count>5000`. With a part of the load, it fails however
+/// fast the target is.
 fn needs_full_load(summary: &Summary, threshold: &Threshold) -> bool {
     let is_counter = summary.merged_for(threshold).kind(&threshold.metric) == Some(Kind::Counter);
     is_counter && threshold.condition.starts_with('>')

@@ -26,4 +26,6 @@ pub enum Weakness {
     Loss(MissingRunner),
     /// The script allows too few VUs for this load: all of them were busy, even though the target responded quickly.
     Vus,
+    /// k6 could not add VUs as fast as this load needs them.
+    PreAllocatedVus,
 }

@@ -52,6 +52,10 @@ pub struct Script {
     pub trouble: &'static str,
     /// Whether it has the threshold `http_req_failed: rate<0.1`.
     pub limits_failures: bool,
+    /// Whether its requests are in the group `ask`, within `visit`.
+    pub has_groups: bool,
+    /// Whether its requests have their own tag `scenario`.
+    pub tags_scenario: bool,
 }
 
 #[derive(Debug, Clone)]
@@ -97,14 +101,23 @@ impl LoadPlan {
         let can_warm_up = variation != Some(Variation::Way(Way::StartedTwice));
         let skips_first = choices.one_in("--skip-first", 4);
         let first_start = if skips_first { SKIPPED } else { 0.0 };
+        let has_warm_up = can_warm_up && choices.one_in("--warm-up", 5);
         let mut scripts = Vec::new();
         for name in names {
-            scripts.push(Script::new(name, first_start, variation.is_some(), choices));
+            let mut script = Script::new(name, first_start, variation.is_some(), choices);
+            // A short warm-up might make no request at all.
+            if !has_warm_up {
+                script
+                    .scenarios
+                    .iter_mut()
+                    .for_each(|scenario| scenario.maybe_begin_without_vus(choices));
+            }
+            scripts.push(script);
         }
         Self {
             scripts,
             skips_first,
-            has_warm_up: can_warm_up && choices.one_in("--warm-up", 5),
+            has_warm_up,
             runners: choices.one_of("--runners", &[1, 2, 3]),
             is_split: varies_runners || choices.one_in("--split", 3),
             setup: choices.one_of("--setup", setups),
@@ -187,6 +200,8 @@ impl Script {
             scenarios,
             trouble,
             limits_failures: choices.one_in("own threshold", 2),
+            has_groups: choices.one_in("groups", 2),
+            tags_scenario: choices.one_in("tag scenario", 3),
         }
     }
 
@@ -202,11 +217,32 @@ impl Script {
         if self.limits_failures {
             options["thresholds"] = json!({"http_req_failed": ["rate<0.1"]});
         }
-        json!({"name": self.name, "trouble": self.trouble, "options": options, "tag": plan.tag, "isRepeatable": plan.variation.is_some()})
+        let mut tags = json!({"name": plan.tag});
+        if self.tags_scenario {
+            tags["scenario"] = "tagged".into();
+        }
+        json!({
+            "name": self.name, "trouble": self.trouble, "options": options, "tags": tags,
+            "hasGroups": self.has_groups, "isRepeatable": plan.variation.is_some(),
+        })
     }
 }
 
 impl Scenario {
+    /// Whether k6 has to add VUs while it runs.
+    pub fn adds_vus(&self) -> bool {
+        !self.options["maxVUs"].is_null()
+    }
+
+    fn maybe_begin_without_vus(&mut self, choices: &mut Choices) {
+        if let Some(vus) = self.options["preAllocatedVUs"].as_u64()
+            && choices.one_in("growing VUs", 2)
+        {
+            self.options["preAllocatedVUs"] = 0.into();
+            self.options["maxVUs"] = (vus + 4).into();
+        }
+    }
+
     pub fn is_ramping_rate(&self) -> bool {
         self.options["executor"] == "ramping-arrival-rate"
     }

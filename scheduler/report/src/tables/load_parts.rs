@@ -1,0 +1,129 @@
+//! The tables of a test's scenarios and groups: which part of the load was slow, or failed.
+
+use std::collections::BTreeSet;
+
+use program::units::{clock_text, duration_text, number_text};
+use protocol::measurements::{ALL_SCENARIOS, Scenario};
+use results::{RequestRow, Summary};
+
+use crate::document::{Row, Table};
+
+// How many rows of these tables the log and the Markdown summary show.
+const SCENARIOS_IN_LOG: usize = 10;
+const GROUPS_IN_LOG: usize = 20;
+
+const ITERATION_COLUMNS: [&str; 5] = ["time", "planned", "completed", "dropped", "interrupted"];
+pub const REQUEST_COLUMNS: [&str; 4] = ["requests", "failed", "median", "p(95)"];
+
+/// The cells for [`REQUEST_COLUMNS`]. Empty without requests.
+pub fn request_cells(row: &RequestRow) -> [String; 4] {
+    let Some(failed_share) = row.attempts().failed_share() else {
+        return Default::default();
+    };
+    [
+        row.requests.to_string(),
+        format!("{:.2}%", 100.0 * failed_share),
+        time_cell(row.median()),
+        time_cell(row.p95()),
+    ]
+}
+
+pub fn time_cell(milliseconds: Option<f64>) -> String {
+    milliseconds.map(duration_text).unwrap_or_default()
+}
+
+/// What became of each scenario's iterations and requests. Empty if the test has only one.
+pub fn scenarios(summary: &Summary) -> Table {
+    let mut rows = Vec::new();
+    for scenario in summary.scenarios_with_requests() {
+        let name = match (scenario.name, scenario.load) {
+            (ALL_SCENARIOS, Some(_)) => "all scenarios",
+            (ALL_SCENARIOS, None) => "no scenario",
+            (name, _) => name,
+        };
+        let mut cells = vec![with_prefix(scenario.script, name)];
+        cells.extend(scenario.load.map(iteration_cells).unwrap_or_default());
+        cells.extend(scenario.requests.map(request_cells).unwrap_or_default());
+        rows.push(Row::new("", cells));
+    }
+    if rows.len() == 1 {
+        rows.clear();
+    }
+    let columns = [&ITERATION_COLUMNS[..], &REQUEST_COLUMNS].concat();
+    let table = Table::new(&title(summary, "Scenarios"), &columns, rows);
+    without_idle_columns(table).with_rows_in_log(SCENARIOS_IN_LOG)
+}
+
+fn iteration_cells(load: &Scenario) -> [String; 5] {
+    let time = |seconds: f64| clock_text(seconds.round() as i64);
+    [
+        format!("{} to {}", time(load.start), time(load.end)),
+        load.judged_plan().map(number_text).unwrap_or_default(),
+        load.completed.to_string(),
+        load.dropped.to_string(),
+        load.interrupted.to_string(),
+    ]
+}
+
+/// The script's groups, in its order: how often each ran, how long it took, and its own requests.
+pub fn groups(summary: &Summary) -> Table {
+    let mut rows = Vec::new();
+    for (script, merged) in summary.merged_by_script() {
+        let mut scenarios =
+            BTreeSet::from_iter(merged.groups.iter().map(|group| group.scenario.as_str()));
+        scenarios.remove(ALL_SCENARIOS);
+        for group in &merged.groups {
+            let needs_scenario = scenarios.len() > 1 && group.scenario != ALL_SCENARIOS;
+            let scenario = needs_scenario.then_some(group.scenario.as_str());
+            let name = with_prefix(scenario, &group.names.replace("::", " › "));
+            let cells = vec![
+                with_prefix(script, &name),
+                group.count.to_string(),
+                time_cell(group.duration.map(|duration| duration.median)),
+                time_cell(group.duration.map(|duration| duration.p95)),
+                group.requests.requests.to_string(),
+                group.requests.failed.to_string(),
+                time_cell(group.requests.p95()),
+            ];
+            rows.push(Row::new("", cells));
+        }
+    }
+    let rows_in_log = if rows.len() > 1 { GROUPS_IN_LOG } else { 0 };
+    let columns = ["times", "median", "p(95)", "requests", "failed", "their p(95)"];
+    Table::new(&title(summary, "Groups"), &columns, rows).with_rows_in_log(rows_in_log)
+}
+
+fn with_prefix(prefix: Option<&str>, name: &str) -> String {
+    prefix.map_or(name.to_owned(), |prefix| format!("{prefix}: {name}"))
+}
+
+/// Old agents and killed runners do not report their requests by scenario and group.
+fn title(summary: &Summary, name: &str) -> String {
+    let known = summary.merged.runners_with_breakdown;
+    let all = summary.merged.runners;
+    if known == all {
+        name.to_owned()
+    } else if known == 0 {
+        format!("{name}, without their requests: that needs tminus-agent 0.8")
+    } else {
+        format!("{name}, with the requests of {known} of {all} runners")
+    }
+}
+
+/// Leaves out the columns with nothing but zeros and empty cells, so that a row fits into a line of the log.
+fn without_idle_columns(mut table: Table) -> Table {
+    for column in (0..table.columns.len()).rev() {
+        let cell = column + 1;
+        if table
+            .rows
+            .iter()
+            .all(|row| matches!(row.cells[cell].as_str(), "" | "0"))
+        {
+            table.columns.remove(column);
+            for row in &mut table.rows {
+                row.cells.remove(cell);
+            }
+        }
+    }
+    table
+}

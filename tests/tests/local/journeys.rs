@@ -1,0 +1,125 @@
+//! The result tells which scenario and which group is slow, with the numbers that one big k6 would have.
+
+use std::fs;
+use std::path::Path;
+use std::time::Duration;
+
+use serde_json::Value;
+use tminus_tests::{Local, Process, number, percentile, script};
+
+/// The samples that k6 itself wrote in all runners.
+fn samples_of_k6(directory: &Path) -> Vec<Value> {
+    let mut samples = Vec::new();
+    for runner in 1..=3 {
+        let lines = fs::read_to_string(directory.join(format!("samples.runner-{runner}.json")));
+        for line in lines.expect("k6 has written it").lines() {
+            if line.contains("_duration\"") && line.contains("\"Point\"") {
+                samples.push(serde_json::from_str(line).expect("it is JSON"));
+            }
+        }
+    }
+    samples
+}
+
+/// Holds the percentiles in `fields` against the samples of a metric that have these tags.
+#[track_caller]
+fn check_percentiles(fields: &Value, samples: &[Value], metric: &str, tags: &[(&str, &str)]) {
+    let mut values = Vec::new();
+    for sample in samples.iter().filter(|sample| sample["metric"] == metric) {
+        if tags
+            .iter()
+            .all(|(name, value)| sample["data"]["tags"][name] == *value)
+        {
+            values.push(number(&sample["data"]["value"]));
+        }
+    }
+    for (statistic, percent) in [("med", 50.0), ("p(90)", 90.0), ("p(95)", 95.0)] {
+        // An estimate may be any value between the neighbours of the exact one, which a busy machine spreads widely.
+        let one_sample = 100.0 / (values.len() - 1) as f64;
+        let lowest = 0.99 * percentile(&values, percent - one_sample);
+        let highest = 1.01 * percentile(&values, percent + one_sample);
+        let value = number(&fields[statistic]);
+        assert!(
+            (lowest..=highest).contains(&value),
+            "{statistic} of {tags:?}: {value}, not {lowest} to {highest}"
+        );
+    }
+}
+
+#[test]
+fn three_runners_have_the_groups_and_scenarios_of_one_big_k6() {
+    let local =
+        Local::with_latency(|path| Duration::from_millis(if path == "/pay/" { 10 } else { 1 }));
+    let mut command =
+        local.command(&[&script("journey.js")], "--runners 3 --split --late-tolerance 1m");
+    let log = Process::start(command.args(["--", "--out", "json=samples.json"])).ends_with(0);
+    let read = |name: &str| {
+        fs::read_to_string(local.directory.path().join("out").join(name)).expect("it is there")
+    };
+    let summary: Value = serde_json::from_str(&read("summary.json")).expect("it is JSON");
+    let samples = samples_of_k6(local.directory.path());
+
+    let refused = local.target.requests("/refused/").len() as u64;
+    let expected_groups = [
+        ("buyers", "Shop", 720, 720, 0),
+        ("buyers", "Shop::Search", 720, 720, 0),
+        ("buyers", "Shop::Pay", 720, 720, refused),
+        ("buyers", "Leave", 720, 0, 0),
+        ("visitors", "Shop", 30, 30, 0),
+    ];
+    let groups = summary["tminus"]["groups"]
+        .as_array()
+        .expect("it is a list");
+    assert_eq!(groups.len(), expected_groups.len(), "{groups:?}");
+    for (group, (scenario, name, count, requests, failed)) in groups.iter().zip(expected_groups) {
+        assert_eq!([&group["scenario"], &group["name"]], [scenario, name]);
+        assert_eq!(
+            [&group["count"], &group["requests"], &group["failed"]],
+            [count, requests, failed],
+            "{group}"
+        );
+        let tags = [("scenario", scenario), ("group", &format!("::{name}"))];
+        check_percentiles(&group["duration"], &samples, "group_duration", &tags);
+        if requests > 0 {
+            check_percentiles(group, &samples, "http_req_duration", &tags);
+        }
+    }
+
+    for (row, name, requests, failed) in [
+        (&summary["tminus"]["scenarios"][0], "buyers", 2160, refused),
+        (&summary["tminus"]["scenarios"][1], "visitors", 30, 0),
+        (&summary["tminus"]["scenarioTags"][0], "pixels", 30, 0),
+    ] {
+        assert_eq!(row["name"], name);
+        assert_eq!([&row["requests"], &row["failed"]], [requests, failed], "{row}");
+        check_percentiles(row, &samples, "http_req_duration", &[("scenario", name)]);
+    }
+    for text in [log, read("report.html"), read("summary.md")] {
+        assert!(text.contains("buyers: Shop › Pay") && text.contains("pixels"), "{text}");
+    }
+}
+
+#[test]
+fn a_group_for_each_iteration_does_not_cost_the_result() {
+    let local = Local::default();
+    let path = local.directory.path().join("orders.js");
+    let code = "import { group } from 'k6';
+        export const options = { iterations: 15000 };
+        export default function () { group(`order ${__ITER} of a customer`, () => {}); }";
+    fs::write(&path, code).expect("there is room");
+    let output = local
+        .start(&[&path], "--runners 2 --late-tolerance 1m --output json")
+        .ends_with(0);
+    let summary = tminus_tests::run::summary(&output);
+    let groups = summary["tminus"]["groups"]
+        .as_array()
+        .expect("it is a list");
+    assert!(groups.len() <= 201, "{}", groups.len());
+    assert_eq!(
+        groups
+            .iter()
+            .map(|group| number(&group["count"]))
+            .sum::<f64>(),
+        30_000.0
+    );
+}
