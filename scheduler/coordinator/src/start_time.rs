@@ -15,8 +15,8 @@ impl<P: Backend> Run<P> {
     /// The current time on the runners' clocks. `None` if it is not known yet.
     pub(super) fn now_for_runners(&self) -> Option<DateTime<Utc>> {
         let by_reports = self.time.runners_now(machine_now());
-        if by_reports.is_none() && self.backend.has_single_runner() {
-            // The single runner of `tminus local` shares this program's clock.
+        if by_reports.is_none() && P::IS_ONE_MACHINE && self.quorum.wanted == 1 {
+            // A runner that is alone on this machine waits for its start time without having measured its clock.
             return Some(machine_now());
         }
         by_reports

@@ -41,7 +41,7 @@ pub struct ResultOptions {
     /// together, and can be repeated. With --observe, 'target_restarts: count==0' fails the test if the target restarts
     #[arg(long = "threshold", value_name = "METRIC: CONDITION", value_delimiter = '\n', value_parser = parse_threshold)]
     pub thresholds: Vec<AddedThreshold>,
-    /// Exit with 99 if the runners together complete less than this percentage of the planned iterations
+    /// Exit with 99 if a script's runners together complete less than this percentage of its planned iterations
     #[arg(long, value_name = "PERCENT", value_parser = parse_share)]
     pub min_load: Option<f64>,
     /// Leave the beginning of the test out of thresholds, totals and comparisons, such as 30s

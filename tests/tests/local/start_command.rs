@@ -99,6 +99,16 @@ fn an_abort_ends_the_run() {
 }
 
 #[test]
+fn an_agent_that_knows_it_is_alone_gets_its_start_time() {
+    let run = Run::default();
+    let mut scheduler = run.start(&["--runners", "1", "--lead", "1s", "--wait"]);
+    run.agent("a", &["--runners", "1", "DURATION=1s"])
+        .ends_with(0);
+    scheduler.ends_with(0);
+    assert!(run.load_of("a") > 0);
+}
+
+#[test]
 fn a_run_that_is_over_cannot_be_aborted() {
     let run = Run::default();
     let mut scheduler = run.start(&["--runners", "1", "--lead", "1s", "--wait"]);
