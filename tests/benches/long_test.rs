@@ -2,11 +2,11 @@
 //! `make bench` runs this on a real cluster, whose processes are visible here.
 
 use std::collections::HashMap;
-use std::fs;
 use std::path::Path;
 use std::process::Command;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
+use std::{env, fs};
 
 use nix::sys::signal::Signal;
 use tminus_tests::job::{apply, kubectl};
@@ -15,6 +15,7 @@ use tminus_tests::{Process, Target, number, program, script, until};
 
 const NODE: &str = "10.89.0.1";
 const NAMESPACE: &str = "long-test";
+const PACED_VUS: u32 = 200;
 /// The unit of the CPU times in `/proc`.
 const TICKS_PER_SECOND: f64 = 100.0;
 /// How long a runner takes to reach the memory that it needs for its VUs.
@@ -63,30 +64,39 @@ fn main() {
         "", "requests/s", "load, s", "µs/request", "agent's µs", "MB at 30 s", "most MB", "end, s"
     );
 
-    let as_fast_as_possible = Load { vus: 40, rate: None, planned_seconds: 30, seconds: 30 };
-    let highest_rate = compare("The highest rate, with few VUs", as_fast_as_possible);
-    let at_80_percent = Load {
-        vus: 200,
-        rate: Some(0.8 * highest_rate),
+    let flat_out = Load { vus: 40, rate: None, planned_seconds: 30, seconds: 30 };
+    compare("30 s with 40 VUs that never pause", || flat_out);
+    compare("250 s at 80% of what the machine can do", || Load {
+        vus: PACED_VUS,
+        rate: Some(0.8 * highest_paced_rate(flat_out)),
         planned_seconds: 250,
         seconds: 250,
-    };
-    compare("250 s at 80% of that rate", at_80_percent);
-    compare(
-        "250 s with 1,000 VUs that never pause",
-        Load { vus: 1000, rate: None, ..at_80_percent },
-    );
+    });
+    let overload = Load { vus: 1000, rate: None, planned_seconds: 250, seconds: 250 };
+    compare("250 s with 1,000 VUs that never pause", || overload);
     let long_plan = Load { vus: 40, rate: Some(4000.0), planned_seconds: 1800, seconds: 120 };
-    compare("The first 2 min of 30, at 4,000 requests/s", long_plan);
+    compare("the first 2 min of 30", || long_plan);
 }
 
-/// Prints a row for plain k6 and one for tminus. Returns the rate that plain k6 reached.
-fn compare(title: &str, load: Load) -> f64 {
-    println!("{title}");
-    let plain = measure(Runner::PlainK6, load);
-    plain.print("plain k6");
+/// What plain k6 sends if it is asked for more than it can. That is less than `flat_out`, because timers cost CPU time.
+fn highest_paced_rate(flat_out: Load) -> f64 {
+    let too_much = measure(Runner::PlainK6, flat_out).rate();
+    measure(Runner::PlainK6, Load { vus: PACED_VUS, rate: Some(too_much), ..flat_out }).rate()
+}
+
+/// Prints a row for plain k6 and one for tminus, unless the benchmark has an argument that the title lacks.
+fn compare(title: &str, load: impl FnOnce() -> Load) {
+    let filter = env::args().skip(1).find(|word| !word.starts_with("--"));
+    if filter.is_some_and(|filter| !title.contains(&filter)) {
+        return;
+    }
+    let load = load();
+    match load.rate {
+        Some(rate) => println!("{title}: {rate:.0} requests/s"),
+        None => println!("{title}"),
+    }
+    measure(Runner::PlainK6, load).print("plain k6");
     measure(Runner::Tminus, load).print("tminus");
-    plain.rate()
 }
 
 impl Figures {
@@ -260,7 +270,8 @@ impl Usage {
         let fields = Vec::from_iter(stat.rsplit_once(") ")?.1.split(' '));
         let ticks = fields[11].parse::<f64>().ok()? + fields[12].parse::<f64>().ok()?;
         Some(Self {
-            is_agent: !program.ends_with("k6"),
+            // The agent is named k6 too, but is in another directory.
+            is_agent: program != Path::new("/usr/bin/k6"),
             cpu_seconds: ticks / TICKS_PER_SECOND,
             megabytes: kilobytes / 1e3,
         })

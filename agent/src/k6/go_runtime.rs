@@ -12,8 +12,8 @@ use crate::health::{Cgroup, usable_memory};
 /// k6 spends a sixth of its CPU time collecting garbage. Going above 400 saves little more. It takes more than twice
 /// the memory, so only a k6 with few VUs gets it.
 const HEAP_GROWTH_PERCENT: &str = "400";
-/// This saves most of that CPU time, and takes one and a half times the memory.
-const HEAP_GROWTH_PERCENT_WITH_MANY_VUS: &str = "200";
+/// This takes at most twice the memory.
+const HEAP_GROWTH_PERCENT_WITH_MANY_VUS: &str = "300";
 /// The percentage of its container's memory above which k6 collects garbage more often. The rest is for the agent, and
 /// for memory that Go does not count.
 const MEMORY_PERCENT_FOR_K6: u64 = 75;
@@ -21,7 +21,7 @@ const MEMORY_PERCENT_FOR_K6: u64 = 75;
 /// The environment variables that tune Go for k6, except those that the user has already set.
 ///
 /// - `runners`: how many runners share this machine.
-/// - `has_many_vus`: whether k6 needs so much memory that doubling it matters.
+/// - `has_many_vus`: whether k6 needs so much memory that more than doubling it matters.
 pub fn variables(runners: u32, has_many_vus: bool) -> Variables {
     let container = Cgroup::of_this_container();
     let mut variables = Vec::new();
