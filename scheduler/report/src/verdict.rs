@@ -2,7 +2,10 @@
 //! report.
 
 use program::units::{counted, number_text};
-use results::{Difference, ExitReason, Finding, State, Summary, Threshold, ThresholdVerdict};
+use protocol::exit;
+use results::{
+    Difference, ExitReason, Finding, RunnerFinding, State, Summary, Threshold, ThresholdVerdict,
+};
 
 use crate::findings::line_of;
 use crate::values::change_text;
@@ -65,10 +68,11 @@ fn outcome_text(summary: &Summary) -> String {
 
 /// Whether some runners were missing, lost or late, but at least one reported its result.
 fn is_incomplete_with_results(summary: &Summary) -> bool {
-    let is_about_runners = !matches!(
-        summary.deciding_finding(),
-        Some(Finding::EarlierStage(_) | Finding::SecondTest { .. })
-    );
+    let is_about_runners = match summary.deciding_finding() {
+        Some(Finding::EarlierStage(_) | Finding::SecondTest { .. }) => false,
+        Some(Finding::Runner(_, RunnerFinding::Failed(end))) => end.code != exit::OVERLOADED,
+        _ => true,
+    };
     let is_incomplete = summary.verdict().reason() == ExitReason::Incomplete;
     is_incomplete && is_about_runners && summary.complete_results() > 0
 }

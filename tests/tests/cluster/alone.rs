@@ -48,10 +48,9 @@ fn an_overloaded_runner_ends_the_test_before_it_is_killed_and_keeps_what_it_meas
     let job = Job::new("overloaded", 0);
     let options = "--limits memory=300Mi -e VUS=300 -e DURATION=150s";
     let output = run(&job, "sale.js", options).ends_with(78);
-    assert!(
-        output.contains("exit code 72: overloaded") && !output.contains("more memory"),
-        "{output}"
-    );
+    assert!(output.contains("failed with exit code 78"), "{output}");
+    assert!(output.contains("exit code 72: overloaded"), "{output}");
+    assert!(!output.contains("more memory"), "{output}");
     let result = summary(&output);
     let counted = result["metrics"]["http_reqs"]["count"].as_u64();
     let seen = job.target.all_requests().len() as u64;
