@@ -62,7 +62,8 @@ fn the_user_names_the_job_and_changes_its_pods() {
     let labels = json!({"team": "shop"});
     assert_eq!(job["metadata"]["labels"], labels);
     let template = &job["spec"]["template"];
-    assert_eq!(template["metadata"]["labels"], labels);
+    let pod_labels = json!({"team": "shop", "tminus/runner": "true"});
+    assert_eq!(template["metadata"]["labels"], pod_labels);
     let nodes = json!({"kubernetes.io/os": "linux", "pool": "load"});
     assert_eq!(template["spec"]["nodeSelector"], nodes);
     for map in server.config_maps() {
