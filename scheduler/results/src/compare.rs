@@ -3,20 +3,12 @@
 
 use protocol::clean::clean_text;
 use protocol::{Attempts, Kind, Protocol, duration_metric};
-use serde::Serialize;
 
 use crate::baseline::{ENOUGH_RUNS, can_be_judged_by};
+use crate::difference::{ComparedMetric, Difference, EarlierValues, Worse};
 use crate::history::Baselines;
-use crate::percentile::exact_percentile;
 use crate::unit::Unit;
 use crate::{Baseline, Demand, Finding, Group, MergedResult, Obstacle, RequestRow, Summary};
-
-/// To get a relative change, the difference is divided by the earlier value, but by no less than this. For example, if
-/// 0% of the requests failed before and 0.2% fail now, the change is 0.002 / 0.01 = 20%, and not infinite.
-const MIN_DIVISOR: f64 = 0.01;
-
-/// A relative change below this is neither better nor worse, even if all earlier runs had exactly the same value.
-const SMALLEST_CHANGE: f64 = 0.05;
 
 /// If the latency changed by more than this share, but there are only few earlier runs, a note warns that the change
 /// may be chance.
@@ -48,84 +40,6 @@ const MAX_REQUEST_NAMES: usize = 10;
 /// If the latencies of the earlier runs differ from each other by more than this percentage, a note warns that they are
 /// too noisy to compare with.
 const MAX_SPREAD_PERCENT: f64 = 50.0;
-
-/// Compares one number, such as the p(95) of `http_req_duration`, between this run and earlier runs.
-#[derive(Debug, Clone, Serialize)]
-#[serde(rename_all = "camelCase")]
-pub struct Difference {
-    pub metric: String,
-    /// Such as `p(95)`.
-    #[serde(rename = "method")]
-    pub statistic: String,
-    pub now: f64,
-    pub before: EarlierValues,
-    /// How much the number changed from the earlier runs' median, as a share of that median: 0.1 for 10% more.
-    pub change: f64,
-    /// The change in percentage points, if the number is itself a share, such as of failed requests.
-    pub points: Option<f64>,
-    /// Whether the number is outside the range of several earlier runs. A single run has no range.
-    pub is_outside: bool,
-    #[serde(skip)]
-    pub meaning: Meaning,
-    /// Whether the number is so much worse that it fails the run.
-    pub fails: bool,
-}
-
-/// A number's values in the earlier runs.
-#[derive(Debug, Clone, Copy, PartialEq, Serialize)]
-#[serde(into = "[f64; 3]")]
-pub struct EarlierValues {
-    pub lowest: f64,
-    pub median: f64,
-    pub highest: f64,
-}
-
-impl From<EarlierValues> for [f64; 3] {
-    fn from(values: EarlierValues) -> Self {
-        [values.lowest, values.median, values.highest]
-    }
-}
-
-/// Names a number to compare, such as the p(95) of `http_req_duration`.
-pub(super) struct ComparedMetric {
-    pub metric: String,
-    pub statistic: &'static str,
-    /// Whether a higher or a lower value is worse.
-    pub worse: Worse,
-}
-
-/// What the difference from earlier runs means.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Meaning {
-    /// As before, or too small a difference to act on.
-    Usual,
-    Better,
-    Worse,
-    /// It is unknown whether such a change is good.
-    Different,
-}
-
-/// Which direction is worse.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Worse {
-    Higher,
-    Lower,
-    /// Neither direction is known to be worse. Such a number is shown, but never fails the run.
-    Neither,
-}
-
-impl Worse {
-    /// What it means that a number changed from `before` to `now`.
-    fn meaning_of(self, now: f64, before: f64) -> Meaning {
-        let is_higher = now > before;
-        let is_worse = match self {
-            Self::Higher => is_higher,
-            Self::Lower => !is_higher,
-            Self::Neither => return Meaning::Different,
-        };
-        if is_worse { Meaning::Worse } else { Meaning::Better }
-    }
-}
 
 /// The comparison of a result with earlier runs.
 #[derive(Default)]
@@ -383,66 +297,6 @@ fn compared_metrics(merged: &MergedResult) -> Vec<ComparedMetric> {
     metrics
 }
 
-impl Difference {
-    /// For a number that is a share.
-    fn with_points(self) -> Self {
-        Self { points: Some(100.0 * (self.now - self.before.median)), ..self }
-    }
-
-    fn is(&self, metric: &str, statistic: &str) -> bool {
-        self.metric == metric && self.statistic == statistic
-    }
-
-    /// - `before`: the values of the earlier runs, at least one.
-    /// - `allowed_change`: how much worse the number may be, as a share of the earlier value. None if it cannot fail.
-    pub(super) fn new(
-        compared: ComparedMetric,
-        now: f64,
-        mut before: Vec<f64>,
-        allowed_change: Option<f64>,
-    ) -> Self {
-        before.sort_by(f64::total_cmp);
-        let lowest = before[0];
-        let highest = before[before.len() - 1];
-        let median = median(&before);
-        let change = (now - median) / median.max(MIN_DIVISOR);
-
-        let is_worse_than_all = match compared.worse {
-            Worse::Higher => now > highest,
-            Worse::Lower => now < lowest,
-            Worse::Neither => false,
-        };
-        let exceeds_allowed_change =
-            allowed_change.is_some_and(|allowed_change| change.abs() > allowed_change);
-        let is_in_range = lowest <= now && now <= highest;
-        // A single earlier run has no range to be outside of.
-        let is_outside = before.len() > 1 && !is_in_range;
-        let is_negligible = change.abs() < SMALLEST_CHANGE;
-        let stands_out = is_outside && !is_negligible;
-        let meaning = if stands_out {
-            compared.worse.meaning_of(now, median)
-        } else {
-            Meaning::Usual
-        };
-        Self {
-            metric: compared.metric,
-            statistic: compared.statistic.to_owned(),
-            now,
-            before: EarlierValues { lowest, median, highest },
-            change,
-            points: None,
-            is_outside,
-            meaning,
-            fails: is_worse_than_all && exceeds_allowed_change,
-        }
-    }
-}
-
-/// The median of some values. 0 if there are no values.
-pub fn median(values: &[f64]) -> f64 {
-    exact_percentile(values.to_vec(), 50.0)
-}
-
 #[cfg(test)]
 mod tests {
     use std::collections::BTreeMap;
@@ -453,27 +307,6 @@ mod tests {
 
     use super::*;
     use crate::{Context, ExitReason, Verdict, samples};
-
-    #[test]
-    fn only_what_is_worse_than_all_earlier_runs_fails() {
-        use Worse::{Higher, Lower, Neither};
-        let allowed_change = Some(0.1);
-        for (metric, statistic, worse, now, before, fails) in [
-            ("http_req_duration", "p(95)", Higher, 115.0, vec![100.0], true),
-            ("http_req_duration", "p(95)", Higher, 105.0, vec![100.0], false),
-            ("http_req_duration", "p(95)", Higher, 115.0, vec![120.0, 100.0, 90.0], false),
-            ("http_req_duration", "med", Neither, 200.0, vec![100.0], false),
-            ("http_req_duration", "p(95)", Higher, 50.0, vec![100.0], false),
-            ("http_reqs", "rate", Lower, 50.0, vec![100.0], true),
-            ("http_reqs", "rate", Lower, 200.0, vec![100.0], false),
-            ("http_req_failed", "rate", Higher, 0.0005, vec![0.0], false),
-            ("http_req_failed", "rate", Higher, 0.005, vec![0.0], true),
-        ] {
-            let compared = ComparedMetric { metric: metric.to_owned(), statistic, worse };
-            let difference = Difference::new(compared, now, before, allowed_change);
-            assert_eq!(difference.fails, fails, "{difference:?}");
-        }
-    }
 
     #[test]
     fn the_gate_waits_for_earlier_runs_that_nobody_has_chosen() {

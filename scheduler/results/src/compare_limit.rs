@@ -1,7 +1,7 @@
 //! Compares the highest load that the target sustains (`--find-limit`) with earlier searches.
 
 use crate::baseline::can_be_judged_by;
-use crate::compare::{ComparedMetric, Worse};
+use crate::difference::{ComparedMetric, Worse};
 use crate::{Baseline, Difference};
 
 /// Compares this search's maximum load with the earlier ones. None if no earlier search found a load in the same unit.

@@ -9,6 +9,7 @@ pub mod command;
 mod compare;
 mod compare_limit;
 mod demands;
+mod difference;
 mod doubts;
 mod finding;
 mod group;
@@ -47,8 +48,8 @@ mod verdict;
 
 pub use assess::{Assessment, assess_runners};
 pub use baseline::{Baseline, ENOUGH_RUNS};
-pub use compare::{Difference, Meaning, median};
 pub use compare_limit::compare_limit;
+pub use difference::{Difference, Meaning, median};
 pub use doubts::MANY_FAILED_REQUESTS;
 pub use finding::{Demand, Finding, Obstacle, Severity, StageProblem};
 pub use group::Group;
