@@ -1,7 +1,7 @@
 //! Starts the runners of a load test's Jobs, for the commands `run` and `start`. There is usually one Job, but a load
 //! test with several scripts or clusters has several, whose runners all start together.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
 use coordinator::{Quorum, Run, STOPPED_BY_SIGNAL, StageOptions, Supervisor};
@@ -141,7 +141,26 @@ async fn end_job_if_over(
         return None;
     }
     // Unlike `end_job_at_once`, this first gives the pods time to finish by themselves.
-    end_job(member).await
+    end_job(member, &reporting_pods(run)).await
+}
+
+/// The names of the pods whose agent has reported.
+fn reporting_pods(run: &Run<Jobs>) -> BTreeSet<String> {
+    let mut pods = BTreeSet::new();
+    for runner in &run.outcome.runners {
+        if runner.report.is_some() {
+            // With several clusters, a runner's name is `CLUSTER/POD`.
+            pods.extend(
+                runner
+                    .name
+                    .to_string()
+                    .rsplit('/')
+                    .next()
+                    .map(str::to_owned),
+            );
+        }
+    }
+    pods
 }
 
 /// Whether the test took longer than the `activeDeadlineSeconds` of the Job or its pods allow.

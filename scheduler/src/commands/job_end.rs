@@ -1,6 +1,7 @@
 //! Ends a Job whose run is over, so that none of its pods keep waiting for a node, and no new ones are created. Pods
 //! that ran are kept, with their logs.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -22,10 +23,11 @@ pub const ENDED_WITHIN: Duration = Duration::from_secs(25);
 
 /// Waits for the pods to finish, and then ends the Job if it does not end on its own.
 ///
-/// `member`: one of the load test's Jobs, with the connection to its cluster.
+/// - `member`: one of the load test's Jobs, with the connection to its cluster.
+/// - `reporting_pods`: the names of those whose agent has reported.
 ///
 /// Returns a finding if a container tried to run a second test, which tminus-agent refuses.
-pub async fn end_job(member: &Member) -> Option<Finding> {
+pub async fn end_job(member: &Member, reporting_pods: &BTreeSet<String>) -> Option<Finding> {
     let began = Instant::now();
     let mut has_announced_wait = false;
     loop {
@@ -34,7 +36,7 @@ pub async fn end_job(member: &Member) -> Option<Finding> {
             return None;
         };
         let waited = began.elapsed();
-        let what_is_left = remainder(&job, &pods, waited);
+        let what_is_left = remainder(&job, &pods, reporting_pods, waited);
         match what_is_left {
             // The pods may still finish on their own. `remainder` stops returning this after `time_to_end`.
             Remainder::MayEnd => {

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use k8s_openapi::api::batch::v1::Job;
 use k8s_openapi::api::core::v1::{ContainerStatus, Pod};
+use kube::ResourceExt;
 use program::Action;
 use protocol::exit;
 
@@ -53,8 +54,14 @@ enum PodState {
 
 /// Decides what to do about a Job whose run is over.
 ///
-/// `waited`: how long the pods and the Job have had to end on their own.
-pub fn remainder(job: &Job, pods: &[Arc<Pod>], waited: Duration) -> Remainder {
+/// - `reporting_pods`: the names of those whose agent has reported. On a busy node, their status may not show that yet.
+/// - `waited`: how long the pods and the Job have had to end on their own.
+pub fn remainder(
+    job: &Job,
+    pods: &[Arc<Pod>],
+    reporting_pods: &BTreeSet<String>,
+    waited: Duration,
+) -> Remainder {
     if is_over(job) {
         return Remainder::Nothing;
     }
@@ -66,7 +73,7 @@ pub fn remainder(job: &Job, pods: &[Arc<Pod>], waited: Duration) -> Remainder {
     let mut has_pod_between_containers = false;
     let mut running = BTreeSet::new();
     for pod in pods {
-        match state_of(pod) {
+        match state_of(pod, reporting_pods.contains(&pod.name_any())) {
             PodState::Ended => {}
             PodState::NeverStarted => has_unstarted_pod = true,
             PodState::BetweenContainers => has_pod_between_containers = true,
@@ -126,17 +133,15 @@ fn creates_no_more_pods(job: &Job, pods: &[Arc<Pod>]) -> bool {
     has_all_pods && !replaces_failed_pods(job) && !replaces_removed_pod
 }
 
-fn state_of(pod: &Pod) -> PodState {
+fn state_of(pod: &Pod, has_reported: bool) -> PodState {
     if has_finished(pod) || pod.metadata.deletion_timestamp.is_some() {
         return PodState::Ended;
     }
     if !running_containers(pod).is_empty() {
         return PodState::Running;
     }
-    if user_container_statuses(pod)
-        .into_iter()
-        .any(has_ever_exited)
-    {
+    let mut containers = user_container_statuses(pod).into_iter();
+    if has_reported || containers.any(has_ever_exited) {
         PodState::BetweenContainers
     } else {
         PodState::NeverStarted
@@ -229,6 +234,11 @@ mod tests {
 
     use super::*;
 
+    /// If no agent has reported.
+    fn remainder(job: &Job, pods: &[Arc<Pod>], waited: Duration) -> Remainder {
+        super::remainder(job, pods, &BTreeSet::new(), waited)
+    }
+
     /// A pod whose containers `warmup`, `k6` and `sidecar` are in these states.
     fn pod(phase: &str, warm_up: Value, k6: Value, sidecar: Value) -> Arc<Pod> {
         let status = |name: &str, state: Value| json!({"name": name, "image": "", "imageID": "", "ready": false, "restartCount": 0, "state": state});
@@ -265,6 +275,17 @@ mod tests {
         let pods = [Arc::new(serde_json::from_value(pod).expect("it is a pod"))];
         for (seconds, expected) in [(11, Remainder::MayEnd), (41, Remainder::MustBeEnded)] {
             assert_eq!(remainder(&Job::default(), &pods, Duration::from_secs(seconds)), expected);
+        }
+    }
+
+    #[test]
+    fn a_runner_keeps_its_log_on_a_node_that_is_slow_to_report_its_start() {
+        let pod = json!({"metadata": {"name": "a"}, "status": {"phase": "Pending"}});
+        let pods = [Arc::new(serde_json::from_value(pod).expect("it is a pod"))];
+        for (reporting, expected) in [("a", Remainder::MayEnd), ("b", Remainder::MustBeEnded)] {
+            let reporting = BTreeSet::from([reporting.to_owned()]);
+            let left = super::remainder(&Job::default(), &pods, &reporting, Duration::ZERO);
+            assert_eq!(left, expected);
         }
     }
 
