@@ -16,6 +16,17 @@ fn releases(is_old: impl Fn(Version) -> bool) -> Vec<Version> {
     versions
 }
 
+/// Whether `RELEASES` lacks this version. If so, this says `what` is not tested.
+fn is_left_out(version: Version, what: &str) -> bool {
+    if version.is_tested() {
+        return false;
+    }
+    let number = version.number().expect("it is released");
+    // The test harness would hide `eprintln!`.
+    let _ = writeln!(io::stderr(), "not tested, because RELEASES lacks {number}: {what}");
+    true
+}
+
 #[test]
 fn an_agent_that_cannot_interleave_starts_at_the_start_time() {
     for version in releases(|version| version <= V0_6) {
@@ -35,12 +46,7 @@ fn an_agent_that_cannot_interleave_starts_at_the_start_time() {
 
 #[test]
 fn only_an_agent_of_0_7_lets_a_rate_spread_a_spike_and_is_named() {
-    if !V0_7.is_tested() {
-        // The test harness would hide `eprintln!`.
-        let _ = writeln!(
-            io::stderr(),
-            "not tested, because RELEASES lacks 0.7.0: a spike beside a rate"
-        );
+    if is_left_out(V0_7, "a spike beside a rate") {
         return;
     }
     for (scheduler, agent, offset) in [(V0_7, Version::Today, 0.0), (Version::Today, V0_7, 500.0)] {
@@ -84,12 +90,7 @@ fn an_added_threshold_is_evaluated_if_the_agent_measures_its_metric() {
 /// `--find-limit` needs `tminus local`, which cannot start an agent of 0.2.0.
 #[test]
 fn an_agent_that_cannot_scale_its_load_prevents_a_search() {
-    if !V0_3.is_tested() {
-        // The test harness would hide `eprintln!`.
-        let _ = writeln!(
-            io::stderr(),
-            "not tested, because RELEASES lacks 0.3.0: --find-limit with an old agent"
-        );
+    if is_left_out(V0_3, "--find-limit with an old agent") {
         return;
     }
     let local = Local::default();
@@ -102,6 +103,9 @@ fn an_agent_that_cannot_scale_its_load_prevents_a_search() {
 
 #[test]
 fn an_agent_that_does_not_know_the_warm_up_is_named() {
+    if is_left_out(V0_6, "--warm-up with an old agent") {
+        return;
+    }
     // `tminus local` cannot start an agent of 0.2.0.
     for version in releases(|version| version > V0_2 && version <= V0_6) {
         let local = Local::default();
