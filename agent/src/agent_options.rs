@@ -10,7 +10,7 @@ use std::time::Duration;
 use clap::{Args, Parser, Subcommand, ValueEnum};
 use program::Output;
 use protocol::store::directory;
-use protocol::{AddedThreshold, LatePolicy, LoadPart, Plan, RunnerName, StageName};
+use protocol::{LatePolicy, Plan, RunnerName, StageName, StageSettings};
 
 /// Starts k6 paused, and resumes it at the start time set by tminus
 // `args_conflicts_with_subcommands` keeps the subcommand `clock` from accepting a runner's options.
@@ -80,26 +80,8 @@ pub struct RunOptions {
     /// Number of runners in the clusters before this one, if a load test runs in several
     #[arg(value_name = "N", long, default_value_t = 0, hide = true)]
     first_index: u32,
-    /// Generate only this part of the load, such as 3/16. Set by --find-limit
-    #[arg(value_name = "PART", long, hide = true)]
-    pub load: Option<LoadPart>,
-    /// Run as the stage of `tminus --warm-up`: without a summary, and without thresholds, except those with abortOnFail
-    #[arg(long, hide = true)]
-    pub is_warm_up: bool,
-    /// End the load after this time
-    #[arg(value_name = "TIME", long, value_parser = humantime::parse_duration, hide = true)]
-    pub stop_after: Option<Duration>,
-    /// Leave this much of the test's beginning out of the result, as `tminus --skip-first` does
-    #[arg(value_name = "TIME", long, value_parser = humantime::parse_duration)]
-    skip_first: Option<Duration>,
-    /// Thresholds in addition to the script's own, one per line, from `tminus --threshold`
-    #[arg(
-        value_name = "METRIC: CONDITION",
-        long = "threshold",
-        value_delimiter = '\n',
-        hide = true
-    )]
-    pub thresholds: Vec<AddedThreshold>,
+    #[command(flatten)]
+    pub settings: StageSettings,
     /// When the script's setup() runs: `early` = before the start time, `k6` = after the start time, `once` = before
     /// the start time, in a
     /// single runner that shares the data with the others
@@ -203,18 +185,6 @@ impl RunOptions {
         self.all_runners.or(self.runners).unwrap_or(1)
     }
 
-    /// How much of the test's beginning to leave out of the result.
-    pub fn skip_first(&self) -> Option<Duration> {
-        // A warm-up may inherit the variable from the user's shell.
-        self.skip_first
-            .filter(|time| !time.is_zero() && !self.is_warm_up)
-    }
-
-    /// Whether k6's own thresholds and summary would cover more than the user wants to be judged.
-    pub fn judges_only_a_part(&self) -> bool {
-        self.is_warm_up || self.skip_first().is_some()
-    }
-
     /// Whether this is the only runner of `tminus local`, so that k6 can run as it does without tminus.
     pub fn is_only_runner(&self) -> bool {
         // Check `runners` too, because `runners_here` is also 1 if the number of runners is unknown.
@@ -223,7 +193,7 @@ impl RunOptions {
         self.is_local()
             && is_alone_with_its_script
             && is_alone_on_machine
-            && !self.judges_only_a_part()
+            && !self.settings.judges_only_a_part()
     }
 
     /// Whether the user started `tminus local` on a terminal. The agent's own output goes to a file, so `tminus local`

@@ -422,7 +422,7 @@ impl Runner<'_> {
             // Otherwise, k6 writes its last samples and exits.
             () = self.wait_for_last_samples() => {}
             () = sleep(limit) => return Err(EndReason::RanTooLong(limit)),
-            () = sleep(self.options.stop_after.unwrap_or(Duration::MAX)) => return Err(EndReason::TimeOver),
+            () = sleep(self.options.settings.stop_after.unwrap_or(Duration::MAX)) => return Err(EndReason::TimeOver),
             hung = self.wait_for_hung_load() => return Err(hung),
             () = self.wait_for_overload() => return Err(EndReason::Overloaded),
             // A runner that started late (`--late join`) stops when the others do.

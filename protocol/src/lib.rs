@@ -29,6 +29,7 @@ mod protocol_counts;
 mod report;
 mod script_summary;
 mod shortage;
+mod stage_settings;
 pub mod store;
 mod timeline;
 
@@ -52,6 +53,7 @@ pub use report::{
 };
 pub use script_summary::{Content, ScriptSummary};
 pub use shortage::Shortage;
+pub use stage_settings::{LOAD_VARIABLE, SKIP_VARIABLE, StageSettings, WARM_UP_VARIABLE};
 pub use store::{Message, Published, RunMessage, Store, StoreError};
 pub use timeline::{FEW_NAMES, Interval, Timeline};
 
@@ -65,18 +67,6 @@ pub const MAIN: &str = "main";
 
 /// The name of the stage that `--warm-up` adds.
 pub const WARM_UP: &str = "warm-up";
-
-/// The environment variable that tells an agent that it runs this stage.
-pub const WARM_UP_VARIABLE: &str = "TMINUS_IS_WARM_UP";
-
-/// The environment variable with the [`LoadPart`] that the runners generate.
-pub const LOAD_VARIABLE: &str = "TMINUS_LOAD";
-
-/// The environment variable that passes `--skip-first` to an agent.
-pub const SKIP_VARIABLE: &str = "TMINUS_SKIP_FIRST";
-
-/// The environment variable that passes the user's extra thresholds to an agent.
-pub const THRESHOLD_VARIABLE: &str = "TMINUS_THRESHOLD";
 
 /// The environment variable with the name of the runner's script, if a load test has several.
 pub const SCRIPT_VARIABLE: &str = "TMINUS_SCRIPT";

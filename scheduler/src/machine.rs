@@ -11,25 +11,28 @@ mod start_agents;
 
 use std::collections::HashSet;
 use std::path::{Path, PathBuf};
+use std::rc::Rc;
 use std::sync::Arc;
 
 use chrono::Utc;
+use futures_util::future::join_all;
 use nix::unistd::Pid;
-use program::Output;
 use protocol::store::directory;
 use protocol::{Message, Published, RunMessage, RunnerName, StageName, Store};
-use tempfile::TempDir;
+use tokio::task::JoinSet;
+use tokio::time::sleep;
 
 pub use local_agent::{agent_program, child_processes};
-pub use start_agents::{check_before_start, create_shared_directory};
+pub use start_agents::{check_before_start, create_shared_directory, print_log_directory};
 
-use coordinator::{Backend, Messages, Publishing, Snapshot};
-use model::{Error, Runner, RunnerEnd, Script, Status, Waiting, check};
-use program::{progress_line, terminal};
+use coordinator::{Backend, Messages, Publishing, STOPPED_WITHIN, Snapshot};
+use model::{Error, Outcome, Runner, RunnerEnd, Script, Stage, Status, Waiting, check};
+use program::{Output, Signals, progress_line, terminal};
 
 use local_agent::Agent;
 use runner_files::RunnerFile;
 use runner_logs::NewLines;
+use start_agents::LocalRun;
 
 /// A run whose runners are all on this machine.
 pub struct Machine {
@@ -39,13 +42,10 @@ pub struct Machine {
     store: directory::Store,
     /// Reads and publishes the messages in that directory.
     pub messages: Messages,
-    /// The agents that `tminus local` started, grouped by script. Empty for commands with `--store`, where the user
-    /// starts the agents.
+    /// The current stage's agents, grouped by script. Empty for commands with `--store`, where the user starts them.
     agents: Vec<Agent>,
     /// The directory with the agents' logs, as the user named it.
     log_directory: PathBuf,
-    /// Whether these agents run the stage of `--warm-up`.
-    is_warm_up: bool,
     /// Whether there is only one runner, whose k6 judges the whole test.
     is_like_plain_k6: bool,
     /// Whether the terminal shows all of k6's output. True if there is only one runner, and no `--find-limit`.
@@ -54,8 +54,10 @@ pub struct Machine {
     result_format: Output,
     /// The files that the user asked k6 for, and that each runner writes under a name of its own.
     runner_files: Vec<RunnerFile>,
-    /// The shared directory if `tminus local` created it. It is removed when this value is dropped.
-    temporary_directory: Option<TempDir>,
+    /// Runs `job_control::follow_terminal`. It is in a `JoinSet`, because that stops it when this is dropped.
+    terminal_task: JoinSet<()>,
+    /// None for commands with `--store`.
+    local: Option<Rc<LocalRun>>,
 }
 
 impl Machine {
@@ -69,12 +71,12 @@ impl Machine {
             messages,
             agents: Vec::new(),
             log_directory: PathBuf::new(),
-            is_warm_up: false,
             is_like_plain_k6: false,
             shows_all_k6_output: false,
             result_format: Output::Text,
             runner_files: Vec::new(),
-            temporary_directory: None,
+            terminal_task: JoinSet::new(),
+            local: None,
         })
     }
 
@@ -85,22 +87,41 @@ impl Machine {
         Self::open(path, run)
     }
 
-    /// Waits for the agents, which exit on their own when their run is over or aborted.
-    pub async fn wait_for_agents(&mut self) {
+    /// Waits for the agents to exit, and kills those that do not.
+    async fn wait_for_agents(&mut self, outcome: &Outcome) {
         for agent in &mut self.agents {
-            // An error means that the process is already gone.
-            let _ = agent.process.wait().await;
+            // Do not wait for a lost runner, because its agent may hang or be suspended.
+            let is_lost = |runner: &Runner| matches!(runner.status, Status::Lost(_));
+            if runner_of(agent, &outcome.runners).is_some_and(is_lost) {
+                agent.kill().await;
+            }
+        }
+        // Waiting longer is pointless if the runners did not stop after an abort.
+        let runners_ignored_abort = matches!(outcome.error, Some(Error::NotStopped));
+        if !runners_ignored_abort {
+            let mut signals = Signals::listen();
+            // After a complete test, wait without a timeout, because the user's command may have more to do after k6.
+            let is_test_complete = outcome.error.is_none() && outcome.aborted_for.is_none();
+            let exits = join_all(self.agents.iter_mut().map(|agent| agent.process.wait()));
+            tokio::select! {
+                _statuses = exits => {}
+                () = sleep(STOPPED_WITHIN), if !is_test_complete => {}
+                // The user does not want to wait.
+                _signal = signals.next() => {}
+            }
+        }
+        for agent in &mut self.agents {
+            agent.kill().await;
         }
     }
 
     /// Finds a runner whose k6 passed, but whose command then failed, such as an `npm run load` that also uploads a
     /// file. Call this after the agents have exited.
-    pub fn failure_after_k6(&mut self, runners: &[Runner]) -> Option<(RunnerName, RunnerEnd)> {
+    fn failure_after_k6(&mut self, runners: &[Runner]) -> Option<(RunnerName, RunnerEnd)> {
         for agent in &mut self.agents {
             // This records the process's exit code, which `Agent::failure_after_k6` reads.
             agent.check_for_exit();
-            let runner = runners.iter().find(|runner| runner.name == agent.runner);
-            let report = runner.and_then(|runner| runner.report.as_ref());
+            let report = runner_of(agent, runners).and_then(|runner| runner.report.as_ref());
             let has_k6_passed = report.is_some_and(|report| report.exit_code == Some(0));
             if has_k6_passed && let Some(end) = agent.failure_after_k6() {
                 return Some((agent.runner.clone(), end));
@@ -109,38 +130,23 @@ impl Machine {
         None
     }
 
-    /// Forwards terminal events such as Ctrl-Z to the agents. The caller drops the future when all agents have exited.
-    pub fn follow_terminal(&self) -> impl Future<Output = ()> + use<> {
+    /// Forwards terminal events such as Ctrl-Z to the agents, until `end_agents`.
+    fn follow_terminal(&mut self) {
         let mut processes = Vec::new();
         for agent in &self.agents {
             if let Some(id) = agent.process.id() {
                 processes.push(Pid::from_raw(id.cast_signed()));
             }
         }
-        job_control::follow_terminal(processes)
-    }
-
-    /// Kills the agent of a runner that stopped reporting, in case its process hangs or is suspended.
-    pub async fn kill_agent(&mut self, runner: &RunnerName) {
-        for agent in &mut self.agents {
-            if agent.runner == *runner {
-                agent.kill().await;
-            }
-        }
-    }
-
-    /// Kills all agents that are still running.
-    pub async fn kill_agents(&mut self) {
-        for agent in &mut self.agents {
-            agent.kill().await;
-        }
+        self.terminal_task
+            .spawn(job_control::follow_terminal(processes));
     }
 
     /// Copies the runners' new output to their logs, and shows some of it on the terminal: all of it if
     /// `shows_all_k6_output` is set, and otherwise only what k6 logs before the test starts.
     ///
     /// `published`: the messages, which contain the start time once there is one.
-    pub fn show_output(&mut self, published: &Published) {
+    fn show_output(&mut self, published: &Published) {
         let has_test_started = published
             .plan
             .as_ref()
@@ -176,6 +182,10 @@ impl Machine {
     }
 }
 
+fn runner_of<'a>(agent: &Agent, runners: &'a [Runner]) -> Option<&'a Runner> {
+    runners.iter().find(|runner| runner.name == agent.runner)
+}
+
 /// Shows what k6 wrote to its standard output.
 fn show_k6_stdout(stdout: &[u8], result_format: Output) {
     match result_format {
@@ -196,9 +206,24 @@ impl Backend for Machine {
         self.is_like_plain_k6
     }
 
-    fn has_one_clock(&self) -> bool {
-        // `agents` is empty if the user starts them, on any machine that can reach the directory.
-        !self.agents.is_empty()
+    fn starts_agents(&self) -> bool {
+        self.local.is_some()
+    }
+
+    fn start_agents(&mut self, stage: &Stage) -> Result<(), Error> {
+        if let Some(local) = self.local.clone() {
+            self.start_local_agents(&local, stage)?;
+            self.follow_terminal();
+        }
+        Ok(())
+    }
+
+    async fn end_agents(&mut self, outcome: &Outcome) -> Option<(RunnerName, RunnerEnd)> {
+        self.wait_for_agents(outcome).await;
+        self.terminal_task.abort_all();
+        // Show what the agents logged last. `show_output` hides the log once the start time has passed, so pass none.
+        self.show_output(&Published::default());
+        self.failure_after_k6(&outcome.runners)
     }
 
     /// Each script with its number of runners. Empty if there is only one script.
@@ -248,12 +273,6 @@ impl Backend for Machine {
             unshown_logs.join(", ")
         };
         Some(format!("{logs} in {}", self.log_directory.display()))
-    }
-
-    fn has_stages(&self) -> bool {
-        // `agents` is empty if the user starts the agents, which can then run warm-ups too. `tminus local` never
-        // names the main test, so that its results stay in one place.
-        self.agents.is_empty() || self.is_warm_up
     }
 
     /// Returns the current state of a stage. It also shows the runners' new output.

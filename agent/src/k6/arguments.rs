@@ -35,7 +35,7 @@ pub struct Part {
 impl Part {
     /// None if this runner generates the whole load.
     pub fn of_runner(options: &RunOptions) -> Option<Self> {
-        let load = options.load.unwrap_or(LoadPart::WHOLE);
+        let load = options.settings.load.unwrap_or(LoadPart::WHOLE);
         // With `--split`, both numbers are always known, because the agent refuses to start without them.
         if options.split
             && let (Some(index), Some(runners)) = (options.index(), options.runners)

@@ -41,7 +41,7 @@ impl Runner<'_> {
     /// runner adds its name to its own files, unless several scripts compete for them.
     fn writes_files_of_whole_test(&self) -> bool {
         let k6 = &self.test.command;
-        let is_summary_off = self.options.is_warm_up
+        let is_summary_off = self.options.settings.is_warm_up
             || k6.switch("no-summary") == Some(true)
             || k6.setting("summary-mode").as_deref() == Some("disabled");
         name_in_files().is_some() && self.options.script.is_none() && !is_summary_off

@@ -96,6 +96,12 @@ impl Runner<'_> {
             info!("tminus evaluates the thresholds over all runners, so this one exits with 0");
             return 0;
         }
+        // A failed init container would end its pod, even with `--on-failure continue`.
+        let has_k6_failed = meaning.is_failure() && !meaning.was_stopped();
+        if has_k6_failed && self.options.settings.is_warm_up && scheduler_gives_verdict {
+            info!("tminus decides whether the main test follows, so this warm-up exits with 0");
+            return 0;
+        }
         exit_code
     }
 
@@ -153,7 +159,8 @@ impl Runner<'_> {
     /// Applies `--skip-first` to what does not come from k6's samples.
     fn leave_out_skipped_part(&self, result: &mut RunnerResult, k6_exit: &K6Exit) {
         let metrics = self.samples.metrics();
-        let (Some(skipped), Some(judged)) = (self.options.skip_first(), &metrics.judged) else {
+        let (Some(skipped), Some(judged)) = (self.options.settings.skipped(), &metrics.judged)
+        else {
             return;
         };
         result.live.get_or_insert_default().timeline.skipped = skipped;

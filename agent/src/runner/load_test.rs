@@ -88,10 +88,10 @@ impl LoadTest {
             &with_variables(&command, &variables),
             &variables,
             &standard_input,
-            &options.thresholds,
+            &options.settings.thresholds,
             directory,
         );
-        if options.is_warm_up {
+        if options.settings.is_warm_up {
             // A cold target is expected to miss its goals, and the script's report is meant for the main test.
             keep_only_aborting_thresholds(&mut script.options);
             script.has_handle_summary = false;
@@ -123,13 +123,13 @@ impl LoadTest {
                      tminus has the result of all runners. With --summary-export=FILE, k6 keeps them"
                 );
             }
-            test.has_no_summary = options.is_warm_up || saves_memory;
+            test.has_no_summary = options.settings.is_warm_up || saves_memory;
             let are_thresholds_known = test.script.unknown_because.is_none();
             // The agent takes over the thresholds if k6 keeps no samples to evaluate them with, if one of them could
             // stop k6 while it is only waiting, or if they apply to only a part of the test.
             test.agent_evaluates_thresholds = test.has_no_summary
                 || test.may_fail_without_load()
-                || (options.judges_only_a_part() && are_thresholds_known);
+                || (options.settings.judges_only_a_part() && are_thresholds_known);
         }
         // This must come after the decision above, because it only looks at thresholds that the agent evaluates.
         test.learn_types_of_threshold_metrics(options)?;

@@ -146,7 +146,9 @@ impl Runner<'_> {
         self.samples.times().set_start(start_in_nanoseconds);
         let mut metrics = self.samples.metrics();
         metrics.over_time.set_start(start.timestamp_millis());
-        if let (Some(judged), Some(skipped)) = (&mut metrics.judged, self.options.skip_first()) {
+        if let (Some(judged), Some(skipped)) =
+            (&mut metrics.judged, self.options.settings.skipped())
+        {
             let skipped = i64::try_from(skipped.as_nanos()).unwrap_or(i64::MAX);
             judged.cut = start_in_nanoseconds.saturating_add(skipped);
         }

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
-use model::{Error, Runner, Script};
+use model::{Error, Outcome, Runner, RunnerEnd, Script, Stage, StageKind};
 use protocol::{Message, Plan, Published, RunMessage, RunnerName, StageName, Store};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
@@ -42,19 +42,31 @@ pub trait Backend {
         false
     }
 
-    /// Whether all runners are known to have the same clock. A shared directory does not prove that.
-    fn has_one_clock(&self) -> bool {
-        false
-    }
-
     /// Prints k6's last output after the test. If some of k6's output is only in log files, returns a text that names
     /// them, such as `runner-2.log in results`.
     fn finish_output(&mut self) -> Option<String> {
         None
     }
 
-    /// Whether the run can have several stages, so that the output has to name them. False for `tminus local`.
-    fn has_stages(&self) -> bool;
+    /// Whether `start_agents` starts the agents, as in `tminus local`.
+    fn starts_agents(&self) -> bool {
+        false
+    }
+
+    /// Whether the output names this stage. `tminus local` does not name its main test.
+    fn names(&self, stage: &Stage) -> bool {
+        !self.starts_agents() || stage.kind != StageKind::Main
+    }
+
+    /// Starts the agents of a stage, unless something else does: a pod goes from one container to the next by itself.
+    fn start_agents(&mut self, _stage: &Stage) -> Result<(), Error> {
+        Ok(())
+    }
+
+    /// Waits for the agents of `start_agents` to exit. Returns a runner whose command failed after its k6 had passed.
+    async fn end_agents(&mut self, _outcome: &Outcome) -> Option<(RunnerName, RunnerEnd)> {
+        None
+    }
 
     /// Returns the current state of a stage.
     async fn poll(&mut self, stage: &StageName) -> Result<Snapshot, Error>;

@@ -30,13 +30,14 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use model::{
-    Error, LOST_AFTER, Outcome, RENEWALS_UNTIL_LOST, ReportedMetrics, Runner, Status, Waiting,
+    Error, LOST_AFTER, Outcome, RENEWALS_UNTIL_LOST, ReportedMetrics, Runner, Stage, Status,
+    Waiting,
 };
 use program::progress_line::ProgressLine;
 use program::terminal_text::supports_escape_codes;
 use program::units::counted;
 use program::{Signals, warn_once};
-use protocol::{Message, Published, RunMessage, StageName};
+use protocol::{Message, Published, RunMessage};
 use tokio::time::{Instant, sleep, timeout};
 use tracing::info;
 
@@ -93,8 +94,6 @@ pub struct Run<P> {
     pub supervisor: Option<Rc<dyn Supervisor>>,
     /// What a later scheduler needs in order to give the same verdict. It is stored with each stage.
     pub rules: Option<String>,
-    /// Whether the warm-up comes from `--warm-up`, and so depends on the agents to scale and to end it.
-    pub has_added_warm_up: bool,
     quorum: Quorum,
     signals: Signals,
     /// When this program received the first signal to stop.
@@ -121,13 +120,12 @@ pub struct Run<P> {
 impl<P: Backend> Run<P> {
     pub fn new(backend: P, quorum: Quorum, options: StageOptions, signals: Signals) -> Self {
         // `start_and_follow` replaces this with a real stage's outcome.
-        let outcome = outcome_before_start(&backend, StageName::main(), quorum.wanted);
+        let outcome = outcome_before_start(&backend, &Stage::main(), quorum.wanted);
         Self {
             backend,
             options,
             supervisor: None,
             rules: None,
-            has_added_warm_up: false,
             quorum,
             signals,
             stopped_at: None,
@@ -151,13 +149,11 @@ impl<P: Backend> Run<P> {
     /// Starts a stage and follows its runners. `outcome` then contains the result.
     pub async fn start_and_follow(
         &mut self,
-        stage: &StageName,
-        is_warm_up: bool,
+        stage: &Stage,
         wait_for: WaitFor,
         progress_hook: ProgressHook,
     ) {
-        self.outcome = outcome_before_start(&self.backend, stage.clone(), self.quorum.wanted);
-        self.outcome.is_warm_up = is_warm_up;
+        self.outcome = outcome_before_start(&self.backend, stage, self.quorum.wanted);
         self.progress_hook = progress_hook;
         self.published = Published::default();
         self.time = RunnersTime::default();
@@ -187,6 +183,19 @@ impl<P: Backend> Run<P> {
         };
         self.outcome.error = stage_result.err();
         self.progress.clear();
+    }
+
+    /// Whether more runners have failed or were lost in the last stage than `--min-runners` can spare. Those that
+    /// Kubernetes replaces do not count.
+    pub fn have_too_many_failed(&self) -> bool {
+        let mut failed = 0;
+        for runner in &self.outcome.runners {
+            let has_failed = runner.has_failed() || runner.status.is_lost();
+            if has_failed && !self.backend.may_replace(&runner.name) {
+                failed += 1;
+            }
+        }
+        failed > self.quorum.wanted - self.quorum.minimum
     }
 
     /// Awaits `waiting`, unless a signal such as Ctrl-C arrives. The signal has no other effect.
@@ -383,14 +392,14 @@ impl<P: Backend> Run<P> {
 }
 
 /// What is known about a stage before it begins.
-pub fn outcome_before_start<P: Backend>(backend: &P, stage: StageName, wanted: usize) -> Outcome {
+pub fn outcome_before_start<P: Backend>(backend: &P, stage: &Stage, wanted: usize) -> Outcome {
     Outcome {
         test_name: backend.test_name(),
-        stage,
-        is_warm_up: false,
+        stage: stage.name.clone(),
+        kind: stage.kind,
         is_old: false,
         was_under_way: false,
-        shows_stage: backend.has_stages(),
+        shows_stage: backend.names(stage),
         wanted,
         scripts: backend.scripts(),
         plan: None,
@@ -399,7 +408,8 @@ pub fn outcome_before_start<P: Backend>(backend: &P, stage: StageName, wanted: u
         runners: Vec::new(),
         reported: ReportedMetrics::default(),
         is_in_cluster: !P::IS_ONE_MACHINE,
-        share_a_clock: backend.has_one_clock(),
+        // The user may start agents on any machine that can reach their directory.
+        share_a_clock: backend.starts_agents(),
         shows_k6: backend.has_single_runner(),
     }
 }

@@ -93,7 +93,7 @@ impl<P: Backend> Run<P> {
     /// Whether a runner should call the script's handleSummary() after the test, with the metrics of all runners.
     fn wants_merged_summary(&self, waits_for_results: bool) -> bool {
         // A single runner's own summary already is that of the test, unless `tminus local` skips its beginning.
-        let is_started_by_user = self.backend.has_stages();
+        let is_started_by_user = !self.backend.starts_agents();
         let is_single_local_runner = self.backend.has_single_runner()
             || (P::IS_ONE_MACHINE && is_started_by_user && self.outcome.runners.len() == 1);
         // The runs of `--find-limit` do not show custom summaries.
@@ -134,7 +134,7 @@ impl<P: Backend> Run<P> {
         match self.options.late {
             Some(late) => late,
             // A runner that is too late for a warm-up can still take part in the next stage.
-            None if self.outcome.is_warm_up => LatePolicy::Skip,
+            None if !self.outcome.is_main_test() => LatePolicy::Skip,
             None => LatePolicy::Refuse,
         }
     }

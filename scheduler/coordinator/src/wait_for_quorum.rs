@@ -3,7 +3,7 @@
 use std::collections::HashSet;
 use std::time::Duration;
 
-use model::{Error, GroupedRunners, Runner, Status, Stuck};
+use model::{Error, GroupedRunners, Runner, StageKind, Status, Stuck};
 use program::warn_once;
 use protocol::{Feature, Message, Plan, Published, RENEW_EVERY};
 use tokio::time::sleep;
@@ -143,7 +143,7 @@ impl<P: Backend> Run<P> {
         for note in setup_turns::notes_on_old_agents(&self.outcome.runners, &self.published) {
             self.say(&note);
         }
-        if self.has_added_warm_up && self.outcome.is_warm_up {
+        if self.outcome.kind == StageKind::AddedWarmUp {
             for note in notes_on_agents_without_warm_up(&self.outcome.runners) {
                 warn_once(note);
             }
@@ -165,7 +165,7 @@ impl<P: Backend> Run<P> {
         }
         if let Some(note) = memory_notes::note_on_missing_summaries(&self.outcome.runners)
             && !self.is_trial()
-            && !self.outcome.is_warm_up
+            && self.outcome.is_main_test()
         {
             self.say(note);
         }
@@ -369,10 +369,6 @@ mod tests {
 
         fn test_name(&self) -> String {
             "a".to_owned()
-        }
-
-        fn has_stages(&self) -> bool {
-            true
         }
 
         async fn poll(&mut self, _stage: &StageName) -> Result<Snapshot, Error> {

@@ -14,7 +14,7 @@ use std::time::Duration;
 use coordinator::{Backend, Messages, Publishing, Snapshot};
 use futures_util::future::join_all;
 use kube::ResourceExt;
-use model::{Error, Script, check};
+use model::{Error, Script, Stage, StageKind, check};
 use protocol::{Message, Plan, Published, RunMessage, RunnerName, StageName};
 use tokio::time::timeout;
 
@@ -103,8 +103,17 @@ impl Jobs {
     }
 
     /// The warm-ups and the main test, which are the same in all Jobs.
-    pub fn stages(&self) -> Result<Vec<StageName>, Error> {
-        job_objects::stages(&self.members[0].watched.job)
+    pub fn stages(&self) -> Result<Vec<Stage>, Error> {
+        let job = &self.members[0].watched.job;
+        let mut stages = Stage::named(&job_objects::stages(job)?);
+        let mut containers = job_objects::containers_of_job(job);
+        containers.retain(|container| container.starts_agent());
+        for (stage, container) in stages.iter_mut().zip(containers) {
+            if container.is_added_warm_up() {
+                stage.kind = StageKind::AddedWarmUp;
+            }
+        }
+        Ok(stages)
     }
 
     /// This runner's Job, and the name of its pod. Panics unless `poll` has returned this runner.
@@ -269,10 +278,6 @@ impl Backend for Jobs {
 
     fn test_name(&self) -> String {
         self.test_name.clone()
-    }
-
-    fn has_stages(&self) -> bool {
-        true
     }
 
     /// Each script with its number of runners in all clusters. Empty if there is only one script.

@@ -10,6 +10,7 @@ mod runner_state;
 #[path = "sample_runners.rs"]
 pub mod samples;
 mod script_names;
+mod stage;
 
 pub use error::{Error, check, on_file};
 pub use grouped_runners::GroupedRunners;
@@ -19,3 +20,4 @@ pub use runner_state::{
     LOST_AFTER, RENEWALS_UNTIL_LOST, Runner, RunnerEnd, Status, Stuck, Waiting,
 };
 pub use script_names::script_names;
+pub use stage::{Stage, StageKind};

@@ -3,19 +3,18 @@
 
 use protocol::{Plan, StageName};
 
-use crate::{Error, ReportedMetrics, Runner};
+use crate::{Error, ReportedMetrics, Runner, StageKind};
 
 pub struct Outcome {
     /// The display name of the load test: `Job checkout in load-test`, or a script's name.
     pub test_name: String,
     pub stage: StageName,
-    /// Whether the main test is still to come.
-    pub is_warm_up: bool,
+    pub kind: StageKind,
     /// Whether the stage had already ended when this command first saw it.
     pub is_old: bool,
     /// Whether the test had begun before this program followed it.
     pub was_under_way: bool,
-    /// Whether messages name the stage. `tminus local` omits the name, because it has only one stage.
+    /// Whether messages name the stage. `tminus local` omits the name of the main test.
     pub shows_stage: bool,
     /// How many runners the user asked for.
     pub wanted: usize,
@@ -47,6 +46,10 @@ pub struct Script {
 }
 
 impl Outcome {
+    pub fn is_main_test(&self) -> bool {
+        self.kind == StageKind::Main
+    }
+
     /// How many runners started the test.
     pub fn count_started(&self) -> usize {
         let plan = self.plan.as_ref();

@@ -7,7 +7,7 @@ use chrono::{DateTime, TimeDelta, Utc};
 use protocol::{LatePolicy, Offsets, Phase, Plan, Report, RunnerResult, StageName, Start, VERSION};
 use serde_json::Value;
 
-use crate::{Outcome, ReportedMetrics, Runner, Status, Waiting};
+use crate::{Outcome, ReportedMetrics, Runner, StageKind, Status, Waiting};
 
 pub fn start_at() -> DateTime<Utc> {
     DateTime::from_timestamp_secs(1_800_000_000).expect("it is a time")
@@ -40,7 +40,7 @@ pub fn outcome(runners: Vec<Runner>) -> Outcome {
     Outcome {
         test_name: "a test".to_owned(),
         stage: StageName::main(),
-        is_warm_up: false,
+        kind: StageKind::Main,
         is_old: false,
         was_under_way: false,
         shows_stage: true,

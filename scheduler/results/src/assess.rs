@@ -104,7 +104,7 @@ pub fn assess_runners(
         assessment.scenarios.extend(rows);
     }
     let idle = idle_scenarios(&assessment.scenarios);
-    if outcome.is_warm_up && !idle.is_empty() {
+    if !outcome.is_main_test() && !idle.is_empty() {
         assessment.findings.push(Finding::IdleScenarios(idle));
     }
     let all_results: Vec<&RunnerResult> = assessment.results.iter().collect();

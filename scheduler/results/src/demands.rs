@@ -5,7 +5,6 @@ use protocol::measurements::ALL_SCENARIOS;
 use protocol::{AddedThreshold, Feature, RunnerResult, tags_of_metric};
 
 use crate::compare::compare;
-use crate::finding::is_named_as_warm_up;
 use crate::scenario_rows::too_small_parts;
 use crate::target_threshold::judge_target_threshold;
 use crate::thresholds::judge_added_threshold;
@@ -26,7 +25,7 @@ pub(crate) fn check_demands(summary: &mut Summary, results: &[&RunnerResult], co
         if !context.options_not_applied.is_empty() {
             summary.findings.push(Finding::OptionsNotApplied {
                 options: context.options_not_applied.clone(),
-                is_named_as_warm_up: is_named_as_warm_up(&summary.stage),
+                kind: summary.kind,
             });
         }
     } else if !summary.verdict().has_failed() {

@@ -4,6 +4,7 @@
 use std::rc::Rc;
 
 use chrono::{DateTime, Utc};
+use model::StageKind;
 use protocol::{Protocol, RunnerName, StageName};
 
 use crate::history::Mismatch;
@@ -63,7 +64,7 @@ pub enum Finding {
     /// These options judge only the main test.
     OptionsNotApplied {
         options: Vec<&'static str>,
-        is_named_as_warm_up: bool,
+        kind: StageKind,
     },
 
     // The comparison with earlier runs.
@@ -189,7 +190,9 @@ impl Finding {
             | Self::Regression(_)
             | Self::NotEvaluated(..) => Severity::Failure(ExitReason::ThresholdFailed),
 
-            Self::OptionsNotApplied { is_named_as_warm_up: false, .. }
+            Self::OptionsNotApplied { kind, .. } if kind.is_warm_up() => Severity::Note,
+
+            Self::OptionsNotApplied { .. }
             | Self::OldResult(_)
             | Self::NoSamples(_)
             | Self::PossibleRegression { .. }
@@ -203,8 +206,7 @@ impl Finding {
             | Self::Outage(_)
             | Self::TargetDisrupted => Severity::Warning,
 
-            Self::OptionsNotApplied { is_named_as_warm_up: true, .. }
-            | Self::Progress(_)
+            Self::Progress(_)
             | Self::ScriptWithoutPlan(_)
             | Self::NeedsWait(_)
             | Self::EmptyHistory
@@ -238,13 +240,7 @@ impl Finding {
 fn severity_of_earlier_stage(stage: &Summary) -> Severity {
     match stage.verdict() {
         Verdict::Failed(reason) => Severity::Failure(reason),
-        Verdict::Doubtful if !is_named_as_warm_up(&stage.stage) => Severity::Warning,
+        Verdict::Doubtful if !stage.kind.is_warm_up() => Severity::Warning,
         Verdict::Doubtful | Verdict::Passed => Severity::Note,
     }
-}
-
-/// A stage before the main test is either a warm-up, in which a cold target may struggle, or a test of its own. Only
-/// its name tells which.
-pub(crate) fn is_named_as_warm_up(stage: &StageName) -> bool {
-    stage.contains("warm")
 }

@@ -7,7 +7,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use chrono::{DateTime, SubsecRound, Utc};
-use model::{Error, Outcome};
+use model::{Error, Outcome, StageKind};
 use protocol::{AddedThreshold, RunnerResult, StageName};
 
 use crate::demands::check_demands;
@@ -30,6 +30,7 @@ pub struct Summary {
     /// The name of the load test, for people: `Job checkout in load-test`, or the name of a script.
     pub test_name: String,
     pub stage: StageName,
+    pub kind: StageKind,
     /// Whether the terminal shows all that k6 prints, including k6's own summary.
     pub shows_k6: bool,
     /// Whether to show the stage's name. `local` has only one stage, and the user did not name it.
@@ -298,6 +299,7 @@ fn summary_without_results(outcome: &Outcome, state: State, runners: Vec<RunnerR
     Summary {
         test_name: outcome.test_name.clone(),
         stage: outcome.stage.clone(),
+        kind: outcome.kind,
         shows_k6: outcome.shows_k6,
         shows_stage: outcome.shows_stage,
         is_old: outcome.is_old,

@@ -82,7 +82,7 @@ fn findings_that_count(findings: &[Finding]) -> impl Iterator<Item = &Finding> {
 mod tests {
     use std::rc::Rc;
 
-    use model::RunnerEnd;
+    use model::{RunnerEnd, Stage};
 
     use super::*;
     use crate::{RunnerFinding, StageProblem, samples};
@@ -103,7 +103,7 @@ mod tests {
 
     fn earlier(stage: &str, finding: Finding) -> Finding {
         let mut summary = samples::summary(&samples::outcome(Vec::new()));
-        summary.stage = stage.into();
+        summary.kind = Stage::named(&[stage.into(), "main".into()])[0].kind;
         summary.findings = vec![finding];
         Finding::EarlierStage(Rc::new(summary))
     }

@@ -6,8 +6,8 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use kubernetes::{ClusterOptions, RunnerCounts};
-use model::{Error, check, script_names};
-use protocol::{MAIN, StageName, WARM_UP};
+use model::{Error, Stage, StageKind, check, script_names};
+use protocol::StageSettings;
 
 use super::script_position::is_script;
 use super::{LimitOptions, TestOptions, WarmUpOptions};
@@ -73,16 +73,17 @@ pub struct LocalScript {
 }
 
 impl LocalOptions {
-    /// The stage that runners with these options run: the warm-up while there is one, and otherwise the main test.
-    pub fn next_stage(&self) -> StageName {
-        StageName::new(if self.before.warm_up.is_some() { WARM_UP } else { MAIN })
+    pub fn stages(&self) -> Vec<Stage> {
+        match self.before.warm_up {
+            Some(_) => vec![Stage::added_warm_up(), Stage::main()],
+            None => vec![Stage::main()],
+        }
     }
 
-    /// The environment variables for the agents of that stage.
-    pub fn agent_variables(&self) -> Vec<(&'static str, String)> {
-        match self.before.warm_up {
-            Some(warm_up) => warm_up.agent_variables(),
-            None => self.test.agent_variables(),
+    pub fn settings_of(&self, stage: &Stage) -> StageSettings {
+        match (&self.before.warm_up, stage.kind) {
+            (Some(warm_up), StageKind::AddedWarmUp) => warm_up.clone(),
+            _ => self.test.settings(),
         }
     }
 

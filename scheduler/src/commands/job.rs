@@ -9,7 +9,7 @@ use futures_util::future::join_all;
 use kubernetes::jobs::{Jobs, Member};
 use kubernetes::observe::{Observation, ObservedCluster};
 use kubernetes::{JobAddress, ObserveOptions, WatchedJob, job_objects};
-use model::{Error, Status, check};
+use model::{Error, Stage, StageKind, Status};
 use program::Signals;
 use program::progress_line::with_signs_of_life;
 use program::terminal::print_error_line;
@@ -34,8 +34,6 @@ pub struct JobStart {
     pub options: TestOptions,
     /// What to observe of the system under test.
     pub target: ObserveOptions,
-    /// Whether `--warm-up` has added a stage to the Jobs.
-    pub has_added_warm_up: bool,
     /// The hooks with which `--find-limit` controls a trial. `None` for an ordinary run.
     pub supervisor: Option<Rc<dyn Supervisor>>,
 }
@@ -46,12 +44,7 @@ pub async fn start_jobs(mut start: JobStart, mut signals: Signals) -> Result<Run
         connected = connect_to_whole_run(&mut start) => connected?,
         _signal = signals.next() => return Err(Error::Aborted(STOPPED_BY_SIGNAL.to_owned())),
     };
-    let stages_of_job = jobs.stages()?;
-    let mut stages = start.stages;
-    if stages.is_empty() {
-        stages = stages_of_job.clone();
-    }
-    check_stages(&stages, &stages_of_job)?;
+    let stages = choose_stages(&start.stages, jobs.stages()?)?;
     let mut pods_at_once = 0;
     for member in jobs.members() {
         let job = &member.watched.job;
@@ -68,10 +61,8 @@ pub async fn start_jobs(mut start: JobStart, mut signals: Signals) -> Result<Run
     let mut run = Run::new(jobs, quorum, start.options.stage, signals);
     run.rules = Some(rules.to_json());
     run.supervisor = start.supervisor;
-    run.has_added_warm_up = start.has_added_warm_up;
     let options = &start.options.result;
-    let mut end =
-        start_stages(&mut run, options, &stages, &stages_of_job, start.wait, &target).await;
+    let mut end = start_stages(&mut run, options, &stages, start.wait, &target).await?;
 
     if let Some(Error::Silent(_) | Error::NotStopped) = &run.outcome.error {
         // The runners stopped reporting (`Silent`), or did not confirm an abort (`NotStopped`). They may still be
@@ -84,12 +75,11 @@ pub async fn start_jobs(mut start: JobStart, mut signals: Signals) -> Result<Run
         ));
         return Ok(end);
     }
-    // The main test is a Job's last stage. The user may have started only the stages before it.
-    let includes_main_test = stages.last() == stages_of_job.last();
-    let has_followed_main_test = start.wait && includes_main_test;
+    // The user may have started only the stages before the main test.
+    let has_followed_main_test = start.wait && end.last.kind == StageKind::Main;
     for member in run.backend.members() {
         if let Some(finding) = end_job_if_over(&run, member, has_followed_main_test).await {
-            add_late_finding(&run, options, &mut end, finding);
+            add_late_finding(&run, options, &mut end.last, finding);
         }
     }
     Ok(end)
@@ -311,12 +301,20 @@ pub fn accept_missing_cluster(
     Ok(())
 }
 
-/// Rejects a stage that the Job does not have.
-fn check_stages(stages: &[StageName], stages_of_job: &[StageName]) -> Result<(), Error> {
-    let names: Vec<&str> = stages_of_job.iter().map(|stage| &**stage).collect();
-    let error_message = format!("this Job has these stages: {}", names.join(", "));
-    let are_known = stages.iter().all(|stage| stages_of_job.contains(stage));
-    check(are_known, error_message)
+/// The stages with these names, or all of them if there are no names.
+fn choose_stages(names: &[StageName], stages_of_job: Vec<Stage>) -> Result<Vec<Stage>, Error> {
+    if names.is_empty() {
+        return Ok(stages_of_job);
+    }
+    let mut chosen = Vec::new();
+    for name in names {
+        let Some(stage) = stages_of_job.iter().find(|stage| stage.name == *name) else {
+            let known = Vec::from_iter(stages_of_job.iter().map(|stage| &*stage.name));
+            return Err(Error::Usage(format!("this Job has these stages: {}", known.join(", "))));
+        };
+        chosen.push(stage.clone());
+    }
+    Ok(chosen)
 }
 
 /// Ends the Jobs because of `error`, so that no pod waits in vain for a start time.

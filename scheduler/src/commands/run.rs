@@ -164,7 +164,7 @@ impl LoadTest {
             manifest.turn_pods_into_runners(
                 &options.job,
                 &options.test.stage,
-                &options.test.agent_variables(),
+                &options.test.settings(),
                 package.as_ref(),
                 has_several_scripts,
             )?;
@@ -323,7 +323,6 @@ impl LoadTest {
             wait: true,
             options: self.options.test,
             target: self.options.target,
-            has_added_warm_up: self.options.before.warm_up.is_some(),
             supervisor,
         };
         let ended = start_jobs(start, signals).await;
@@ -374,8 +373,8 @@ impl JobInCluster {
 }
 
 fn add_warm_up(manifest: &mut Manifest, options: &RunOptions) -> Result<(), Error> {
-    match options.before.warm_up {
-        Some(warm_up) => manifest.add_warm_up(&options.job, &warm_up.agent_variables()),
+    match &options.before.warm_up {
+        Some(warm_up) => manifest.add_warm_up(&options.job, warm_up),
         None => Ok(()),
     }
 }

@@ -6,14 +6,15 @@ use std::time::Duration;
 
 use coordinator::{Backend, Others, Run, WaitFor, outcome_before_start};
 use kubernetes::observe::Observation;
-use model::{Error, Outcome, on_file};
+use model::{Error, Outcome, Stage, on_file};
 use program::terminal::print_error_line;
 use program::warn_once;
 use protocol::{Feature, RunMessage, ScriptSummary, StageName};
 use results::history::{History, LoadToCompare};
 use results::{
-    Assessment, Context, ExitReason, Finding, OutputDirectory, Pipeline, ResultOptions, Summary,
-    TargetActivity, Verdict, assess_runners, judge, metrics_for_script, summarize_not_started,
+    Assessment, Context, ExitReason, Finding, OutputDirectory, Pipeline, ResultOptions,
+    RunnerFinding, Summary, TargetActivity, Verdict, assess_runners, judge, metrics_for_script,
+    summarize_not_started,
 };
 use tokio::time::timeout;
 
@@ -56,9 +57,7 @@ impl RunEnd {
     }
 }
 
-/// Starts stages (the warm-ups and the main test) one after another, and stops after the first one that goes wrong.
-///
-/// `stages_of_runners`: all stages that the runners have. The user may want to start only some of them.
+/// Starts stages one after another, and stops after the first one that goes wrong.
 ///
 /// `wait`: whether to follow the last stage's runners to their end. Those of earlier stages are always followed.
 ///
@@ -66,88 +65,93 @@ impl RunEnd {
 pub async fn start_stages(
     run: &mut Run<impl Backend>,
     options: &ResultOptions,
-    stages: &[StageName],
-    stages_of_runners: &[StageName],
+    stages: &[Stage],
     wait: bool,
     target: &Observation,
-) -> RunEnd {
+) -> Result<RunEnd, Error> {
     if options.has_threshold_on_target() && !target.is_wanted() {
         warn_once("a threshold on target_restarts needs --observe, so this test cannot pass");
     }
     // Remove an earlier run's results. `prepare_results` does that only for stages that are known in advance.
     for stage in stages {
-        if let Some(directory) = results_directory(run, options, stage) {
+        if let Some(directory) = results_directory(options, &stage.name, run.backend.names(stage)) {
             // If this fails, writing the new result fails too, and reports why.
             let _ = report::remove_old(&directory);
         }
     }
 
-    // The main test is the runners' last stage. `stages` may end earlier, if the user starts only a warm-up.
-    let is_warm_up = |stage| Some(stage) != stages_of_runners.last();
     let (last_stage, earlier_stages) = stages.split_last().expect("a run has a stage");
     let mut earlier = Vec::new();
     for (index, stage) in earlier_stages.iter().enumerate() {
         // All runners have to finish this stage before the next one can start.
-        let start = StageStart {
-            stage,
-            is_warm_up: is_warm_up(stage),
-            wait_for: WaitFor::AllEnded,
-            earlier: &[],
-        };
-        let summary = Rc::new(start_stage(run, options, &start, target).await);
+        let start = StageStart { stage, wait_for: WaitFor::AllEnded, earlier: &[] };
+        let summary = Rc::new(run_stage(run, options, &start, target).await?);
         earlier.push(summary.clone());
         if !can_go_on(run, &summary).await {
             for stage in &earlier_stages[index + 1..] {
                 write_not_started(run, options, stage, &earlier);
             }
             let last = write_not_started(run, options, last_stage, &earlier);
-            // The last lines on the terminal are about the stage that has failed.
-            report::print_verdict_line(&last);
-            return RunEnd { earlier, last };
+            if !run.is_trial() {
+                // The last lines on the terminal are about the stage that has failed.
+                report::print_verdict_line(&last);
+            }
+            return Ok(RunEnd { earlier, last });
         }
     }
 
     let wait_for = if wait { WaitFor::AllEnded } else { WaitFor::AllStarted };
-    let start = StageStart {
-        stage: last_stage,
-        is_warm_up: is_warm_up(last_stage),
-        wait_for,
-        earlier: &earlier,
-    };
-    let last = start_stage(run, options, &start, target).await;
-    if let Some(error) = &run.outcome.error {
-        abort_waiting_runners(run, error).await;
-    }
-    RunEnd { earlier, last }
+    let start = StageStart { stage: last_stage, wait_for, earlier: &earlier };
+    let last = run_stage(run, options, &start, target).await?;
+    Ok(RunEnd { earlier, last })
 }
 
-/// Whether the next stage can start after this one. If not, the runners learn that here.
+/// Whether the next stage can start after this one. If not, the runners learn that here, unless they know it.
 async fn can_go_on(run: &Run<impl Backend>, summary: &Summary) -> bool {
-    if let Some(error) = &run.outcome.error {
-        abort_waiting_runners(run, error).await;
+    let were_runners_stopped = run.outcome.error.is_some() || run.outcome.aborted_for.is_some();
+    let has_failed = summary.verdict() == Verdict::Failed(ExitReason::ThresholdFailed)
+        || run.have_too_many_failed();
+    let is_failure_accepted = run.options.on_failure == Some(Others::Continue);
+    if were_runners_stopped {
         return false;
     }
-    if run.outcome.aborted_for.is_some() {
-        // One runner was lost or failed, and all others were told to stop.
-        return false;
+    if !has_failed || is_failure_accepted {
+        return true;
     }
-    // A failed threshold in a warm-up ends the run. Other failures of single runners do not, because the next stage can
-    // start with the remaining runners.
-    let has_failed_threshold = summary.verdict() == Verdict::Failed(ExitReason::ThresholdFailed);
-    if has_failed_threshold && run.options.on_failure != Some(Others::Continue) {
-        abort_after_warm_up(run, &summary.stage).await;
-        return false;
-    }
-    true
+    let why = format!("stage {} failed, so no other stage starts", summary.stage);
+    print_error_line(format_args!("{why}. To continue anyway: --on-failure continue"));
+    abort(run, why).await;
+    false
 }
 
 /// Which stage to start, and how.
 struct StageStart<'a> {
-    stage: &'a StageName,
-    is_warm_up: bool,
+    stage: &'a Stage,
     wait_for: WaitFor,
     /// The results that this stage's verdict includes.
     earlier: &'a [Rc<Summary>],
+}
+
+/// Runs one stage, from the start of its agents to their end.
+async fn run_stage(
+    run: &mut Run<impl Backend>,
+    options: &ResultOptions,
+    start: &StageStart<'_>,
+    target: &Observation,
+) -> Result<Summary, Error> {
+    run.backend.start_agents(start.stage)?;
+    let mut summary = start_stage(run, options, start, target).await;
+    if let Some(error) = &run.outcome.error {
+        abort_waiting_runners(run, error).await;
+    }
+    let failure_after_k6 = run.backend.end_agents(&run.outcome).await;
+    if let Some((runner, end)) = failure_after_k6
+        && !summary.verdict().has_failed()
+    {
+        let finding = Finding::Runner(runner, RunnerFinding::CommandFailed(end));
+        add_late_finding(run, options, &mut summary, finding);
+    }
+    Ok(summary)
 }
 
 /// Starts one stage, follows it, and shows its result.
@@ -157,12 +161,11 @@ async fn start_stage(
     start: &StageStart<'_>,
     target: &Observation,
 ) -> Summary {
-    let StageStart { stage, is_warm_up, wait_for, earlier } = *start;
-    let directory = results_directory(run, options, stage);
+    let StageStart { stage, wait_for, earlier } = *start;
+    let directory = results_directory(options, &stage.name, run.backend.names(stage));
     // This keeps the HTML report up to date while the stage runs.
     let page_writer = live_page::progress_hook(directory.clone(), target.clone());
-    run.start_and_follow(stage, is_warm_up, wait_for, page_writer)
-        .await;
+    run.start_and_follow(stage, wait_for, page_writer).await;
 
     let mut history = History::of_options(options);
     // An earlier command may have saved this very result, which must not be compared with itself, or count twice.
@@ -189,13 +192,14 @@ async fn start_stage(
     if let Some(logs) = run.backend.finish_output() {
         print_error_line(format_args!("full output of k6 and the script: {logs}"));
     }
-    if summary.is_old && !run.outcome.is_warm_up {
+    if summary.is_old && run.outcome.is_main_test() {
         print_error_line(
             "this test had already finished. A new one needs a new Job, or with --store a new --run",
         );
     }
     // As in `k6 run a.js | jq`, nothing may follow the summary that k6 or the script has printed.
-    if options.is_output_of_k6 && (summary.shows_k6 || has_script_printed || is_warm_up) {
+    let has_other_output = summary.shows_k6 || has_script_printed || !run.outcome.is_main_test();
+    if options.is_output_of_k6 && has_other_output {
         print_error_line(report::text::render(&summary).trim_end());
     } else {
         report::print_result(&summary, options.output);
@@ -223,7 +227,7 @@ async fn target_activity(
 ) -> Option<TargetActivity> {
     let test_period = assessment.time_of_test(&run.outcome)?;
     // Metrics lag behind. Waiting for them after a warm-up would delay the main test.
-    if !run.outcome.is_warm_up {
+    if run.outcome.is_main_test() {
         // After an abort, the user wants the result at once.
         let ran_to_end = run.outcome.error.is_none();
         let fetch_last_metrics = async {
@@ -311,7 +315,7 @@ fn context<'a>(
     let pipeline = Pipeline::of_environment();
     let mut context = Context { baselines, earlier_stages, pipeline, ..Context::default() };
     // The user's requirements apply only to the main test.
-    if outcome.is_warm_up {
+    if !outcome.is_main_test() {
         context.options_not_applied = options.gates();
         context
             .options_not_applied
@@ -342,53 +346,55 @@ fn vus_to_compare(assessment: &Assessment) -> Option<f64> {
 fn write_not_started(
     run: &Run<impl Backend>,
     options: &ResultOptions,
-    stage: &StageName,
+    stage: &Stage,
     earlier: &[Rc<Summary>],
 ) -> Summary {
-    let outcome = outcome_before_start(&run.backend, stage.clone(), run.outcome.wanted);
+    let outcome = outcome_before_start(&run.backend, stage, run.outcome.wanted);
     let summary = summarize_not_started(&outcome, earlier);
-    // `--find-limit` writes the results of its trials itself.
-    if !run.is_trial() {
-        report::write_result(&summary, results_directory(run, options, stage).as_ref());
-    }
+    write_result(run, options, &summary);
     summary
 }
 
-/// Adds a problem that has come to light only after the last stage's result was shown, and shows the new verdict.
+/// Adds a problem that has come to light only after a stage's result was shown, and shows the new verdict.
 pub fn add_late_finding(
     run: &Run<impl Backend>,
     options: &ResultOptions,
-    end: &mut RunEnd,
+    summary: &mut Summary,
     finding: Finding,
 ) {
-    end.last.findings.push(finding);
+    summary.findings.push(finding);
+    write_result(run, options, summary);
+    report::print_problems(summary);
+    report::print_verdict_line(summary);
+}
+
+fn write_result(run: &Run<impl Backend>, options: &ResultOptions, summary: &Summary) {
+    // `--find-limit` writes the results of its trials itself.
     if !run.is_trial() {
-        report::write_result(&end.last, results_directory(run, options, &end.last.stage).as_ref());
+        let directory = results_directory(options, &summary.stage, summary.shows_stage);
+        report::write_result(summary, directory.as_ref());
     }
-    report::print_problems(&end.last);
-    report::print_verdict_line(&end.last);
 }
 
 /// The directory for a stage's result. `None` without `--results`.
 fn results_directory(
-    run: &Run<impl Backend>,
     options: &ResultOptions,
     stage: &StageName,
+    shows_stage: bool,
 ) -> Option<OutputDirectory> {
-    let results = options.results.as_ref()?;
-    Some(directory_of_stage(results, stage, run.backend.has_stages()))
+    Some(directory_of_stage(options.results.as_ref()?, stage, shows_stage))
 }
 
 /// The directory for one stage's result, given the `--results` directory.
 pub fn directory_of_stage(
     results: &OutputDirectory,
     stage: &StageName,
-    has_stages: bool,
+    shows_stage: bool,
 ) -> OutputDirectory {
-    if has_stages {
+    if shows_stage {
         results.join(stage.to_string())
     } else {
-        // `local` has one stage, whose result needs no directory of its own.
+        // The main test of `local` has no directory of its own.
         results.clone()
     }
 }
@@ -404,15 +410,10 @@ async fn abort_waiting_runners(run: &Run<impl Backend>, error: &Error) {
         Error::Silent(_) => return,
         _ => {}
     }
-    let message = RunMessage::Abort(error.to_string());
-    // If this fails, the runners exit by themselves later.
-    let _ = timeout(ABORTED_WITHIN, run.backend.publish_to_run(message)).await;
+    abort(run, error.to_string()).await;
 }
 
-/// Tells the runners not to start any further stage, because a threshold failed in a warm-up.
-async fn abort_after_warm_up(run: &Run<impl Backend>, warm_up: &StageName) {
-    let why = format!("stage {warm_up} failed, so no other stage starts");
-    print_error_line(format_args!("{why}. To continue anyway: --on-failure continue"));
+async fn abort(run: &Run<impl Backend>, why: String) {
     // If this fails, the runners exit by themselves later.
     let _ = timeout(ABORTED_WITHIN, run.backend.publish_to_run(RunMessage::Abort(why))).await;
 }

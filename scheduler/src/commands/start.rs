@@ -4,7 +4,7 @@ use std::env;
 
 use coordinator::{Others, Quorum, Run};
 use kubernetes::observe::Observation;
-use model::{Error, check};
+use model::{Error, Stage, check};
 use program::Signals;
 use program::terminal::print_error_line;
 use protocol::StageName;
@@ -56,12 +56,9 @@ pub async fn start(options: StartOptions) -> Result<ExitReason, Error> {
         let mut run = Run::new(machine, quorum, test.stage, signals);
         run.rules = Some(rules.to_json());
         let no_target = Observation::default();
-        // There is no Job that lists the runners' stages, so assume that they have none besides `stages`.
-        let stages_of_runners = &stages;
-        let result = &test.result;
-        let end =
-            start_stages(&mut run, result, &stages, stages_of_runners, options.wait, &no_target)
-                .await;
+        // There is no Job that lists the runners' stages, so assume that they have none besides these.
+        let stages = Stage::named(&stages);
+        let end = start_stages(&mut run, &test.result, &stages, options.wait, &no_target).await?;
         return Ok(end.verdict().reason());
     }
 
@@ -73,7 +70,6 @@ pub async fn start(options: StartOptions) -> Result<ExitReason, Error> {
         wait: options.wait,
         options: options.test,
         target: options.target,
-        has_added_warm_up: false,
         // Only the trials of `--find-limit` have a supervisor.
         supervisor: None,
     };

@@ -27,7 +27,7 @@ pub async fn status(backend: &BackendOptions, stages: &[StageName]) -> Result<Ex
         show(machine, if stages.is_empty() { &all_stages } else { stages }).await?;
     } else {
         let jobs = open_jobs(backend).await?;
-        let all_stages = jobs.stages()?;
+        let all_stages = Vec::from_iter(jobs.stages()?.into_iter().map(|stage| stage.name));
         show(jobs, if stages.is_empty() { &all_stages } else { stages }).await?;
     }
     Ok(ExitReason::Passed)

@@ -6,12 +6,16 @@ use std::fs::{self, Permissions};
 use std::io::{self, IsTerminal};
 use std::os::unix::fs::{MetadataExt, PermissionsExt};
 use std::path::{Path, PathBuf, absolute};
+use std::rc::Rc;
 use std::thread;
 
-use model::{Error, on_file};
+use coordinator::Backend;
+use model::{Error, Stage, on_file};
 use nix::sys::signal::Signal;
+use program::terminal::print_error_line;
+use program::units::counted;
 use program::{Output, StandardInput, signals};
-use protocol::{RunnerName, SCRIPT_VARIABLE};
+use protocol::{RunnerName, SCRIPT_VARIABLE, StageName, StageSettings};
 use results::OutputDirectory;
 use tempfile::TempDir;
 use tokio::process::Command;
@@ -26,67 +30,115 @@ use crate::cli::{LocalOptions, LocalScript, name_of_test};
 /// because each `tminus local` creates its own shared directory.
 const RUN_ID: &str = "run";
 
+/// What all stages of a `tminus local` have in common.
+pub struct LocalRun {
+    options: LocalOptions,
+    scripts: Vec<LocalScript>,
+    agent_program: PathBuf,
+    /// Gets the logs of the main test, and a subdirectory for those of a warm-up.
+    log_directory: OutputDirectory,
+    /// Contains the runners' status reports, and the messages from `tminus` to the runners.
+    shared_directory: TempDir,
+}
+
+impl LocalRun {
+    /// The number of runners of all scripts.
+    fn total_runners(&self) -> usize {
+        self.scripts.iter().map(|script| script.runners).sum()
+    }
+}
+
 impl Machine {
-    /// Starts the agents of a new run.
-    ///
-    /// - `log_directory`: where the runners' logs go, as an absolute path.
-    /// - `displayed_log_path`: the same directory as the user wrote it, for messages.
-    pub fn start_agents(
+    /// Prepares a run of `tminus local`. This starts no agents yet.
+    pub fn for_local(
         options: &LocalOptions,
-        scripts: &[LocalScript],
         log_directory: &OutputDirectory,
-        displayed_log_path: PathBuf,
     ) -> Result<Self, Error> {
-        let agent_path = check_before_start(options, log_directory)?;
-        let shared_directory = create_shared_directory(&log_directory.path())?;
-        let mut machine = Self::open(shared_directory.path(), RUN_ID)?;
-        let names: Vec<String> = scripts
-            .iter()
-            .map(|script| name_of_test(&script.command))
-            .collect();
-        machine.test_name = names.join(", ");
-        let mut directory_of_k6 = Path::new("");
-        if let Some(in_command) = &options.in_command {
-            machine.test_name.clone_from(&in_command.test_name);
-            directory_of_k6 = &in_command.working_directory;
-        }
-        machine.log_directory = displayed_log_path;
-        let total_runners = scripts.iter().map(|script| script.runners).sum();
-        let is_search = options.limit.find_limit.is_some();
-        machine.is_warm_up = options.before.warm_up.is_some();
-        let skips_nothing = options
-            .test
-            .result
-            .skip_first
-            .is_none_or(|time| time.is_zero());
-        machine.is_like_plain_k6 = total_runners == 1 && skips_nothing && !machine.is_warm_up;
-        machine.shows_all_k6_output = machine.is_like_plain_k6 && !is_search;
-        // k6's own files cannot stand for the test if they cover only one runner, or also the skipped part.
-        let has_files_by_runner = total_runners > 1 || !skips_nothing;
-        if has_files_by_runner {
-            // All scripts have the same flags.
-            machine.runner_files = runner_files(&scripts[0].command, directory_of_k6);
-        }
+        let absolute_logs = log_directory
+            .absolute()
+            .map_err(on_file(log_directory.path()))?;
+        let local = LocalRun {
+            options: options.clone(),
+            scripts: options.scripts()?,
+            agent_program: check_before_start(options, &absolute_logs)?,
+            log_directory: log_directory.clone(),
+            shared_directory: create_shared_directory(&absolute_logs.path())?,
+        };
+        let mut machine = Self::open(local.shared_directory.path(), RUN_ID)?;
+        let names = Vec::from_iter(
+            local
+                .scripts
+                .iter()
+                .map(|script| name_of_test(&script.command)),
+        );
+        machine.test_name = match &options.in_command {
+            Some(in_command) => in_command.test_name.clone(),
+            None => names.join(", "),
+        };
         machine.result_format = options.test.result.output;
-        for script in scripts {
-            let launcher = Launcher {
-                options,
-                agent_program: &agent_path,
-                standard_input: read_standard_input(&script.command, shared_directory.path())?,
-                script,
-                total_runners,
-                has_files_by_runner,
-                log_directory,
-                shared_directory: shared_directory.path(),
-            };
-            for index in 0..script.runners {
-                machine.agents.push(launcher.start_agent(index)?);
-            }
-        }
-        // This keeps the directory until `machine` is dropped.
-        machine.temporary_directory = Some(shared_directory);
+        machine.local = Some(Rc::new(local));
         Ok(machine)
     }
+
+    /// Starts the agents of a stage, which then wait for a start time.
+    pub(super) fn start_local_agents(
+        &mut self,
+        local: &LocalRun,
+        stage: &Stage,
+    ) -> Result<(), Error> {
+        let options = &local.options;
+        let settings = options.settings_of(stage);
+        let mut logs = local.log_directory.clone();
+        if self.names(stage) {
+            logs = logs.join(stage.name.to_string());
+        }
+        let absolute_logs = logs.absolute().map_err(on_file(logs.path()))?;
+        absolute_logs.create().map_err(on_file(logs.path()))?;
+        self.log_directory = logs.path();
+
+        let total_runners = local.total_runners();
+        let is_search = options.limit.find_limit.is_some();
+        self.is_like_plain_k6 = total_runners == 1 && !settings.judges_only_a_part();
+        self.shows_all_k6_output = self.is_like_plain_k6 && !is_search;
+        // k6's own files cannot stand for the test if they cover only one runner, or also the skipped part.
+        let has_files_by_runner = total_runners > 1 || options.test.settings().skipped().is_some();
+        if has_files_by_runner {
+            let directory_of_k6 = match &options.in_command {
+                Some(in_command) => &in_command.working_directory,
+                None => Path::new(""),
+            };
+            // All scripts have the same flags.
+            self.runner_files = runner_files(&local.scripts[0].command, directory_of_k6);
+        }
+        self.agents.clear();
+        for script in &local.scripts {
+            let launcher = Launcher {
+                local,
+                stage: &stage.name,
+                settings: &settings,
+                standard_input: read_standard_input(
+                    &script.command,
+                    local.shared_directory.path(),
+                )?,
+                script,
+                has_files_by_runner,
+                log_directory: &absolute_logs,
+            };
+            for index in 0..script.runners {
+                self.agents.push(launcher.start_agent(index)?);
+            }
+        }
+        // A single runner's output goes to the terminal, and a search names its directory only once.
+        if !self.is_like_plain_k6 && !is_search {
+            print_log_directory(total_runners, &logs);
+        }
+        Ok(())
+    }
+}
+
+pub fn print_log_directory(runner_count: usize, directory: &OutputDirectory) {
+    let runners = counted(runner_count, "runner");
+    print_error_line(format_args!("{runners}, with their logs in {}", directory.path().display()));
 }
 
 /// Fails if there is no agent, or no place for the logs or the results. Returns the agent's absolute path.
@@ -154,18 +206,15 @@ fn check_writable(directory: &OutputDirectory, option: &str) -> Result<(), Error
 
 /// Starts the agents of one script. The fields are the same for all of them.
 struct Launcher<'a> {
-    options: &'a LocalOptions,
-    agent_program: &'a Path,
+    local: &'a LocalRun,
+    stage: &'a StageName,
+    settings: &'a StageSettings,
     script: &'a LocalScript,
-    /// The number of runners of all scripts.
-    total_runners: usize,
     /// Whether each k6 must write its files under a name of its own.
     has_files_by_runner: bool,
     /// A copy of the script if k6 reads it from standard input, and otherwise empty.
     standard_input: StandardInput,
     log_directory: &'a OutputDirectory,
-    /// Contains the runners' status reports, and the messages from `tminus` to the runners.
-    shared_directory: &'a Path,
 }
 
 impl Launcher<'_> {
@@ -183,7 +232,11 @@ impl Launcher<'_> {
         let (output, streams) =
             RunnerOutput::create(log_file, &self.log_directory.path()).map_err(on_file(&log))?;
         // The agent writes its reason for exiting to this file, as it does to /dev/termination-log in a pod.
-        let termination_log = self.shared_directory.join(format!("{runner}.end"));
+        let termination_log = self
+            .local
+            .shared_directory
+            .path()
+            .join(format!("{runner}.{}.end", self.stage));
         let script_or_empty_input = self
             .standard_input
             .or_nothing()
@@ -195,17 +248,19 @@ impl Launcher<'_> {
             .arg(&termination_log)
             .arg("--")
             .args(&self.script.command)
-            .envs(self.options.env.iter().cloned())
+            .envs(self.local.options.env.iter().cloned())
             .stdin(script_or_empty_input)
             .stdout(streams.stdout)
             .stderr(streams.stderr);
-        if let Some(in_command) = &self.options.in_command {
+        if let Some(in_command) = &self.local.options.in_command {
             command.current_dir(&in_command.working_directory);
         }
         // If this process is killed, the kernel sends the agent a SIGTERM. The call also gives the agent its own
         // process group, so that Ctrl-C reaches only this process, which then aborts the run gracefully.
         signals::end_with_parent(command.as_std_mut(), Signal::SIGTERM);
-        let process = command.spawn().map_err(agent_error(self.agent_program))?;
+        let process = command
+            .spawn()
+            .map_err(agent_error(&self.local.agent_program))?;
         Ok(Agent {
             runner,
             script: self.script.name.clone(),
@@ -226,15 +281,15 @@ impl Launcher<'_> {
     fn agent_command(&self, runner: &RunnerName, index: usize) -> Command {
         // `--store dir:PATH` makes the agent communicate through this directory instead of an API server.
         let mut store = OsString::from("dir:");
-        store.push(self.shared_directory);
+        store.push(self.local.shared_directory.path());
         let runners = self.script.runners;
-        let mut command = Command::new(self.agent_program);
+        let mut command = Command::new(&self.local.agent_program);
         command
             .arg("--store")
             .arg(store)
-            .args(["--run", RUN_ID, "--stage", &self.options.next_stage(), "--runner", runner])
+            .args(["--run", RUN_ID, "--stage", self.stage, "--runner", runner])
             .args(["--runners", &runners.to_string(), "--index", &index.to_string()])
-            .args(["--setup", &self.options.setup])
+            .args(["--setup", &self.local.options.setup])
             // The agent sets these only for k6, but a command that runs in each runner needs them too.
             .env("TMINUS_RUNNER", runner.to_string())
             .env("TMINUS_INDEX", index.to_string())
@@ -244,14 +299,14 @@ impl Launcher<'_> {
             // k6 and its agent share standard error. JSON lets `RunnerOutput` tell the agent's lines from k6's.
             .env("TMINUS_LOG_FORMAT", "json")
             // The agent needs to know how many runners share this machine's memory.
-            .env("TMINUS_ALL_RUNNERS", self.total_runners.to_string());
+            .env("TMINUS_ALL_RUNNERS", self.local.total_runners().to_string());
         if let Some(script) = &self.script.name {
             command.env(SCRIPT_VARIABLE, script);
         }
-        if self.options.split {
+        if self.local.options.split {
             command.arg("--split");
         }
-        let is_result_text = self.options.test.result.output == Output::Text;
+        let is_result_text = self.local.options.test.result.output == Output::Text;
         let is_on_terminal = io::stdout().is_terminal() && io::stderr().is_terminal();
         if is_result_text && is_on_terminal {
             // The agent writes to files, so it cannot see for itself that k6 should show colours and a progress bar.
@@ -263,12 +318,11 @@ impl Launcher<'_> {
             let runner_name: &str = runner;
             command.env("TMINUS_NAME_IN_FILES", runner_name);
         }
-        // The thresholds from the command line, and the part of the load that `--find-limit` is trying.
-        command.envs(self.options.agent_variables());
+        command.envs(self.settings.variables());
         // An agent busy-waits for the last millisecond before the start, to be on time. Turn that off if agents must
         // share cores, because they would delay each other.
         let cores = thread::available_parallelism().map_or(1, usize::from);
-        if self.total_runners > cores {
+        if self.local.total_runners() > cores {
             command.args(["--spin", "0s"]);
         }
         command

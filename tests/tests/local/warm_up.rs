@@ -34,7 +34,7 @@ fn only_a_target_that_stays_slow_fails() {
         ("COLD_ITERATIONS=99 ABORTS=1 DURATION=2m --skip-first 1m", 99, "ended early"),
         ("DURATION=1s --skip-first 1m", 99, "--skip-first left out all its samples"),
         ("COLD_ITERATIONS=99 --warm-up 25%,3s", 99, "p(95) of http_req_duration"),
-        ("ABORTS=1 DURATION=2m --warm-up 25%", 99, "the main test does not run"),
+        ("ABORTS=1 DURATION=2m --warm-up 25%", 99, "so the main test did not run"),
         (
             "COLD_ITERATIONS=4 COLD=hangs --skip-first 3s --min-load 80%",
             0,
@@ -43,7 +43,7 @@ fn only_a_target_that_stays_slow_fails() {
         (
             "TEARDOWN=throws --runners 2 --warm-up 25%,1s",
             107,
-            "the main test does not run",
+            "so the main test did not run",
         ),
     ];
     for some in cases.chunks(5) {
@@ -59,7 +59,7 @@ fn only_a_target_that_stays_slow_fails() {
             assert!(output.contains(text), "{options}: {output}");
             // The numbers of a failed warm-up must not pass for those of the test.
             let has_test_run = !output.contains("so the main test did not run");
-            assert_eq!(has_test_run, *text != "the main test does not run", "{output}");
+            assert_eq!(has_test_run, *text != "so the main test did not run", "{output}");
             assert_eq!(metrics(&local, "out/summary.json")["vus_max"].is_object(), has_test_run);
         }
     }

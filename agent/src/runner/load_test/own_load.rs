@@ -18,7 +18,7 @@ impl LoadTest {
             // The agent scales the load with an execution segment, which would replace the user's own.
             return None;
         }
-        let part_in_this_trial = options.load?;
+        let part_in_this_trial = options.settings.load?;
         Some(ScaledLoad {
             part: part_in_this_trial,
             has_thresholds: !self.thresholds.is_empty(),
@@ -34,8 +34,11 @@ impl LoadTest {
     pub fn options_with_some_load(&self, options: &RunOptions) -> RunOptions {
         let mut changed = options.clone();
         let most_vus = self.script.load.vus_of_largest_scenario();
-        if let (true, Some(part), Some(vus)) = (options.is_warm_up, options.load, most_vus) {
-            changed.load = Some(LoadPart::of_vus((part.share() * vus as f64).round(), vus));
+        if let (true, Some(part), Some(vus)) =
+            (options.settings.is_warm_up, options.settings.load, most_vus)
+        {
+            changed.settings.load =
+                Some(LoadPart::of_vus((part.share() * vus as f64).round(), vus));
         }
         changed
     }

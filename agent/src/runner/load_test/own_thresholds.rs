@@ -68,12 +68,16 @@ impl LoadTest {
     /// The thresholds from `--threshold` that the script has too.
     pub fn repeated_thresholds(&self, options: &RunOptions) -> Vec<String> {
         let mut repeated = Vec::new();
-        for added in &options.thresholds {
+        for added in &options.settings.thresholds {
             let in_test = self
                 .thresholds
                 .iter()
                 .filter(|threshold| threshold.is(added));
-            let on_command_line = options.thresholds.iter().filter(|other| *other == added);
+            let on_command_line = options
+                .settings
+                .thresholds
+                .iter()
+                .filter(|other| *other == added);
             if in_test.count() > on_command_line.count() {
                 repeated.push(added.to_string());
             }
@@ -98,7 +102,11 @@ impl LoadTest {
 
 /// Whether the user added this threshold with `--threshold`. k6 does not know such thresholds.
 fn is_from_command_line(threshold: &Threshold, options: &RunOptions) -> bool {
-    options.thresholds.iter().any(|added| threshold.is(added))
+    options
+        .settings
+        .thresholds
+        .iter()
+        .any(|added| threshold.is(added))
 }
 
 /// Makes k6 run the script's init code, and log the types of these metrics.

@@ -34,7 +34,7 @@ impl LoadTest {
             Some(part) => self.script.load.plan(part.load.share(), part.runners),
             None => self.script.load.plan(1.0, 1),
         };
-        if options.stop_after.is_some() {
+        if options.settings.stop_after.is_some() {
             for plan in &mut scenarios {
                 // They are stopped before they are done, and without a wait for their iterations.
                 plan.scenario.planned = None;
@@ -49,7 +49,7 @@ impl LoadTest {
             )
         };
         let mut metrics = new_metrics();
-        if options.skip_first().is_some() {
+        if options.settings.skipped().is_some() {
             metrics.judged = Some(Box::new(JudgedPart::new(new_metrics())));
         }
         Samples::receive(pipe, metrics)

@@ -3,7 +3,7 @@
 
 use program::K6Command;
 use program::guessed_k6::{makes_load, read_command};
-use protocol::StageName;
+use protocol::{StageName, WARM_UP_VARIABLE};
 
 use k8s_openapi::api::batch::v1::Job;
 use k8s_openapi::api::core::v1::{Container, PodSpec};
@@ -64,6 +64,11 @@ impl PodContainer<'_> {
     /// the ID of its run.
     pub fn starts_agent(&self) -> bool {
         self.has_variable("TMINUS_RUN")
+    }
+
+    /// Whether `--warm-up` has added this container.
+    pub fn is_added_warm_up(&self) -> bool {
+        self.is_init && self.has_variable(WARM_UP_VARIABLE)
     }
 
     pub fn has_variable(&self, name: &str) -> bool {

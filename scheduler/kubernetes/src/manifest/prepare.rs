@@ -8,9 +8,7 @@ use model::Error;
 use program::k6_command::ADDED_FLAGS;
 use program::terminal::print_error_line;
 use program::units::counted;
-use protocol::{
-    LOAD_VARIABLE, SCRIPT_VARIABLE, SKIP_VARIABLE, THRESHOLD_VARIABLE, WARM_UP_VARIABLE,
-};
+use protocol::{SCRIPT_VARIABLE, StageSettings};
 use serde_json::{Value, json};
 
 use super::agent_in_pods::{add_unpacking, replace_k6_by_agent};
@@ -25,14 +23,14 @@ use crate::{JobOptions, job_objects};
 impl Manifest {
     /// Changes the Job so that each of its pods is a runner: its containers start the agent, which starts their k6.
     ///
-    /// - `agent_variables`: pass on the user's thresholds, and the part of the load for a trial of `--find-limit`.
+    /// - `settings`: those of the main test.
     /// - `package`: brings the agent into the pods. `None` if the Job's images contain one.
     /// - `is_one_of_several`: whether the load test has other scripts, too.
     pub fn turn_pods_into_runners(
         &mut self,
         options: &JobOptions,
         stage_options: &StageOptions,
-        agent_variables: &[(&str, String)],
+        settings: &StageSettings,
         package: Option<&Package>,
         is_one_of_several: bool,
     ) -> Result<(), Error> {
@@ -41,9 +39,6 @@ impl Manifest {
         let mut default_variables = default_variables();
         let mut fixed_variables =
             vec![json!({"name": "TMINUS_RUNNERS", "value": runners.to_string()})];
-        for (name, value) in agent_variables {
-            fixed_variables.push(json!({"name": name, "value": value}));
-        }
         if is_one_of_several {
             fixed_variables.push(json!({"name": SCRIPT_VARIABLE, "value": self.name()}));
         }
@@ -77,16 +72,14 @@ impl Manifest {
                 add_variable(container, variable);
             }
             for variable in &fixed_variables {
-                let applies = match variable["name"].as_str().unwrap_or_default() {
-                    // Only the main test is judged.
-                    THRESHOLD_VARIABLE | SKIP_VARIABLE => is_main_test,
-                    // `--warm-up` has its own part of the load.
-                    LOAD_VARIABLE => !stage.container.has_variable(WARM_UP_VARIABLE),
-                    _ => true,
-                };
-                if applies {
-                    override_variable(container, variable);
-                }
+                override_variable(container, variable);
+            }
+            if is_main_test {
+                apply_settings(container, settings);
+            } else if !stage.container.is_added_warm_up() {
+                // Only the main test is judged, but the user's other stages are scaled with it.
+                let scaled = StageSettings { load: settings.load, ..StageSettings::default() };
+                apply_settings(container, &scaled);
             }
             let ships_agent = package.is_some();
             if ships_agent {
@@ -218,6 +211,12 @@ fn longest_wait(options: &StageOptions, stage_count: usize) -> Duration {
         None => Duration::ZERO,
     };
     before_each_stage * stage_count as u32 + until_fixed_start
+}
+
+pub(super) fn apply_settings(container: &mut Value, settings: &StageSettings) {
+    for (name, value) in settings.variables() {
+        override_variable(container, &json!({"name": name, "value": value}));
+    }
 }
 
 /// Adds a variable to a container, unless the manifest sets it.

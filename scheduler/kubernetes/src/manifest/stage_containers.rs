@@ -93,9 +93,8 @@ fn stage_of(container: &PodContainer, named_by_user: &[(StageName, String)]) -> 
         // such as `collector run`.
         return None;
     }
-    let seems_to_run_k6 = container.runs_k6()
-        || container.starts_agent()
-        || container.has_variable(protocol::WARM_UP_VARIABLE);
+    let seems_to_run_k6 =
+        container.runs_k6() || container.starts_agent() || container.is_added_warm_up();
     if seems_to_run_k6 { Some(stage) } else { None }
 }
 

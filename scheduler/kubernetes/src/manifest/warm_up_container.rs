@@ -4,12 +4,12 @@ use std::path::Path;
 
 use model::{Error, check};
 use program::guessed_k6::k6_in_shell;
-use protocol::WARM_UP;
+use protocol::{StageSettings, WARM_UP};
 use serde_json::{Value, json};
 
 use super::Manifest;
 use super::lists::append;
-use super::prepare::override_variable;
+use super::prepare::{apply_settings, override_variable};
 use super::stage_containers::find_stages;
 use crate::JobOptions;
 use crate::job_objects::{self, PodContainer};
@@ -20,11 +20,10 @@ const END_WITH_K6: &str =
 const SHELLS: [&str; 5] = ["sh", "ash", "bash", "dash", "zsh"];
 
 impl Manifest {
-    /// `agent_variables`: tell the agent how to warm up.
     pub fn add_warm_up(
         &mut self,
         options: &JobOptions,
-        agent_variables: &[(&str, String)],
+        settings: &StageSettings,
     ) -> Result<(), Error> {
         let job = self.typed_job()?;
         let containers = job_objects::containers_of_job(&job);
@@ -57,9 +56,7 @@ impl Manifest {
         }
         end_shell_with_k6(&main_test.container, &mut container);
         override_variable(&mut container, &json!({"name": "TMINUS_STAGE", "value": WARM_UP}));
-        for (name, value) in agent_variables {
-            override_variable(&mut container, &json!({"name": name, "value": value}));
-        }
+        apply_settings(&mut container, settings);
         append(&mut pod["initContainers"], container);
         Ok(())
     }

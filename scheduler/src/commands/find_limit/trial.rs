@@ -68,7 +68,7 @@ impl Supervisor for TrialRun {
             };
             // The parts can differ if the user sets TMINUS_LOAD, for example with `-e`. `--warm-up` has its own.
             check(
-                load.part == self.part || outcome.is_warm_up,
+                load.part == self.part || !outcome.is_main_test(),
                 format!("{} generates {} of the load, not {}", runner.name, load.part, self.part),
             )?;
             loads.push(load);
@@ -79,7 +79,7 @@ impl Supervisor for TrialRun {
             .set(loads.iter().filter_map(|load| load.most_vus).max());
         // Only the main test is judged, so a warm-up needs no thresholds.
         check(
-            outcome.is_warm_up
+            !outcome.is_main_test()
                 || self.has_threshold_on_target.get()
                 || loads.iter().any(|load| load.has_thresholds),
             "the script has no thresholds to show when a load is too high: add one, such as --threshold \

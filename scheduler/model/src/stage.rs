@@ -1,0 +1,54 @@
+//! A test stage: a part of a run that all runners start together.
+
+use protocol::{StageName, WARM_UP};
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Stage {
+    pub name: StageName,
+    pub kind: StageKind,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum StageKind {
+    /// The stage of `--warm-up`: the main test, which the agents scale down and end.
+    AddedWarmUp,
+    /// A warm-up that the user wrote.
+    OwnWarmUp,
+    /// Any other test before the main one.
+    EarlierTest,
+    /// The runners' last stage. Options such as `--threshold` judge only this one.
+    Main,
+}
+
+impl StageKind {
+    /// Whether a cold target may struggle in this stage without casting doubt on the run.
+    pub fn is_warm_up(self) -> bool {
+        matches!(self, Self::AddedWarmUp | Self::OwnWarmUp)
+    }
+}
+
+impl Stage {
+    pub fn main() -> Self {
+        Self { name: StageName::main(), kind: StageKind::Main }
+    }
+
+    pub fn added_warm_up() -> Self {
+        Self { name: StageName::new(WARM_UP), kind: StageKind::AddedWarmUp }
+    }
+
+    /// The stages of runners that run these, in this order. Only its name tells a warm-up from another test.
+    pub fn named(names: &[StageName]) -> Vec<Self> {
+        let mut stages = Vec::new();
+        for name in names {
+            let kind = if Some(name) == names.last() {
+                StageKind::Main
+            } else if name.contains("warm") {
+                StageKind::OwnWarmUp
+            } else {
+                StageKind::EarlierTest
+            };
+            stages.push(Self { name: name.clone(), kind });
+        }
+        stages
+    }
+}
