@@ -121,10 +121,14 @@ bench: build ## Measures on a real Kubernetes, as root: tests of minutes next to
 		cargo bench $(LOCKED) --package tminus-tests --bench clusters --offline
 
 .PHONY: check
-check: ## Checks formatting, lints, and the licences and sources of the dependencies
-	cargo fmt --all --check
-	cargo clippy --workspace --all-targets $(LOCKED) -- --deny warnings
-	cargo clippy --workspace --test '*' $(LOCKED) -- --deny warnings
+check: ## Checks formatting, lints of the code, the scripts and the workflows, and the licences and sources of the dependencies
+	cargo=$$(tools/get.sh linting-cargo) && \
+		$$cargo fmt --all --check && \
+		$$cargo clippy --workspace --all-targets $(LOCKED) -- --deny warnings && \
+		$$cargo clippy --workspace --test '*' $(LOCKED) -- --deny warnings
+	linters=$$(tools/get.sh linters) && \
+		$$linters/shellcheck .ci/run .github/scripts/*.sh tests/*.sh tools/*.sh && \
+		$$linters/actionlint -shellcheck $$linters/shellcheck .github/workflows/*.yaml
 	$$(tools/get.sh cargo-deny) $(LOCKED) check bans licenses sources
 
 .PHONY: advisories

@@ -174,7 +174,7 @@ DOCKERFILE
     "${buildah[@]}" push --disable-compression k6:1 "${archive%library}grafana/k6:2.2.0"
     if [[ -n ${TMINUS_ARM64-} ]]; then
         (cd "$root" && cp -r "$TMINUS_ARM64/image" /run/build/arm64 && cp "$TMINUS_ARM64/k6" /run/build/arm64/usr/bin)
-        mkdir -m 1777 -p arm64/tmp
+        install -d -m 1777 arm64/tmp
         ln -sf dash arm64/bin/sh
         build k6-arm64:1 arm64 - <<'DOCKERFILE'
 FROM scratch

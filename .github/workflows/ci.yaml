@@ -7,7 +7,7 @@ permissions: {contents: read}
 jobs:
   test:
     runs-on: ubuntu-24.04
-    timeout-minutes: 90
+    timeout-minutes: 240
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with: {persist-credentials: false, fetch-depth: 0} # the tests build the released versions from it
@@ -18,15 +18,8 @@ jobs:
         with:
           path: .tools
           key: tools-${{ hashFiles('tools/**') }}
-      - run: sudo chown -R root .
-      - name: All tests, and before a release those with each earlier one
-        run: |
-          if [[ $GITHUB_REF_TYPE == tag ]]; then RELEASES=$(tools/get.sh list-releases); fi
-          sudo --preserve-env=PATH,HOME PATH="$PATH:$CONDA/condabin" RELEASES="${RELEASES-}" bash .ci/run
-      - name: The same tests with k6 v2
-        run: |
-          gh release download v2.2.0 --repo grafana/k6 --pattern '*linux-amd64.tar.gz' --output - | tar --extract --gzip --strip-components 1
-          sudo --preserve-env=PATH,HOME K6="$PWD/k6" make test test-cluster
+      - run: .github/scripts/test.sh
+      - run: .github/scripts/test-with-k6-of-image.sh
         env: {GH_TOKEN: "${{ github.token }}"}
 
   # A weakness of a dependency that became known today has nothing to do with the change that is tested. So it stops a

@@ -1,0 +1,12 @@
+#!/usr/bin/env bash
+# Runs the tests again with the k6 version that users get in a cluster, from k6's own release. Needs GH_TOKEN.
+set -euo pipefail
+cd "$(dirname "$0")/../.."
+
+version=$(sed -En 's|^ARG K6_IMAGE=grafana/k6:([0-9.]+).*|\1|p' docker/agent.Dockerfile)
+directory=$(mktemp --directory)
+trap 'rm -r "$directory"' EXIT
+gh release download "v$version" --repo grafana/k6 --pattern '*linux-amd64.tar.gz' --output - |
+    tar --extract --gzip --strip-components 1 --directory "$directory"
+# The same settings as in .ci/run, so that nothing is compiled again.
+CI=true CARGO_INCREMENTAL=0 K6=$directory/k6 .github/scripts/as-root.sh make test test-cluster
