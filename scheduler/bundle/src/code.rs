@@ -33,6 +33,8 @@ pub struct CodeFacts {
     /// The k6 extensions that the script imports, such as `k6/x/faker`.
     pub extensions: BTreeSet<String>,
     pub imports_urls: bool,
+    /// Whether the code computes a path in a way that leaves no clue to its file, as in `open(settings.file)`.
+    pub opens_unknown_files: bool,
     /// The environment variables that the script may read.
     pub variables: BTreeSet<String>,
     /// Why k6 will probably not be able to load the script.
@@ -96,6 +98,7 @@ impl<'a> ScriptCode<'a> {
         let modules = self.read_modules(files)?;
         let env_names = Vec::from_iter(modules.iter().map(|module| &module.env_names));
         let mut facts = CodeFacts { variables: variables_of(&env_names), ..CodeFacts::default() };
+        facts.opens_unknown_files = self.opens_unknown_files(&modules);
         for module in &modules {
             if module.has_syntax_error {
                 facts.mistake = Some("its code has a syntax error".to_owned());
@@ -111,6 +114,23 @@ impl<'a> ScriptCode<'a> {
             }
         }
         Ok(facts)
+    }
+
+    fn opens_unknown_files(&self, modules: &[Module]) -> bool {
+        let mut finder = PathFinder::new(modules, &self.variables, directory_of(self.script));
+        let proto_directories = self.proto_directories(modules, &mut finder);
+        let has_file =
+            |path: &CodePath| !self.existing_files_for(path, &proto_directories).is_empty();
+        for module in modules {
+            for expression in &module.used_paths {
+                let paths = finder.paths(expression, &module.directory);
+                let is_computed = paths.is_empty() || paths.iter().any(CodePath::has_unknown_part);
+                if is_computed && !paths.iter().any(has_file) {
+                    return true;
+                }
+            }
+        }
+        false
     }
 
     /// The files that these modules import and open.

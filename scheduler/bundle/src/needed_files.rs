@@ -1,6 +1,8 @@
 //! Finds the files that are sent to the pods with a script.
 
 use std::collections::BTreeSet;
+use std::fs::File;
+use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::{env, thread};
 
@@ -70,6 +72,14 @@ pub async fn find_files(
     let mut project = Project::of_script(&script, kubeconfig_files);
     project.named_by_user = files_named_by_user.clone();
 
+    if is_archive(&script) {
+        // It contains all that its script needs.
+        let mut files = files_named_by_user;
+        files.insert(script);
+        check_files(&files, &project)?;
+        return Ok(Bundle { files, variables: BTreeSet::new(), load_problem: None });
+    }
+
     let code = ScriptCode::new(&script, &project, k6);
     // `k6 archive` runs the script's init code, which shows the files that it opens, by relative or absolute paths.
     let listed_by_k6 = packed_by_k6::read_files(k6, &script, runners).await;
@@ -107,15 +117,49 @@ pub async fn find_files(
     }
     // On this machine, k6 may not download anything, so it rejects such a script even if it is right.
     let needs_downloads = facts.imports_urls || !facts.extensions.is_empty();
+    if !is_accepted_by_k6 && (facts.imports_urls || facts.opens_unknown_files) {
+        warn_of_guessed_files(&script, facts.imports_urls);
+    }
     let mut load_problem = facts.mistake.filter(|_| !is_accepted_by_k6);
     if load_problem.is_none() && is_rejected_by_k6 && !needs_downloads {
         load_problem = Some("k6 rejects it here, with only the variables of -e".to_owned());
     }
     files.extend(files_named_by_user);
+    check_files(&files, &project)?;
+    Ok(Bundle { files, variables: facts.variables, load_problem })
+}
 
+/// Whether a file is from `k6 archive`. Like k6, this goes by its content.
+fn is_archive(script: &Path) -> bool {
+    // The header of a tar file has this text at this position.
+    const MAGIC: &[u8; 5] = b"ustar";
+    const POSITION: u64 = 257;
+    let mut bytes = [0; MAGIC.len()];
+    let read = File::open(script).and_then(|file| file.read_exact_at(&mut bytes, POSITION));
+    read.is_ok() && bytes == *MAGIC
+}
+
+/// Warns that k6 did not list the script's files, and that searching the code may have missed some.
+fn warn_of_guessed_files(script: &Path, imports_urls: bool) {
+    let why = if imports_urls {
+        "imports a module by URL, which k6 may not download here"
+    } else {
+        "computes a path, and no k6 on this machine has loaded it"
+    };
+    let working_directory = env::current_dir().unwrap_or_default();
+    let script = script.strip_prefix(working_directory).unwrap_or(script);
+    warn_once(format!(
+        "the list of files to send may be incomplete (--verbose shows it), because {script} {why}. To send all files and \
+         modules: `k6 archive {script}`, then `tminus run archive.tar`",
+        script = script.display()
+    ));
+}
+
+/// Fails if one of the files must not be copied to the cluster, and warns of those from outside the project.
+fn check_files(files: &BTreeSet<PathBuf>, project: &Project) -> Result<(), Error> {
     let mut outside_project = Vec::new();
-    for file in &files {
-        check_file(file, &project)?;
+    for file in files {
+        check_file(file, project)?;
         if !project.contains(file) {
             outside_project.push(file.display().to_string());
         }
@@ -127,7 +171,7 @@ pub async fn find_files(
             outside_project.join(", ")
         ));
     }
-    Ok(Bundle { files, variables: facts.variables, load_problem })
+    Ok(())
 }
 
 /// Warns of the extensions that k6 downloads from the internet in each pod, because they are third-party code.

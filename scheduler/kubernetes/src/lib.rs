@@ -19,6 +19,7 @@ mod proxy;
 mod quantity;
 mod reports;
 mod runner_status;
+mod running_jobs;
 mod watched_job;
 
 pub use cluster_options::{ClusterOptions, ClustersOptions, JobAddress, RunnerCounts};
@@ -26,4 +27,5 @@ pub use job_options::{JobOptions, Resource, parse_resource};
 pub use login::client;
 pub use observe_options::{ObserveOptions, PodSelection, ServicePort, is_kubernetes_name};
 pub use quantity::{multiply, parse_quantity};
+pub use running_jobs::running_jobs;
 pub use watched_job::{WatchedJob, abort, end_unstarted_job, stored_rules};

@@ -34,6 +34,7 @@ mod token;
 mod upload;
 mod variables;
 mod warm_up_container;
+mod written_files;
 
 use std::fs;
 use std::path::PathBuf;
@@ -104,6 +105,7 @@ impl Manifest {
             // if the host name of the last runner would be too long.
             let valid_name = job_objects::name_of_run(manifest.name(), manifest.runners()?);
             manifest.job["metadata"]["name"] = json!(valid_name);
+            manifest.check_written_files(options)?;
         }
         Ok(manifests)
     }

@@ -2,7 +2,7 @@
 
 use model::{GroupedRunners, RunnerEnd, Status};
 use program::units::{ahead_or_behind, clock_text, counted, duration_text};
-use protocol::{ClockSteps, RunnerName};
+use protocol::{ClockSteps, RunnerName, exit};
 use results::{AbortingThreshold, Loss, RunnerFinding};
 
 /// A line for each text, with the runners that it applies to, such as `runner-1, runner-2: started 2.0 s late`.
@@ -40,7 +40,7 @@ fn text(finding: &RunnerFinding, known_code: Option<u8>) -> Option<String> {
         }
         RunnerFinding::DidNotStart { status, .. } => {
             let why = reason_alone(status, known_code).unwrap_or(status.text_if_not_started());
-            format!("did not start: {why}")
+            format!("did not start: {why}{}", advice(status))
         }
         RunnerFinding::Lost(loss) => loss_text(loss, known_code),
         RunnerFinding::EndedByThreshold { seconds, thresholds } => {
@@ -88,6 +88,25 @@ fn text(finding: &RunnerFinding, known_code: Option<u8>) -> Option<String> {
         ),
         RunnerFinding::Remark(remark) => remark.clone(),
     })
+}
+
+/// The end of the line about a runner that did not start. Empty if its own reason says all that is known.
+fn advice(status: &Status) -> &'static str {
+    match status {
+        Status::Ended(end) if lacks_remote_module(end) => {
+            ". If the runners cannot reach this module, pack it with `k6 archive SCRIPT`, and run archive.tar instead of \
+             the script"
+        }
+        _ => "",
+    }
+}
+
+/// Whether k6 could not download a module that the script imports by URL. Only k6's message shows that.
+fn lacks_remote_module(end: &RunnerEnd) -> bool {
+    let reason = end.reason.as_deref().unwrap_or_default();
+    // k6 v1.2 passes on the bare error of its request. In an exception, that would be one of setup()'s requests.
+    let has_bare_error = reason.contains("Get \"https://") && end.code != exit::SCRIPT_THREW;
+    has_bare_error || reason.contains("couldn't be retrieved from the resolved url")
 }
 
 /// `its clock was set back by 30s at 0:02, …`
@@ -161,4 +180,29 @@ fn early_end_text(seconds: Option<f64>, thresholds: &[AbortingThreshold]) -> Str
     }
     let time = seconds.map(|seconds| format!(" after {seconds:.1} s"));
     format!("ended early{} by {}", time.unwrap_or_default(), texts.join(", and "))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_module_that_cannot_be_downloaded_is_told_from_other_errors() {
+        let refused = r#"Get "https://a/b.js": connection refused"#;
+        let of_k6_2 =
+            r#"The moduleSpecifier "https://a/b.js" couldn't be retrieved from the resolved url"#;
+        for (code, reason, expected) in [
+            (107, of_k6_2.to_owned(), true),
+            (255, format!("a.js:1:7 {refused}"), true),
+            (107, format!("setup() failed: {refused}"), false),
+            (
+                107,
+                r#"The moduleSpecifier "./b.js" couldn't be found on local disk"#.to_owned(),
+                false,
+            ),
+        ] {
+            let end = RunnerEnd { code, reason: Some(reason), at: None };
+            assert_eq!(lacks_remote_module(&end), expected, "{end}");
+        }
+    }
 }

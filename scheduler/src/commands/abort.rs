@@ -1,5 +1,8 @@
 //! `abort`: makes every runner in a run stop k6.
 
+use std::collections::BTreeSet;
+use std::time::Duration;
+
 use coordinator::Backend;
 use futures_util::future::join_all;
 use kubernetes::JobAddress;
@@ -7,11 +10,15 @@ use model::Error;
 use program::terminal::print_error_line;
 use protocol::{RunMessage, StageName};
 use results::ExitReason;
+use tokio::time::timeout;
 
 use super::rules::Rules;
 use super::status::complete_snapshot;
 use crate::cli::BackendOptions;
 use crate::machine::Machine;
+
+/// How long to look for other load tests in a cluster.
+const HINT_WITHIN: Duration = Duration::from_secs(5);
 
 /// Aborts the run that the options in `backend` identify. Each runner logs `reason`.
 pub async fn abort(backend: &BackendOptions, reason: &str) -> Result<ExitReason, Error> {
@@ -21,10 +28,11 @@ pub async fn abort(backend: &BackendOptions, reason: &str) -> Result<ExitReason,
         abort_on_machine(machine, reason).await?
     } else {
         let named = backend.jobs()?;
-        let were_named_running = abort_jobs(&named, reason).await?;
-        // The `tminus` that would pass the abort on to the run's other Jobs may be gone.
-        let were_others_running = abort_jobs(&other_jobs_of_run(&named).await?, reason).await?;
-        were_named_running || were_others_running
+        let aborted = abort_whole_run(&named, reason).await;
+        if !matches!(aborted, Ok(true)) {
+            print_running_jobs(&named).await;
+        }
+        aborted?
     };
     print_error_line(if was_running {
         "the run is aborted: any runners that are still running stop now"
@@ -33,6 +41,30 @@ pub async fn abort(backend: &BackendOptions, reason: &str) -> Result<ExitReason,
     });
     // The command succeeds in both cases. Its exit code says nothing about the test.
     Ok(ExitReason::Passed)
+}
+
+/// Returns false if the run was already over.
+async fn abort_whole_run(named: &[JobAddress], reason: &str) -> Result<bool, Error> {
+    let were_named_running = abort_jobs(named, reason).await?;
+    // The `tminus` that would pass the abort on to the run's other Jobs may be gone.
+    let were_others_running = abort_jobs(&other_jobs_of_run(named).await?, reason).await?;
+    Ok(were_named_running || were_others_running)
+}
+
+/// Names the load tests that go on beside these Jobs, because the user may have meant one of them.
+async fn print_running_jobs(named: &[JobAddress]) {
+    let mut running = BTreeSet::new();
+    for job in named {
+        // This is only a hint, so a cluster that does not answer must not hold up the command.
+        if let Ok(Ok(jobs)) = timeout(HINT_WITHIN, kubernetes::running_jobs(&job.cluster)).await {
+            running.extend(jobs);
+        }
+    }
+    for options in running {
+        print_error_line(format_args!(
+            "a load test is still running. To stop it: tminus abort {options}"
+        ));
+    }
 }
 
 async fn other_jobs_of_run(named: &[JobAddress]) -> Result<Vec<JobAddress>, Error> {

@@ -1,5 +1,6 @@
 //! Load tests as people have them run unchanged, on a cluster where nothing was prepared.
 
+mod archive;
 mod edges;
 
 use std::fs;
@@ -146,6 +147,11 @@ fn an_abort_of_one_job_stops_the_others_of_its_run_without_the_scheduler() {
     let scheduler = run(&[&[&*one, &*other], &options[..]].concat());
     until("the start", || scheduler.output().contains("starts at").then_some(()));
     scheduler.signal(Signal::SIGKILL);
+
+    let mut mistaken = Command::new(program("tminus"));
+    mistaken.args(["abort", "-n", "abort-mix", "--job", "load-test"]);
+    let output = Process::start(&mut mistaken).ends_with(69);
+    assert!(output.contains("tminus abort --job one -n abort-mix"), "{output}");
 
     let mut abort = Command::new(program("tminus"));
     Process::start(abort.args(["abort", "-n", "abort-mix", "--job", "one"])).ends_with(0);

@@ -87,6 +87,8 @@ fn the_recipes_work_as_they_stand() {
     // The cloud's time servers are no business of a test.
     let job = job
         .replace("http://target", &target.url)
+        // The recipes must abort their Job whatever name the manifest gives it.
+        .replace("{name: load-test}", "{name: k6-job}")
         .replace("env: [", "env: [{name: TMINUS_NTP, value: 10.89.0.1}, ")
         .replace("duration: '30s'", "duration: '2s'");
     fs::write(directory.join("job.yaml"), job).expect("there is room");

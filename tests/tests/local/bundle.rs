@@ -57,6 +57,26 @@ fn a_dry_run_says_what_the_runners_will_lack() {
         ("import './missing.js'", "", "\"./missing.js\", which does not exist", "rejects"),
         ("const = 1", "", "syntax error", "rejects"),
         ("throw Error(__ENV.ORDERS)", "", "not be able to load", "syntax error"),
+        (
+            "import 'https://module.invalid/a.js'",
+            "",
+            "`k6 archive main.js`",
+            "not be able to load",
+        ),
+        (
+            "import 'k6/x/faker'; open(JSON.parse('1').file)",
+            "",
+            "may be incomplete",
+            "by URL",
+        ),
+        ("import 'k6/x/faker'; open('prices.js')", "", "k6/x/faker", "may be incomplete"),
+        (
+            "",
+            "-- --out json=samples.json",
+            "samples.json is deleted with the pod",
+            "overwrite",
+        ),
+        ("", "-- --tag pod=$(HOSTNAME)", "name: HOSTNAME", "$$(HOSTNAME)"),
     ] {
         let script = format!("{code}; export default () => {{}}");
         fs::write(directory.path().join("main.js"), script).expect("there is room");
@@ -73,6 +93,20 @@ fn a_dry_run_says_what_the_runners_will_lack() {
             "{code} {options}: {output}"
         );
     }
+}
+
+#[test]
+fn a_dry_run_says_that_its_size_limit_is_its_own() {
+    let directory = tempfile::tempdir().expect("there is room");
+    let code = "open('words.txt'); export default () => {}";
+    fs::write(directory.path().join("main.js"), code).expect("there is room");
+    fs::write(directory.path().join("words.txt"), "word ".repeat(300_000)).expect("there is room");
+    let server = ApiServer::start(Trouble::None, None);
+    let mut command = scheduler("main.js", directory.path(), None, &server);
+    let output = Process::start(&mut command).ends_with(69);
+    assert_eq!(packed_files(&server), ["main.js", "words.txt"], "{output}");
+    let output = Process::start(command.arg("--dry-run")).ends_with(64);
+    assert!(output.contains("only that of --dry-run"), "{output}");
 }
 
 /// Its CSV file is opened by a module of k6, and not by the usual `open()`.

@@ -10,7 +10,7 @@ use protocol::store::retry::retry_while_busy;
 use tokio::time::{Instant, sleep};
 
 use super::Manifest;
-use crate::watched_job::messages_for_main_load;
+use crate::running_jobs::is_run_over;
 use crate::{ClusterOptions, job_objects};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
@@ -68,13 +68,6 @@ pub fn still_runs(job: &Job, cluster: &ClusterOptions) -> Error {
         "the Job {name} is still running: follow it with `tminus start --job {name}{options} --wait`, stop it with \
          --replace, or give the new one another name with --name"
     ))
-}
-
-/// Whether a Job's run finished or was aborted. Its pods may still exist, for example if a sidecar never exits.
-async fn is_run_over(job: &Job, client: &Client) -> kube::Result<bool> {
-    // `tminus` announces the end of a run, or its abort, in messages to the runners, which stay in the cluster.
-    let messages = messages_for_main_load(client, job).await?;
-    Ok(messages.is_over || messages.abort.is_some())
 }
 
 /// Deletes a Job with its pods.

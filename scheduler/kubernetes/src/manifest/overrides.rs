@@ -14,6 +14,9 @@ use super::variables::{env_flags, passed_options_of_k6};
 use crate::job_objects::PodContainer;
 use crate::{JobOptions, job_objects};
 
+/// Stands for the pod's name in the user's flags for k6, so that each runner can write a file of its own.
+pub(super) const POD_NAME: &str = "$(HOSTNAME)";
+
 impl Manifest {
     /// Applies options such as `--image`, `-e` and k6's flags to each test stage: the warm-ups and the main test.
     pub(super) fn add_user_options(&mut self, options: &JobOptions) -> Result<(), Error> {
@@ -91,9 +94,10 @@ fn add_flags_for_k6(container: &PodContainer, json: &mut Value, flags: Vec<Strin
 }
 
 /// Escapes a text for a container's arguments and variables, where Kubernetes replaces `$(NAME)` with a variable, and
-/// `$$` with `$`.
+/// `$$` with `$`. Only [`POD_NAME`] is left for Kubernetes to replace.
 pub(super) fn escape(text: &str) -> String {
-    text.replace('$', "$$")
+    let parts = text.split(POD_NAME).map(|part| part.replace('$', "$$"));
+    Vec::from_iter(parts).join(POD_NAME)
 }
 
 #[cfg(test)]
@@ -101,6 +105,11 @@ mod tests {
     use k8s_openapi::api::core::v1::PodSpec;
 
     use super::*;
+
+    #[test]
+    fn kubernetes_replaces_only_the_name_of_the_pod() {
+        assert_eq!(escape("$5 $(HOME) $(HOSTNAME).json"), "$$5 $$(HOME) $(HOSTNAME).json");
+    }
 
     #[test]
     fn flags_reach_k6_however_it_is_started() {

@@ -57,8 +57,8 @@ impl Manifest {
             }
         }
         let error_message = format!(
-            "the script and its files take up {} kB, but a ConfigMap can hold only 1 MB: put large files into an \
-            image. The largest: {}",
+            "--dry-run prints the script and its files in one ConfigMap, which holds 1 MB, but they take up {} kB. This \
+            limit is only that of --dry-run: without it, `tminus run` sends up to 15 MB after compression. The largest: {}",
             size / 1000,
             self.largest_files()
         );
