@@ -178,14 +178,15 @@ fn the_files_of_the_last_stage_have_the_verdict_of_the_run() {
 
 #[test]
 fn a_closed_terminal_ends_the_load_unless_nohup_has_started_it() {
-    for (shell, code) in [(r#"exec "$0" "$@""#, 76), (r#"trap '' HUP; exec "$0" "$@""#, 0)] {
+    // The tests themselves may run under nohup, which their programs would inherit.
+    for (hangup, code) in [("--default-signal=HUP", 76), ("--ignore-signal=HUP", 0)] {
         let run = Run::default();
         let directory = run.directory.path().join("local");
-        let mut command = Command::new("sh");
+        let mut command = Command::new("env");
         command
             .env("TARGET", &run.target.url)
             .env("DURATION", "until-enough")
-            .args(["-c", shell])
+            .arg(hangup)
             .arg(program("tminus"))
             .args(["local", "--runners", "1", "--dir"])
             .arg(&directory)
