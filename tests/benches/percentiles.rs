@@ -1,45 +1,56 @@
-//! How near the percentiles of tminus are to k6's own.
+//! How near the merged percentiles of six unlike runners are to those of all their samples.
 
 use std::fs;
-use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use serde_json::Value;
-use tminus_tests::{Target, k6, program, script};
+use tminus_tests::{Local, number, percentile, script};
+
+const STATISTICS: [(&str, f64); 5] = [
+    ("med", 50.0),
+    ("p(90)", 90.0),
+    ("p(95)", 95.0),
+    ("p(99)", 99.0),
+    ("p(99.9)", 99.9),
+];
 
 fn main() {
-    let target = Target::start("127.0.0.1:0", |_| Duration::from_millis(1)).expect("it listens");
-    compare_percentiles(&target.url);
+    let local = Local::with_latency(latency);
+    let names = STATISTICS.map(|(name, _percent)| name).join(",");
+    let mut command = local.command(&[&script("unlike-runners.js")], "--runners 6");
+    command.args(["--", "--out", "csv=samples.csv", "--summary-trend-stats", &names]);
+    let output = command.env("K6_NO_USAGE_REPORT", "true").output();
+    let output = output.expect("it is built");
+    assert!(output.status.success(), "{output:?}");
+
+    let read = |file| fs::read_to_string(local.directory.path().join(file)).expect("it is written");
+    let summary: Value = serde_json::from_str(&read("out/summary.json")).expect("it is JSON");
+    let samples = latencies(&read("samples.csv"));
+    assert_eq!(summary["metrics"]["http_reqs"]["count"], samples.len());
+
+    println!("\n{} requests of six runners", samples.len());
+    println!("{:20} {:>12} {:>12} {:>10}", "latency, ms", "all samples", "tminus", "off by");
+    for (name, percent) in STATISTICS {
+        let exact = percentile(&samples, percent);
+        let merged = number(&summary["metrics"]["http_req_duration"][name]);
+        let error = 100.0 * (merged / exact - 1.0);
+        println!("{name:20} {exact:>12.4} {merged:>12.4} {error:>9.3}%");
+    }
 }
 
-/// Prints some percentiles of 40,000 requests as k6 has calculated them, and as tminus has.
-fn compare_percentiles(target: &str) {
-    const STATISTICS: [&str; 5] = ["med", "p(90)", "p(95)", "p(99)", "p(99.9)"];
-    let directory = tempfile::tempdir().expect("there is room");
-    let status = Command::new(program("tminus"))
-        .args(["local", "--runners", "1", "--dir", "results", "--"])
-        .arg(k6())
-        .args(["run", "--quiet", "--summary-export", "k6.json", "--summary-trend-stats"])
-        .arg(STATISTICS.join(","))
-        .arg(script("steady.js"))
-        .env("TARGET", target)
-        .env("K6_NO_USAGE_REPORT", "true")
-        .current_dir(&directory)
-        .stdout(Stdio::null())
-        .stderr(Stdio::null())
-        .status();
-    assert!(status.expect("it is built").success());
-    let latencies = |file: &str| {
-        let json = fs::read(directory.path().join(file)).expect("it is written");
-        let summary: Value = serde_json::from_slice(&json).expect("it is JSON");
-        summary["metrics"]["http_req_duration"].clone()
-    };
-    let (of_k6, ours) = (latencies("k6.json"), latencies("results/summary.json"));
-    println!("\n{:20} {:>12} {:>12} {:>10}", "latency, ms", "k6", "tminus", "off by");
-    for statistic in STATISTICS {
-        let exact = of_k6[statistic].as_f64().expect("k6 was asked for it");
-        let measured = ours[statistic].as_f64().expect("it is there");
-        let percent = 100.0 * (measured / exact - 1.0);
-        println!("{statistic:20} {exact:>12.4} {measured:>12.4} {percent:>9.3}%");
+/// `/wait/1500` takes 1,500 µs.
+fn latency(path: &str) -> Duration {
+    let microseconds = path.trim_start_matches("/wait/").parse();
+    Duration::from_micros(microseconds.expect("the script asks for a number"))
+}
+
+/// The samples of `http_req_duration` in k6's CSV output, whose rows begin with the metric, the time and the value.
+fn latencies(csv: &str) -> Vec<f64> {
+    let mut samples = Vec::new();
+    for row in csv.lines() {
+        if let ["http_req_duration", _time, value, ..] = Vec::from_iter(row.split(','))[..] {
+            samples.push(value.parse().expect("k6 writes a number"));
+        }
     }
+    samples
 }
