@@ -30,8 +30,8 @@ pub use over_time::OverTime;
 use request::Request;
 use request_sums::Requests;
 use sample_meaning::Meaning;
-pub use scenario_counts::TestTime;
-use scenario_counts::{Event, Part, ScenarioCounts};
+use scenario_counts::{Event, ScenarioCounts};
+pub use scenario_counts::{Part, TestTime};
 pub use selection::{Selection, Tags};
 
 /// The one submetric that k6's summary shows even if no threshold uses it.
@@ -131,7 +131,13 @@ impl Metrics {
     /// Whether the tags make a difference for the samples of this metric. If not, they can all share one [`Series`].
     pub fn uses_tags(&self, metric: &str) -> bool {
         let mut submetrics = self.submetrics.iter();
-        Meaning::depends_on_tags(metric) || submetrics.any(|submetric| submetric.metric == metric)
+        let is_judged_by_part = self
+            .judged
+            .as_ref()
+            .is_some_and(|judged| judged.uses_tags(metric));
+        Meaning::depends_on_tags(metric)
+            || is_judged_by_part
+            || submetrics.any(|submetric| submetric.metric == metric)
     }
 
     /// Finds the totals that a sample with this metric and these tags counts towards, and creates any that are missing.
@@ -142,14 +148,13 @@ impl Metrics {
                 metric_positions.push(find_or_add(&mut self.metrics, submetric));
             }
         }
-        let judged = self
-            .judged
-            .as_mut()
-            .map(|part| part.metrics.series(metric, tags));
         Series {
             metric_positions,
             meaning: Meaning::of(metric, tags, &self.scenarios, &mut self.groups),
-            judged: judged.map(|series| JudgedSeries::new(metric, series)),
+            judged: self
+                .judged
+                .as_mut()
+                .map(|judged| judged.series(metric, tags)),
         }
     }
 

@@ -1,11 +1,15 @@
 //! Guesses from the words of a container's command whether and how it starts k6. tminus has to guess, because the
 //! binaries are in the container's image, where it cannot run them to find out.
 
+mod warm_up_command;
+
 use std::ffi::OsString;
 use std::path::Path;
 
 use crate::K6Command;
 use crate::k6_command::{Action, first_argument, to_strings};
+
+pub use warm_up_command::change_for_warm_up;
 
 /// Characters that begin or end a command within a shell line.
 const COMMAND_SEPARATORS: [char; 6] = [';', '|', '&', '(', ')', '`'];

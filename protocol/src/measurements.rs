@@ -11,6 +11,7 @@ mod executor;
 mod made_with;
 mod packing;
 mod planned_load;
+mod ramp_foot;
 mod received;
 mod scenario;
 mod script_load;
@@ -29,9 +30,13 @@ pub use executor::seconds;
 pub use made_with::MadeWith;
 pub use packing::{deflate, inflate};
 pub use planned_load::{PlannedLoad, PlannedScenario};
+pub use ramp_foot::RampFoot;
 pub use scenario::{ALL_SCENARIOS, Scenario, Scenarios, peak_rate};
 pub use script_load::{ScenarioLoad, ScriptLoad, vus_in_part};
 pub use trend_stats::{FEW_SAMPLES, USUAL_STATS, percent_of, percentiles, quantiles};
+
+/// Stands for setup() among the names of scenarios.
+pub const SETUP: &str = "setup()";
 
 use crate::{LiveMetrics, RunnerName, Shortage};
 
@@ -71,9 +76,16 @@ pub struct RunnerResult {
     /// The thresholds from `--threshold` that the script has too, such as `checks: rate>0.9`.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub repeated_thresholds: Vec<String>,
-    /// The metrics with thresholds that have samples only in the part that `--skip-first` leaves out.
+    /// The metrics with thresholds of which `--skip-first` leaves no samples, or only those of teardown().
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub skipped_metrics: Vec<String>,
+    /// With `--skip-first`: the metrics with thresholds whose judged samples all come from teardown().
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub teardown_metrics: Vec<String>,
+    /// The thresholds that hold only because of `--skip-first`, such as `checks rate==1`. The key is the scenario whose
+    /// samples fail them, or [`SETUP`].
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub skipped_failures: BTreeMap<String, Vec<String>>,
     /// What versions 0.4 to 0.6 have instead of `scenarios`. None if the script plans no number of iterations.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub planned: Option<PlannedLoad>,

@@ -26,5 +26,4 @@ export function teardown() {
     http.get(`${__ENV.TARGET}/teardown`);
     sleep(1 / 8);
   }
-  if (__ENV.TEARDOWN === 'throws') throw new Error('an order is lost');
 }

@@ -34,12 +34,12 @@ export default function () {
   const number = numberOfIteration();
   const sample = (37 * number + (plan.isRepeatable ? 0 : 11 * Number(__ENV.TMINUS_INDEX))) % 101;
   const request = (answer) => inGroups(() => get(`load/${plan.name}/${exec.scenario.name}/${answer}/${sample}`));
-  if (exec.scenario.name === 'cold' && number === 0) {
+  if (exec.scenario.name === 'warming' && number === 0) {
     // This request and its iteration begin before the cut of --skip-first, and end after it.
     request('crosses');
     return;
   }
-  const usual = exec.scenario.name === 'cold' ? 'refused' : 'quick';
+  const usual = exec.scenario.name === 'warming' ? 'refused' : 'quick';
   request(number % 4 === 3 ? plan.trouble : usual);
   points.add(sample);
   sleep(0.1);

@@ -10,8 +10,8 @@ use std::path::Path;
 
 use program::K6Command;
 use program::k6_command::outputs_without_flag;
-use protocol::LoadPart;
 use protocol::measurements::USUAL_STATS;
+use protocol::{LoadPart, WARM_UP};
 use serde_json::Value;
 
 use super::named_files::value_with_name;
@@ -76,6 +76,7 @@ pub struct AddedArguments<'a> {
     pub is_alone: bool,
     /// The name of the runner's script, if the load test has several.
     pub script: Option<&'a str>,
+    pub is_warm_up: bool,
     /// None if the runner generates the whole load.
     pub part: Option<Part>,
     /// When setup() runs, and in which runners.
@@ -153,7 +154,7 @@ impl AddedArguments<'_> {
         arguments
     }
 
-    /// Adds the tags `runner` and `script` to all samples.
+    /// Adds the tags `runner` and `script` to all samples, and `tminus_stage` to those of a warm-up.
     fn tag_flags(&self) -> Vec<OsString> {
         // Never override a tag that the user set, because thresholds or queries may rely on it.
         let is_set_by_user = |name: &str| !self.options["tags"][name].is_null();
@@ -165,6 +166,9 @@ impl AddedArguments<'_> {
         }
         if !self.is_alone && !is_set_by_user("runner") {
             new_tags.push(("runner", self.runner));
+        }
+        if self.is_warm_up {
+            new_tags.push(("tminus_stage", WARM_UP));
         }
         if new_tags.is_empty() {
             return Vec::new();
@@ -306,6 +310,7 @@ mod tests {
         for case in cases {
             let words = case.command.split(' ').map(OsString::from);
             let added = AddedArguments {
+                is_warm_up: false,
                 k6: &K6Command::with_program(words.collect(), 0),
                 options: &case.options,
                 runner: "b",

@@ -1,5 +1,7 @@
 //! Turns k6's measurements into the result that a runner reports to `tminus`.
 
+mod hidden_by_cut;
+
 use std::time::Duration;
 
 use protocol::measurements::{SET_AT, UnknownTypes};
@@ -13,6 +15,7 @@ use super::script_thresholds::{Threshold, selections};
 use crate::metrics::{
     MetricTotals, Metrics, Selection, TestTime, complete_judged_scenarios, order_judged_groups,
 };
+use hidden_by_cut::add_what_cut_hides;
 
 /// Each result contains these percentiles as k6 calculates them, and those that a threshold or the user names. It also
 /// contains about 250 others, which are rounded to keep it small.
@@ -42,12 +45,7 @@ pub fn runner_result(
     if let (Some(judged), Some(whole)) = (&mut result.breakdown, &whole.breakdown) {
         order_judged_groups(judged, whole);
     }
-    for (name, metric) in &result.metrics {
-        let had_samples = whole.metrics.get(name).is_some_and(Metric::has_samples);
-        if had_samples && !metric.has_samples() {
-            result.skipped_metrics.push(name.clone());
-        }
-    }
+    add_what_cut_hides(&mut result, &whole, metrics);
     result.load_seconds = whole.load_seconds;
     // Only the totals leave out the skipped part.
     let LiveMetrics { requests, protocols, .. } = result.live.unwrap_or_default();

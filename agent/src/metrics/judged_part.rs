@@ -5,13 +5,17 @@ use std::sync::Arc;
 
 use protocol::measurements::{Breakdown, Scenario, Scenarios};
 
-use super::scenario_counts::ScenarioCounts;
-use super::{Metrics, SampleTime, Series};
+use super::scenario_counts::{Part, ScenarioCounts};
+use super::{MetricTotals, Metrics, SampleTime, Selection, Series, Tags};
 
 pub struct JudgedPart {
     pub metrics: Metrics,
     /// In ns since 1970, by this machine's clock. Until the start time is known, all samples are before it.
     pub cut: i64,
+    /// What the thresholds use.
+    selections: Vec<Selection>,
+    /// Their samples on both sides of the cut, for each scenario, setup() and teardown(). These show what the cut hides.
+    pub totals_by_part: Vec<(Part, MetricTotals)>,
     /// The time of the latest request or iteration that began before the cut. All its samples have this time.
     skipped_at: i64,
     /// A sample of `http_reqs`, which comes right before the one that tells when its request began.
@@ -23,6 +27,8 @@ pub struct JudgedPart {
 pub struct JudgedSeries {
     series: Arc<Series>,
     role: Role,
+    /// Positions in [`JudgedPart::totals_by_part`].
+    positions_by_part: Vec<usize>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq)]
@@ -33,32 +39,71 @@ enum Role {
     Other,
 }
 
-impl JudgedSeries {
-    pub fn new(metric: &str, series: Series) -> Self {
-        let role = match metric {
-            "http_reqs" => Role::RequestCount,
+impl Role {
+    fn of(metric: &str) -> Self {
+        match metric {
+            "http_reqs" => Self::RequestCount,
             "http_req_duration"
             | "browser_http_req_duration"
             | "grpc_req_duration"
             | "group_duration"
-            | "iteration_duration" => Role::Duration,
-            _ => Role::Other,
-        };
-        Self { series: Arc::new(series), role }
+            | "iteration_duration" => Self::Duration,
+            _ => Self::Other,
+        }
     }
 }
 
 impl JudgedPart {
-    pub fn new(metrics: Metrics) -> Self {
-        Self { metrics, cut: i64::MAX, skipped_at: 0, held_back: None }
+    pub fn new(metrics: Metrics, selections: Vec<Selection>) -> Self {
+        Self {
+            metrics,
+            cut: i64::MAX,
+            selections,
+            totals_by_part: Vec::new(),
+            skipped_at: 0,
+            held_back: None,
+        }
+    }
+
+    /// Whether the samples of this metric are added up by the part of the test, which their tags tell.
+    pub fn uses_tags(&self, metric: &str) -> bool {
+        self.selections
+            .iter()
+            .any(|selection| selection.metric == metric)
+    }
+
+    pub fn series(&mut self, metric: &str, tags: &impl Tags) -> JudgedSeries {
+        let part = self.metrics.scenarios.part_of(tags);
+        let mut positions_by_part = Vec::new();
+        for selection in &self.selections {
+            if !selection.includes(metric, tags) {
+                continue;
+            }
+            let mut known = self.totals_by_part.iter();
+            let position = known
+                .position(|(its_part, totals)| *its_part == part && totals.selection == *selection);
+            positions_by_part.push(position.unwrap_or(self.totals_by_part.len()));
+            if position.is_none() {
+                self.totals_by_part
+                    .push((part, MetricTotals::new(selection.clone())));
+            }
+        }
+        // Two thresholds may spell the same selection differently.
+        positions_by_part.sort_unstable();
+        positions_by_part.dedup();
+        let series = Arc::new(self.metrics.series(metric, tags));
+        JudgedSeries { series, role: Role::of(metric), positions_by_part }
     }
 
     pub fn add(
         &mut self,
-        JudgedSeries { series, role }: &JudgedSeries,
+        JudgedSeries { series, role, positions_by_part }: &JudgedSeries,
         time: SampleTime,
         value: f64,
     ) {
+        for position in positions_by_part {
+            self.totals_by_part[*position].1.add(value, time);
+        }
         let ended_at = time.nanoseconds_since_1970;
         if ended_at < self.cut {
             return;

@@ -35,7 +35,7 @@ struct Counts {
 }
 
 /// The part of the test that a sample comes from.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Part {
     Setup,
     /// A position in [`ScenarioCounts::named`].
@@ -103,7 +103,7 @@ impl ScenarioCounts {
     /// The name of a sample's scenario, or else its own tag `scenario`. None in setup() and teardown().
     pub fn name_of(&self, part: Part, tags: &impl Tags) -> Option<String> {
         match part {
-            Part::Scenario(position) => Some(self.named[position].0.load.name.clone()),
+            Part::Scenario(position) => Some(self.name_at(position).to_owned()),
             // Two colons would end the name in the key of a group.
             Part::UnnamedScenario => {
                 Some(shortened(&tags.get("scenario").replace(':', " "), LONGEST_NAME))
@@ -159,6 +159,11 @@ impl ScenarioCounts {
             all.interrupted = all.interrupted.saturating_sub(2);
         }
         Scenarios::from([(ALL_SCENARIOS.to_owned(), all)])
+    }
+
+    /// `position`: that of a [`Part::Scenario`].
+    pub fn name_at(&self, position: usize) -> &str {
+        &self.named[position].0.load.name
     }
 
     pub fn plan_of(&self, name: &str) -> Option<&PlannedScenario> {

@@ -167,6 +167,20 @@ impl Executor {
         }
     }
 
+    /// The highest load in its first seconds: VUs, or iterations per second. None unless it ramps.
+    pub fn ramp_peak_within(&self, seconds: f64) -> Option<f64> {
+        match self {
+            Self::RampingVus { start_vus, stages, .. } => {
+                Some(peak_within(start_vus.unwrap_or(1), stages, seconds))
+            }
+            Self::RampingArrivalRate { start_rate, time_unit, stages, .. } => {
+                let peak = peak_within(start_rate.unwrap_or(0), stages, seconds);
+                Some(peak * per_second(1, *time_unit))
+            }
+            _ => None,
+        }
+    }
+
     pub fn is_ramping_rate(&self) -> bool {
         matches!(self, Self::RampingArrivalRate { .. })
     }
@@ -244,6 +258,21 @@ impl Stage {
     fn seconds(&self) -> f64 {
         self.duration.map_or(0.0, |duration| duration.0)
     }
+}
+
+fn peak_within(start: u64, stages: &[Stage], mut seconds_left: f64) -> f64 {
+    let mut level = start as f64;
+    let mut peak = level;
+    for stage in stages {
+        let target = stage.target.unwrap_or(0) as f64;
+        if stage.seconds() > seconds_left {
+            return peak.max(level + (target - level) * seconds_left / stage.seconds());
+        }
+        level = target;
+        peak = peak.max(level);
+        seconds_left -= stage.seconds();
+    }
+    peak
 }
 
 fn highest_target(stages: &[Stage]) -> Option<u64> {

@@ -64,6 +64,8 @@ impl RunnerResult {
         }
         clean_texts(&mut self.repeated_thresholds);
         clean_texts(&mut self.skipped_metrics);
+        clean_texts(&mut self.teardown_metrics);
+        clean_map(&mut self.skipped_failures, |thresholds| clean_texts(thresholds));
         clean_tree(&mut self.root_group);
         clean_names(&mut self.units, clean_metric_name);
         if let Some(statistics) = &mut self.trend_stats {
@@ -216,6 +218,8 @@ impl RunnerResult {
             + map_memory(&self.scenarios, no_heap_memory)
             + texts_memory(&self.repeated_thresholds)
             + texts_memory(&self.skipped_metrics)
+            + texts_memory(&self.teardown_metrics)
+            + map_memory(&self.skipped_failures, |texts| texts_memory(texts))
             + map_memory(&self.units, String::len)
             + map_memory(&self.aborting_thresholds, |texts| texts_memory(texts))
             + texts_memory(&self.missing_metrics);

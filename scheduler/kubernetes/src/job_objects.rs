@@ -4,6 +4,7 @@
 //! that container, the agent (tminus-agent) starts and controls k6.
 
 mod containers;
+mod cut;
 mod job_names;
 mod remainder;
 
@@ -16,6 +17,7 @@ use tracing::warn;
 
 use crate::ClusterOptions;
 pub use containers::{AGENT_MOUNT, PodContainer, containers, containers_of_job, pod_spec};
+pub use cut::check_cut;
 pub use job_names::{name_of_run, possible_names};
 pub use remainder::{
     Remainder, UNPACKING, containers_with_second_load, ends_with_its_load, remainder, time_to_end,

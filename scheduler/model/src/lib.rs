@@ -20,4 +20,4 @@ pub use runner_state::{
     LOST_AFTER, RENEWALS_UNTIL_LOST, Runner, RunnerEnd, Status, Stuck, Waiting,
 };
 pub use script_names::script_names;
-pub use stage::{Stage, StageKind};
+pub use stage::{Stage, StageKind, is_named_as_warm_up};

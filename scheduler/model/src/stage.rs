@@ -42,7 +42,7 @@ impl Stage {
         for name in names {
             let kind = if Some(name) == names.last() {
                 StageKind::Main
-            } else if name.contains("warm") {
+            } else if is_named_as_warm_up(name) {
                 StageKind::OwnWarmUp
             } else {
                 StageKind::EarlierTest
@@ -51,4 +51,9 @@ impl Stage {
         }
         stages
     }
+}
+
+/// Whether the user has named a stage or a scenario so that it is meant to meet a cold target.
+pub fn is_named_as_warm_up(name: &str) -> bool {
+    name.to_lowercase().contains("warm")
 }

@@ -1,6 +1,7 @@
 //! Says why something that the user asked for could not be checked.
 
 use program::units::clock_text;
+use protocol::measurements::SETUP;
 use results::history::Mismatch;
 use results::{Demand, Obstacle, TargetNote};
 
@@ -15,6 +16,12 @@ pub fn not_evaluated_text(demand: &Demand, obstacle: &Obstacle) -> String {
     let why = match obstacle {
         Obstacle::NoSamples => "the metric has no samples",
         Obstacle::AllSamplesSkipped => "--skip-first left out all its samples",
+        Obstacle::FailedBeforeCut(part) if part == SETUP => {
+            "it fails in setup(), which --skip-first left out"
+        }
+        Obstacle::FailedBeforeCut(scenario) => &format!(
+            "it fails in the scenario {scenario}, which --skip-first left out. If that is a warm-up, put `warm` in its name"
+        ),
         Obstacle::NoSuchStatistic => "the metric has no such statistic",
         Obstacle::MixedTypes => "the metric's type differs between the scripts",
         Obstacle::NotMeasured => "the metric was not measured",

@@ -1,6 +1,8 @@
 //! Evaluates what the user demands in addition to the script's thresholds. Each check passes, fails, or is a finding
 //! that says why it was not evaluated.
 
+mod cut_checks;
+
 use protocol::measurements::ALL_SCENARIOS;
 use protocol::{AddedThreshold, Feature, RunnerResult, tags_of_metric};
 
@@ -9,18 +11,17 @@ use crate::scenario_rows::too_small_parts;
 use crate::target_threshold::judge_target_threshold;
 use crate::thresholds::judge_added_threshold;
 use crate::{
-    CompletedIterations, Context, Demand, Finding, Obstacle, RunnerFinding, Summary, Threshold,
-    ThresholdVerdict, is_about_target,
+    CompletedIterations, Context, Demand, Finding, Obstacle, Summary, Threshold, ThresholdVerdict,
+    is_about_target,
 };
 
 /// Evaluates `--threshold`, `--min-load`, `--skip-first` and `--baseline-fail`, and adds a finding for each threshold
 /// that has failed.
 pub(crate) fn check_demands(summary: &mut Summary, results: &[&RunnerResult], context: &Context) {
     if summary.complete_results() > 0 {
-        summary.check_skipped_thresholds(results);
         summary.check_added_thresholds(results, context);
         summary.check_min_load(results, context);
-        summary.check_cut(results, context);
+        summary.check_cut(results, context.skip_first);
         summary.check_baselines(context);
         if !context.options_not_applied.is_empty() {
             summary.findings.push(Finding::OptionsNotApplied {
@@ -64,20 +65,6 @@ impl Summary {
         let comparison = compare(self, &context.baselines, allowed_change);
         self.differences = comparison.differences;
         self.findings.extend(comparison.findings);
-    }
-
-    /// A threshold does not pass if `--skip-first` left out all its samples.
-    fn check_skipped_thresholds(&mut self, results: &[&RunnerResult]) {
-        for threshold in &mut self.thresholds {
-            let was_skipped =
-                |result: &&RunnerResult| result.skipped_metrics.contains(&threshold.metric);
-            if threshold.verdict == ThresholdVerdict::NoSamples && results.iter().any(was_skipped) {
-                threshold.verdict = ThresholdVerdict::NotEvaluated;
-                let demand = Demand::Threshold(threshold.name());
-                self.findings
-                    .push(Finding::NotEvaluated(demand, Obstacle::AllSamplesSkipped));
-            }
-        }
     }
 
     fn check_added_thresholds(&mut self, results: &[&RunnerResult], context: &Context) {
@@ -175,38 +162,5 @@ impl Summary {
                     .push(Finding::ScriptWithoutPlan(script.name.clone()));
             }
         }
-    }
-
-    /// With `--skip-first`, all runners must have made the same cut, and each script needs some load after it.
-    fn check_cut(&mut self, results: &[&RunnerResult], context: &Context) {
-        if !self.has_all_results() {
-            return;
-        }
-        let skipped = context.skip_first.unwrap_or(self.merged.skipped());
-        let obstacle = if results.iter().any(|result| result.skipped() != skipped) {
-            Obstacle::CutNotApplied
-        } else if !skipped.is_zero() && self.has_unplaced_samples() {
-            Obstacle::UnplacedSamples
-        } else if !skipped.is_zero() && self.has_script_without_load() {
-            Obstacle::NoLoadAfterCut
-        } else {
-            return;
-        };
-        self.findings
-            .push(Finding::NotEvaluated(Demand::SkipFirst, obstacle));
-    }
-
-    fn has_unplaced_samples(&self) -> bool {
-        self.findings.iter().any(|finding| {
-            matches!(finding, Finding::Runner(_, RunnerFinding::ClockSet(steps)) if steps.unplaced_samples > 0)
-        })
-    }
-
-    fn has_script_without_load(&self) -> bool {
-        let has_load = |script: &Option<String>| {
-            let mut rows = self.scenarios.iter().filter(|row| row.script == *script);
-            rows.any(|row| row.load.completed > 0 || row.load.requests > 0)
-        };
-        self.scenarios.iter().any(|row| !has_load(&row.script))
     }
 }

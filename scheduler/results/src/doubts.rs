@@ -1,6 +1,7 @@
 //! Finds what k6 lets pass, but what can make a result worthless: missing load, exceptions and failures. Each script
 //! is looked at by itself too, because a small one hides in the sum.
 
+use model::StageKind;
 use protocol::{Protocol, checks};
 
 use crate::scenario_rows::incomplete_parts;
@@ -44,7 +45,9 @@ fn missing_load(summary: &Summary) -> Vec<Finding> {
         interrupted = interrupted.saturating_add(row.load.interrupted);
         stuck = stuck.saturating_add(row.load.stuck_iterations());
     }
-    if interrupted > 0 {
+    // tminus itself ends a warm-up that has a time.
+    let is_planned = summary.kind == StageKind::AddedWarmUp && stuck == 0;
+    if interrupted > 0 && !is_planned {
         findings.push(Finding::Interrupted(interrupted));
     }
     if stuck > 0 {

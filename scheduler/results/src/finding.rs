@@ -154,6 +154,8 @@ pub enum Demand {
 pub enum Obstacle {
     NoSamples,
     AllSamplesSkipped,
+    /// It fails in this scenario, or in setup(), all of which `--skip-first` has left out.
+    FailedBeforeCut(String),
     NoSuchStatistic,
     MixedTypes,
     NotMeasured,

@@ -24,7 +24,7 @@ pub struct ScenarioRow {
 
 impl ScenarioRow {
     /// Its name, after that of its script if there are several.
-    fn full_name(&self) -> String {
+    pub(crate) fn full_name(&self) -> String {
         match &self.script {
             Some(script) => format!("{script} {}", self.name).trim_end().to_owned(),
             None => self.name.clone(),

@@ -48,6 +48,9 @@ pub async fn start_jobs(mut start: JobStart, mut signals: Signals) -> Result<Run
     let mut pods_at_once = 0;
     for member in jobs.members() {
         let job = &member.watched.job;
+        if let Some(skipped) = start.options.result.skip_first {
+            job_objects::check_cut(job, skipped)?;
+        }
         job_objects::warn_of_surprises(job);
         pods_at_once += job_objects::pods_at_once(job);
     }

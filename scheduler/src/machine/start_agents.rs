@@ -10,8 +10,9 @@ use std::rc::Rc;
 use std::thread;
 
 use coordinator::Backend;
-use model::{Error, Stage, on_file};
+use model::{Error, Stage, StageKind, on_file};
 use nix::sys::signal::Signal;
+use program::guessed_k6::change_for_warm_up;
 use program::terminal::print_error_line;
 use program::units::counted;
 use program::{Output, StandardInput, signals};
@@ -113,6 +114,7 @@ impl Machine {
         self.agents.clear();
         for script in &local.scripts {
             let launcher = Launcher {
+                command: command_of_stage(&script.command, stage)?,
                 local,
                 stage: &stage.name,
                 settings: &settings,
@@ -134,6 +136,17 @@ impl Machine {
         }
         Ok(())
     }
+}
+
+fn command_of_stage(command: &[OsString], stage: &Stage) -> Result<Vec<OsString>, Error> {
+    let mut words = command.to_vec();
+    if stage.kind == StageKind::AddedWarmUp {
+        let change = change_for_warm_up(command).map_err(|why| Error::Usage(why.to_owned()))?;
+        if let Some((position, word)) = change {
+            words[position] = word.into();
+        }
+    }
+    Ok(words)
 }
 
 pub fn print_log_directory(runner_count: usize, directory: &OutputDirectory) {
@@ -209,6 +222,8 @@ struct Launcher<'a> {
     local: &'a LocalRun,
     stage: &'a StageName,
     settings: &'a StageSettings,
+    /// What the agent runs.
+    command: Vec<OsString>,
     script: &'a LocalScript,
     /// Whether each k6 must write its files under a name of its own.
     has_files_by_runner: bool,
@@ -247,7 +262,7 @@ impl Launcher<'_> {
             .arg("--termination-log")
             .arg(&termination_log)
             .arg("--")
-            .args(&self.script.command)
+            .args(&self.command)
             .envs(self.local.options.env.iter().cloned())
             .stdin(script_or_empty_input)
             .stdout(streams.stdout)

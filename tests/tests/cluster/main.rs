@@ -11,5 +11,7 @@ mod manifests;
 mod permissions;
 mod recipes;
 mod shipped_job;
+#[path = "../both/stage_failures.rs"]
+mod stage_failures;
 mod target;
 mod two_clusters;

@@ -72,7 +72,7 @@ impl Finished {
     fn new(plan: LoadPlan, run: &Execution) -> Self {
         let requests = run.requests.iter().cloned();
         let requests = Vec::from_iter(requests.map(|(path, at)| Request { path, at }));
-        let is_judged_load = |it: &&Request| it.is("main") && it.is("load") && !it.is("cold");
+        let is_judged_load = |it: &&Request| it.is("main") && it.is("load") && !it.is("warming");
         let first_judged = requests.iter().filter(is_judged_load).map(|it| it.at).min();
         let is_judged = |request: &Request| {
             request.is("main") && (!plan.skips_first || Some(request.at) >= first_judged)

@@ -31,6 +31,8 @@ mod script_output;
 mod setup_once;
 mod several_scripts;
 mod split;
+#[path = "../both/stage_failures.rs"]
+mod stage_failures;
 mod start_command;
 mod start_precision;
 mod teardown;

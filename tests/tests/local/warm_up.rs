@@ -4,7 +4,9 @@ use std::fs;
 use std::time::Duration;
 
 use serde_json::Value;
-use tminus_tests::{Local, number, script};
+use tminus_tests::{Local, Process, number, script};
+
+use crate::stage_failures;
 
 fn cold_target() -> Local {
     Local::with_latency(|path| match path.rsplit('/').next() {
@@ -34,33 +36,23 @@ fn only_a_target_that_stays_slow_fails() {
         ("COLD_ITERATIONS=99 ABORTS=1 DURATION=2m --skip-first 1m", 99, "ended early"),
         ("DURATION=1s --skip-first 1m", 99, "--skip-first left out all its samples"),
         ("COLD_ITERATIONS=99 --warm-up 25%,3s", 99, "p(95) of http_req_duration"),
-        ("ABORTS=1 DURATION=2m --warm-up 25%", 99, "so the main test did not run"),
         (
             "COLD_ITERATIONS=4 COLD=hangs --skip-first 3s --min-load 80%",
             0,
             "1 of 1 threshold holds",
         ),
-        (
-            "TEARDOWN=throws --runners 2 --warm-up 25%,1s",
-            107,
-            "so the main test did not run",
-        ),
     ];
-    for some in cases.chunks(5) {
+    for some in cases.chunks(4) {
         let started = some.iter().map(|(options, ..)| {
             let local = cold_target();
             let options = format!("{options} --late-tolerance 1m");
             (local.start(&[&script("cold-target.js")], &options), local)
         });
-        for ((mut process, local), (options, code, text)) in
+        for ((mut process, _local), (options, code, text)) in
             Vec::from_iter(started).into_iter().zip(some)
         {
             let output = process.ends_with(*code);
             assert!(output.contains(text), "{options}: {output}");
-            // The numbers of a failed warm-up must not pass for those of the test.
-            let has_test_run = !output.contains("so the main test did not run");
-            assert_eq!(has_test_run, *text != "so the main test did not run", "{output}");
-            assert_eq!(metrics(&local, "out/summary.json")["vus_max"].is_object(), has_test_run);
         }
     }
 }
@@ -94,20 +86,69 @@ fn a_rate_counts_both_the_requests_and_the_time_of_teardown() {
 }
 
 #[test]
-fn a_warm_up_sends_its_share_first_and_has_its_own_result() {
-    let local = cold_target();
-    let options = "--runners 2 --warm-up 25% --late-tolerance 1m";
-    local
-        .start(&[&script("cold-target.js")], options)
-        .ends_with(0);
-    let warm_up = local.target.requests("/warm-up/slow");
-    let main = local.target.requests("/main/quick");
-    assert!((14..=18).contains(&warm_up.len()), "{}", warm_up.len());
-    assert!(warm_up.iter().max() < main.iter().min());
-    for (file, requests) in
-        [("out/warm-up/summary.json", warm_up.len()), ("out/summary.json", main.len())]
-    {
-        assert_eq!(metrics(&local, file)["http_reqs"]["count"], requests, "{file}");
+fn failures_of_stages_end_as_in_a_cluster() {
+    let local = Local::default();
+    stage_failures::check_all("127.0.0.1", "", |index, arguments| {
+        let directory = local.directory.path().join(index.to_string());
+        fs::create_dir(&directory).expect("there is room");
+        Process::start(
+            local
+                .command(&[], "--late-tolerance 1m")
+                .args(arguments)
+                .current_dir(directory),
+        )
+    });
+}
+
+#[test]
+fn the_cut_turns_no_failure_into_a_pass() {
+    let cases = [
+        ("FAILS=smoke", 99, "it fails in the scenario smoke"),
+        ("FAILS=setup", 99, "it fails in setup()"),
+        ("FAILS=smoke CHECKS_LOAD=no", 99, "--skip-first left out all its samples"),
+        ("FAILS=beginning", 0, "1 of 1 threshold holds"),
+    ];
+    let started = cases.map(|(variables, ..)| {
+        let local = Local::default();
+        let options =
+            format!("{variables} --runners 2 --split --skip-first 3s --late-tolerance 1m");
+        (local.start(&[&script("early-failures.js")], &options), local)
+    });
+    for ((mut process, _local), (variables, code, text)) in started.into_iter().zip(cases) {
+        let output = process.ends_with(code);
+        assert!(output.contains(text), "{variables}: {output}");
+    }
+}
+
+#[test]
+fn a_warm_up_says_what_it_reaches_and_tags_its_samples_and_ends_quietly() {
+    let local = Local::default();
+    let scenario = "export const options = { stages: [{ duration: '1m', target: 40 }], vus: 8 };";
+    let code = format!(
+        "import {{ sleep }} from 'k6'; {scenario} export default () => sleep(60);
+        export function setup() {{ if (__ENV.TMINUS_STAGE === 'main') throw new Error('enough'); }}"
+    );
+    fs::write(local.directory.path().join("ramp.js"), code).expect("there is room");
+    let options = "ramp.js --runners 2 --warm-up 25%,3s --late-tolerance 1m -- --out json";
+    let output = local.start(&[], options).ends_with(107);
+    assert!(!output.contains("interrupted"), "{output}");
+    let log = fs::read_to_string(local.directory.path().join("out/warm-up/runner-1.log"));
+    assert!(
+        log.expect("it is there")
+            .contains(r#""tminus_stage":"warm-up""#)
+    );
+}
+
+#[test]
+fn steps_after_k6_follow_only_the_main_test() {
+    for (k6, code, steps) in [("k6 -q run a.js", 0, "main\n"), ("k6 run a.js | cat", 64, "")] {
+        let local = Local::default();
+        let file = |name| local.directory.path().join(name);
+        let script = "export default () => {};";
+        fs::write(file("a.js"), script).expect("there is room");
+        let line = format!("{k6} && echo main >>steps-$TMINUS_INDEX");
+        Process::start(local.command(&[], "--warm-up 50% -- sh -c").arg(line)).ends_with(code);
+        assert_eq!(fs::read_to_string(file("steps-0")).unwrap_or_default(), steps, "{k6}");
     }
 }
 

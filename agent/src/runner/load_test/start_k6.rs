@@ -50,7 +50,8 @@ impl LoadTest {
         };
         let mut metrics = new_metrics();
         if options.settings.skipped().is_some() {
-            metrics.judged = Some(Box::new(JudgedPart::new(new_metrics())));
+            metrics.judged =
+                Some(Box::new(JudgedPart::new(new_metrics(), metrics_with_thresholds.clone())));
         }
         Samples::receive(pipe, metrics)
     }
@@ -71,6 +72,7 @@ impl LoadTest {
             runner: &options.runner,
             is_alone: options.is_only_runner(),
             script: options.script.as_deref(),
+            is_warm_up: options.settings.is_warm_up,
             part: Part::of_runner(options),
             setup: self.setup,
             runs_teardown: self.agent_runs_teardown(),

@@ -1,23 +1,16 @@
 //! `--warm-up`: a copy of the main test's container becomes the last init container, which makes it a warm-up stage.
 
-use std::path::Path;
-
 use model::{Error, check};
-use program::guessed_k6::k6_in_shell;
+use program::guessed_k6::change_for_warm_up;
 use protocol::{StageSettings, WARM_UP};
-use serde_json::{Value, json};
+use serde_json::json;
 
 use super::Manifest;
 use super::lists::append;
 use super::prepare::{apply_settings, override_variable};
 use super::stage_containers::find_stages;
 use crate::JobOptions;
-use crate::job_objects::{self, PodContainer};
-
-/// Makes `k6 run` replace the shell, so that the steps after it, such as `&& ./release`, follow only the main test.
-const END_WITH_K6: &str =
-    r#"k6() { if [ "$1" = run ]; then exec k6 "$@"; else command k6 "$@"; fi; }; "#;
-const SHELLS: [&str; 5] = ["sh", "ash", "bash", "dash", "zsh"];
+use crate::job_objects;
 
 impl Manifest {
     pub fn add_warm_up(
@@ -54,24 +47,14 @@ impl Manifest {
                 fields.remove(field);
             }
         }
-        end_shell_with_k6(&main_test.container, &mut container);
+        let change = change_for_warm_up(&main_test.container.command().words);
+        if let Some((position, word)) = change.map_err(|why| Error::Usage(why.to_owned()))? {
+            let (field, index) = main_test.container.place_of_word(position);
+            container[field][index] = json!(word);
+        }
         override_variable(&mut container, &json!({"name": "TMINUS_STAGE", "value": WARM_UP}));
         apply_settings(&mut container, settings);
         append(&mut pod["initContainers"], container);
         Ok(())
-    }
-}
-
-/// `json`: the copy of `original`. It stays as it is unless it is a shell with a line that starts k6.
-fn end_shell_with_k6(original: &PodContainer, json: &mut Value) {
-    let mut is_after_shell = false;
-    for (position, word) in original.command().words.iter().enumerate() {
-        let text = word.to_string_lossy();
-        if is_after_shell && !k6_in_shell(&text).is_empty() {
-            let (field, index) = original.place_of_word(position);
-            json[field][index] = json!(format!("{END_WITH_K6}{text}"));
-            return;
-        }
-        is_after_shell |= SHELLS.iter().any(|shell| Path::new(word).ends_with(shell));
     }
 }

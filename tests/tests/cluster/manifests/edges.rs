@@ -10,7 +10,8 @@ use nix::sys::signal::Signal;
 use tminus_tests::job::{kubectl, try_kubectl};
 use tminus_tests::{Process, program, project, until};
 
-use super::run;
+use super::{NODE, run};
+use crate::stage_failures;
 
 /// A manifest in `tests/jobs/edges`, whose namespace has the same name.
 struct Edge {
@@ -107,13 +108,6 @@ const EDGES: [Edge; 16] = [
         code: 99,
         says: "stage warmup failed, so no other stage starts",
         shows: (&["logs", "job/failed-warm-up", "-c", "warmup"], "thresholds"),
-    },
-    Edge {
-        manifest: "failed-warm-up",
-        options: &["--on-failure=continue", "--replace"],
-        code: 99,
-        says: r#""stage":"main""#,
-        shows: (&["logs", "job/failed-warm-up", "-c", "k6"], "X is"),
     },
     Edge {
         manifest: "steps-after-k6",
@@ -240,6 +234,15 @@ fn rare_manifests_run_and_leave_no_pod_that_waits() {
             }
         });
     }
+}
+
+#[test]
+fn failures_of_stages_end_as_on_one_machine() {
+    kubectl(&["create", "namespace", "stages"]);
+    stage_failures::check_all(NODE, "main", |index, arguments| {
+        run(&[arguments, &["-n", "stages", "--name", &format!("row-{index}")]].concat())
+    });
+    kubectl(&["delete", "namespace", "stages", "--wait=false"]);
 }
 
 #[test]

@@ -208,7 +208,7 @@ impl Script {
     fn as_json(&self, plan: &LoadPlan) -> Value {
         let mut options = json!({});
         if plan.skips_first {
-            options["scenarios"]["cold"] =
+            options["scenarios"]["warming"] =
                 json!({"executor": "shared-iterations", "vus": 3, "iterations": 3});
         }
         for scenario in &self.scenarios {
