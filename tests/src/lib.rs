@@ -15,6 +15,7 @@ pub mod relay;
 pub mod run;
 pub mod skewed_clock;
 pub mod target;
+pub mod together;
 
 use std::env;
 use std::io::{self, Write};
@@ -38,6 +39,7 @@ pub use relay::Relay;
 pub use run::Run;
 pub use skewed_clock::SkewedClock;
 pub use target::Target;
+pub use together::assert_median_start_is_together;
 
 /// Long enough for any machine. What a test waits for usually happens at once.
 const LIMIT: Duration = Duration::from_secs(180);
@@ -80,23 +82,6 @@ pub fn percentile(samples: &[f64], percent: f64) -> f64 {
     let rank = percent / 100.0 * (sorted.len() - 1) as f64;
     let [below, above] = [rank.floor(), rank.ceil()].map(|rank| sorted[rank as usize]);
     below + (above - below) * rank.fract()
-}
-
-/// Calls `measure` five times. It starts runners in one or more ways, and returns for each how far apart they reached the
-/// target. Any one start can be unlucky, so the median counts. Nothing else may be using the CPUs.
-///
-/// # Panics
-/// If a median is 25 ms or more.
-#[track_caller]
-pub fn assert_median_start_is_together<const WAYS: usize>(
-    mut measure: impl FnMut() -> [Duration; WAYS],
-) {
-    let rounds = [(); 5].map(|()| measure());
-    for way in 0..WAYS {
-        let mut spreads = rounds.map(|round| round[way]);
-        spreads.sort();
-        assert!(spreads[2] < Duration::from_millis(25), "way {way}: {spreads:?}");
-    }
 }
 
 /// The directory of this repository.

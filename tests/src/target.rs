@@ -4,6 +4,7 @@
 use std::collections::{BTreeSet, HashMap};
 use std::io::{self, BufRead, BufReader, Read, Write};
 use std::net::{TcpListener, TcpStream};
+use std::ops::Range;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread;
 use std::time::{Duration, Instant};
@@ -102,12 +103,12 @@ impl Target {
         *last - *first
     }
 
-    /// The same for the spike of `pack.js` in a stage.
+    /// When the first runner and the last one began the spike of `pack.js` in a stage.
     ///
     /// # Panics
     /// If another number of runners took part.
     #[track_caller]
-    pub fn spread_of_spike(&self, stage: &str, runners: usize) -> Duration {
+    pub fn start_of_spike(&self, stage: &str, runners: usize) -> Range<Instant> {
         let mut first_requests = Vec::new();
         for (path, requests) in &lock(&self.record).requests {
             if path.starts_with(&format!("/spike/{stage}/")) {
@@ -116,7 +117,7 @@ impl Target {
         }
         assert_eq!(first_requests.len(), runners, "{stage}");
         first_requests.sort();
-        first_requests[runners - 1] - first_requests[0]
+        first_requests[0]..first_requests[runners - 1]
     }
 
     /// Forgets all requests so far.

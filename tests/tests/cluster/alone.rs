@@ -18,16 +18,12 @@ fn run(job: &Job, name: &str, options: &str) -> Process {
 }
 
 #[test]
-fn six_pods_reach_the_target_together_in_each_stage_and_beside_a_rate() {
+fn six_pods_with_a_spike_and_a_rate_reach_the_target_together_in_each_stage() {
     let job = Job::new("together", 0);
     assert_median_start_is_together(|| {
         job.target.forget();
-        run(&job, "pack.js", "--runners 6 --warm-up 100%").ends_with(0);
-        let [first_stage, second_stage] =
-            ["warm-up", "main"].map(|stage| job.target.spread_of_spike(stage, 6));
-        job.target.forget();
-        run(&job, "pack.js", "--runners 6 -e RATE=1").ends_with(0);
-        [first_stage, second_stage, job.target.spread_of_spike("main", 6)]
+        run(&job, "pack.js", "--runners 6 --warm-up 100% -e RATE=1").ends_with(0);
+        ["warm-up", "main"].map(|stage| job.target.start_of_spike(stage, 6))
     });
 }
 
@@ -39,7 +35,7 @@ fn the_pods_of_two_clusters_reach_the_target_together() {
         clusters
             .run("pack.js", &["--runners", "2", "--lead", "2s"])
             .ends_with(0);
-        [Clusters::target().spread_of_spike("main", 4)]
+        [Clusters::target().start_of_spike("main", 4)]
     });
 }
 
@@ -54,7 +50,7 @@ fn an_overloaded_runner_ends_the_test_before_it_is_killed_and_keeps_what_it_meas
     let result = summary(&output);
     let counted = result["metrics"]["http_reqs"]["count"].as_u64();
     let seen = job.target.all_requests().len() as u64;
-    // k6 has no samples of the requests that it interrupts, of which each VU has at most one.
+    // k6 has no samples of the requests that it interrupts: at most one per VU.
     assert!(counted.is_some_and(|counted| counted.abs_diff(seen) <= 400), "{seen}: {output}");
 }
 

@@ -9,7 +9,7 @@ fn six_runners_reach_the_target_together_in_each_stage() {
         let local = Local::default();
         let options = "--runners 6 --lead 1s --warm-up 100%";
         local.start(&[&script("pack.js")], options).ends_with(0);
-        ["warm-up", "main"].map(|stage| local.target.spread_of_spike(stage, 6))
+        ["warm-up", "main"].map(|stage| local.target.start_of_spike(stage, 6))
     });
 }
 
@@ -25,7 +25,7 @@ fn a_rate_beside_a_spike_does_not_spread_it() {
             let result = &summary(&output)["tminus"];
             assert_eq!(result["interleaved"], !has_bursts, "{output}");
             assert!(number(&result["runners"][3]["offset"]) < 10.0, "{output}");
-            local.target.spread_of_spike("main", 4)
+            local.target.start_of_spike("main", 4)
         })
     });
 }

@@ -1,0 +1,91 @@
+//! Judges whether runners reach the target together.
+
+use std::fs;
+use std::ops::Range;
+use std::sync::mpsc::{self, RecvTimeoutError};
+use std::thread;
+use std::time::{Duration, Instant};
+
+const WIDEST_MEDIAN: Duration = Duration::from_millis(25);
+/// Any one start can be unlucky, so the median of this many counts.
+const STARTS: usize = 5;
+const MOST_ROUNDS: usize = 25;
+/// The unit of the times in `/proc/stat`.
+const TICK: Duration = Duration::from_millis(10);
+
+/// Calls `start` until it has five starts of each way. It starts runners in one or more ways, and returns for each the
+/// time from the first runner's first request to the last runner's. Nothing else may be using the CPUs.
+///
+/// The host of a virtual machine can stop its CPUs for a tenth of a second. A start that was too wide only by such time
+/// says nothing about tminus, so it is repeated.
+///
+/// # Panics
+/// If a median is 25 ms or more, or if too few starts were undisturbed.
+#[track_caller]
+pub fn assert_median_start_is_together<const WAYS: usize>(
+    mut start: impl FnMut() -> [Range<Instant>; WAYS],
+) {
+    let mut spreads_by_way = [(); WAYS].map(|()| Vec::new());
+    let mut disturbed = Vec::new();
+    for _round in 0..MOST_ROUNDS {
+        let (starts, steal_time) = StealTime::record(&mut start);
+        for (start, spreads) in starts.iter().zip(&mut spreads_by_way) {
+            let spread = start.end - start.start;
+            let stolen = steal_time.during(start);
+            if spread >= WIDEST_MEDIAN && spread.saturating_sub(stolen) < WIDEST_MEDIAN {
+                disturbed.push(spread);
+            } else if spreads.len() < STARTS {
+                spreads.push(spread);
+            }
+        }
+        if spreads_by_way.iter().all(|spreads| spreads.len() == STARTS) {
+            break;
+        }
+    }
+    for (way, spreads) in spreads_by_way.iter_mut().enumerate() {
+        spreads.sort();
+        let seen =
+            format!("way {way}: {spreads:?}; disturbed by the machine's host: {disturbed:?}");
+        assert_eq!(spreads.len(), STARTS, "{seen}");
+        assert!(spreads[STARTS / 2] < WIDEST_MEDIAN, "{seen}");
+    }
+}
+
+/// Readings of the total time for which the host has kept this machine's CPUs from running.
+struct StealTime(Vec<(Instant, Duration)>);
+
+impl StealTime {
+    /// Takes readings for as long as `work` runs.
+    fn record<T>(work: impl FnOnce() -> T) -> (T, Self) {
+        let (is_working, has_ended) = mpsc::channel::<()>();
+        let reader = thread::spawn(move || {
+            let mut readings = Vec::new();
+            while has_ended.recv_timeout(2 * TICK) == Err(RecvTimeoutError::Timeout) {
+                readings.push((Instant::now(), steal_time_so_far()));
+            }
+            readings
+        });
+        let result = work();
+        drop(is_working);
+        (result, Self(reader.join().expect("reading does not panic")))
+    }
+
+    fn during(&self, time: &Range<Instant>) -> Duration {
+        // The kernel adds the time that a CPU has lost when that CPU next ticks.
+        let counted_at = time.end + TICK;
+        let before = self.0.iter().rfind(|(at, _total)| *at <= time.start);
+        let after = self.0.iter().find(|(at, _total)| *at >= counted_at);
+        match (before, after) {
+            (Some((_, before)), Some((_, after))) => after.saturating_sub(*before),
+            _ => Duration::ZERO,
+        }
+    }
+}
+
+/// Zero on a system without `/proc/stat`.
+fn steal_time_so_far() -> Duration {
+    let statistics = fs::read_to_string("/proc/stat").unwrap_or_default();
+    // The first line is `cpu`, followed by the times of all CPUs together. The eighth is the steal time.
+    let field = statistics.split_whitespace().nth(8).unwrap_or_default();
+    TICK * field.parse().unwrap_or(0)
+}
