@@ -6,6 +6,8 @@ cd "$(dirname "$0")/../.."
 version=$(sed -En 's|^ARG K6_IMAGE=grafana/k6:([0-9.]+).*|\1|p' docker/agent.Dockerfile)
 directory=$(mktemp --directory)
 trap 'rm -r "$directory"' EXIT
+# For the tests that give up root's rights.
+chmod o+x "$directory"
 gh release download "v$version" --repo grafana/k6 --pattern '*linux-amd64.tar.gz' --output - |
     tar --extract --gzip --strip-components 1 --directory "$directory"
 # The same settings as in .ci/run, so that nothing is compiled again.
