@@ -12,8 +12,7 @@ use crate::warn_once;
 use shell_words::{Operator, ShellCommand, split_commands};
 
 /// Makes `k6 run` replace the shell. Without `unset`, zsh would call the function again.
-const END_WITH_K6: &str =
-    r#"k6() { case " $* " in *" run "*) unset -f k6; exec k6 "$@";; esac; command k6 "$@"; }; "#;
+const END_WITH_K6: &str = r#"k6() { for k6_word in "$@"; do if [ "$k6_word" = run ]; then unset -f k6; exec k6 "$@"; fi; done; command k6 "$@"; }; "#;
 const SHELLS: [&str; 6] = ["sh", "ash", "bash", "dash", "ksh", "zsh"];
 /// What may stand before a program without hiding a shell function of its name.
 const KEYWORDS: [&str; 6] = ["if", "then", "elif", "else", "do", "!"];
@@ -23,7 +22,7 @@ const GROUP_ENDS: [&str; 4] = ["}", "fi", "done", "esac"];
 const PREPARATIONS: [&str; 5] = ["cd", "echo", "export", "set", "sleep"];
 
 const REFUSAL: &str = "--warm-up cannot end this command after k6, so its later steps would run before the main test: \
-    start k6 with a plain `k6 run`, outside any pipe or subshell, or leave those steps out if TMINUS_STAGE is warm-up";
+    start k6 with a plain `k6 run`, outside any pipe or subshell, or put those steps under `if [ $TMINUS_STAGE = main ]`";
 
 #[derive(Debug, Clone, Copy, PartialEq)]
 enum Ending {
@@ -100,14 +99,23 @@ fn ending_of_line(line: &str) -> Ending {
             return Ending::ByFunction;
         }
     }
-    let mut words = commands.iter().flat_map(|command| &command.words);
-    if words.any(|word| word.contains("$TMINUS_STAGE") || word.contains("${TMINUS_STAGE")) {
+    if commands.iter().any(tests_stage) {
         Ending::Safe
     } else if k6_in_shell(line).is_empty() && has_one_step(&commands) {
         Ending::Hidden
     } else {
         Ending::Unsafe
     }
+}
+
+/// Such as `[ $TMINUS_STAGE = main ]`. The stage in the name of a file ends nothing.
+fn tests_stage(command: &ShellCommand) -> bool {
+    let is_test = matches!(program_of(command), "[" | "[[" | "test" | "case");
+    is_test
+        && command
+            .words
+            .iter()
+            .any(|word| word.contains("TMINUS_STAGE"))
 }
 
 fn is_k6_run(command: &ShellCommand) -> bool {
@@ -218,7 +226,7 @@ mod tests {
         let hidden = ["cd a && A=b npm run load", "./load.sh | tee log"];
         let not_safe = [
             "k6 run a.js | tee log && ./release",
-            "k6 run a.js | tee log && ./release # $TMINUS_STAGE",
+            "k6 run a.js | tee $TMINUS_STAGE.log && ./release # ; [ $TMINUS_STAGE ]",
             "k6 run a.js | ./release",
             "k6 run a.js |& tee log; ./release",
             "cat a.js | k6 run - && ./release",

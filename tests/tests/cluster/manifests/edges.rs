@@ -26,7 +26,7 @@ struct Edge {
 
 const CONDITIONS: &str = "jsonpath={.items[*].status.conditions[*].type}";
 
-const EDGES: [Edge; 16] = [
+const EDGES: [Edge; 15] = [
     Edge {
         manifest: "second-k6",
         options: &[],
