@@ -18,6 +18,7 @@ mod run_setup;
 mod run_teardown;
 mod single_runner;
 mod stop;
+mod summary_of_setup;
 mod wait_for_start;
 
 use std::cell::{Cell, RefCell};
@@ -140,6 +141,7 @@ async fn run_k6(
         report.scaled_load = test.scaled_load(options);
         report.arrivals = Some(test.arrivals(options));
         report.samples_may_not_fit = test.samples_may_not_fit;
+        report.repeated_number = test.script.repeated_number(options.split);
         report.has_no_summary = test.has_no_summary;
         report.max_duration = test.script.load.longest_duration().map(format_like_k6);
     });
@@ -227,11 +229,13 @@ async fn run_k6(
             _signal = signals.next() => {}
         }
     }
+    let has_setup_failed = matches!(trigger, EndReason::Setup(_));
     // Report this runner's result first, because the summary below needs the results of all runners.
     let exit_code = runner.report_end(trigger, k6_exit, has_k6_died).await;
     tokio::select! {
         // The scheduler chooses one runner per script to call handleSummary() with the merged metrics.
-        () = runner.summarize_whole_test_if_chosen() => {}
+        () = runner.summarize_whole_test_if_chosen(), if !has_setup_failed => {}
+        () = runner.summarize_failed_setup(), if has_setup_failed => {}
         // Give up on a signal, because Kubernetes kills the pod soon after it.
         _ = signals.next() => {}
     }

@@ -9,7 +9,7 @@ use std::env;
 use std::ffi::OsString;
 
 pub use added_flags::{ADDED_FLAGS, add_flags_of_variable};
-pub use outputs::outputs_without_flag;
+pub use outputs::{DefaultConfig, outputs_without_flag};
 pub use paths::{
     Piece, WRITING_FLAGS, WRITING_SETTINGS_WITHOUT_FLAG, path_of_runner, pieces,
     rewrite_path_in_value, with_default_path,
@@ -21,6 +21,9 @@ use words::{Flag, Words};
 /// The flags of `k6 run` that `k6 archive` does not know, or that would change its output, separated by spaces.
 pub const FLAGS_NOT_FOR_ARCHIVE: &str =
     "address console-output features linger log-output no-usage-report out paused";
+
+/// The variable in which `tminus local` lists the names of its `-e` options for the agents, separated by commas.
+pub const NAMES_OF_ENV_FLAGS: &str = "TMINUS_ENV_NAMES";
 
 /// What the command does.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

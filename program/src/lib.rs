@@ -2,9 +2,11 @@
 //! command line. Nothing here knows about runners or their results.
 
 mod command_line;
+pub mod comments;
 pub mod find_k6;
 pub mod guessed_k6;
 pub mod k6_command;
+pub mod k6_log;
 mod log_commands;
 mod logging;
 pub mod posing;

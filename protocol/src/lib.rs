@@ -26,6 +26,7 @@ mod names;
 mod old_agents;
 mod plan;
 mod protocol_counts;
+mod repeated_number;
 mod report;
 mod script_summary;
 mod shortage;
@@ -48,6 +49,7 @@ pub use names::{RunnerName, StageName};
 pub use old_agents::Feature;
 pub use plan::{LatePolicy, MAX_OFFSET, Offsets, Plan, SharedSetup, WrongClock};
 pub use protocol_counts::{Attempts, Protocol, ProtocolCounts, WEBSOCKET_METHOD, duration_metric};
+pub use repeated_number::RepeatedNumber;
 pub use report::{
     OVERLOADED_FROM_LAG, Phase, RENEW_EVERY, Report, ScaledLoad, Start, report_interval_during_load,
 };

@@ -15,6 +15,8 @@
 //! | | `unknown_types` | such a metric is reported as a Trend |
 //! | 0.8 | `lag`, `clock_steps`, `has_bursts`, a scenario's new VUs | unknown |
 //! | | `breakdown` | the requests by protocol come from k6's metrics; by scenario and group they are unknown |
+//! | | `setup_timeout`, `repeated_number` | setup() does not wait for `--at`; no warning |
+//! | | `has_setup_failed` | derived from the reason |
 
 use std::mem;
 
@@ -36,6 +38,8 @@ pub enum Feature {
     Exceptions,
     /// `--warm-up`
     WarmUp,
+    /// Reporting that setup() has failed.
+    FailedSetup,
 }
 
 impl Feature {
@@ -45,6 +49,7 @@ impl Feature {
             Self::SharedSetup | Self::LiveMetrics => 3,
             Self::ScaledLoad | Self::PlannedLoad | Self::Exceptions => 4,
             Self::WarmUp => 7,
+            Self::FailedSetup => 8,
         };
         let mut numbers = version.split('.').map(str::parse::<u32>);
         match (numbers.next(), numbers.next()) {
@@ -64,6 +69,10 @@ impl Report {
         if self.phase == Phase::Finished && self.ended_by_threshold.is_none() {
             let reason = self.reason.as_deref().unwrap_or_default();
             self.ended_by_threshold = Some(reason.contains("abortOnFail"));
+        }
+        if self.lacks(Feature::FailedSetup) {
+            let reason = self.reason.as_deref().unwrap_or_default();
+            self.has_setup_failed = reason.starts_with("setup() failed");
         }
     }
 }

@@ -12,8 +12,8 @@ use crate::load_part::LARGEST_DENOMINATOR;
 use crate::measurements::{Arrivals, deflate, inflate};
 use crate::store::{MOST_PARTS, decode};
 use crate::{
-    ClockSteps, Interval, LoadPart, MAX_OFFSET, Plan, RunnerName, StageName, StoreError, VERSION,
-    exit, is_plausible,
+    ClockSteps, Interval, LoadPart, MAX_OFFSET, Plan, RepeatedNumber, RunnerName, StageName,
+    StoreError, VERSION, exit, is_plausible,
 };
 
 /// How many seconds of live metrics are kept when a report is read. A real agent sends only the last 12.
@@ -98,6 +98,15 @@ pub struct Report {
     /// setup() as soon as they can, and do not report this.
     #[serde(default, skip_serializing_if = "is_false")]
     pub awaits_setup: bool,
+    /// The script's `setupTimeout`. None unless this runner is going to run setup() before the start time.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub setup_timeout: Option<Duration>,
+    /// Whether this runner ended because setup() failed in it.
+    #[serde(default, skip_serializing_if = "is_false")]
+    pub has_setup_failed: bool,
+    /// A number that the script reads, and that has the same values in the script's other runners.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub repeated_number: Option<RepeatedNumber>,
     /// Whether this runner's load is over, and it will run teardown() as soon as that of all others is.
     #[serde(default, skip_serializing_if = "is_false")]
     pub awaits_teardown: bool,
@@ -208,6 +217,11 @@ impl Report {
     /// Whether the runner ended its load early, because it was overloaded.
     pub fn ended_by_overload(&self) -> bool {
         self.exit_code == Some(exit::OVERLOADED)
+    }
+
+    /// Whether the script called `exec.test.abort()`.
+    pub fn ended_by_script_abort(&self) -> bool {
+        self.exit_code == Some(exit::SCRIPT_ABORTED)
     }
 
     pub fn new(stage: &StageName, runner: &RunnerName) -> Self {

@@ -18,7 +18,9 @@ use protocol::{StageName, store};
 
 pub use given_options::StoredOptions;
 pub use limit_options::LimitOptions;
-pub use local_options::{InCommand, LocalOptions, LocalScript, name_in_command, name_of_test};
+pub use local_options::{
+    CommandRuns, InCommand, LocalOptions, LocalScript, name_in_command, name_of_test,
+};
 pub use script_position::{hint_for_flags_of_k6, with_script_before_baseline};
 pub use setup_options::{Destination, SetupOptions};
 pub use test_options::TestOptions;

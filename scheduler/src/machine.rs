@@ -7,6 +7,7 @@ mod job_control;
 mod local_agent;
 mod runner_files;
 mod runner_logs;
+mod script_lines;
 mod start_agents;
 
 use std::collections::HashSet;
@@ -32,6 +33,7 @@ use program::{Output, Signals, progress_line, terminal};
 use local_agent::Agent;
 use runner_files::RunnerFile;
 use runner_logs::NewLines;
+use script_lines::ScriptLines;
 use start_agents::LocalRun;
 
 /// A run whose runners are all on this machine.
@@ -50,6 +52,8 @@ pub struct Machine {
     is_like_plain_k6: bool,
     /// Whether the terminal shows all of k6's output. True if there is only one runner, and no `--find-limit`.
     shows_all_k6_output: bool,
+    /// Set if the output goes to the user's command, unless that gets all of it.
+    script_lines: Option<ScriptLines>,
     /// The format of the run's result on standard output.
     result_format: Output,
     /// The files that the user asked k6 for, and that each runner writes under a name of its own.
@@ -73,6 +77,7 @@ impl Machine {
             log_directory: PathBuf::new(),
             is_like_plain_k6: false,
             shows_all_k6_output: false,
+            script_lines: None,
             result_format: Output::Text,
             runner_files: Vec::new(),
             terminal_task: JoinSet::new(),
@@ -143,7 +148,8 @@ impl Machine {
     }
 
     /// Copies the runners' new output to their logs, and shows some of it on the terminal: all of it if
-    /// `shows_all_k6_output` is set, and otherwise only what k6 logs before the test starts.
+    /// `shows_all_k6_output` is set, the script's lines for a command, and otherwise only what k6 logs before the test
+    /// starts.
     ///
     /// `published`: the messages, which contain the start time once there is one.
     fn show_output(&mut self, published: &Published) {
@@ -153,17 +159,22 @@ impl Machine {
             .is_some_and(|plan| plan.start_at <= Utc::now());
         let mut seen_scripts = HashSet::new();
         for agent in &mut self.agents {
-            let NewLines { stdout, logged_by_k6 } = agent.output.copy_to_log();
+            let new = agent.output.copy_to_log();
             let is_first_runner_of_script = seen_scripts.insert(agent.script.clone());
             if self.shows_all_k6_output {
-                show_k6_stdout(&stdout, self.result_format);
-                progress_line::write_error_text(&logged_by_k6);
+                show_lines(&new, self.result_format);
+            } else if let Some(script_lines) = &mut self.script_lines {
+                script_lines.has_test_started |= has_test_started;
+                let chosen = script_lines.choose(&agent.runner, is_first_runner_of_script, &new);
+                show_lines(&chosen, self.result_format);
+                agent.log_has_unshown_text |=
+                    has_test_started && chosen.logged_by_k6 != new.logged_by_k6;
             } else if has_test_started {
                 // `finish_output` later points the user to this log.
-                agent.log_has_unshown_text |= !logged_by_k6.is_empty();
+                agent.log_has_unshown_text |= !new.logged_by_k6.is_empty();
             } else if is_first_runner_of_script {
                 // Before the test, all runners of a script log the same warnings, so one runner's are enough.
-                progress_line::write_error_text(&logged_by_k6);
+                progress_line::write_error_text(&new.logged_by_k6);
             }
         }
     }
@@ -182,8 +193,20 @@ impl Machine {
     }
 }
 
+fn has_setup_failed(runner: &Runner) -> bool {
+    runner
+        .report
+        .as_ref()
+        .is_some_and(|report| report.has_setup_failed)
+}
+
 fn runner_of<'a>(agent: &Agent, runners: &'a [Runner]) -> Option<&'a Runner> {
     runners.iter().find(|runner| runner.name == agent.runner)
+}
+
+fn show_lines(lines: &NewLines, result_format: Output) {
+    show_k6_stdout(&lines.stdout, result_format);
+    progress_line::write_error_text(&lines.logged_by_k6);
 }
 
 /// Shows what k6 wrote to its standard output.
@@ -249,8 +272,8 @@ impl Backend for Machine {
         // Pass no start time, so that k6's last messages are shown like those before the test: once for each script.
         self.show_output(&Published::default());
         self.show_unfinished_line();
-        let started = self.agents.iter().filter(|agent| agent.has_started);
-        let runners = Vec::from_iter(started.map(|agent| &*agent.runner));
+        let with_samples = self.agents.iter().filter(|agent| agent.has_samples);
+        let runners = Vec::from_iter(with_samples.map(|agent| &*agent.runner));
         for file in &self.runner_files {
             file.join_or_name(&runners);
         }
@@ -316,7 +339,7 @@ impl Backend for Machine {
                 .find(|agent| agent.runner == runner.name)
             {
                 runner.script.clone_from(&agent.script);
-                agent.has_started = runner.reported_start().is_some();
+                agent.has_samples = runner.reported_start().is_some() || has_setup_failed(runner);
             }
         }
         // Within each script, shorter names come first, so that runner-9 is before runner-10.

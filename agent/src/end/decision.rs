@@ -62,7 +62,7 @@ fn is_told_by_k6(facts: &EndFacts) -> bool {
     match facts.trigger {
         EndReason::K6Exited(_) | EndReason::TimeOver => true,
         // The abort may be the scheduler's answer to this k6's failure, and must not hide it.
-        EndReason::Aborted(_) => facts.has_k6_failed,
+        EndReason::Aborted(_) => facts.has_k6_failed || facts.k6_exit.code == exit::SCRIPT_ABORTED,
         _ => facts.has_k6_died,
     }
 }
@@ -175,7 +175,8 @@ mod tests {
             (time_over(), 103, "teardown-threw", 107, "teardown() failed: no cart"),
             (time_over(), 137, "", 137, "k6's error"),
             (aborted(), 103, "threshold", 76, "the run was aborted: enough"),
-            (aborted(), 108, "failed", 108, "k6's error"),
+            (aborted(), 110, "failed", 110, "k6's error"),
+            (aborted(), 108, "", 108, "k6's error"),
             (aborted(), 99, "aborting logged-abort", 99, by_threshold),
             (signal(), 103, "teardown", 105, "stopped by SIGTERM"),
             (signal(), 137, "", 137, "stopped by SIGTERM"),

@@ -63,19 +63,7 @@ impl FunctionError {
     /// - `timeout_code`: k6's exit code if this function takes too long.
     /// - `has_secrets`: whether `reason` may contain values from `k6/secrets`.
     fn new(reason: &str, timeout_code: u8, has_secrets: bool) -> Self {
-        let is_async_exception = reason.starts_with("Uncaught (in promise)");
-        // k6 uses Go's word "marshaling" if it cannot convert setup()'s return value to JSON.
-        let is_data_not_json = reason.contains("marshaling");
-        // Check for an async exception first, because its message may also contain one of the texts below.
-        let exit_code = if is_async_exception || is_data_not_json {
-            exit::K6_FAILED
-        } else if reason.contains("execution timed out") {
-            timeout_code
-        } else if reason.contains("test aborted") {
-            exit::SCRIPT_ABORTED
-        } else {
-            exit::SCRIPT_THREW
-        };
+        let exit_code = exit_code_for(reason, timeout_code);
         // setup() is not init code, but k6 uses the same message for APIs that are unavailable while it is paused.
         let needs_running_test = reason.contains("in the init context is not supported");
         let is_from_script = exit_code != timeout_code;
@@ -85,6 +73,28 @@ impl FunctionError {
             Vec::from_iter(reason.lines().map(without_url_secrets)).join("\n")
         };
         Self { reason, exit_code, needs_running_test }
+    }
+}
+
+/// The exit code of a plain k6 whose setup() or teardown() fails for this reason.
+fn exit_code_for(reason: &str, timeout_code: u8) -> u8 {
+    let begins_with = |words: &str| reason.starts_with(words);
+    let is_async_exception = begins_with("Uncaught (in promise)");
+    // The script can throw the same words, but only an exception ends with a stack trace and a line break.
+    let is_aborted = begins_with("test aborted") && !reason.ends_with('\n');
+    let has_timed_out =
+        begins_with("setup() execution timed out") || begins_with("teardown() execution timed out");
+    if is_async_exception {
+        exit::K6_FAILED
+    } else if has_timed_out {
+        timeout_code
+    } else if is_aborted {
+        exit::SCRIPT_ABORTED
+    } else if begins_with("error marshaling") || begins_with("error unmarshaling") {
+        // setup()'s data cannot be converted to or from JSON.
+        exit::K6_FAILED
+    } else {
+        exit::SCRIPT_THREW
     }
 }
 
@@ -218,4 +228,24 @@ fn json_field<'a>(object: &'a [u8], name: &str) -> Option<&'a [u8]> {
     let fields: BTreeMap<&str, &RawValue> = serde_json::from_slice(object).ok()?;
     let value: &'a RawValue = fields.get(name)?;
     Some(value.get().as_bytes())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_exception_with_the_words_of_k6_is_an_exception() {
+        for (reason, code) in [
+            ("setup() execution timed out after 1 seconds", exit::SETUP_TIMED_OUT),
+            ("test aborted: closed at setup (file:///a.js:3:5(11))", exit::SCRIPT_ABORTED),
+            ("error marshaling setup() data to JSON: json: unsupported type", exit::K6_FAILED),
+            ("Uncaught (in promise) test aborted", exit::K6_FAILED),
+            ("Error: query execution timed out\n\tat setup (a.js:3)\n", exit::SCRIPT_THREW),
+            ("Error: marshaling the order\n\tat setup (a.js:3)\n", exit::SCRIPT_THREW),
+            ("test aborted\n\tat setup (a.js:3)\n", exit::SCRIPT_THREW),
+        ] {
+            assert_eq!(exit_code_for(reason, exit::SETUP_TIMED_OUT), code, "{reason}");
+        }
+    }
 }

@@ -66,17 +66,15 @@ impl Archive {
     /// Returns an archive in which k6 runs the agent's module. It is for k6's standard input.
     ///
     /// - `template`: the module's source code.
-    /// - `placeholders`: texts to replace in the template, such as `'RUNNER'`, and their values. They are replaced in
-    ///   order, so put user data last: it may happen to contain the text of another placeholder.
+    /// - `placeholders`: texts to replace in the template, such as `'RUNNER'`, and their values.
     pub fn with_module(
         &self,
         template: &str,
         placeholders: &[(&str, String)],
     ) -> io::Result<StandardInput> {
-        let mut module = template.replace(SCRIPT_PLACEHOLDER, &literal(&self.script_url));
-        for (placeholder, content) in placeholders {
-            module = module.replace(placeholder, content);
-        }
+        let mut placeholders = placeholders.to_vec();
+        placeholders.push((SCRIPT_PLACEHOLDER, literal(&self.script_url)));
+        let module = fill_in(template, &placeholders);
         let mut original = &self.file;
         // An earlier call may have read the file to its end.
         original.rewind()?;
@@ -126,6 +124,17 @@ fn url_with_user_name(url: &str, script: &Path) -> Option<String> {
     }
     let home = Url::from_directory_path(Path::new("/home").join(user)).ok()?;
     Some(format!("{home}{below_home}"))
+}
+
+/// Replaces the placeholders in a template, but not in their values, which may be the user's text.
+fn fill_in(template: &str, placeholders: &[(&str, String)]) -> String {
+    let Some(((placeholder, value), others)) = placeholders.split_first() else {
+        return template.to_owned();
+    };
+    let parts = template
+        .split(placeholder)
+        .map(|part| fill_in(part, others));
+    Vec::from_iter(parts).join(value)
 }
 
 /// Quotes a text as a JavaScript string literal.
@@ -186,4 +195,15 @@ fn append(archive: &mut tar::Builder<impl Write>, name: &Path, content: &[u8]) -
     header.set_size(content.len() as u64);
     header.set_mode(0o644);
     archive.append_data(&mut header, name, content)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_value_may_look_like_a_placeholder() {
+        let placeholders = [("'A'", "<'B'>".to_owned()), ("'B'", "<'A'>".to_owned())];
+        assert_eq!(fill_in("'A', 'B', 'A'", &placeholders), "<'B'>, <'A'>, <'B'>");
+    }
 }

@@ -9,7 +9,7 @@ use std::ffi::OsString;
 use std::path::Path;
 
 use program::K6Command;
-use program::k6_command::outputs_without_flag;
+use program::k6_command::{DefaultConfig, outputs_without_flag};
 use protocol::measurements::USUAL_STATS;
 use protocol::{LoadPart, WARM_UP};
 use serde_json::Value;
@@ -108,7 +108,8 @@ pub fn with_variables(k6: &K6Command, variables: &Variables) -> K6Command {
 impl AddedArguments<'_> {
     /// The arguments to add after the user's command.
     pub fn words(&self) -> Vec<OsString> {
-        let outputs_to_repeat = outputs_without_flag(self.k6, Path::new("."));
+        let outputs_to_repeat =
+            outputs_without_flag(self.k6, Path::new("."), default_config(self.k6_version));
         let has_out_flag = !self.k6.values("out").is_empty();
         let user_has_outputs = has_out_flag || !outputs_to_repeat.is_empty();
         let mut arguments = Vec::new();
@@ -213,6 +214,16 @@ impl AddedArguments<'_> {
         let own_limit = total_before_runner(part.index + 1) - total_before_runner(part.index);
         // With more runners than requests per second, a runner's share can be 0. k6 would treat that as no maximum.
         Some(format!("--rps={}", own_limit.max(1)).into())
+    }
+}
+
+fn default_config(k6_version: &str) -> DefaultConfig {
+    if is_older_than(k6_version, 0, 58) {
+        DefaultConfig::Old
+    } else if is_older_than(k6_version, 2, 0) {
+        DefaultConfig::NewOrElseOld
+    } else {
+        DefaultConfig::New
     }
 }
 

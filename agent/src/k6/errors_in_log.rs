@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use program::k6_log::is_from_console;
 use protocol::{ErrorCounter, ErrorSource, LoggedError, MOST_ERRORS_OF_RUNNER, exit};
 
 use super::K6Exit;
@@ -17,9 +18,11 @@ const LEVELS_ON_TERMINAL: [&str; 4] = ["DEBU[", "INFO[", "WARN[", ERROR_ON_TERMI
 const ERROR_ON_TERMINAL: &str = "ERRO[";
 /// When k6 crashes, Go writes a line that begins with one of these.
 const CRASH_MARKS: [&str; 2] = ["panic: ", "fatal error: "];
-/// What k6 logs when a threshold with abortOnFail stops it early.
+/// How k6's message about failed thresholds begins.
+const THRESHOLDS: &str = "thresholds on metrics";
+/// What that message contains if a threshold with abortOnFail stops k6 early.
 const ABORT_ON_FAIL: &str = "abortOnFail enabled";
-/// What k6 logs when the script calls `exec.test.fail()`.
+/// How k6's message begins when the script calls `exec.test.fail()`.
 const MARKED_AS_FAILED: &str = "test marked as failed";
 /// What k6 logs if the script's summary throws an exception, and if its own does.
 const SUMMARY_ERROR_MARKS: [&str; 2] = ["at handleSummary (", "error while generating the summary"];
@@ -44,7 +47,7 @@ pub struct ErrorsInLog {
     last_errors: Vec<String>,
     /// The last lines that do not look like k6's log, the newest first. If k6 cannot start, they may say why.
     other_lines: Vec<String>,
-    /// Whether a line says that a threshold with abortOnFail stopped k6. A script could log such a line, too.
+    /// Whether a line says that a threshold with abortOnFail stopped k6.
     mentions_abort_on_fail: bool,
     /// Whether a line says that the script called `exec.test.fail()`.
     mentions_test_fail: bool,
@@ -64,15 +67,16 @@ impl ErrorsInLog {
 
     /// Reads the next line of k6's output, with its line break.
     pub fn read_line(&mut self, line: &str) {
-        if self.has_part_of_load && contains_any(line, &SUMMARY_ERROR_MARKS) {
+        let is_summary_error = contains_any(line, &SUMMARY_ERROR_MARKS) && !is_from_console(line);
+        if self.has_part_of_load && is_summary_error {
             return;
         }
         self.read_part_of_error_on_terminal(line);
         let is_error = line.starts_with(ERROR_ON_TERMINAL) || self.read_error_in_one_line(line);
         let is_crash = CRASH_MARKS.iter().any(|mark| line.starts_with(mark));
-        let is_abort_on_fail = line.contains(ABORT_ON_FAIL);
+        let is_abort_on_fail = line.contains(ABORT_ON_FAIL) && k6_begins_with(line, THRESHOLDS);
         self.mentions_abort_on_fail |= is_abort_on_fail;
-        self.mentions_test_fail |= line.contains(MARKED_AS_FAILED);
+        self.mentions_test_fail |= k6_begins_with(line, MARKED_AS_FAILED);
         let is_in_log = begins_entry_on_terminal(line) || contains_any(line, &LOG_MARKS);
         if is_error || is_crash || is_abort_on_fail {
             keep_newest(&mut self.last_errors, line);
@@ -181,7 +185,7 @@ impl ErrorsInLog {
         K6Exit {
             code,
             errors: last_lines.join("\n"),
-            // Check the exit code too, because the script itself could have logged k6's message about abortOnFail.
+            // Check the exit code too, because in a raw log, the script itself could have written k6's message.
             ended_by_threshold: self.mentions_abort_on_fail && code == exit::THRESHOLDS,
             is_marked_as_failed: self.mentions_test_fail,
             exceptions: Some(self.exceptions_by_time.values().sum()),
@@ -194,6 +198,19 @@ impl ErrorsInLog {
 /// The steady time in seconds since 1970. The times in k6's log are whole seconds, which do not show the order of errors.
 fn now() -> f64 {
     steady_now().timestamp_millis() as f64 / 1e3
+}
+
+/// Whether a line has a message of k6 itself, and not of the script, that begins with these words.
+fn k6_begins_with(line: &str, words: &str) -> bool {
+    // This saves parsing all other lines.
+    if !line.contains(words) {
+        return false;
+    }
+    match Entry::read_line(line).or_else(|| Entry::read_error_on_terminal(line)) {
+        Some(entry) => entry.source() == ErrorSource::K6 && entry.message().starts_with(words),
+        // With `--log-format=raw`, a line is only its message.
+        None => line.starts_with(words),
+    }
 }
 
 fn begins_entry_on_terminal(line: &str) -> bool {
@@ -261,6 +278,30 @@ ERRO[0002] thresholds have been crossed\r
             assert_eq!(found, expected, "{log}");
             assert_eq!(k6_exit.exceptions, Some(1), "{log}");
             assert!(k6_exit.errors.starts_with("thresholds have been crossed\n"), "{log}");
+        }
+    }
+
+    #[test]
+    fn only_k6_can_say_how_the_test_ended() {
+        let marked = "test marked as failed: no cart";
+        let aborted =
+            "thresholds on metrics 'a' were crossed; at least one has abortOnFail enabled";
+        for (form, is_believed) in [
+            (r#"time="a" level=error msg="TEXT""#, true),
+            (r#"{"level":"error","msg":"TEXT"}"#, true),
+            ("ERRO[0002] TEXT", true),
+            ("TEXT", true),
+            (r#"time="a" level=error msg="TEXT" source=console"#, false),
+            (r#"time="a" level=error msg="TEXT" executor=e source=stacktrace"#, false),
+            (r#"time="a" level=warning msg="Request Failed" error="TEXT""#, false),
+            (r#"{"level":"info","msg":"TEXT","source":"console"}"#, false),
+            ("INFO[0002] TEXT   source=console", false),
+            ("ERRO[0002] TEXT   source=console", false),
+            ("the previous TEXT", false),
+        ] {
+            let k6_exit = |text| exit_after(&form.replace("TEXT", text), exit::THRESHOLDS);
+            assert_eq!(k6_exit(marked).is_marked_as_failed, is_believed, "{form}");
+            assert_eq!(k6_exit(aborted).ended_by_threshold, is_believed, "{form}");
         }
     }
 

@@ -1,5 +1,5 @@
 // If several runners on one machine would write the same files, k6 runs this module in place of the script. The agent
-// first replaces the strings SCRIPT and RUNNER with the script's URL and the runner's name.
+// first replaces the strings SCRIPT, RUNNER and LOG_MARKER with their values.
 
 import * as script from 'SCRIPT';
 export * from 'SCRIPT';
@@ -7,11 +7,16 @@ export default script.default;
 
 // The name to add to file names.
 const runner = 'RUNNER';
+// Shows in the log that the next lines are not about the whole test.
+const logMarker = 'LOG_MARKER';
 
 export function handleSummary(data) {
   if (script.handleSummary === undefined) {
     // k6 then prints its own summary.
     return undefined;
+  }
+  if (logMarker !== null) {
+    console.info(logMarker);
   }
   const files = script.handleSummary(data);
   return files instanceof Promise ? files.then(withNames) : withNames(files);

@@ -12,10 +12,11 @@ use std::process::{ChildStdout, Command, Stdio};
 
 use anyhow::bail;
 use nix::sys::signal::Signal;
+use program::comments::{Comments, has_name, without_comments};
 use program::k6_command::FLAGS_NOT_FOR_ARCHIVE;
 use program::{K6Command, StandardInput, signals, unnamed_file};
-use protocol::AddedThreshold;
 use protocol::measurements::ScriptLoad;
+use protocol::{AddedThreshold, RepeatedNumber};
 use serde_json::Value;
 use tar::Entry;
 use tracing::warn;
@@ -40,6 +41,10 @@ const WORDS_OF_INSTANCE: [&str; 6] = [
     "vusInitialized",
 ];
 
+/// These only ask whether k6 is running the code outside a VU, and so pick nothing.
+const CHECKS_FOR_INIT_CODE: [&str; 5] =
+    ["__VU > 0", "__VU == 0", "__VU === 0", "__VU != 0", "__VU !== 0"];
+
 /// What is known about a test.
 #[derive(Debug, Default)]
 pub struct Script {
@@ -59,6 +64,10 @@ pub struct Script {
     pub uses_instance: bool,
     /// Whether the code mentions `exec.test.fail()`.
     pub uses_test_fail: bool,
+    /// The numbers such as `__VU` that the user's own code reads.
+    numbers: Vec<RepeatedNumber>,
+    /// Whether that code reads `TMINUS_INDEX`.
+    uses_runner_index: bool,
     /// The script with its files and options, as `k6 archive` packed them. None if that failed, or if there is no disk
     /// space for the archive.
     pub archive: Option<Archive>,
@@ -70,6 +79,26 @@ impl Script {
     /// Whether setup() should run.
     pub fn wants_setup(&self) -> bool {
         self.has_setup && self.options["noSetup"] != true
+    }
+
+    /// A number that the script reads, and that repeats in each runner. None if the script tells the runners apart.
+    pub fn repeated_number(&self, is_split: bool) -> Option<RepeatedNumber> {
+        let repeats = |number: &RepeatedNumber| !(is_split && number.is_unique_with_split());
+        let repeated = self.numbers.iter().copied().find(repeats);
+        repeated.filter(|_| !self.uses_runner_index)
+    }
+
+    fn find_numbers(&mut self, code: &str) {
+        let mut code = without_comments(code, Comments::Slashes);
+        for check in CHECKS_FOR_INIT_CODE {
+            code = code.replace(check, "");
+        }
+        for number in RepeatedNumber::ALL {
+            if has_name(&code, number.name()) {
+                self.numbers.push(number);
+            }
+        }
+        self.uses_runner_index |= has_name(&code, "TMINUS_INDEX");
     }
 
     /// The archive, or why there is none.
@@ -223,6 +252,10 @@ fn read_archive(archive: &mut ChildStdout, directory: &Path) -> io::Result<Scrip
                 .iter()
                 .any(|word| contains(&code, word.as_bytes()));
             script.uses_test_fail |= contains(&code, b"test.fail");
+            let is_from_internet = name.starts_with("https");
+            if !is_from_internet {
+                script.find_numbers(&String::from_utf8_lossy(&code));
+            }
         }
     }
     // Read to the very end, so that the copy also gets the empty blocks that end a tar file.
@@ -311,6 +344,25 @@ mod tests {
             let mut changed = options.clone();
             let_vus_replace_scenarios(&mut changed);
             assert_eq!(changed["iterations"], iterations, "{options}");
+        }
+    }
+
+    #[test]
+    fn a_number_repeats_unless_k6_or_the_script_makes_it_unique() {
+        use RepeatedNumber::{IdInTest, IterationInInstance, Vu};
+        for (code, is_split, expected) in [
+            ("users[__VU - 1]", true, Some(Vu)),
+            ("users[__VU - 1] // not TMINUS_INDEX", false, Some(Vu)),
+            ("users[vu.idInTest] // not __VU", true, None),
+            ("users[vu.idInTest]", false, Some(IdInTest)),
+            ("rows[scenario.iterationInInstance]", true, Some(IterationInInstance)),
+            ("users[__ENV.TMINUS_INDEX][__VU]", false, None),
+            ("__ENV.MAX__VUS", false, None),
+            ("if (__VU === 0) prepare()", false, None),
+        ] {
+            let mut script = Script::default();
+            script.find_numbers(code);
+            assert_eq!(script.repeated_number(is_split), expected, "{code}");
         }
     }
 

@@ -1,10 +1,22 @@
 // After a load test with several runners, k6 runs this module in one of them. It calls the script's handleSummary()
 // with the metrics of all runners. The agent first replaces the strings SCRIPT, SETUP_DATA, IS_ON_TERMINAL,
-// WRITES_FILES, SUMMARY_EXPORT, LOG_MARKER, METRICS_OF_ALL and PATHS_IN_ORDER with their values.
+// WRITES_FILES, SUMMARY_EXPORT, LOG_MARKER, NO_LOAD, METRICS_OF_ALL and PATHS_IN_ORDER with their values.
 
 import crypto from 'k6/crypto';
 import encoding from 'k6/encoding';
+import exec from 'k6/execution';
 import * as script from 'SCRIPT';
+export * from 'SCRIPT';
+
+// k6 has the test's own options, because handleSummary() may read them. So it would also run the test, unless it is
+// stopped when it creates its first VU. It then goes straight to the summary.
+if (__VU > 0) {
+  exec.test.abort('NO_LOAD');
+}
+// The same, for a test that begins without VUs.
+export const setup = () => exec.test.abort('NO_LOAD');
+export function teardown() {}
+export default function () {}
 
 // `metrics`, `root_group` and `testRunDurationMs` of all runners together.
 const metricsOfAll = JSON.parse('METRICS_OF_ALL');
@@ -16,11 +28,7 @@ const writesFiles = 'WRITES_FILES';
 const summaryExport = 'SUMMARY_EXPORT';
 const filesToWrite = {};
 
-// k6 also passes this to handleSummary().
-export const setup = () => 'SETUP_DATA';
-
-// k6 requires this function, but should generate no load.
-export default function () {}
+const setupData = () => 'SETUP_DATA';
 
 export function handleSummary(data) {
   if (summaryExport !== null) {
@@ -51,6 +59,7 @@ function dataOfAll(data) {
   }
   return Object.assign({}, data, {
     metrics,
+    setup_data: setupData(),
     root_group: groupOfAll(root_group),
     state: Object.assign({}, data.state, { testRunDurationMs, isStdOutTTY: 'IS_ON_TERMINAL' }),
   });

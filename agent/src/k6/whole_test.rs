@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use anyhow::{Result, bail};
 use nix::sys::signal::Signal;
+use program::k6_log::BEFORE_HANDLE_SUMMARY;
 use program::{K6Command, signals};
 use protocol::{Content, ScriptSummary};
 use serde_json::json;
@@ -21,8 +22,8 @@ use crate::agent_options::Variables;
 /// result to standard output as JSON.
 const SUMMARY_MODULE: &str = include_str!("whole_test.js");
 
-/// The module logs this right before it calls handleSummary(). Earlier lines are from the script's init code.
-const LOG_MARKER: &str = "handleSummary() gets the metrics of all runners";
+/// The reason with which the module aborts the test before its load. k6 logs it as an error.
+const NO_LOAD: &str = "this k6 only calls handleSummary()";
 
 /// The flags in the user's command that this k6 process also gets.
 const KEPT_FLAGS: [&str; 7] = [
@@ -34,23 +35,21 @@ const KEPT_FLAGS: [&str; 7] = [
     "no-color",
     "secret-source",
 ];
-/// These flags make k6 run a single iteration, which the module leaves empty, and do nothing else. k6 refuses to run
-/// without any iterations.
-const ADDED_FLAGS: [&str; 8] = [
+/// These flags make k6 do nothing but run the module.
+const ADDED_FLAGS: [&str; 5] = [
     // An empty address turns off k6's REST API.
     "--address=",
-    "--iterations=1",
-    "--no-teardown",
     "--no-thresholds",
     "--no-usage-report",
     "--paused=false",
     "--quiet",
-    "--vus=1",
 ];
 /// With these variables, k6 sends its samples nowhere, calls handleSummary(), and exits.
-const FIXED_VARIABLES: [(&str, &str); 6] = [
+const FIXED_VARIABLES: [(&str, &str); 7] = [
+    // k6 creates this many VUs at once before the module stops it, and each runs the script's init code.
+    ("GOMAXPROCS", "1"),
     ("K6_LINGER", "false"),
-    // The module has its own setup(), which only returns the saved data for handleSummary().
+    // The module has its own setup().
     ("K6_NO_SETUP", "false"),
     ("K6_NO_SUMMARY", "false"),
     ("K6_OUT", ""),
@@ -90,12 +89,12 @@ pub async fn summarize(
     limit: Duration,
 ) -> Result<ScriptSummary> {
     let setup_data = if test.setup_data.is_empty() { "undefined" } else { test.setup_data };
-    // Each of these texts in the module is replaced with a JavaScript expression, in this order. The user's data comes
-    // last, because it may happen to contain another placeholder.
+    // Each of these texts in the module is replaced with a JavaScript expression.
     let placeholders = [
         ("'IS_ON_TERMINAL'", test.is_on_terminal.to_string()),
         ("'WRITES_FILES'", test.writes_files.to_string()),
-        ("'LOG_MARKER'", json!(LOG_MARKER).to_string()),
+        ("'LOG_MARKER'", literal(&format!("{BEFORE_HANDLE_SUMMARY} all runners"))),
+        ("'NO_LOAD'", literal(NO_LOAD)),
         ("'SUMMARY_EXPORT'", json!(test.summary_export).to_string()),
         ("'PATHS_IN_ORDER'", json!(test.paths_in_order).to_string()),
         ("'METRICS_OF_ALL'", literal(test.metrics_of_all)),
@@ -129,7 +128,9 @@ pub async fn summarize(
         bail!("it took longer than {limit:?}");
     };
     let Output { status, stdout, stderr } = output?;
-    let log = String::from_utf8_lossy(&stderr);
+    let whole_log = String::from_utf8_lossy(&stderr);
+    let lines = whole_log.split_inclusive('\n');
+    let log = String::from_iter(lines.filter(|line| !line.contains(NO_LOAD)));
     // The script's log output belongs in this runner's log.
     eprint!("{log}");
     match serde_json::from_slice(&stdout) {
@@ -148,9 +149,10 @@ fn with_log(summary: ScriptSummary, log: &str) -> ScriptSummary {
     let ScriptSummary::Files(mut files) = summary else {
         return summary;
     };
+    // Earlier lines are from the script's init code.
     let from_marker = log
         .split_inclusive('\n')
-        .skip_while(|line| !line.contains(LOG_MARKER));
+        .skip_while(|line| !line.contains(BEFORE_HANDLE_SUMMARY));
     let mut text = String::from_iter(from_marker.skip(1));
     if !text.is_empty() {
         if let Some(returned) = files.get("stderr") {

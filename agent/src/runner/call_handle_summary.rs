@@ -34,23 +34,28 @@ impl Runner<'_> {
             Some(plan) => plan.is_chosen_for_summary(&self.options.runner),
             None => false,
         };
-        is_chosen && (self.test.script.has_handle_summary || self.summary_export().is_some())
+        let writes_export = self.writes_files_of_whole_test() && self.summary_export().is_some();
+        is_chosen && (self.test.script.has_handle_summary || writes_export)
     }
 
     /// Whether to write the summary's files for the whole test at the paths that the user named. These are free if each
     /// runner adds its name to its own files, unless several scripts compete for them.
     fn writes_files_of_whole_test(&self) -> bool {
-        let k6 = &self.test.command;
-        let is_summary_off = self.options.settings.is_warm_up
-            || k6.switch("no-summary") == Some(true)
-            || k6.setting("summary-mode").as_deref() == Some("disabled");
-        name_in_files().is_some() && self.options.script.is_none() && !is_summary_off
+        name_in_files().is_some() && !self.options.settings.is_warm_up && self.has_one_summary()
     }
 
-    /// Where to write `--summary-export` for the whole test.
+    /// Whether the user wants a summary, and no other script has one.
+    pub(super) fn has_one_summary(&self) -> bool {
+        let k6 = &self.test.command;
+        let is_summary_off = k6.switch("no-summary") == Some(true)
+            || k6.setting("summary-mode").as_deref() == Some("disabled");
+        self.options.script.is_none() && !is_summary_off
+    }
+
+    /// The path of the user's `--summary-export`.
     fn summary_export(&self) -> Option<String> {
         let path = self.test.command.setting("summary-export")?;
-        (self.writes_files_of_whole_test() && !path.is_empty()).then_some(path)
+        (!path.is_empty()).then_some(path)
     }
 
     /// If this runner was chosen for it, waits for the metrics of all runners, and makes k6 call handleSummary() with
@@ -66,7 +71,7 @@ impl Runner<'_> {
             return;
         };
         info!("handleSummary() runs with the metrics of all runners");
-        let summary = match self.call_handle_summary(&metrics).await {
+        let summary = match self.summarize_merged(&metrics).await {
             Ok(summary) => summary,
             Err(error) => ScriptSummary::Failed(format!("{error:#}")),
         };
@@ -101,21 +106,32 @@ impl Runner<'_> {
         }
     }
 
-    /// Starts k6 again, only to call the script's handleSummary() with these metrics.
-    async fn call_handle_summary(&self, compressed_metrics: &str) -> Result<ScriptSummary> {
+    async fn summarize_merged(&self, compressed_metrics: &str) -> Result<ScriptSummary> {
         let metrics_bytes = inflate(compressed_metrics, MAX_METRICS_BYTES)?;
         let metrics_json = String::from_utf8(metrics_bytes)?;
+        self.call_handle_summary(&metrics_json, self.writes_files_of_whole_test())
+            .await
+    }
+
+    /// Starts k6 again, only to call the script's handleSummary() with these metrics.
+    ///
+    /// `writes_files`: whether k6 writes that function's files and `--summary-export`, at the paths that the user named.
+    pub(super) async fn call_handle_summary(
+        &self,
+        metrics_json: &str,
+        writes_files: bool,
+    ) -> Result<ScriptSummary> {
         // What setup() returned, as JSON.
         let setup_data = String::from_utf8(self.setup_data.borrow().clone())?;
         let input = WholeTest {
-            metrics_of_all: &metrics_json,
+            metrics_of_all: metrics_json,
             // The script's groups and checks, in the order in which it reached them.
             paths_in_order: self.samples.metrics().groups.paths_in_order(),
             setup_data: &setup_data,
             is_on_terminal: self.options.is_on_terminal(),
             shows_log: self.test.reads_log(),
-            writes_files: self.writes_files_of_whole_test(),
-            summary_export: self.summary_export(),
+            writes_files,
+            summary_export: self.summary_export().filter(|_| writes_files),
         };
         let mut variables = self.options.variables();
         for (name, value) in &mut variables {

@@ -34,7 +34,7 @@ impl Runner<'_> {
         let mut limit = longest_load + self.longest_teardown();
         // With `--setup k6`, setup() runs only now. Otherwise it ran before the start time.
         if self.test.setup == Setup::K6 {
-            limit += self.timeout_of("setupTimeout", DEFAULT_SETUP_TIMEOUT);
+            limit += self.longest_setup();
         }
         self.sleep_except_while_catching_up(limit).await;
         EndReason::Hung(limit)
@@ -72,6 +72,10 @@ impl Runner<'_> {
     pub(super) fn longest_summary(&self) -> Duration {
         // k6 before 2.2 does not have this option, and always uses the default.
         self.timeout_of("handleSummaryTimeout", DEFAULT_SUMMARY_TIMEOUT)
+    }
+
+    pub(super) fn longest_setup(&self) -> Duration {
+        self.timeout_of("setupTimeout", DEFAULT_SETUP_TIMEOUT)
     }
 
     /// The longest time that teardown() can take, unless k6 hangs.

@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use protocol::measurements::PlannedLoad;
-use protocol::{ExitMeaning, Report, RunnerResult};
+use protocol::{ExitMeaning, Report, RunnerResult, exit};
 use tokio::time::Instant;
 use tracing::{info, warn};
 
@@ -78,6 +78,7 @@ impl Runner<'_> {
             report.exit_code = Some(exit_code);
             report.reason = reason_in_report;
             report.ended_by_threshold = Some(matches!(end, EndReason::Threshold(_)));
+            report.has_setup_failed = self.has_setup_failed(&end, exit_code);
             report.awaits_metrics = awaits_merged_metrics;
             report.result = packed_result;
         };
@@ -103,6 +104,15 @@ impl Runner<'_> {
             return 0;
         }
         exit_code
+    }
+
+    fn has_setup_failed(&self, end: &EndReason, exit_code: u8) -> bool {
+        // k6 does not say that its own setup() failed, but an exception in an iteration would not make it exit.
+        let has_failed_in_k6 = self.test.k6_runs_setup()
+            && self.has_started()
+            && matches!(exit_code, exit::SCRIPT_THREW | exit::SETUP_TIMED_OUT)
+            && self.samples.metrics().iterations == 0;
+        has_failed_in_k6 || matches!(end, EndReason::Setup(_))
     }
 
     /// What k6 measured, in total and over time, and what the scheduler needs to show it.

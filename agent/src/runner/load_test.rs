@@ -5,12 +5,15 @@ mod own_load;
 mod own_thresholds;
 mod setup_and_teardown;
 mod start_k6;
+mod users_variables;
 
 use std::io;
 use std::path::{Path, PathBuf};
 
+use program::k6_log::BEFORE_HANDLE_SUMMARY;
 use program::{K6Command, StandardInput};
 use protocol::measurements::MadeWith;
+use serde_json::json;
 use tracing::info;
 
 use crate::agent_options::{RunOptions, Setup, Variables};
@@ -25,6 +28,7 @@ use crate::k6::script_thresholds::{Threshold, keep_only_aborting_thresholds, thr
 use crate::k6::{flags, script_facts};
 use kept_samples::{Resources, samples_fit};
 use setup_and_teardown::when_setup_runs;
+use users_variables::with_users_variables;
 
 /// If one of these is set, the user wants k6's own summary.
 const SUMMARY_SETTINGS: [&str; 2] = ["summary-export", "summary-mode"];
@@ -76,7 +80,7 @@ impl LoadTest {
         let program = command.words[0].clone();
         let cannot_run = |error| EndReason::CannotRun(program.clone(), error);
         // Find the script among the arguments. In `k6 run --new-flag a.js`, `a.js` could also be the flag's value.
-        let command = flags::with_script_found(command);
+        let command = with_users_variables(flags::with_script_found(command));
         let variables = options.variables();
         let directory = directory_of(&marker);
         let is_script_on_stdin = command.script().is_some_and(|script| script == "-");
@@ -145,8 +149,12 @@ impl LoadTest {
             && let Some(archive) = &self.script.archive
             && self.script.has_handle_summary
         {
-            // Replace `'RUNNER'` in the module's source with the runner's name as a JavaScript string.
-            let placeholders = [("'RUNNER'", literal(name))];
+            // A file with the script's lines may be data, and must get no other line.
+            let console_output = self.command.setting("console-output").unwrap_or_default();
+            let is_console_in_log = console_output.is_empty() && self.reads_log();
+            let marker = is_console_in_log.then(|| format!("{BEFORE_HANDLE_SUMMARY} only {name}"));
+            let placeholders =
+                [("'RUNNER'", literal(name)), ("'LOG_MARKER'", json!(marker).to_string())];
             self.standard_input = archive.with_module(RENAME_FILES_MODULE, &placeholders)?;
             self.command.set_archive(archive.input_path().into());
         }

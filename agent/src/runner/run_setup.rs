@@ -47,7 +47,10 @@ impl Runner<'_> {
             Setup::K6 => Ok(()),
             Setup::Early => {
                 // Each runner runs its own setup(). Tell the scheduler that this one is ready for it.
-                self.reporter.change(|report| report.awaits_setup = true);
+                self.reporter.change(|report| {
+                    report.awaits_setup = true;
+                    report.setup_timeout = Some(self.longest_setup());
+                });
                 // The wait ends as soon as the closure returns `Some`.
                 self.wait_for_scheduler(|messages| may_set_up(messages).then_some(()))
                     .await?;
@@ -57,15 +60,7 @@ impl Runner<'_> {
                 self.has_run_setup.set(true);
                 Ok(())
             }
-            Setup::Once => {
-                // Nothing happens until the scheduler chooses a runner for setup(). So this has the same timeout, and
-                // the same error, as waiting for the start time.
-                let limit = self.options.deadline;
-                match timeout(limit, self.share_setup()).await {
-                    Ok(result) => result,
-                    Err(_too_late) => Err(EndReason::NoPlan(limit)),
-                }
-            }
+            Setup::Once => self.share_setup().await,
         }
     }
 
@@ -83,12 +78,15 @@ impl Runner<'_> {
     async fn share_setup(&self) -> Result<(), EndReason> {
         // Offer to run setup(). Its data is stored in parts, and `Some(0)` tells the scheduler that this runner takes
         // part in `--setup once`, but has stored nothing yet.
-        self.reporter.change(|report| report.setup_parts = Some(0));
+        self.reporter.change(|report| {
+            report.setup_parts = Some(0);
+            report.setup_timeout = Some(self.longest_setup());
+        });
         loop {
             self.reporter.set_reason("waiting for the setup() data");
             let task = self
-                .wait_for_message(|messages| self.next_setup_task(messages))
-                .await;
+                .wait_for_scheduler(|messages| self.next_setup_task(messages))
+                .await?;
             match task {
                 // Keep looping afterwards, until the scheduler announces whose data the runners use.
                 SetupTask::Run => self.run_setup_for_all().await?,

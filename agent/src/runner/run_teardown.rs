@@ -113,6 +113,11 @@ impl Runner<'_> {
                     report.failed_before_teardown = true;
                     report.reason = Some("the script failed the test".to_owned());
                 }
+                // Neither a threshold nor the agent has interrupted k6, so the script has.
+                if status == INTERRUPTED {
+                    report.exit_code = Some(exit::SCRIPT_ABORTED);
+                    report.reason = Some("the script aborted the test".to_owned());
+                }
             }),
         }
         self.wait_for_others().await;

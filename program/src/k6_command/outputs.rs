@@ -7,24 +7,32 @@ use serde_json::Value;
 
 use super::K6Command;
 
-/// Reads the user's config file. Null if there is none, or if it is not valid JSON.
-fn read_config(k6: &K6Command, directory: &Path) -> Value {
-    // k6 v1 falls back to the path that k6 used before 2025.
-    let old_file = config_directory().join("loadimpact/k6/config.json");
-    let content = fs::read(directory.join(config_file(k6))).or_else(|_no_file| fs::read(old_file));
-    let Ok(json) = content else {
-        return Value::Null;
-    };
-    serde_json::from_slice(&json).unwrap_or_default()
+/// Which config file k6 reads if the user names none. Its path changed in 2025.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum DefaultConfig {
+    /// Up to v0.57.
+    Old,
+    NewOrElseOld,
+    /// Since v2.0.
+    New,
 }
 
-/// The path of the user's config file, which may not exist.
-fn config_file(k6: &K6Command) -> PathBuf {
-    // This reads the flag `--config`, or else the environment variable `K6_CONFIG`.
-    match k6.setting("config") {
-        Some(path) => path.into(),
-        None => config_directory().join("k6/config.json"),
-    }
+/// Reads the user's config file. Null if there is none, or if it is not valid JSON.
+fn read_config(k6: &K6Command, directory: &Path, default: DefaultConfig) -> Value {
+    let new_file = directory.join(config_directory()).join("k6/config.json");
+    let old_file = directory
+        .join(config_directory())
+        .join("loadimpact/k6/config.json");
+    // `setting` reads the flag `--config`, or else the environment variable `K6_CONFIG`.
+    let content = match (k6.setting("config"), default) {
+        (Some(path), _) => fs::read(directory.join(path)),
+        (None, DefaultConfig::Old) => fs::read(old_file),
+        (None, DefaultConfig::NewOrElseOld) => {
+            fs::read(new_file).or_else(|_no_file| fs::read(old_file))
+        }
+        (None, DefaultConfig::New) => fs::read(new_file),
+    };
+    serde_json::from_slice(&content.unwrap_or_default()).unwrap_or_default()
 }
 
 /// Where k6 looks for its config file: usually in `~/.config`.
@@ -41,7 +49,11 @@ fn config_directory() -> PathBuf {
 /// these that is set: `-e K6_OUT=…`, the environment variable `K6_OUT`, the config file.
 ///
 /// `directory`: where k6 runs.
-pub fn outputs_without_flag(k6: &K6Command, directory: &Path) -> Vec<String> {
+pub fn outputs_without_flag(
+    k6: &K6Command,
+    directory: &Path,
+    default: DefaultConfig,
+) -> Vec<String> {
     let has_flag = !k6.values("out").is_empty();
     if has_flag {
         // An `--out` flag makes k6 ignore all three.
@@ -52,7 +64,7 @@ pub fn outputs_without_flag(k6: &K6Command, directory: &Path) -> Vec<String> {
     let k6_out = k6_out_in_env_flags(k6).or(k6.setting("out"));
     if let Some(list) = k6_out {
         outputs.extend(list.split(',').map(str::to_owned));
-    } else if let Some(outputs_in_file) = read_config(k6, directory)["out"].as_array() {
+    } else if let Some(outputs_in_file) = read_config(k6, directory, default)["out"].as_array() {
         let texts = outputs_in_file.iter().filter_map(Value::as_str);
         outputs.extend(texts.map(str::to_owned));
     }

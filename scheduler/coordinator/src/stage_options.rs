@@ -41,8 +41,8 @@ pub struct StageOptions {
     /// If a runner is killed or its node is lost: `continue` without it, or `abort` the others
     #[arg(value_name = "POLICY", long, default_value = "continue")]
     pub on_lost: Others,
-    /// If k6 fails in a runner: `continue` with the others, or `abort` them [default: abort if a threshold with
-    /// abortOnFail failed, otherwise continue]
+    /// If k6 fails in a runner: `continue` with the others, or `abort` them [default: abort after
+    /// exec.test.abort() or a failed threshold with abortOnFail, otherwise continue]
     #[arg(value_name = "POLICY", long)]
     pub on_failure: Option<Others>,
 }

@@ -3,16 +3,18 @@
 use std::collections::HashSet;
 use std::time::Duration;
 
+use chrono::Utc;
 use model::{Error, GroupedRunners, Runner, StageKind, Status, Stuck};
 use program::warn_once;
 use protocol::{Feature, Message, Plan, Published, RENEW_EVERY};
 use tokio::time::sleep;
 use tracing::info;
 
+use crate::follow::has_aborted_test;
 use crate::quorum::{Verdict, count_awaiting_setup, count_ready};
 use crate::{
-    Backend, ConditionTimer, Publishing, Run, WaitFor, interleave, machine_now, memory_notes,
-    progress, setup_turns,
+    Backend, ConditionTimer, Others, Publishing, Run, WaitFor, interleave, machine_now,
+    memory_notes, progress, repeated_numbers, setup_turns,
 };
 
 /// The progress line appears only after this time, because it is not needed if all runners are ready at once.
@@ -39,10 +41,12 @@ const GIVE_UP_MISSING_OBJECT_AFTER: Duration = Duration::from_secs(10);
 /// interruption.
 #[derive(Default)]
 struct Gathering {
-    /// How long the runners have had to become ready. Time in a Kueue queue does not count.
+    /// How long the runners have had to become ready. Time in a Kueue queue does not count, nor the wait for `--at`.
     waiting_timer: ConditionTimer,
     /// The time measured by `waiting_timer` so far.
     waited: Duration,
+    /// Whether enough runners are ready, but it is too early for setup().
+    is_setup_held_back: bool,
     /// How long Kueue has kept the Job suspended in its queue.
     queue_timer: ConditionTimer,
     /// How long the minimum number of runners (`--min-runners`) has been ready.
@@ -83,13 +87,22 @@ impl<P: Backend> Run<P> {
                 return Err(Error::Aborted(reason));
             }
             // `update` returns how long its condition has been true. `is_queued` means that Kueue holds the Job back.
-            gathering.waited = gathering.waiting_timer.update(!self.is_queued);
+            let is_waiting_for_runners = !self.is_queued && !gathering.is_setup_held_back;
+            gathering.waited = gathering.waiting_timer.update(is_waiting_for_runners);
             let queued_for = gathering.queue_timer.update(self.is_queued);
             if gathering.waited > SHOW_PROGRESS_AFTER || self.is_queued {
                 self.show_waiting_progress(&mut gathering, queued_for);
             }
             let has_enough_runners = self.decide_on_start(&mut gathering)?;
-            if has_enough_runners && self.have_run_setup(&gathering) {
+            if has_enough_runners {
+                repeated_numbers::warnings(&self.outcome)
+                    .into_iter()
+                    .for_each(warn_once);
+            }
+            let needs_setup = !self.have_run_setup(&gathering);
+            gathering.is_setup_held_back =
+                has_enough_runners && needs_setup && self.holds_setup_back();
+            if has_enough_runners && !needs_setup {
                 // `--find-limit` supervises the runs that it starts, and rejects runners that would generate another
                 // load than it asked for.
                 if let Some(supervisor) = &self.supervisor {
@@ -100,11 +113,11 @@ impl<P: Backend> Run<P> {
                     self.warn_of_memory();
                     return Ok(plan);
                 }
-            } else if has_enough_runners {
+            } else if has_enough_runners && !gathering.is_setup_held_back {
                 self.start_setup().await?;
             }
             // Check this last, so that the stage still starts if `--min-runners` are ready when the time is up.
-            if gathering.waited > self.options.max_wait {
+            if gathering.waited > self.options.max_wait && !gathering.is_setup_held_back {
                 return Err(Error::TimedOut(self.options.max_wait));
             }
             tokio::select! {
@@ -178,9 +191,16 @@ impl<P: Backend> Run<P> {
         let rules = self.rules.clone();
         let send_rules = rules.map(|rules| self.backend.publish(stage, Message::Rules(rules)));
         let send_setup_follows = self.backend.publish(stage, Message::SetupFollows);
-        let send_max_wait = self
-            .backend
-            .publish(stage, Message::MaxWait(self.options.max_wait));
+        // The runners may also have to wait until it is time for setup().
+        let until_fixed_start = self
+            .options
+            .at
+            .and_then(|at| (at - Utc::now()).to_std().ok());
+        let max_wait = self
+            .options
+            .max_wait
+            .saturating_add(until_fixed_start.unwrap_or_default());
+        let send_max_wait = self.backend.publish(stage, Message::MaxWait(max_wait));
         Box::pin(async move {
             sleep(delay).await;
             if let Some(send_rules) = send_rules {
@@ -228,7 +248,14 @@ impl<P: Backend> Run<P> {
             // Start with the runners that are ready, as if the wait for the others were over.
             minimum_ready_for = Duration::MAX;
         }
-        let verdict = self.quorum.verdict(runners, minimum_ready_for);
+        // exec.test.abort() in setup() stops the test even if the other runners would be enough.
+        let is_aborted = runners.iter().any(has_aborted_test)
+            && self.options.on_failure != Some(Others::Continue);
+        let verdict = if is_aborted {
+            Verdict::Impossible
+        } else {
+            self.quorum.verdict(runners, minimum_ready_for)
+        };
         if verdict != gathering.last_verdict {
             info!(?verdict, ready, wanted = self.quorum.wanted, "quorum");
             gathering.last_verdict = verdict;

@@ -88,6 +88,9 @@ fn line(summary: &Summary, finding: &Finding, names_stage: bool) -> Option<Strin
         Finding::NeverAppeared { runners } => {
             format!("{} never appeared", counted(*runners, "runner"))
         }
+        Finding::SetupFailedInSome { runners } => format!(
+            "each runner runs setup(), and it failed in only {runners} of them. If it must not be repeated: --setup once"
+        ),
         Finding::AbortedFor(cause) => format!("aborted: {cause}"),
         Finding::ScriptWithoutPlan(script) => {
             format!("--min-load does not apply to {script}, which plans no number of iterations")

@@ -102,6 +102,11 @@ pub fn print_verdict_line(summary: &Summary) {
     print_error_line(format_args!("  {mark} {}", verdict(summary)));
 }
 
+/// Prints a result as the output of a `k6 run` in the user's command.
+pub fn print_like_k6(summary: &Summary) {
+    print_text(&text::render_like_k6(summary));
+}
+
 pub fn print_result(summary: &Summary, format: Output) {
     match format {
         Output::Text => print_text(&text::render(summary)),

@@ -1,5 +1,6 @@
 //! The result as text, for a terminal of 80 columns and the log of a pipeline. It looks like k6's summary.
 
+mod like_k6;
 mod trends;
 
 use std::fmt::{self, Write};
@@ -25,14 +26,31 @@ const BARS: [char; 8] = ['▁', '▂', '▃', '▄', '▅', '▆', '▇', '█']
 /// The log shows at most this many problems, and at most this many notes.
 const MOST_LINES_PER_MARK: usize = 10;
 
+/// How the metrics are written.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum MetricForm {
+    /// Fits into 80 columns.
+    Table,
+    LikeK6,
+}
+
 pub fn render(summary: &Summary) -> String {
+    render_with(summary, MetricForm::Table)
+}
+
+/// The result as the output of a `k6 run`, which programs search for texts such as `p(95)=`.
+pub fn render_like_k6(summary: &Summary) -> String {
+    render_with(summary, MetricForm::LikeK6)
+}
+
+fn render_with(summary: &Summary, form: MetricForm) -> String {
     let mut text = String::new();
     // Writing to a string never fails.
-    let _ = write_all(&mut text, summary);
+    let _ = write_all(&mut text, summary, form);
     text
 }
 
-fn write_all(text: &mut String, summary: &Summary) -> fmt::Result {
+fn write_all(text: &mut String, summary: &Summary, form: MetricForm) -> fmt::Result {
     // The document is the content that the log shares with the Markdown summary and the HTML report.
     let document = document(summary);
     if summary.shows_k6 {
@@ -46,7 +64,7 @@ fn write_all(text: &mut String, summary: &Summary) -> fmt::Result {
         for part in &document.parts {
             match part {
                 Part::Metrics(key_metrics) => {
-                    write_totals(text, summary, key_metrics)?;
+                    write_totals(text, summary, key_metrics, form)?;
                     // In place of the charts, the log has a line of bars.
                     write_requests_over_time(text, summary)?;
                 }
@@ -175,17 +193,31 @@ fn write_row(text: &mut String, row: &Row, widths: &[usize]) -> fmt::Result {
 }
 
 /// Writes what k6 shows in its summary, followed by the key numbers that k6 does not have.
-fn write_totals(text: &mut String, summary: &Summary, key_metrics: &[KeyMetric]) -> fmt::Result {
+fn write_totals(
+    text: &mut String,
+    summary: &Summary,
+    key_metrics: &[KeyMetric],
+    form: MetricForm,
+) -> fmt::Result {
     writeln!(text, "\n  █ TOTAL RESULTS\n")?;
+    if form == MetricForm::LikeK6 {
+        like_k6::write_metrics(text, &summary.merged)?;
+        return write_key_metrics(text, key_metrics);
+    }
     write_checks(text, summary)?;
     write_metrics(text, summary)?;
+    write_key_metrics(text, key_metrics)?;
+    trends::write_table(text, summary)
+}
+
+fn write_key_metrics(text: &mut String, key_metrics: &[KeyMetric]) -> fmt::Result {
     for KeyMetric { name, text: value, is_in_k6, .. } in key_metrics {
         // k6's own metrics already have a line.
         if !is_in_k6 {
             write_total(text, name, value, "")?;
         }
     }
-    trends::write_table(text, summary)
+    Ok(())
 }
 
 /// Writes a line for all checks together.

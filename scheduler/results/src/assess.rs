@@ -95,6 +95,7 @@ pub fn assess_runners(
         assessment.add_runner(runner, outcome, finding);
     }
     assessment.add_never_seen(outcome);
+    assessment.findings.extend(setup_failed_in_some(outcome));
     assessment.add_unfinished(&runners_without_result, outcome);
     // The remaining steps must come after `add_unfinished`, because it adds partial results.
     assessment.align_times(outcome);
@@ -233,6 +234,30 @@ impl Assessment {
         runners.retain(|runner| script.is_none() || runner.script.as_deref() == script);
         results_of(&runners, &self.results)
     }
+}
+
+/// If each runner ran setup(), and only some failed, they may have collided, as when each creates the same account.
+fn setup_failed_in_some(outcome: &Outcome) -> Option<Finding> {
+    let mut failed = 0;
+    let mut others = 0;
+    for report in outcome
+        .runners
+        .iter()
+        .filter_map(|runner| runner.report.as_ref())
+    {
+        let is_shared = report.setup_parts.is_some();
+        if is_shared {
+            return None;
+        } else if report.has_setup_failed {
+            failed += 1;
+        } else {
+            others += 1;
+        }
+    }
+    // `--setup once` works only with one script.
+    let can_be_shared = outcome.scripts.is_empty();
+    (failed > 0 && others > 0 && can_be_shared)
+        .then_some(Finding::SetupFailedInSome { runners: failed })
 }
 
 /// Whether the stage as a whole failed: it has no start plan, or an error ended it.

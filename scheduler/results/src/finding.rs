@@ -47,6 +47,10 @@ pub enum Finding {
     NeverAppeared {
         runners: usize,
     },
+    /// setup() failed in this many runners, but not in the others.
+    SetupFailedInSome {
+        runners: usize,
+    },
     /// One runner's end aborted the others. Contains its name, and what happened to it.
     AbortedFor(String),
 
@@ -212,6 +216,7 @@ impl Finding {
             | Self::ScriptWithoutPlan(_)
             | Self::NeedsWait(_)
             | Self::EmptyHistory
+            | Self::SetupFailedInSome { .. }
             | Self::SomeBaselinesIgnored
             | Self::OtherInterleaving
             | Self::TooFewRuns { .. }

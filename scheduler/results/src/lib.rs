@@ -74,4 +74,5 @@ pub use target_pods::{PodCount, PodHistory, SAME_MOMENT_SECONDS};
 pub use target_threshold::is_about_target;
 pub use target_workload::{Event, Workload};
 pub use thresholds::{Threshold, ThresholdVerdict};
+pub use unit::Unit;
 pub use verdict::Verdict;

@@ -4,7 +4,7 @@ use std::env;
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
-use clap::Args;
+use clap::{Args, ValueEnum};
 use kubernetes::{ClusterOptions, RunnerCounts};
 use model::{Error, Stage, StageKind, check, script_names};
 use protocol::StageSettings;
@@ -34,6 +34,10 @@ pub struct LocalOptions {
     /// single runner that shares the data with the others
     #[arg(long, value_name = "WHEN", default_value = "early")]
     pub setup: String,
+    /// How often a COMMAND runs: `once` = each `k6 run` in it becomes a test with all runners, `per-runner` = in each
+    /// runner, with TMINUS_INDEX [default: per-runner if its code mentions TMINUS_INDEX or TMINUS_RUNNER]
+    #[arg(long, value_name = "MODE")]
+    pub command_runs: Option<CommandRuns>,
     /// Directory for logs and results [default: tminus-local/TIME]
     #[arg(value_name = "DIR", long)]
     pub dir: Option<PathBuf>,
@@ -53,6 +57,13 @@ pub struct LocalOptions {
     /// Set if the test is a `k6 run` in the user's command.
     #[arg(skip)]
     pub in_command: Option<InCommand>,
+}
+
+/// How often the user's command runs.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+pub enum CommandRuns {
+    Once,
+    PerRunner,
 }
 
 /// What a `k6 run` in the user's command needs besides its words.

@@ -23,18 +23,17 @@ use model::{Error, check};
 use program::Signals;
 use program::find_k6::k6_command;
 use program::posing::mistake_with_container;
-use program::terminal::print_error_line;
 use results::search::Search;
 use results::{ExitReason, OutputDirectory, Summary, Verdict};
 
 use super::find_limit::{SearchOptions, find_limit};
 use super::stages::{RunEnd, start_stages};
-use crate::cli::LocalOptions;
+use crate::cli::{CommandRuns, LocalOptions};
 use crate::machine::{Machine, check_before_start, print_log_directory};
 use command_directory::CommandDirectory;
 use command_once::run_command_once;
 pub use k6_call::K6Call;
-use per_runner_command::mentioned_runner_variable;
+use per_runner_command::how_often;
 
 pub async fn local(mut options: LocalOptions) -> Result<ExitReason, Error> {
     // Reject an invalid `--min-runners` before creating anything.
@@ -43,13 +42,10 @@ pub async fn local(mut options: LocalOptions) -> Result<ExitReason, Error> {
     if let Some(command) = options.users_command() {
         check_before_start(&options, &directory)?;
         let shared = CommandDirectory::create(&directory.path())?;
-        if is_k6_itself(command, &shared).await {
-            // Each runner starts it.
-        } else if let Some(variable) = mentioned_runner_variable(command) {
-            print_error_line(format_args!(
-                "each runner runs the whole command, because it mentions {variable}. Its output is in runner-*.log"
-            ));
-        } else {
+        // If the command is k6 itself, each runner starts it.
+        if !is_k6_itself(command, &shared).await
+            && how_often(command, options.command_runs) == CommandRuns::Once
+        {
             return run_command_once(&options, shared).await;
         }
     }

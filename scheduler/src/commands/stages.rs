@@ -201,6 +201,8 @@ async fn start_stage(
     let has_other_output = summary.shows_k6 || has_script_printed || !run.outcome.is_main_test();
     if options.is_output_of_k6 && has_other_output {
         print_error_line(report::text::render(&summary).trim_end());
+    } else if options.is_output_of_k6 {
+        report::print_like_k6(&summary);
     } else {
         report::print_result(&summary, options.output);
     }

@@ -9,8 +9,8 @@ use std::time::SystemTime;
 
 use program::guessed_k6::read_command;
 use program::k6_command::{
-    Piece, WRITING_FLAGS, WRITING_SETTINGS_WITHOUT_FLAG, outputs_without_flag, path_of_runner,
-    pieces, with_default_path,
+    DefaultConfig, Piece, WRITING_FLAGS, WRITING_SETTINGS_WITHOUT_FLAG, outputs_without_flag,
+    path_of_runner, pieces, with_default_path,
 };
 use program::terminal::print_error_line;
 use tracing::warn;
@@ -45,7 +45,8 @@ pub fn runner_files(command: &[OsString], directory: &Path) -> Vec<RunnerFile> {
     {
         let mut values = Vec::from_iter(k6.values(setting).into_iter().map(str::to_owned));
         if setting == "out" {
-            values.extend(outputs_without_flag(&k6, directory));
+            // k6's version is unknown here. If k6 ignores the file, the runners write nothing that could be joined.
+            values.extend(outputs_without_flag(&k6, directory, DefaultConfig::NewOrElseOld));
         } else if values.is_empty() {
             values.extend(k6.setting(setting));
         }

@@ -13,6 +13,7 @@ use coordinator::Backend;
 use model::{Error, Stage, StageKind, on_file};
 use nix::sys::signal::Signal;
 use program::guessed_k6::change_for_warm_up;
+use program::k6_command::NAMES_OF_ENV_FLAGS;
 use program::terminal::print_error_line;
 use program::units::counted;
 use program::{Output, StandardInput, signals};
@@ -25,6 +26,7 @@ use super::Machine;
 use super::local_agent::{Agent, agent_program};
 use super::runner_files::runner_files;
 use super::runner_logs::RunnerOutput;
+use super::script_lines::ScriptLines;
 use crate::cli::{LocalOptions, LocalScript, name_of_test};
 
 /// The run's ID, which is the name of its subdirectory in the directory that the agents share. It can be constant,
@@ -101,6 +103,8 @@ impl Machine {
         let is_search = options.limit.find_limit.is_some();
         self.is_like_plain_k6 = total_runners == 1 && !settings.judges_only_a_part();
         self.shows_all_k6_output = self.is_like_plain_k6 && !is_search;
+        let is_for_command = options.in_command.is_some() && !is_search && !settings.is_warm_up;
+        self.script_lines = is_for_command.then(ScriptLines::default);
         // k6's own files cannot stand for the test if they cover only one runner, or also the skipped part.
         let has_files_by_runner = total_runners > 1 || options.test.settings().skipped().is_some();
         if has_files_by_runner {
@@ -284,7 +288,7 @@ impl Launcher<'_> {
             output,
             log_has_unshown_text: false,
             termination_log,
-            has_started: false,
+            has_samples: false,
             end: None,
         })
     }
@@ -334,6 +338,13 @@ impl Launcher<'_> {
             command.env("TMINUS_NAME_IN_FILES", runner_name);
         }
         command.envs(self.settings.variables());
+        let names_of_env_flags = self
+            .local
+            .options
+            .env
+            .iter()
+            .map(|(name, _value)| name.as_str());
+        command.env(NAMES_OF_ENV_FLAGS, Vec::from_iter(names_of_env_flags).join(","));
         // An agent busy-waits for the last millisecond before the start, to be on time. Turn that off if agents must
         // share cores, because they would delay each other.
         let cores = thread::available_parallelism().map_or(1, usize::from);

@@ -1,5 +1,6 @@
 // Returns all that handleSummary() gets, and files of all kinds.
 import { b64decode } from 'k6/encoding';
+import exec from 'k6/execution';
 import { check, group } from 'k6';
 import { Counter, Gauge, Trend } from 'k6/metrics';
 
@@ -43,6 +44,7 @@ export async function handleSummary(data) {
   return {
     stdout: `${data.metrics.iterations.values.count} iterations of ${__ENV.TMINUS_RUNNER}\n`,
     'data.json': JSON.stringify(data),
+    'options.json': JSON.stringify([options.userAgent, exec.test.options.userAgent, exec.test.options.scenarios]),
     '../bytes.bin': b64decode('//8A').slice(0, 3),
     [`${__ENV.ABSOLUTE || '.'}/report.html`]: '<html>',
   };

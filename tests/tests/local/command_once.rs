@@ -264,7 +264,7 @@ fn the_name_of_a_test_has_no_values_from_the_command() {
             &["sh", "-c", "k6 run -e PASSWORD=hunter2 orders.js >/dev/null"][..],
             "orders.js",
         ),
-        (&["sh", "-c", "k6 run orders.js # $TMINUS_INDEX hunter2"], "sh"),
+        (&["sh", "-c", "k6 run orders.js; : $TMINUS_INDEX hunter2"], "sh"),
         (&["sh", "load.sh", "PASSWORD=hunter2"], "orders.js"),
         (&["sh", "load.sh"], "load.sh"),
     ] {

@@ -24,7 +24,7 @@ fn run(directory: &Path, runners: usize, variables: &[(&str, &str)]) -> Output {
             .arg(k6());
     }
     command
-        .arg("run")
+        .args(["run", "--user-agent=shopper"])
         .arg(script("handle_summary").join("report.js"))
         .current_dir(work)
         .env("K6_NO_USAGE_REPORT", "true")
@@ -60,6 +60,7 @@ fn handle_summary_gets_the_sum_of_all_runners_in_the_shape_of_k6() {
     let directory = TempDir::new().expect("there is room");
     run(directory.path(), 0, &[]);
     let of_k6 = data(&directory.path().join("work/data.json"));
+    let options_in_k6 = data(&directory.path().join("work/options.json"));
 
     let output = run(directory.path(), 3, &[]);
     let stdout = String::from_utf8_lossy(&output.stdout);
@@ -68,6 +69,8 @@ fn handle_summary_gets_the_sum_of_all_runners_in_the_shape_of_k6() {
     assert_eq!(stderr.matches("36 orders of all").count(), 1, "{stderr}");
     let files = directory.path().join("work/out/handleSummary");
     let of_all = data(&files.join("data.json"));
+    assert_eq!(data(&files.join("options.json")), options_in_k6);
+    assert!(!stderr.contains("test aborted"), "{stderr}");
     let metrics_of_k6 = of_k6["metrics"].as_object().expect("it has them");
     for (name, metric) in metrics_of_k6 {
         assert_eq!(shape(&of_all["metrics"][name]), shape(metric), "{name}");

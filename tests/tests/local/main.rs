@@ -23,6 +23,7 @@ mod long_tests;
 mod manual;
 mod merged_result;
 mod metric_types;
+mod once_per_test;
 mod over_time;
 mod plain_k6_answers;
 mod random_scripts;

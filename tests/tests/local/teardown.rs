@@ -93,7 +93,7 @@ fn its_error_and_that_of_setup_take_no_secrets_into_the_result() {
 
 #[test]
 fn a_runner_that_waits_for_it_still_aborts_the_others() {
-    let mut run = Run::start(&["--on-failure", "abort"], "LOAD=abort");
+    let mut run = Run::start(&[], "LOAD=abort");
     let output = run.scheduler.ends_with(108);
     assert!(run.times("load").is_empty(), "{output}");
     assert_eq!(run.times("teardown").len(), 2, "{output}");

@@ -107,7 +107,7 @@ const CASES: &[Case] = &[
     // The only threshold holds, and is not the reason.
     Case {
         script: "aborts-itself",
-        options: TWO_RUNNERS,
+        options: &["--runners=2", "--on-failure=continue"],
         variables: &[],
         code: 108,
         says: &["✗ failed with exit code 108: runner-1, runner-2: test aborted: no shop is open"],

@@ -41,7 +41,7 @@ impl LoadTest {
         self.script.has_teardown && self.wants_teardown() && !self.is_only_runner
     }
 
-    pub(super) fn k6_runs_setup(&self) -> bool {
+    pub fn k6_runs_setup(&self) -> bool {
         self.setup == Setup::K6 && self.script.wants_setup()
     }
 

@@ -144,8 +144,12 @@ impl K6Call {
         options.in_command =
             Some(InCommand { test_name, working_directory: self.working_directory.clone() });
         options.command.clone_from(&self.words);
-        // They are in the environment, where the command may have changed them.
-        options.env.clear();
+        for (name, value) in &mut options.env {
+            // The command may have changed it.
+            if let Ok(current) = env::var(name) {
+                *value = current;
+            }
+        }
         // `tminus local` prints the JSON in the end.
         options.test.result.output = Output::Text;
         options.test.result.is_output_of_k6 = true;

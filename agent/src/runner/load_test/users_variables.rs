@@ -1,0 +1,40 @@
+//! Makes `tminus local -e` work like k6's own flag `-e`.
+//!
+//! The values are in the environment, where other users of the machine cannot see them. They become flags only if the
+//! script would not get them otherwise.
+
+use std::env;
+
+use program::K6Command;
+use program::k6_command::NAMES_OF_ENV_FLAGS;
+
+pub fn with_users_variables(k6: K6Command) -> K6Command {
+    // A program before k6, such as `sudo` or `env -i`, may clear the environment.
+    let is_started_directly = k6.program == 0;
+    if is_started_directly && k6.switch("include-system-env-vars") != Some(false) {
+        return k6;
+    }
+    let names = env::var(NAMES_OF_ENV_FLAGS).unwrap_or_default();
+    let own_flags = k6.values("env");
+    let mut variables = Vec::new();
+    for name in names.split(',') {
+        let has_own_flag = own_flags
+            .iter()
+            .any(|flag| flag.split('=').next() == Some(name));
+        if is_accepted_by_k6(name)
+            && !has_own_flag
+            && let Ok(value) = env::var(name)
+        {
+            variables.push((name, value));
+        }
+    }
+    k6.with_env_flags(&variables)
+}
+
+fn is_accepted_by_k6(name: &str) -> bool {
+    let begins_well = name.starts_with(|char: char| char.is_ascii_alphabetic() || char == '_');
+    begins_well
+        && name
+            .chars()
+            .all(|char| char.is_ascii_alphanumeric() || char == '_')
+}

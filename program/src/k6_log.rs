@@ -1,0 +1,24 @@
+//! Tells the script's lines in k6's log from k6's own.
+
+/// The agent's modules log this right before they call the script's handleSummary(), followed by whose metrics it gets.
+pub const BEFORE_HANDLE_SUMMARY: &str = "handleSummary() gets the metrics of";
+
+/// Whether the script wrote this entry with `console.log()` or the like.
+pub fn is_from_console(line: &str) -> bool {
+    has_source(line, "console")
+}
+
+/// Whether k6 wrote this line about its own process, and not for the script or its exceptions. Always false with
+/// `--log-format=raw`, where all lines look alike.
+pub fn is_about_k6(line: &str) -> bool {
+    let is_text_entry = line.starts_with("time=\"") && line.contains(" level=");
+    let is_json_entry =
+        line.starts_with('{') && line.contains(r#""level":"#) && line.contains(r#""msg":"#);
+    (is_text_entry || is_json_entry) && !is_from_console(line) && !has_source(line, "stacktrace")
+}
+
+fn has_source(line: &str, source: &str) -> bool {
+    // In a message, JSON escapes the quotes.
+    let is_in_json = line.contains(&format!(r#""source":"{source}""#));
+    is_in_json || line.trim_end().ends_with(&format!(" source={source}"))
+}
