@@ -78,7 +78,7 @@ pub struct RunOptions {
     #[arg(value_name = "N", long)]
     index: Option<u32>,
     /// Number of runners in the clusters before this one, if a load test runs in several
-    #[arg(value_name = "N", long, default_value_t = 0, hide = true)]
+    #[arg(value_name = "N", long, default_value_t = 0)]
     first_index: u32,
     #[command(flatten)]
     pub settings: StageSettings,
@@ -251,8 +251,8 @@ pub struct ClockSource {
     /// accurate clock]
     #[arg(value_name = "TIME", long, value_parser = humantime::parse_duration)]
     pub max_clock_error: Option<Duration>,
-    /// Reject a clock whose error is unknown
-    #[arg(long, hide = true)]
+    /// Do not start if the clock's error is unknown or too large, even with `--ntp auto`
+    #[arg(long)]
     pub require_ntp: bool,
 }
 
