@@ -139,6 +139,8 @@ async fn run_k6(
     reporter.change(|report| {
         // With `--find-limit`, the scheduler needs to know which part of the script's load this runner generates.
         report.scaled_load = test.scaled_load(options);
+        report.ramp_foot = test.ramp_foot(options);
+        report.skipped = options.settings.skipped().unwrap_or_default();
         report.arrivals = Some(test.arrivals(options));
         report.samples_may_not_fit = test.samples_may_not_fit;
         report.repeated_number = test.script.repeated_number(options.split);

@@ -14,6 +14,7 @@
 //! | | `errors`, `protocols`, `first_failures`, a Gauge's time | the last error, as the report's reason |
 //! | | `unknown_types` | such a metric is reported as a Trend |
 //! | 0.8 | `lag`, `clock_steps`, `has_bursts`, a scenario's new VUs | unknown |
+//! | | [`Feature::ReportedCut`], `ramp_foot`, `teardown_metrics`, `skipped_failures` | unknown |
 //! | | `breakdown` | the requests by protocol come from k6's metrics; by scenario and group they are unknown |
 //! | | `setup_timeout`, `repeated_number` | setup() does not wait for `--at`; no warning |
 //! | | `has_setup_failed` | derived from the reason |
@@ -36,8 +37,10 @@ pub enum Feature {
     PlannedLoad,
     /// Counting exceptions.
     Exceptions,
-    /// `--warm-up`
+    /// `--warm-up` and `--skip-first`
     WarmUp,
+    /// Reporting its `--skip-first` before the start.
+    ReportedCut,
     /// Reporting that setup() has failed.
     FailedSetup,
 }
@@ -49,7 +52,7 @@ impl Feature {
             Self::SharedSetup | Self::LiveMetrics => 3,
             Self::ScaledLoad | Self::PlannedLoad | Self::Exceptions => 4,
             Self::WarmUp => 7,
-            Self::FailedSetup => 8,
+            Self::ReportedCut | Self::FailedSetup => 8,
         };
         let mut numbers = version.split('.').map(str::parse::<u32>);
         match (numbers.next(), numbers.next()) {

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::clean::{clean_count, clean_texts, first_clean_line};
 use crate::load_part::LARGEST_DENOMINATOR;
-use crate::measurements::{Arrivals, deflate, inflate};
+use crate::measurements::{Arrivals, RampFoot, deflate, inflate};
 use crate::store::{MOST_PARTS, decode};
 use crate::{
     ClockSteps, Interval, LoadPart, MAX_OFFSET, Plan, RepeatedNumber, RunnerName, StageName,
@@ -127,6 +127,12 @@ pub struct Report {
     /// 0.4 cannot do that, and never set it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub scaled_load: Option<ScaledLoad>,
+    /// Set if this runner's warm-up ends far below the peak of a ramp.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub ramp_foot: Option<RampFoot>,
+    /// How much of the test's beginning this runner leaves out (`--skip-first`).
+    #[serde(default, skip_serializing_if = "Duration::is_zero")]
+    pub skipped: Duration,
     /// The beat of this runner's arrival rates. None if its agent cannot start at an offset.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub arrivals: Option<Arrivals>,

@@ -20,6 +20,7 @@ mod quorum;
 mod repeated_numbers;
 mod runner_slots;
 mod runners_time;
+mod settings_check;
 mod setup_time;
 mod setup_turns;
 mod stage_options;
@@ -96,6 +97,8 @@ pub struct Run<P> {
     pub supervisor: Option<Rc<dyn Supervisor>>,
     /// What a later scheduler needs in order to give the same verdict. It is stored with each stage.
     pub rules: Option<String>,
+    /// The cut that the main test's runners must make (`--skip-first`).
+    pub skip_first: Option<Duration>,
     quorum: Quorum,
     signals: Signals,
     /// When this program received the first signal to stop.
@@ -128,6 +131,7 @@ impl<P: Backend> Run<P> {
             options,
             supervisor: None,
             rules: None,
+            skip_first: None,
             quorum,
             signals,
             stopped_at: None,

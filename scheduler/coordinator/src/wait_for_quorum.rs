@@ -4,9 +4,9 @@ use std::collections::HashSet;
 use std::time::Duration;
 
 use chrono::Utc;
-use model::{Error, GroupedRunners, Runner, StageKind, Status, Stuck};
+use model::{Error, Runner, StageKind, Status, Stuck};
 use program::warn_once;
-use protocol::{Feature, Message, Plan, Published, RENEW_EVERY};
+use protocol::{Message, Plan, Published, RENEW_EVERY};
 use tokio::time::sleep;
 use tracing::info;
 
@@ -14,7 +14,7 @@ use crate::follow::has_aborted_test;
 use crate::quorum::{Verdict, count_awaiting_setup, count_ready};
 use crate::{
     Backend, ConditionTimer, Others, Publishing, Run, WaitFor, interleave, machine_now,
-    memory_notes, progress, repeated_numbers, setup_turns,
+    memory_notes, progress, repeated_numbers, settings_check, setup_turns,
 };
 
 /// The progress line appears only after this time, because it is not needed if all runners are ready at once.
@@ -93,6 +93,9 @@ impl<P: Backend> Run<P> {
             if gathering.waited > SHOW_PROGRESS_AFTER || self.is_queued {
                 self.show_waiting_progress(&mut gathering, queued_for);
             }
+            if let Some(skipped) = self.skip_first {
+                settings_check::check_cut(&self.outcome.runners, self.outcome.kind, skipped)?;
+            }
             let has_enough_runners = self.decide_on_start(&mut gathering)?;
             if has_enough_runners {
                 repeated_numbers::warnings(&self.outcome)
@@ -109,7 +112,7 @@ impl<P: Backend> Run<P> {
                     supervisor.check_runners(&self.outcome)?;
                 }
                 if let Some(plan) = self.publish_plan(wait_for).await? {
-                    self.warn_of_old_agents();
+                    self.warn_of_runners();
                     self.warn_of_memory();
                     return Ok(plan);
                 }
@@ -152,12 +155,12 @@ impl<P: Backend> Run<P> {
         self.show_progress(&line, log_every);
     }
 
-    fn warn_of_old_agents(&mut self) {
+    fn warn_of_runners(&mut self) {
         for note in setup_turns::notes_on_old_agents(&self.outcome.runners, &self.published) {
             self.say(&note);
         }
         if self.outcome.kind == StageKind::AddedWarmUp {
-            for note in notes_on_agents_without_warm_up(&self.outcome.runners) {
+            for note in settings_check::warnings_of_warm_up(&self.outcome.runners) {
                 warn_once(note);
             }
         }
@@ -303,22 +306,6 @@ impl<P: Backend> Run<P> {
             GIVE_UP_ENDED_AFTER
         }
     }
-}
-
-fn notes_on_agents_without_warm_up(runners: &[Runner]) -> Vec<String> {
-    let mut old_agents = GroupedRunners::default();
-    for runner in runners {
-        if let Some(report) = &runner.report
-            && report.lacks(Feature::WarmUp)
-        {
-            let version = &report.version;
-            let text = format!(
-                "tminus-agent {version} does not know --warm-up, so it may run the whole test, with its thresholds"
-            );
-            old_agents.add(&runner.name, text);
-        }
-    }
-    old_agents.lines()
 }
 
 /// Whether a runner ended before its first report, for example because of an error in the script.

@@ -149,6 +149,10 @@ fn line(summary: &Summary, finding: &Finding, names_stage: bool) -> Option<Strin
         Finding::IdleScenarios(names) => {
             format!("the warm-up was too light or too short to run {}", names.join(", "))
         }
+        Finding::SkippedScenarios(names) => format!(
+            "no iteration of {} was judged: start such a scenario after --skip-first, or put `warm` in its name",
+            names.join(", ")
+        ),
         Finding::MixedTypes(metric) => {
             format!("{metric} is not added up, because its type differs between the scripts")
         }

@@ -66,6 +66,9 @@ pub fn warning_text(summary: &Summary, finding: &Finding) -> Option<String> {
             "a runner was overloaded".to_owned()
         }
         Finding::Runner(_, RunnerFinding::ClockSet(_)) => "a runner's clock was set".to_owned(),
+        Finding::SkippedScenarios(names) => {
+            format!("--skip-first left out all of {}", names.join(", "))
+        }
         Finding::TargetDisrupted => target_warning(summary)?,
         _ => return None,
     })

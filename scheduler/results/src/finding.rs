@@ -121,6 +121,8 @@ pub enum Finding {
     UnreachableLocalhost(String),
     /// These scenarios did not run in a warm-up.
     IdleScenarios(Vec<String>),
+    /// `--skip-first` has left out all iterations of these scenarios.
+    SkippedScenarios(Vec<String>),
     /// The scripts have metrics of different types with this name.
     MixedTypes(String),
 
@@ -210,6 +212,7 @@ impl Finding {
             | Self::FailedChecks { .. }
             | Self::FailedRequests { .. }
             | Self::Outage(_)
+            | Self::SkippedScenarios(_)
             | Self::TargetDisrupted => Severity::Warning,
 
             Self::Progress(_)

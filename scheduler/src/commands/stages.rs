@@ -72,6 +72,7 @@ pub async fn start_stages(
     if options.has_threshold_on_target() && !target.is_wanted() {
         warn_once("a threshold on target_restarts needs --observe, so this test cannot pass");
     }
+    run.skip_first = options.skip_first;
     // Remove an earlier run's results. `prepare_results` does that only for stages that are known in advance.
     for stage in stages {
         if let Some(directory) = results_directory(options, &stage.name, run.backend.names(stage)) {

@@ -4,7 +4,7 @@ use std::fs;
 use std::time::Duration;
 
 use serde_json::Value;
-use tminus_tests::{Local, Process, number, script};
+use tminus_tests::{Local, Process, Run, number, script};
 
 use crate::stage_failures;
 
@@ -106,7 +106,7 @@ fn the_cut_turns_no_failure_into_a_pass() {
         ("FAILS=smoke", 99, "it fails in the scenario smoke"),
         ("FAILS=setup", 99, "it fails in setup()"),
         ("FAILS=smoke CHECKS_LOAD=no", 99, "--skip-first left out all its samples"),
-        ("FAILS=beginning", 0, "1 of 1 threshold holds"),
+        ("FAILS=beginning", 0, "--skip-first left out all of smoke"),
     ];
     let started = cases.map(|(variables, ..)| {
         let local = Local::default();
@@ -121,6 +121,16 @@ fn the_cut_turns_no_failure_into_a_pass() {
 }
 
 #[test]
+fn a_cut_that_a_runner_would_not_make_is_refused_before_the_start() {
+    let run = Run::default();
+    let mut scheduler = run.start(&["--runners", "1", "--wait", "--skip-first", "1s"]);
+    let _agent = run.agent("a", &[]);
+    let output = scheduler.ends_with(64);
+    assert!(output.contains("TMINUS_SKIP_FIRST=1s"), "{output}");
+    assert!(!output.contains("starts at"), "{output}");
+}
+
+#[test]
 fn a_warm_up_says_what_it_reaches_and_tags_its_samples_and_ends_quietly() {
     let local = Local::default();
     let scenario = "export const options = { stages: [{ duration: '1m', target: 40 }], vus: 8 };";
@@ -131,6 +141,7 @@ fn a_warm_up_says_what_it_reaches_and_tags_its_samples_and_ends_quietly() {
     fs::write(local.directory.path().join("ramp.js"), code).expect("there is room");
     let options = "ramp.js --runners 2 --warm-up 25%,3s --late-tolerance 1m -- --out json";
     let output = local.start(&[], options).ends_with(107);
+    assert!(output.contains("at 2 of 10 VUs"), "{output}");
     assert!(!output.contains("interrupted"), "{output}");
     let log = fs::read_to_string(local.directory.path().join("out/warm-up/runner-1.log"));
     assert!(

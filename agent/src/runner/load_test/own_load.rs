@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use protocol::measurements::Arrivals;
+use protocol::measurements::{Arrivals, RampFoot};
 use protocol::{LoadPart, ScaledLoad};
 
 use super::LoadTest;
@@ -41,6 +41,14 @@ impl LoadTest {
                 Some(LoadPart::of_vus((part.share() * vus as f64).round(), vus));
         }
         changed
+    }
+
+    /// How far a warm-up with a time gets on the script's ramps. None if that is far enough.
+    pub fn ramp_foot(&self, options: &RunOptions) -> Option<RampFoot> {
+        let settings = &options.settings;
+        self.script
+            .load
+            .lowest_ramp_foot(settings.load?.share(), settings.stop_after?)
     }
 
     /// The beat of the arrival rates that must be interleaved with those of other runners.

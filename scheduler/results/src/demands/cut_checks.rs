@@ -36,6 +36,10 @@ impl Summary {
         if let Some(obstacle) = self.obstacle_of_test(results, skipped) {
             self.findings
                 .push(Finding::NotEvaluated(Demand::SkipFirst, obstacle));
+        } else if !left_out.is_empty() {
+            let names = left_out.iter().map(ScenarioRow::full_name);
+            self.findings
+                .push(Finding::SkippedScenarios(names.collect()));
         }
     }
 

@@ -1,0 +1,91 @@
+//! What users must know before the start about how the runners apply `--warm-up` and `--skip-first`.
+
+use std::time::Duration;
+
+use model::{Error, GroupedRunners, Runner, StageKind, Status, Waiting};
+use protocol::measurements::RampFoot;
+use protocol::{Feature, Report, SKIP_VARIABLE};
+
+/// For the stage of `--warm-up`.
+pub fn warnings_of_warm_up(runners: &[Runner]) -> Vec<String> {
+    let mut warnings = GroupedRunners::default();
+    for (runner, report) in prepared(runners) {
+        if report.lacks(Feature::WarmUp) {
+            let version = &report.version;
+            let text = format!(
+                "tminus-agent {version} does not know --warm-up, so it may run the whole test, with its thresholds"
+            );
+            warnings.add(&runner.name, text);
+        } else if let Some(RampFoot { reached, peak, is_rate }) = report.ramp_foot {
+            let unit = if is_rate { "iterations per minute" } else { "VUs" };
+            let text = format!(
+                "the warm-up ends early in a ramp, at {reached} of {peak} {unit}: give it more time, or use \
+                 --skip-first, which suits ramps"
+            );
+            warnings.add(&runner.name, text);
+        }
+    }
+    warnings.lines()
+}
+
+/// Fails if a runner of this stage shows that the main test would not leave out the time `skipped`.
+pub fn check_cut(runners: &[Runner], kind: StageKind, skipped: Duration) -> Result<(), Error> {
+    // The stage of `--warm-up` has the main test's agent, but not its settings.
+    let has_agent_of_main_test = matches!(kind, StageKind::Main | StageKind::AddedWarmUp);
+    for (runner, report) in prepared(runners) {
+        let is_too_old = report.lacks(Feature::WarmUp) && !skipped.is_zero();
+        let has_other_cut = !report.lacks(Feature::ReportedCut) && report.skipped != skipped;
+        let why = if is_too_old && has_agent_of_main_test {
+            format!("it has tminus-agent {}, and needs 0.7 or later", report.version)
+        } else if has_other_cut && kind == StageKind::Main {
+            format!("start its agent with {SKIP_VARIABLE}={}", humantime::format_duration(skipped))
+        } else {
+            continue;
+        };
+        return Err(Error::Usage(format!("{} cannot apply --skip-first: {why}", runner.name)));
+    }
+    Ok(())
+}
+
+/// The runners that have read their test, with their reports.
+fn prepared(runners: &[Runner]) -> impl Iterator<Item = (&Runner, &Report)> {
+    runners
+        .iter()
+        .filter(|runner| matches!(runner.status, Status::Ready | Status::Waiting(Waiting::Setup)))
+        .filter_map(|runner| Some((runner, runner.report.as_deref()?)))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use protocol::{StageName, VERSION};
+
+    use super::*;
+
+    #[test]
+    fn a_runner_that_would_not_make_the_cut_is_refused() {
+        for (version, seconds, kind, expected) in [
+            (VERSION, 30, StageKind::Main, ""),
+            (VERSION, 0, StageKind::Main, "TMINUS_SKIP_FIRST=30s"),
+            (VERSION, 20, StageKind::Main, "TMINUS_SKIP_FIRST=30s"),
+            (VERSION, 0, StageKind::AddedWarmUp, ""),
+            ("0.7.0", 0, StageKind::Main, ""),
+            ("0.6.0", 0, StageKind::Main, "needs 0.7"),
+            ("0.6.0", 0, StageKind::AddedWarmUp, "needs 0.7"),
+            ("0.6.0", 0, StageKind::OwnWarmUp, ""),
+        ] {
+            let mut report = Report::new(&StageName::main(), &"a".into());
+            report.version = version.to_owned();
+            report.skipped = Duration::from_secs(seconds);
+            let runner = Runner::new(&"a".into(), Some(Arc::new(report)), Status::Ready);
+            let checked = check_cut(&[runner], kind, Duration::from_secs(30));
+            let mistake = checked
+                .err()
+                .map(|error| error.to_string())
+                .unwrap_or_default();
+            assert!(mistake.contains(expected), "{mistake}");
+            assert_eq!(mistake.is_empty(), expected.is_empty(), "{version} {kind:?}: {mistake}");
+        }
+    }
+}
