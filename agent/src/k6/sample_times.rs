@@ -110,21 +110,17 @@ impl SampleTimes {
 
     fn place_in_likeliest_period(&mut self, stamp: i64) -> i64 {
         let expected = self.now - self.lag;
-        let mut fitting_periods = 0;
-        let mut likeliest = stamp;
-        let mut best_rank = (true, u64::MAX);
-        for period in &self.periods {
-            let time = stamp.saturating_sub(period.ahead);
-            let fits = (period.from..=period.until).contains(&time);
-            fitting_periods += usize::from(fits);
-            // A period that fits comes first, and among those the one that is closest to the other samples.
-            let rank = (!fits, time.abs_diff(expected));
-            if rank < best_rank {
-                best_rank = rank;
-                likeliest = time;
-            }
-        }
-        let is_certain = fitting_periods == 1 || likeliest.abs_diff(expected) <= USUAL_DISORDER;
+        let time_in = |period: &Period| stamp.saturating_sub(period.ahead);
+        let distance = |time: &i64| time.abs_diff(expected);
+        let fitting_periods = self
+            .periods
+            .iter()
+            .filter(|period| (period.from..=period.until).contains(&time_in(period)));
+        let has_one_fit = fitting_periods.clone().count() == 1;
+        let closest_fit = fitting_periods.map(time_in).min_by_key(distance);
+        let closest_of_all = self.periods.iter().map(time_in).min_by_key(distance);
+        let likeliest = closest_fit.or(closest_of_all).expect("it is never empty");
+        let is_certain = has_one_fit || distance(&likeliest) <= USUAL_DISORDER;
         if !is_certain {
             self.unplaced_samples += 1;
         }

@@ -151,6 +151,11 @@ impl Member {
         self.address.cluster.name.as_deref()
     }
 
+    /// The name of a runner's pod. `None` if the runner is in another cluster than this Job.
+    pub fn pod_of(&self, runner: &RunnerName) -> Option<RunnerName> {
+        pod_name(self.cluster_name(), runner)
+    }
+
     /// The name of the Job's script. A script goes by the name of its Job.
     fn script(&self) -> String {
         // With `generateName`, leave out the random suffix, so that the name is the same in each run.

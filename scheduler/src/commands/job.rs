@@ -134,23 +134,17 @@ async fn end_job_if_over(
         return None;
     }
     // Unlike `end_job_at_once`, this first gives the pods time to finish by themselves.
-    end_job(member, &reporting_pods(run)).await
+    end_job(member, &reporting_pods(run, member)).await
 }
 
-/// The names of the pods whose agent has reported.
-fn reporting_pods(run: &Run<Jobs>) -> BTreeSet<String> {
+/// The names of the pods in this Job's cluster whose agent has reported.
+fn reporting_pods(run: &Run<Jobs>, member: &Member) -> BTreeSet<String> {
     let mut pods = BTreeSet::new();
     for runner in &run.outcome.runners {
-        if runner.report.is_some() {
-            // With several clusters, a runner's name is `CLUSTER/POD`.
-            pods.extend(
-                runner
-                    .name
-                    .to_string()
-                    .rsplit('/')
-                    .next()
-                    .map(str::to_owned),
-            );
+        if runner.report.is_some()
+            && let Some(pod) = member.pod_of(&runner.name)
+        {
+            pods.insert(pod.to_string());
         }
     }
     pods
