@@ -293,6 +293,7 @@ impl<P: Backend> Run<P> {
         self.are_reports_current = snapshot.is_current;
         if let Some(reason) = &self.published.abort
             && !self.has_forwarded_abort
+            && !P::IS_ONE_MACHINE
         {
             // Publish the abort everywhere, because it may have reached only one of several clusters.
             self.has_forwarded_abort = true;
