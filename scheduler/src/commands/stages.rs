@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use coordinator::{Backend, Others, Run, WaitFor, outcome_before_start};
 use kubernetes::observe::Observation;
-use model::{Error, Outcome, Stage, on_file};
+use model::{Error, Outcome, Stage, StageKind, on_file};
 use program::terminal::print_error_line;
 use program::warn_once;
 use protocol::{Feature, RunMessage, ScriptSummary, StageName};
@@ -89,6 +89,9 @@ pub async fn start_stages(
         let summary = Rc::new(run_stage(run, options, &start, target).await?);
         earlier.push(summary.clone());
         if !can_go_on(run, &summary).await {
+            if stage.kind == StageKind::AddedWarmUp {
+                print_error_line("the main test does not run, because the warm-up did not pass");
+            }
             for stage in &earlier_stages[index + 1..] {
                 write_not_started(run, options, stage, &earlier);
             }
