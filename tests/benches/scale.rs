@@ -205,8 +205,12 @@ async fn replay(store: Store, runner: RunnerName, reports: Arc<Vec<Report>>, pau
             start: start.map(|(_, plan)| Start { at: plan.start_at, ..Start::default() }),
             ..due.clone()
         };
-        let is_written = store.publish_report(&report).await.is_ok();
-        if is_written && report.phase == Phase::Finished {
+        if store.publish_report(&report).await.is_err() {
+            // Like an agent, try again within 2 s.
+            time::sleep(pause).await;
+            continue;
+        }
+        if report.phase == Phase::Finished {
             return;
         }
         // A runner reports at once when it starts and when its load ends.
