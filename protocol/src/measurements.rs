@@ -76,7 +76,7 @@ pub struct RunnerResult {
     /// The thresholds from `--threshold` that the script has too, such as `checks: rate>0.9`.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub repeated_thresholds: Vec<String>,
-    /// The metrics with thresholds of which `--skip-first` leaves no samples, or only those of teardown().
+    /// The metrics that have thresholds, but no samples after the cut of `--skip-first`, except from teardown().
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub skipped_metrics: Vec<String>,
     /// With `--skip-first`: the metrics with thresholds whose judged samples all come from teardown().

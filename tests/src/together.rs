@@ -13,7 +13,7 @@ const MOST_ROUNDS: usize = 25;
 /// The unit of the times in `/proc/stat`.
 const TICK: Duration = Duration::from_millis(10);
 
-/// Calls `start` until it has five starts of each way. It starts runners in one or more ways, and returns for each the
+/// Calls `run_round` until it has five starts of each way. It starts runners in one or more ways, and returns for each the
 /// time from the first runner's first request to the last runner's. Nothing else may be using the CPUs.
 ///
 /// The host of a virtual machine can stop its CPUs for a tenth of a second. A start that was too wide only by such time
@@ -23,16 +23,17 @@ const TICK: Duration = Duration::from_millis(10);
 /// If a median is 25 ms or more, or if too few starts were undisturbed.
 #[track_caller]
 pub fn assert_median_start_is_together<const WAYS: usize>(
-    mut start: impl FnMut() -> [Range<Instant>; WAYS],
+    mut run_round: impl FnMut() -> [Range<Instant>; WAYS],
 ) {
     let mut spreads_by_way = [(); WAYS].map(|()| Vec::new());
     let mut disturbed = Vec::new();
     for _round in 0..MOST_ROUNDS {
-        let (starts, steal_time) = StealTime::record(&mut start);
+        let (starts, steal_time) = StealTime::record(&mut run_round);
         for (start, spreads) in starts.iter().zip(&mut spreads_by_way) {
             let spread = start.end - start.start;
-            let stolen = steal_time.during(start);
-            if spread >= WIDEST_MEDIAN && spread.saturating_sub(stolen) < WIDEST_MEDIAN {
+            let spread_without_steal = spread.saturating_sub(steal_time.during(start));
+            let is_disturbed = spread >= WIDEST_MEDIAN && spread_without_steal < WIDEST_MEDIAN;
+            if is_disturbed {
                 disturbed.push(spread);
             } else if spreads.len() < STARTS {
                 spreads.push(spread);
@@ -51,7 +52,7 @@ pub fn assert_median_start_is_together<const WAYS: usize>(
     }
 }
 
-/// Readings of the total time for which the host has kept this machine's CPUs from running.
+/// Readings of the steal time so far: how long the host has paused this machine's CPUs.
 struct StealTime(Vec<(Instant, Duration)>);
 
 impl StealTime {

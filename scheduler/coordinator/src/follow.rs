@@ -212,7 +212,10 @@ impl<P: Backend> Run<P> {
             return self.options.on_lost == Others::Abort;
         }
         // One big k6 would end in these cases. The runner itself may still be alive, waiting to run teardown().
-        if runner.ended_by_threshold() || runner.ended_by_overload() || has_aborted_test(runner) {
+        if runner.ended_by_threshold()
+            || runner.ended_by_overload()
+            || runner.ended_by_script_abort()
+        {
             return self.options.on_failure != Some(Others::Continue);
         }
         let is_about_to_fail = runner
@@ -249,12 +252,6 @@ impl<P: Backend> Run<P> {
         }
         Err(Error::Aborted(reason))
     }
-}
-
-/// Whether the runner's script called `exec.test.abort()`.
-pub(super) fn has_aborted_test(runner: &Runner) -> bool {
-    let report = runner.report.as_ref();
-    report.is_some_and(|report| report.ended_by_script_abort())
 }
 
 /// Whether a runner that has ended has also sent its last report.

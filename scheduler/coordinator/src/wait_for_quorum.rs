@@ -10,7 +10,6 @@ use protocol::{Message, Plan, Published, RENEW_EVERY};
 use tokio::time::sleep;
 use tracing::info;
 
-use crate::follow::has_aborted_test;
 use crate::quorum::{Verdict, count_awaiting_setup, count_ready};
 use crate::{
     Backend, ConditionTimer, Others, Publishing, Run, WaitFor, interleave, machine_now,
@@ -252,7 +251,7 @@ impl<P: Backend> Run<P> {
             minimum_ready_for = Duration::MAX;
         }
         // exec.test.abort() in setup() stops the test even if the other runners would be enough.
-        let is_aborted = runners.iter().any(has_aborted_test)
+        let is_aborted = runners.iter().any(Runner::ended_by_script_abort)
             && self.options.on_failure != Some(Others::Continue);
         let verdict = if is_aborted {
             Verdict::Impossible

@@ -182,6 +182,13 @@ impl Runner {
             .is_some_and(|report| report.ended_by_overload())
     }
 
+    /// Whether the runner's script called `exec.test.abort()`.
+    pub fn ended_by_script_abort(&self) -> bool {
+        self.report
+            .as_ref()
+            .is_some_and(|report| report.ended_by_script_abort())
+    }
+
     /// Whether the runner itself failed. A failed threshold does not count.
     pub fn has_failed(&self) -> bool {
         match &self.status {

@@ -160,7 +160,7 @@ pub enum Demand {
 pub enum Obstacle {
     NoSamples,
     AllSamplesSkipped,
-    /// It fails in this scenario, or in setup(), all of which `--skip-first` has left out.
+    /// It fails in this scenario or in setup(), which `--skip-first` left out entirely.
     FailedBeforeCut(String),
     NoSuchStatistic,
     MixedTypes,
