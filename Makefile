@@ -54,6 +54,13 @@ test: ## Runs the unit tests, and both programs with the real k6 and chronyd; wi
 	$(CARGO_TEST) --tests -- --test-threads $(TEST_THREADS) --skip alone::
 	$(CARGO_TEST) --test local -- --test-threads 1 alone::
 
+.PHONY: test-slow
+test-slow: ## Runs the few tests that are too slow for `make test`: whole searches for a limit, and the largest tables
+	@tools/get.sh k6 >/dev/null
+	cargo build $(LOCKED) --workspace --bins --tests
+	@# wrong_clocks is ignored where it cannot run.
+	$(CARGO_TEST) --tests -- --test-threads $(TEST_THREADS) --ignored --skip wrong_clocks::
+
 .PHONY: test-unit
 test-unit: ## Runs only the unit tests, which need nothing but Rust
 	$(CARGO_TEST) --lib --bins
@@ -75,7 +82,8 @@ test-cluster: ## Runs the tests on a real Kubernetes, as root; with another vers
 	@tools/get.sh metrics-server prometheus >/dev/null
 	$(BUILD_STATIC)
 	cargo build $(LOCKED) --workspace --bins --test cluster
-	$(IN_CLUSTER) $(CARGO_TEST) --test cluster --offline -- --test-threads 4 \
+	@# These tests start dozens of pods at once on one node, so any runner can be seconds late.
+	TMINUS_LATE_TOLERANCE=1m $(IN_CLUSTER) $(CARGO_TEST) --test cluster --offline -- --test-threads 4 \
 		--skip alone:: --skip api_server_away:: --skip target:: --skip two_clusters:: --skip arm64::
 	$(IN_CLUSTER) $(CARGO_TEST) --test cluster --offline -- --test-threads 3 target::
 	$(IN_CLUSTER) $(CARGO_TEST) --test cluster --offline -- api_server_away::

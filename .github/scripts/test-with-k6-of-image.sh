@@ -11,4 +11,4 @@ chmod o+x "$directory"
 gh release download "v$version" --repo grafana/k6 --pattern '*linux-amd64.tar.gz' --output - |
     tar --extract --gzip --strip-components 1 --directory "$directory"
 # The same settings as in .ci/run, so that nothing is compiled again.
-CI=true CARGO_INCREMENTAL=0 K6=$directory/k6 .github/scripts/as-root.sh make test test-cluster
+CI=true CARGO_INCREMENTAL=0 K6=$directory/k6 .github/scripts/as-root.sh make test test-slow test-cluster

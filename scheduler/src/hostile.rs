@@ -198,6 +198,7 @@ fn any_lease_is_shown_as_text_or_refused() {
 
 /// Unlike the test above, this one covers every field of a report.
 #[test]
+#[ignore = "slow: make test-slow"]
 fn each_field_may_have_any_value() {
     let report = report();
     let mut paths = Vec::new();

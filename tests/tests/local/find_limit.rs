@@ -64,6 +64,7 @@ impl Search {
 }
 
 #[test]
+#[ignore = "slow: make test-slow"]
 fn the_limit_is_found_whatever_the_target_does_above_it() {
     let steep = Limited::new(80.0, Overload::Queue);
     let soft = Limited::new(80.0, Overload::Slower);
@@ -101,6 +102,7 @@ fn the_limit_is_found_whatever_the_target_does_above_it() {
 }
 
 #[test]
+#[ignore = "slow: make test-slow"]
 fn a_load_of_which_much_is_refused_does_not_hold() {
     // It answers the first request, and refuses all others.
     let refuses_from_the_start = 0.001;

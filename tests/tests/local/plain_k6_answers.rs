@@ -191,6 +191,7 @@ fn start(case: &Case, directory: &Path) -> Process {
 }
 
 #[test]
+#[ignore = "slow: make test-slow"]
 fn the_answer_is_that_of_plain_k6() {
     let mut wrong: Vec<String> = Vec::new();
     let mut cases = Vec::from_iter(&CASES);
