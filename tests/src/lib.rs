@@ -52,11 +52,14 @@ const LIMIT: Duration = Duration::from_secs(180);
 pub fn until<T>(what: &str, mut find: impl FnMut() -> Option<T>) -> T {
     let began = Instant::now();
     loop {
+        let asked_at = Instant::now();
         if let Some(found) = find() {
             return found;
         }
         assert!(began.elapsed() < LIMIT, "waited in vain for {what}");
-        sleep(Duration::from_millis(20));
+        // A costly question, such as one to kubectl, must leave the CPUs to what it waits for.
+        let pause = 3 * asked_at.elapsed();
+        sleep(pause.clamp(Duration::from_millis(20), Duration::from_millis(750)));
     }
 }
 

@@ -19,8 +19,6 @@ fn run(options: &[&str]) -> Process {
     let mut command = Command::new(program("tminus"));
     // Without a request, a pod gets almost no CPU time while those of other tests are busy.
     command.env("TMINUS_REQUESTS", "cpu=50m");
-    // These tests start dozens of pods at once on one node, so any of them can be seconds late.
-    command.env("TMINUS_LATE_TOLERANCE", "1m");
     Process::start(
         command
             .args(["run", "--ntp", NODE, "--lead", "2s", "--output", "json"])

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use tempfile::TempDir;
 use tminus_tests::job::kubectl;
-use tminus_tests::{Target, program, project};
+use tminus_tests::{Target, program, project, until};
 
 /// The namespace that the page has.
 const NAMESPACE: &str = "load-test";
@@ -77,6 +77,16 @@ fn run(lines: &str, directory: &Path, variables: &[(&str, &str)]) {
     );
 }
 
+fn assert_nightly_job_succeeds() {
+    let last_phase = until("the end of the nightly Job", || {
+        let phases = "jsonpath={.items[*].status.phase}";
+        let phase = kubectl(&["-n", NIGHTLY, "get", "pods", "-o", phases]);
+        (phase == "Succeeded" || phase == "Failed").then_some(phase)
+    });
+    let log = kubectl(&["-n", NIGHTLY, "logs", "job/try", "--timestamps"]);
+    assert_eq!(last_phase, "Succeeded", "{log}");
+}
+
 #[test]
 fn the_recipes_work_as_they_stand() {
     let page = fs::read_to_string(project().join("docs/pipelines.md")).expect("it is shipped");
@@ -101,8 +111,12 @@ fn the_recipes_work_as_they_stand() {
 
     let lines = console_lines(&page)
         .replace("registry.example.com/tminus-scheduler:VERSION", "tminus-scheduler:1")
-        .replace("args: [run,", "args: [run, --ntp, 10.89.0.1,");
+        .replace("args: [run,", "args: [run, --ntp, 10.89.0.1, --late-tolerance, 1m,");
     run(&lines, directory, &[]);
+    // The node has room for only one of these tests at a time, beside those of others.
+    assert_nightly_job_succeeds();
+    assert_eq!(target.requests("/nightly").len(), 6);
+
     let steps = steps(&page);
     // Three runs, what follows them, and two messages.
     assert_eq!(steps.len(), 9, "{steps:#?}");
@@ -127,9 +141,6 @@ fn the_recipes_work_as_they_stand() {
     for path in ["/projects/7/merge_requests/8/notes", "/chat"] {
         assert_eq!(target.requests(path).len(), 1, "{path}");
     }
-    let complete = ["wait", "--for=condition=Complete", "--timeout=60s", "job/try"];
-    kubectl(&[&["-n", NIGHTLY], &complete[..]].concat());
-    assert_eq!(target.requests("/nightly").len(), 6);
     let summary = fs::read_to_string(&job_summary).expect("a step has written it");
     assert!(summary.starts_with("### ✓ Job load-test"), "{summary}");
     assert!(directory.join("history/history.html").exists());
