@@ -40,7 +40,8 @@ const DATA_ANNOTATION: &str = "tminus/setup";
 /// How often a runner polls the messages in addition to watching them. Otherwise it could miss the start time if the
 /// watch's connection dies unnoticed.
 const POLL_EVERY: Duration = Duration::from_secs(3);
-/// The timeout for a poll starts at this value, and doubles whenever a poll times out.
+const LONGEST_PAUSE_AFTER_PLAN: Duration = Duration::from_secs(20);
+/// Before the start plan, the timeout for a poll starts at this value, and doubles whenever a poll times out.
 const FIRST_POLL_TIMEOUT: Duration = Duration::from_secs(1);
 
 #[derive(Clone)]
@@ -93,14 +94,18 @@ impl Store {
         let mut patience = Patience::default();
         let mut poll_timeout = FIRST_POLL_TIMEOUT;
         loop {
-            // Poll less often once the start time is known, because no later message is as urgent. `SILENT_FOR` is the
-            // time after which a silent watch counts as dead.
-            let poll_after = if reader.has_plan() { SILENT_FOR } else { POLL_EVERY };
+            // No message after the start time is as urgent. All runners learn that time at once, so only a random wait
+            // keeps their later polls apart.
+            let (poll_after, time_limit) = if reader.has_plan() {
+                (with_jitter(LONGEST_PAUSE_AFTER_PLAN), SILENT_FOR)
+            } else {
+                (POLL_EVERY, poll_timeout)
+            };
             let poll = async {
                 sleep(poll_after).await;
                 // This works even if the watch's connection is dead, because kube uses HTTP/1.1, where no other request
                 // can share a connection with a watch.
-                timeout(poll_timeout, self.config_maps.get_opt(&name)).await
+                timeout(time_limit, self.config_maps.get_opt(&name)).await
             };
             let result = tokio::select! {
                 Some(event) = watch.next() => match event {

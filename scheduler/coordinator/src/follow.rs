@@ -2,6 +2,7 @@
 //!
 //! The plan has just been published, unless the run was aborted before that.
 
+use std::collections::HashSet;
 use std::time::Duration;
 
 use chrono::{DateTime, SecondsFormat, TimeDelta, Utc};
@@ -142,15 +143,15 @@ impl<P: Backend> Run<P> {
     }
 
     /// The runners that take part from the start. Only their failures can abort the others.
-    fn runners_at_start(&self) -> Vec<RunnerName> {
-        let mut runners_at_start = Vec::new();
+    fn runners_at_start(&self) -> HashSet<RunnerName> {
+        let mut runners_at_start = HashSet::new();
         for runner in &self.outcome.runners {
             let is_active =
                 matches!(runner.status, Status::Ready | Status::Armed | Status::Running);
             // If this scheduler continues a run that an earlier one started, a runner may have ended since its start.
             let has_started = runner.reported_start().is_some();
             if is_active || has_started {
-                runners_at_start.push(runner.name.clone());
+                runners_at_start.insert(runner.name.clone());
             }
         }
         runners_at_start
@@ -186,7 +187,7 @@ impl<P: Backend> Run<P> {
     }
 
     /// Aborts the run if a runner failed or is lost, and the user wants the others to stop in that case.
-    fn abort_others_if_one_failed(&mut self, runners_at_start: &[RunnerName]) {
+    fn abort_others_if_one_failed(&mut self, runners_at_start: &HashSet<RunnerName>) {
         let has_already_aborted = self.outcome.aborted_for.is_some();
         if has_already_aborted {
             return;
@@ -228,7 +229,7 @@ impl<P: Backend> Run<P> {
 
     /// Fails if a person or a pipeline aborted the run. An abort because of one of the run's own runners is part of its
     /// result, and not an error.
-    fn check_for_abort(&mut self, runners_at_start: &[RunnerName]) -> Result<(), Error> {
+    fn check_for_abort(&mut self, runners_at_start: &HashSet<RunnerName>) -> Result<(), Error> {
         // This message may come from this scheduler, from another one, or from `tminus abort`.
         let Some(reason) = self.published.abort.clone() else {
             return Ok(());

@@ -3,7 +3,6 @@
 use std::collections::HashSet;
 use std::time::Duration;
 
-use chrono::Utc;
 use model::{Error, Runner, StageKind, Status, Stuck};
 use program::warn_once;
 use protocol::{Message, Plan, Published, RENEW_EVERY};
@@ -197,7 +196,7 @@ impl<P: Backend> Run<P> {
         let until_fixed_start = self
             .options
             .at
-            .and_then(|at| (at - Utc::now()).to_std().ok());
+            .and_then(|at| (at - machine_now()).to_std().ok());
         let max_wait = self
             .options
             .max_wait
