@@ -5,7 +5,7 @@
 //! no network: otherwise a script could read a local file, and leak its content in the URL of an import.
 
 use std::collections::BTreeSet;
-use std::fs::File;
+use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 use std::process::{ExitStatus, Stdio};
 use std::time::Duration;
@@ -54,6 +54,8 @@ pub async fn read_files(
     script: &Path,
     runners: usize,
 ) -> Result<ReadFiles, NotListed> {
+    // macOS has no such link. k6 would seem to reject the script there.
+    fs::metadata(ROOT)?;
     let directory = tempfile::tempdir()?;
     let archive = directory.path().join("archive.tar");
     let mut command = archive_command(k6, script, runners, &archive);

@@ -42,7 +42,7 @@ pub struct StageOptions {
     #[arg(value_name = "POLICY", long, default_value = "continue")]
     pub on_lost: Others,
     /// If k6 fails in a runner: `continue` with the others, or `abort` them [default: abort after
-    /// exec.test.abort() or a failed threshold with abortOnFail, otherwise continue]
+    /// exec.test.abort(), an overload or a failed threshold with abortOnFail, otherwise continue]
     #[arg(value_name = "POLICY", long)]
     pub on_failure: Option<Others>,
 }

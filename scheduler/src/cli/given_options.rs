@@ -77,7 +77,7 @@ impl GivenOptions {
             // Anyone who can write the run's ConfigMap can store options, and must not reach all files of this machine.
             if takes_path(option) && !values.iter().all(is_in_working_directory) {
                 print_error_line(format_args!(
-                    "warning: the run's {} is left out, because it is not in the working directory: repeat it",
+                    "warning: the run's {} is left out, because it is missing or outside the working directory: repeat it",
                     words.join(" ".as_ref()).display()
                 ));
                 continue;

@@ -66,6 +66,9 @@ pub async fn find_limit(
     options: SearchOptions,
     run_test: impl AsyncFn(TestOptions, Rc<dyn Supervisor>, &str) -> Result<RunEnd, Error>,
 ) -> Result<Search, Error> {
+    if options.test.result.min_load.is_some() {
+        warn_once("--find-limit ignores --min-load: it has its own rules for when a load holds");
+    }
     if let Some(directory) = &options.test.result.results {
         // Remove the result of an earlier search. If this fails, writing the new result after the first trial fails
         // too, and reports why.

@@ -223,6 +223,13 @@ fn what_was_found_is_told_after_a_signal() {
 }
 
 #[test]
+fn a_gate_that_a_search_ignores_is_named() {
+    let local = Local::default();
+    let search = local.start(&[&script("new-vus.js")], "--find-limit --min-load 90%");
+    until("the warning", || search.output().contains("ignores --min-load").then_some(()));
+}
+
+#[test]
 fn a_search_that_cannot_find_anything_makes_no_load() {
     let target = Limited::new(1000.0, Overload::Queue);
     let mut search = Search::start_script("steady.js", &[], target, 10);

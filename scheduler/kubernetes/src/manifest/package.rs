@@ -16,6 +16,7 @@ use super::{Manifest, random_suffix};
 const PART_SIZE: usize = 450_000;
 /// The maximum number of parts. Kubernetes stores them in etcd, which is small.
 const MAX_PARTS: usize = 40;
+pub(super) const MAX_MEGABYTES: usize = MAX_PARTS * PART_SIZE / 1_000_000;
 
 /// An agent binary that is larger than this must be a debug build, because a release build is much smaller.
 const LARGEST_RELEASE_AGENT: usize = 20_000_000;
@@ -95,10 +96,9 @@ fn too_large_error(agents: &[Agent], manifest: &Manifest, archive_size: usize) -
         }
     }
     Error::Usage(format!(
-        "the script's files take up {} MB when compressed, but only {} MB are allowed: put large ones into \
-        an image (--image) or a volume. The largest: {}",
-        archive_size / 1_000_000,
-        MAX_PARTS * PART_SIZE / 1_000_000,
+        "the script's files and tminus-agent take up {:.1} MB when compressed, but only {MAX_MEGABYTES} MB are allowed: put \
+        large files into an image (--image) or a volume. The largest: {}",
+        archive_size as f64 / 1e6,
         manifest.largest_files()
     ))
 }

@@ -8,6 +8,7 @@ use serde_json::{Value, json};
 
 use super::Manifest;
 use super::lists::append;
+use super::package::MAX_MEGABYTES;
 
 /// The pod's directory for the script's files, if they are in a ConfigMap of the manifest.
 pub const DIRECTORY_OF_CONFIG_MAP: &str = "/scripts";
@@ -58,7 +59,8 @@ impl Manifest {
         }
         let error_message = format!(
             "--dry-run prints the script and its files in one ConfigMap, which holds 1 MB, but they take up {} kB. This \
-            limit is only that of --dry-run: without it, `tminus run` sends up to 15 MB after compression. The largest: {}",
+            limit is only that of --dry-run: without it, `tminus run` sends up to {MAX_MEGABYTES} MB after compression, \
+            including its agent. The largest: {}",
             size / 1000,
             self.largest_files()
         );
