@@ -40,6 +40,7 @@ const DATA_ANNOTATION: &str = "tminus/setup";
 /// How often a runner polls the messages in addition to watching them. Otherwise it could miss the start time if the
 /// watch's connection dies unnoticed.
 const POLL_EVERY: Duration = Duration::from_secs(3);
+/// Once it has the start plan, a runner waits between half of this and all of it before each poll.
 const LONGEST_PAUSE_AFTER_PLAN: Duration = Duration::from_secs(20);
 /// Before the start plan, the timeout for a poll starts at this value, and doubles whenever a poll times out.
 const FIRST_POLL_TIMEOUT: Duration = Duration::from_secs(1);
@@ -124,7 +125,7 @@ impl Store {
                     Err(_too_slow) => {
                         // Wait longer next time. Each timeout forces a new connection, and with a thousand runners,
                         // those reconnects alone can overload the API server.
-                        poll_timeout *= 2;
+                        poll_timeout = poll_timeout.saturating_mul(2);
                         Ok(())
                     }
                 },
