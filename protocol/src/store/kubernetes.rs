@@ -6,11 +6,11 @@
 
 mod client_key;
 pub(super) mod connection;
+mod poll_timing;
 
 use std::collections::BTreeMap;
 use std::pin::pin;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
-use std::time::Duration;
 
 use futures_util::StreamExt;
 use k8s_openapi::api::batch::v1::Job;
@@ -27,8 +27,8 @@ use tokio::time::{sleep, timeout};
 use super::retry::{Patience, RETRY_AFTER, retry_while_away, with_jitter};
 use super::{DataKey, Entries, MessageReader, StoreError};
 use crate::{Report, RunnerName, StageName};
-use connection::SILENT_FOR;
 pub use connection::{client, in_short, pause_after_watch_error, watch_config};
+use poll_timing::next_poll;
 
 /// The label on every Lease with a report. Its value is the run, which is the Job's UID.
 pub const RUN_LABEL: &str = "tminus/run";
@@ -36,14 +36,6 @@ pub const RUN_LABEL: &str = "tminus/run";
 const REPORT_ANNOTATION: &str = "tminus/report";
 /// The annotation that contains a part of what setup() returned or, despite its name, of what handleSummary() returned.
 const DATA_ANNOTATION: &str = "tminus/setup";
-
-/// How often a runner polls the messages in addition to watching them. Otherwise it could miss the start time if the
-/// watch's connection dies unnoticed.
-const POLL_EVERY: Duration = Duration::from_secs(3);
-/// Once it has the start plan, a runner waits between half of this and all of it before each poll.
-const LONGEST_PAUSE_AFTER_PLAN: Duration = Duration::from_secs(20);
-/// Before the start plan, the timeout for a poll starts at this value, and doubles whenever a poll times out.
-const FIRST_POLL_TIMEOUT: Duration = Duration::from_secs(1);
 
 #[derive(Clone)]
 pub struct Store {
@@ -93,20 +85,14 @@ impl Store {
         let mut watch = pin!(watcher(self.config_maps.clone(), only_this_map).applied_objects());
         // This tolerates rejections for some seconds, because an API server that is starting up may reject everything.
         let mut patience = Patience::default();
-        let mut poll_timeout = FIRST_POLL_TIMEOUT;
+        let mut timed_out_polls = 0;
         loop {
-            // No message after the start time is as urgent. All runners learn that time at once, so only a random wait
-            // keeps their later polls apart.
-            let (poll_after, time_limit) = if reader.has_plan() {
-                (with_jitter(LONGEST_PAUSE_AFTER_PLAN), SILENT_FOR)
-            } else {
-                (POLL_EVERY, poll_timeout)
-            };
+            let next = next_poll(reader.has_plan(), timed_out_polls);
             let poll = async {
-                sleep(poll_after).await;
+                sleep(next.after).await;
                 // This works even if the watch's connection is dead, because kube uses HTTP/1.1, where no other request
                 // can share a connection with a watch.
-                timeout(time_limit, self.config_maps.get_opt(&name)).await
+                timeout(next.time_limit, self.config_maps.get_opt(&name)).await
             };
             let result = tokio::select! {
                 Some(event) = watch.next() => match event {
@@ -123,9 +109,7 @@ impl Store {
                     Ok(Ok(None)) => Ok(()),
                     Ok(Err(error)) => Err(error.into()),
                     Err(_too_slow) => {
-                        // Wait longer next time. Each timeout forces a new connection, and with a thousand runners,
-                        // those reconnects alone can overload the API server.
-                        poll_timeout = poll_timeout.saturating_mul(2);
+                        timed_out_polls += 1;
                         Ok(())
                     }
                 },
