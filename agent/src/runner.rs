@@ -7,6 +7,8 @@
 
 mod abort_on_fail;
 mod call_handle_summary;
+mod follow_load;
+mod get_ready;
 mod hung_k6;
 mod joined_load;
 mod last_report;
@@ -29,7 +31,7 @@ use std::time::Duration;
 use humantime::format_duration;
 use nix::sys::signal::Signal;
 use program::{K6Command, Signals};
-use protocol::{Phase, Plan, Published, Report, Store, exit};
+use protocol::{Phase, Published, Report, Store, exit};
 use tokio::sync::watch;
 use tokio::task::spawn_blocking;
 use tokio::time::{Instant, sleep, timeout};
@@ -38,7 +40,7 @@ use tracing::info;
 use crate::agent_options::{RunOptions, Setup};
 use crate::clock::{Clock, ResumedAt, steady_now};
 use crate::end::{EndReason, end_without_k6};
-use crate::k6::api::{FunctionError, PAUSED_BEFORE_RUN, has_failed, has_load_begun, is_load_over};
+use crate::k6::api::{FunctionError, has_failed, has_load_begun, is_load_over};
 use crate::k6::known_metrics::KnownMetrics;
 use crate::k6::samples::Samples;
 use crate::k6::{Api, Group};
@@ -52,11 +54,6 @@ use single_runner::wait_for_start_time;
 const POLL_INTERVAL_BEFORE_TEST: Duration = Duration::from_millis(100);
 /// k6 is asked less often during the test, because it needs its CPU time to generate load.
 const POLL_INTERVAL_DURING_TEST: Duration = Duration::from_millis(250);
-/// How long to wait for the clock to be accurate enough. A node that has just booted needs a few seconds to set it.
-const CLOCK_TIMEOUT: Duration = Duration::from_secs(30);
-const CLOCK_RETRY_DELAY: Duration = Duration::from_secs(2);
-/// How long k6 may take to resume. It usually takes a few milliseconds.
-const RESUME_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long to try to report why k6 cannot run.
 const REPORT_TIMEOUT: Duration = Duration::from_secs(5);
 /// How long to wait for k6's exit after a request to it fails. The request may have failed because k6 was killed.
@@ -352,102 +349,6 @@ impl Runner<'_> {
             self.k6
                 .group
                 .signal_writer_of(self.samples.pipe(), Signal::SIGTERM);
-        }
-    }
-
-    /// Does everything that must be done before the test, and returns the start plan.
-    async fn get_ready_with_others(&self) -> Result<Plan, EndReason> {
-        self.wait_for_clock().await?;
-        self.run_setup().await?;
-        self.reporter.set_phase(Phase::Ready);
-
-        // The scheduler publishes the start plan once enough runners are ready.
-        let plan = self.wait_for_plan().await?;
-        let offset = self.choose_offset(&plan);
-        self.reporter.change(|report| report.offset = offset);
-        // An armed runner knows its start time, and starts even if it can no longer reach the store.
-        self.reporter.set_phase(Phase::Armed);
-        Ok(plan)
-    }
-
-    /// Waits until k6 has created its VUs. k6 then stays paused until the start time.
-    async fn wait_until_k6_is_paused(&self) -> Result<(), EndReason> {
-        self.reporter.set_reason("k6 is creating its VUs");
-        let limit = self.options.ready_timeout;
-        let until_paused = self
-            .k6
-            .wait_for_status(|status| status == PAUSED_BEFORE_RUN);
-        if timeout(limit, until_paused).await.is_err() {
-            return Err(EndReason::NotReady(limit));
-        }
-        // k6 has opened the pipe for its samples by now, so the agent no longer needs to hold it open.
-        self.samples.leave_pipe_to_k6();
-        // A paused k6 can already report the types of the metrics whose thresholds it evaluates.
-        self.ask_k6_for_metric_types().await;
-        let are_options_unknown = self.test.script.unknown_because.is_some();
-        if are_options_unknown {
-            // The agent could not read the script's thresholds, so any that k6 has are unknown to it.
-            let has_thresholds = self.k6.api.may_have_thresholds().await;
-            self.has_unknown_thresholds.set(has_thresholds);
-        }
-        Ok(())
-    }
-
-    /// Waits until the clock is accurate enough to start the test.
-    async fn wait_for_clock(&self) -> Result<(), EndReason> {
-        let began = Instant::now();
-        while let Err(error) = self.clock.check() {
-            if began.elapsed() > CLOCK_TIMEOUT {
-                return Err(error.into());
-            }
-            self.reporter.set_reason(&format!("clock: {error}"));
-            sleep(CLOCK_RETRY_DELAY).await;
-            self.clock.measure().await;
-        }
-        Ok(())
-    }
-
-    /// Waits until k6 has resumed. Only its status shows that, because k6 confirms the request before it acts on it.
-    async fn wait_until_k6_runs(&self) -> Result<(), EndReason> {
-        let until_running = self.k6.wait_for_status(has_load_begun);
-        let has_timed_out = timeout(RESUME_TIMEOUT, until_running).await.is_err();
-        // A timeout alone is not a failure, because k6 may be too busy with the test to respond.
-        if has_timed_out && self.k6.api.status().await == Some(PAUSED_BEFORE_RUN) {
-            return Err(EndReason::NotResumed("it is still paused".to_owned()));
-        }
-        Ok(())
-    }
-
-    /// Waits for the test to end. Fails if it takes longer than `--max-run`, if k6 hangs or is overloaded, or if a
-    /// threshold that the agent evaluates stops the test.
-    async fn wait_until_load_has_ended(&self) -> Result<(), EndReason> {
-        let limit = self.options.max_run.unwrap_or(Duration::MAX);
-        tokio::select! {
-            // A lingering k6 waits for a signal after the test, and its status shows that the test is over.
-            _ = self.k6.wait_for_status(is_load_over) => {}
-            // Otherwise, k6 writes its last samples and exits.
-            () = self.wait_for_last_samples() => {}
-            () = sleep(limit) => return Err(EndReason::RanTooLong(limit)),
-            () = sleep(self.options.settings.stop_after.unwrap_or(Duration::MAX)) => return Err(EndReason::TimeOver),
-            hung = self.wait_for_hung_load() => return Err(hung),
-            () = self.wait_for_overload() => return Err(EndReason::Overloaded),
-            // A runner that started late (`--late join`) stops when the others do.
-            () = self.wait_for_end_of_joined_test() => return Err(EndReason::TimeOver),
-            never = self.keep_learning_metric_types() => match never {},
-            threshold = self.wait_for_failed_threshold() => {
-                return Err(EndReason::Threshold(threshold));
-            }
-        }
-        // A k6 with `--linger` keeps running, so its exit does not show when the test ended.
-        if self.k6.group.lingers {
-            self.load_ended_at.set(Some(Instant::now()));
-        }
-        Ok(())
-    }
-
-    async fn wait_for_last_samples(&self) {
-        while !self.samples.have_ended() {
-            sleep(POLL_INTERVAL_DURING_TEST).await;
         }
     }
 

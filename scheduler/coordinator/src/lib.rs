@@ -14,6 +14,7 @@ mod handle_summary;
 mod interleave;
 mod machine_time;
 mod memory_notes;
+mod poll_runners;
 pub mod progress;
 mod publish;
 mod quorum;
@@ -32,20 +33,15 @@ use std::io::stderr;
 use std::rc::Rc;
 use std::time::Duration;
 
-use model::{
-    Error, LOST_AFTER, Outcome, RENEWALS_UNTIL_LOST, ReportedMetrics, Runner, Stage, Status,
-    Waiting,
-};
+use model::{Error, Outcome, ReportedMetrics, Runner, Stage};
 use program::progress_line::ProgressLine;
 use program::terminal_text::supports_escape_codes;
-use program::units::counted;
 use program::{Signals, warn_once};
 use protocol::{Message, Published, RunMessage};
-use tokio::time::{Instant, sleep, timeout};
-use tracing::info;
+use tokio::time::{Instant, timeout};
 
 use runner_slots::RunnerSlots;
-use runners_time::{LONGEST_WRITE, RunnersTime};
+use runners_time::RunnersTime;
 
 pub use backend::{Backend, Messages, Publishing, Snapshot};
 pub use machine_time::machine_now;
@@ -58,11 +54,6 @@ pub const STOPPED_BY_SIGNAL: &str = "tminus was stopped";
 const POLL_EVERY: Duration = Duration::from_millis(200);
 /// How long to wait for the API server to accept a message before checking the runners again.
 const ANSWER_WITHIN: Duration = Duration::from_secs(3);
-/// If waiting for `POLL_EVERY` takes longer than this, this process was suspended, for example on a sleeping laptop.
-const SUSPENDED_AFTER: Duration = Duration::from_secs(3);
-/// How long to wait after a suspension for the reports that were written in the meantime. The connection that delivers
-/// them may be dead, and takes 2 s to be replaced.
-const CAUGHT_UP_WITHIN: Duration = Duration::from_secs(3);
 /// How long runners may take to stop: 20 s for k6 (the agent's --grace), and 6 s to report it.
 pub const STOPPED_WITHIN: Duration = Duration::from_secs(26);
 
@@ -244,137 +235,6 @@ impl<P: Backend> Run<P> {
             return;
         }
         self.progress.say(&self.outcome.with_stage(line));
-    }
-
-    /// Checks all runners and messages. Updates `outcome.runners`, `published` and `time`.
-    async fn update_runners_and_messages(&mut self) -> Result<(), Error> {
-        let snapshot = self.backend.poll(&self.outcome.stage).await?;
-        let mut runners = snapshot.runners;
-        // Learn from the timestamps of new reports what time it is on the runners' clocks.
-        self.time.observe(&runners, machine_now());
-        if self.outcome.plan.is_some() {
-            self.time.admit_agreeing_clocks(&runners);
-        }
-
-        // A runner is lost if it stops renewing its report. Allow extra time for each renewal, because a busy API
-        // server writes the reports of all runners one after another.
-        let delay_per_renewal = LONGEST_WRITE * runners.len() as i32;
-        let longest_delay = delay_per_renewal * RENEWALS_UNTIL_LOST as i32;
-        let now = machine_now();
-        for runner in &mut runners {
-            // While the API server is unreachable, no runner can renew its report, so none counts as lost.
-            let mut lost_if_older_than = None;
-            if snapshot.is_current
-                && let Some(runner_now) = self.time.now_by_clock_of(&runner.name, now)
-            {
-                lost_if_older_than = Some(runner_now - LOST_AFTER - longest_delay);
-            }
-            runner.update_status(lost_if_older_than);
-            self.mark_wrong_clock(runner, &snapshot.published);
-            self.correct_status(runner);
-        }
-        if P::IS_ONE_MACHINE {
-            // Mark any runners beyond the wanted number as `Unexpected`. A forged report file could pose as one.
-            self.slots.assign(&mut runners, self.quorum.wanted);
-        }
-        if let [only_runner] = &runners[..]
-            && let Some(plan) = &mut self.outcome.plan
-            && self.backend.has_single_runner()
-            && let Some(start) = only_runner.reported_start()
-        {
-            // A single local runner does not wait for the planned start time, so record when it really started.
-            plan.start_at = start.at;
-        }
-        // Add the metrics that are new in the runners' reports.
-        self.outcome.reported.collect(&runners);
-        self.outcome.runners = runners;
-        self.published = snapshot.published;
-        self.is_queued = snapshot.is_queued;
-        self.are_reports_current = snapshot.is_current;
-        if let Some(reason) = &self.published.abort
-            && !self.has_forwarded_abort
-            && !P::IS_ONE_MACHINE
-        {
-            // Publish the abort everywhere, because it may have reached only one of several clusters.
-            self.has_forwarded_abort = true;
-            self.notify_in_background(RunMessage::Abort(reason.clone()));
-        }
-        Ok(())
-    }
-
-    /// Corrects a runner's status by comparing it with the previous poll.
-    fn correct_status(&self, runner: &mut Runner) {
-        // `outcome` still contains the runners of the previous poll.
-        let mut runners_before = self.outcome.runners.iter();
-        let same_runner = runners_before.find(|before| before.name == runner.name);
-        let status_before = same_runner.map(|before| &before.status);
-        // Kubernetes keeps retrying a container that cannot start, and between attempts the pod only reports that it is
-        // waiting. Keep the status `Stuck` during that time.
-        let pod_only_waits = runner.report.is_none()
-            && matches!(
-                runner.status,
-                Status::Waiting(Waiting::ContainerNotStarted | Waiting::Because(_))
-            );
-        if pod_only_waits && let Some(Status::Stuck(reason)) = status_before {
-            runner.status = Status::Stuck(reason.clone());
-        }
-        if status_before != Some(&runner.status) {
-            info!(stage = %self.outcome.stage, runner = %runner.name, status = %runner.status);
-        }
-    }
-
-    /// Waits until the next poll of the runners. After a signal such as Ctrl-C, tells the runners to stop, and fails if
-    /// they do not stop in time.
-    async fn wait_for_next_poll(&mut self) -> Result<(), Error> {
-        if let Some(stopped_at) = self.stopped_at
-            && stopped_at.elapsed() > STOPPED_WITHIN
-        {
-            return Err(Error::NotStopped);
-        }
-        let began = Instant::now();
-        tokio::select! {
-            () = sleep(POLL_EVERY) => {
-                let was_suspended = began.elapsed() > SUSPENDED_AFTER;
-                if was_suspended {
-                    // Wait for fresh reports. The current ones are old, so their runners would look lost.
-                    sleep(CAUGHT_UP_WITHIN).await;
-                }
-            }
-            _signal = self.signals.next() => {
-                if self.stopped_at.is_none() {
-                    self.stopped_at = Some(Instant::now());
-                    self.stop_runners();
-                } else {
-                    self.kill_runners();
-                }
-            }
-        }
-        Ok(())
-    }
-
-    /// Makes each runner stop k6 gracefully, after the first signal.
-    fn stop_runners(&mut self) {
-        let mut stopping = 0;
-        for runner in &self.outcome.runners {
-            let has_ended = matches!(runner.status, Status::Ended(_));
-            // Without a report, there is no agent yet, and no k6 to stop.
-            if runner.report.is_some() && !has_ended {
-                stopping += 1;
-            }
-        }
-        if stopping > 0 {
-            let runners = counted(stopping, "runner");
-            self.progress.say(&format!(
-                "stopping {runners}, up to 20 s for teardown(); press Ctrl-C again to stop immediately"
-            ));
-        }
-        self.notify_in_background(RunMessage::Abort(STOPPED_BY_SIGNAL.to_owned()));
-    }
-
-    /// Makes each runner kill k6, after another signal.
-    fn kill_runners(&mut self) {
-        self.progress.say("killing them now");
-        self.notify_in_background(RunMessage::Kill);
     }
 
     /// Publishes a message for this stage. A timeout is not an error: the caller sees at the next poll that the message
