@@ -236,3 +236,14 @@ fn a_search_that_cannot_find_anything_makes_no_load() {
     let output = search.process.ends_with(64);
     assert!(output.contains("--threshold 'http_req_duration: p(95)<500'"), "{output}");
 }
+
+#[test]
+fn a_search_names_the_error_of_a_script_that_cannot_be_loaded() {
+    for runners in [1, 2] {
+        let local = Local::default();
+        let options = format!("--find-limit --runners {runners}");
+        let mut search = local.start(&[&script("fails-in-init.js")], &options);
+        let output = search.ends_with(107);
+        assert!(!output.contains("no thresholds"), "{output}");
+    }
+}
