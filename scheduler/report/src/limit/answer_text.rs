@@ -56,7 +56,12 @@ pub fn answer_text(search: &Search) -> String {
         (None, Some(fails)) => {
             let load = load_text(search.unit, fails.load);
             let target = target_at_failing_load(search);
-            format!("does not hold even {load}{target}: {}", reason_text(&fails.verdict))
+            let mut reason = reason_text(&fails.verdict);
+            if matches!(fails.verdict, Verdict::Fails(Failure::LeftOut(_))) {
+                // Without a lighter load to compare with, a slow target and too few VUs look the same.
+                reason += "; unless the target is slow, raise maxVUs in the script";
+            }
+            format!("does not hold even {load}{target}: {reason}")
         }
         (None, None) => "nothing is known yet".to_owned(),
     };
@@ -360,6 +365,7 @@ mod tests {
         let weakness = |weakness| Verdict::RunnersTooWeak(weakness);
         let no_cpu = &weakness(Weakness::Shortage(Shortage::NoCpuLeft));
         let no_vus = &weakness(Weakness::Vus);
+        let drops = &Verdict::Fails(Failure::LeftOut(0.5));
         let complete = || Some(Ending::Complete);
         let ended = |why: &str| Some(Ending::TrialFailed(ExitReason::Runner(107), why.to_owned()));
         for (trials, ending, mark, code, expected) in [
@@ -399,6 +405,14 @@ mod tests {
                 Mark::Bad,
                 99,
                 "does not hold even 72 requests/s: http_req_failed rate<0.01",
+            ),
+            (
+                &[(0.1, drops), (0.1, drops)],
+                complete(),
+                Mark::Bad,
+                99,
+                "does not hold even 72 requests/s: 50.0% of the iterations were dropped because no VU was \
+                 free; unless the target is slow, raise maxVUs in the script",
             ),
             (
                 &[(50.0, holds), (25.0, fails), (25.0, fails), (24.0, holds)],
