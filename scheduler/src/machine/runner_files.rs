@@ -99,7 +99,7 @@ impl RunnerFile {
         let has_whole_test = modified(&self.path) >= modified(first);
         let (path, first) = (self.path.display(), first.display());
         if self.format == Format::Other && has_whole_test {
-            print_error_line(format_args!("the summary of all runners: {path}"));
+            print_error_line(format_args!("the test's summary: {path}"));
         } else if self.format == Format::Other {
             print_error_line(format_args!("each runner has written its own file, such as {first}"));
         } else if let Err(error) = self.join(&parts) {
