@@ -170,7 +170,7 @@ pub enum Phase {
 pub struct ScaledLoad {
     /// The fraction of its normal load that the runner generates.
     pub part: LoadPart,
-    /// Whether the test has thresholds that can show when the load is too high.
+    /// Whether the test has thresholds that can show when the load is too high. True if that is unknown.
     pub has_thresholds: bool,
     /// Whether a scenario starts iterations at its own rate, however long responses take. Up to 0.6.0: whether all do.
     pub has_arrival_rate: bool,

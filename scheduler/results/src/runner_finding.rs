@@ -115,12 +115,14 @@ impl RunnerFinding {
         }
     }
 
-    /// Whether the target is to blame, and not the runner: a threshold with abortOnFail stopped k6, or the script
-    /// itself marked the test as failed.
+    /// Whether the target is to blame, and not the runner: a threshold failed in k6, or the script itself marked the
+    /// test as failed.
     pub fn blames_target(&self) -> bool {
         match self {
             Self::EndedByThreshold { .. } => true,
-            Self::Failed(end) => end.meaning() == ExitMeaning::FailedByScript,
+            Self::Failed(end) => {
+                matches!(end.meaning(), ExitMeaning::FailedByScript | ExitMeaning::ThresholdFailed)
+            }
             _ => false,
         }
     }

@@ -1,6 +1,8 @@
 //! `--find-limit` finds the highest load that holds, whatever the target does above it, and says nothing that is not
 //! known.
 
+use std::fs::{self, Permissions};
+use std::os::unix::fs::PermissionsExt;
 use std::process::Command;
 use std::time::Duration;
 
@@ -245,5 +247,24 @@ fn a_search_names_the_error_of_a_script_that_cannot_be_loaded() {
         let mut search = local.start(&[&script("fails-in-init.js")], &options);
         let output = search.ends_with(107);
         assert!(!output.contains("no thresholds"), "{output}");
+    }
+}
+
+#[test]
+fn no_load_holds_just_because_the_thresholds_are_unknown() {
+    let refuses_archive = format!(
+        "#!/bin/sh\n[ \"$1\" = archive ] && echo not here >&2 && exit 1\nexec '{}' \"$@\"\n",
+        k6().display()
+    );
+    for (runners, expected) in [(1, "does not hold even"), (2, "`k6 archive` failed: not here")] {
+        let local = Local::default();
+        let wrapper = local.directory.path().join("bin/k6");
+        fs::remove_file(&wrapper).expect("it is a link to k6");
+        fs::write(&wrapper, &refuses_archive).expect("there is room");
+        fs::set_permissions(&wrapper, Permissions::from_mode(0o755)).expect("it is ours");
+        let options = format!("--find-limit --runners {runners}");
+        let mut search = local.start(&[&script("crosses-a-threshold.js")], &options);
+        let output = search.ends_with(99);
+        assert!(output.contains(expected), "{output}");
     }
 }

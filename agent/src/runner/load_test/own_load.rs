@@ -19,11 +19,11 @@ impl LoadTest {
             return None;
         }
         let part_in_this_trial = options.settings.load?;
-        // A single local runner is ready before it starts k6. If the script cannot be read, k6 has yet to say why.
-        let may_be_broken = self.is_only_runner && self.script.unknown_because.is_some();
+        // A script that cannot be read may have thresholds, or an error that k6 has yet to report.
+        let are_thresholds_unknown = self.script.unknown_because.is_some();
         Some(ScaledLoad {
             part: part_in_this_trial,
-            has_thresholds: !self.thresholds.is_empty() || may_be_broken,
+            has_thresholds: !self.thresholds.is_empty() || are_thresholds_unknown,
             has_arrival_rate: load.has_arrival_rate(),
             most_vus: load.vus_of_largest_scenario(),
             planned_milliseconds: load

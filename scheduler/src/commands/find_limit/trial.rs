@@ -8,7 +8,7 @@ use model::{Error, Outcome, Runner, Status, check};
 use protocol::{ExitMeaning, Feature, LoadPart, Report};
 use report::findings::{line_of, problems};
 use results::search::RecoveryGoal;
-use results::{ExitReason, Finding, Summary, ThresholdVerdict, is_about_target};
+use results::{ExitReason, Finding, RunnerFinding, Summary, ThresholdVerdict, is_about_target};
 
 /// Supervises the run: rejects runners that would generate a different load, and may end the run early.
 ///
@@ -114,12 +114,16 @@ fn why_not_scalable(report: &Report) -> String {
     "cannot scale its load: leave out --execution-segment, because --find-limit sets it".to_owned()
 }
 
-/// Why a run's result cannot be used: the run could not start, was not followed to its end, or k6 failed. `None` if the
-/// result can be used, even if some runners were lost.
+/// Why a run's result cannot be used: the run could not start, was not followed to its end, has unknown
+/// thresholds, or k6 failed. `None` if the result can be used, even if some runners were lost.
 pub fn failure_of_run(summary: &Summary) -> Option<String> {
     for finding in &summary.findings {
         if let Finding::NotStarted { .. } = finding {
             return line_of(summary, summary.deciding_finding()?, None);
+        }
+        if let Finding::Runner(_, RunnerFinding::ThresholdsUnknown(_)) = finding {
+            // Without the thresholds, any load would seem to hold.
+            return line_of(summary, finding, None);
         }
         let Finding::StageFailed(problem) = finding else {
             continue;
