@@ -6,7 +6,7 @@ metadata: {name: load-test-script}
 data:
   script.js: |
     import http from 'k6/http';
-    import { check } from 'k6';
+    import { check, sleep } from 'k6';
 
     export const options = {
       vus: 10,
@@ -17,6 +17,7 @@ data:
     export default function () {
       const response = http.get(__ENV.TARGET);
       check(response, { 'is answered': (r) => r.status === 200 });
+      sleep(0.1);
     }
 ---
 apiVersion: batch/v1
