@@ -17,8 +17,8 @@ pub enum DefaultConfig {
     New,
 }
 
-/// Reads the user's config file. Null if there is none, or if it is not valid JSON.
-fn read_config(k6: &K6Command, directory: &Path, default: DefaultConfig) -> Value {
+/// Reads the user's config file. Empty if there is none.
+fn read_config(k6: &K6Command, directory: &Path, default: DefaultConfig) -> Vec<u8> {
     let new_file = directory.join(config_directory()).join("k6/config.json");
     let old_file = directory
         .join(config_directory())
@@ -32,7 +32,14 @@ fn read_config(k6: &K6Command, directory: &Path, default: DefaultConfig) -> Valu
         }
         (None, DefaultConfig::New) => fs::read(new_file),
     };
-    serde_json::from_slice(&content.unwrap_or_default()).unwrap_or_default()
+    content.unwrap_or_default()
+}
+
+/// The outputs in the content of a config file. There are none if it is not valid JSON.
+pub fn outputs_in_config(content: &[u8]) -> Vec<String> {
+    let config: Value = serde_json::from_slice(content).unwrap_or_default();
+    let outputs = config["out"].as_array().into_iter().flatten();
+    Vec::from_iter(outputs.filter_map(Value::as_str).map(str::to_owned))
 }
 
 /// Where k6 looks for its config file: usually in `~/.config`.
@@ -64,9 +71,8 @@ pub fn outputs_without_flag(
     let k6_out = k6_out_in_env_flags(k6).or(k6.setting("out"));
     if let Some(list) = k6_out {
         outputs.extend(list.split(',').map(str::to_owned));
-    } else if let Some(outputs_in_file) = read_config(k6, directory, default)["out"].as_array() {
-        let texts = outputs_in_file.iter().filter_map(Value::as_str);
-        outputs.extend(texts.map(str::to_owned));
+    } else {
+        outputs.extend(outputs_in_config(&read_config(k6, directory, default)));
     }
     outputs.retain(|output| !output.is_empty());
     outputs

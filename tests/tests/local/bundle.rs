@@ -76,10 +76,19 @@ fn a_dry_run_says_what_the_runners_will_lack() {
             "samples.json is deleted with the pod",
             "overwrite",
         ),
+        ("", "-- --config k6.json", "a.csv is deleted with the pod", "overwrite"),
+        (
+            "",
+            "-- --config k6.json -o json=b.json",
+            "b.json is deleted",
+            "a.csv is deleted",
+        ),
         ("", "-- --tag pod=$(HOSTNAME)", "name: HOSTNAME", "$$(HOSTNAME)"),
     ] {
         let script = format!("{code}; export default () => {{}}");
         fs::write(directory.path().join("main.js"), script).expect("there is room");
+        fs::write(directory.path().join("k6.json"), r#"{"out": ["csv=a.csv"]}"#)
+            .expect("there is room");
         let mut command = Command::new(program("tminus"));
         command
             .args(["run", "main.js", "--dry-run"])

@@ -2,22 +2,23 @@
 //! they last only on a volume, and only if each runner has its own.
 
 use std::ffi::OsString;
+use std::fs;
 use std::path::Path;
 
 use k8s_openapi::api::core::v1::{PodSpec, VolumeMount};
 use model::Error;
 use program::guessed_k6::{read_command, starts_k6_in_shell};
 use program::k6_command::{
-    ADDED_FLAGS, Piece, WRITING_FLAGS, WRITING_SETTINGS_WITHOUT_FLAG, pieces, variable_for_flag,
-    with_default_path,
+    ADDED_FLAGS, Piece, WRITING_FLAGS, WRITING_SETTINGS_WITHOUT_FLAG, outputs_in_config, pieces,
+    variable_for_flag, with_default_path,
 };
 use program::{K6Command, warn_once};
 use serde_json::{Value, json};
 
-use super::Manifest;
 use super::lists::{insert, items, remove_items};
 use super::overrides::POD_NAME;
 use super::stage_containers::find_stages;
+use super::{Manifest, ScriptFile};
 use crate::JobOptions;
 use crate::job_objects::{self, PodContainer};
 
@@ -43,7 +44,7 @@ impl Manifest {
                 .pointer_mut(&stage.container.json_pointer())
                 .expect("the typed Job has the same containers");
             define_pod_name(container);
-            for path in written_files(&stage.container) {
+            for path in written_files(&stage.container, &self.script_files) {
                 warn_if_lost(&path, fate(&path, &stage.container, pod, runners));
             }
         }
@@ -83,15 +84,21 @@ fn define_pod_name(container: &mut Value) {
     insert(&mut container["env"], 0, [variable]);
 }
 
-/// The paths that a container's k6 writes to because of its flags and variables, as the manifest spells them.
-fn written_files(container: &PodContainer) -> Vec<String> {
+/// The paths that a container's k6 writes to because of its flags, variables and config file, as they spell them.
+fn written_files(container: &PodContainer, script_files: &[ScriptFile]) -> Vec<String> {
     let k6 = k6_command(container);
+    let config = sent_config(&k6, container, script_files).unwrap_or_default();
+    let outputs_of_config = outputs_in_config(&config);
     let mut paths = Vec::new();
     for setting in WRITING_FLAGS
         .into_iter()
         .chain(WRITING_SETTINGS_WITHOUT_FLAG)
     {
-        for value in values_of(setting, &k6, container) {
+        let mut values = values_of(setting, &k6, container);
+        if setting == "out" && values.is_empty() {
+            values.extend(outputs_of_config.iter().map(String::as_str));
+        }
+        for value in values {
             for piece in pieces(setting, &with_default_path(setting, value)) {
                 if let Piece::Path(path) = piece
                     && is_file(path)
@@ -102,6 +109,16 @@ fn written_files(container: &PodContainer) -> Vec<String> {
         }
     }
     paths
+}
+
+/// The content of k6's config file, if it is one of the files that the pods get from this machine.
+fn sent_config(k6: &K6Command, container: &PodContainer, files: &[ScriptFile]) -> Option<Vec<u8>> {
+    let path_in_pod = Path::new(values_of("config", k6, container).pop()?);
+    let candidates = files
+        .iter()
+        .filter(|file| path_in_pod.ends_with(&file.relative_path));
+    let file = candidates.max_by_key(|file| file.relative_path.len())?;
+    fs::read(&file.path).ok()
 }
 
 /// The container's `k6 run`, also if it is part of a shell line, with the flags that the agent adds to it.
@@ -226,7 +243,7 @@ mod tests {
             (json!({"env": added}), "b.csv"),
         ] {
             let pod = pod(container.clone());
-            let files = written_files(&job_objects::containers(&pod)[0]);
+            let files = written_files(&job_objects::containers(&pod)[0], &[]);
             assert_eq!(files.join(" "), expected, "{container}");
         }
     }
