@@ -59,7 +59,8 @@ test-slow: ## Runs the few tests that are too slow for `make test`: whole search
 	@tools/get.sh k6 >/dev/null
 	cargo build $(LOCKED) --workspace --bins --tests
 	@# wrong_clocks is ignored where it cannot run.
-	$(CARGO_TEST) --tests -- --test-threads $(TEST_THREADS) --ignored --skip wrong_clocks::
+	$(CARGO_TEST) --tests -- --test-threads $(TEST_THREADS) --ignored --skip wrong_clocks:: --skip alone::
+	$(CARGO_TEST) --test local -- --test-threads 1 --ignored --skip wrong_clocks:: alone::
 
 .PHONY: test-unit
 test-unit: ## Runs only the unit tests, which need nothing but Rust

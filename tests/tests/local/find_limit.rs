@@ -67,44 +67,6 @@ impl Search {
 
 #[test]
 #[ignore = "slow: make test-slow"]
-fn the_limit_is_found_whatever_the_target_does_above_it() {
-    let steep = Limited::new(80.0, Overload::Queue);
-    let soft = Limited::new(80.0, Overload::Slower);
-    let refuses = Limited::new(80.0, Overload::Refuse);
-    // It sustains 25, 50 and 100 requests per second, and becomes slower in the trial with 200.
-    let tires = Limited { limit: 140.0, after_overload: Some(60.0), ..steep };
-    let searches = [
-        ("steep", steep, 10, 80.0, "http_req_duration p(95)<200"),
-        ("soft", soft, 10, 80.0, "http_req_duration p(95)<200"),
-        ("refuses", refuses, 10, 80.0, "http_req_failed rate<0.01"),
-        // This one has to search twice.
-        ("tires", tires, 45, 60.0, "http_req_duration p(95)<200"),
-    ];
-    let searches = searches.map(|(name, target, percent, limit, why)| {
-        (name, Search::start(target, percent), percent, limit, why)
-    });
-    for (name, mut search, percent, limit, why) in searches {
-        let summary = search.ends_with(0);
-        let found = &summary["tminus"]["limit"];
-        let holds = found["holds"].as_f64().expect("a light load holds");
-        let fails = found["fails"].as_f64().expect("a high load fails");
-        // On a busy machine, requests come in bursts, and 4 s are short. `make bench` tells how precise an answer is.
-        let is_found = holds < 1.3 * limit
-            && fails > 0.7 * limit
-            && 100.0 * (fails - holds) < f64::from(percent + 1) * fails;
-        assert!(is_found, "{name}: {found}");
-        let answer = found["answer"].as_str().unwrap_or_default();
-        assert!(answer.contains(why), "{name}: {answer}");
-        // On a busy machine, a load at the limit of any target may hold only once.
-        assert!(name != "tires" || answer.contains("held at first"), "{answer}");
-        // The files have the figures of the best trial, so that the next search can be compared with this one.
-        let rate = summary["metrics"]["http_reqs"]["rate"].as_f64();
-        assert!(rate.is_some_and(|rate| rate > 0.8 * holds), "{name}: {summary}");
-    }
-}
-
-#[test]
-#[ignore = "slow: make test-slow"]
 fn a_load_of_which_much_is_refused_does_not_hold() {
     // It answers the first request, and refuses all others.
     let refuses_from_the_start = 0.001;
@@ -266,5 +228,48 @@ fn no_load_holds_just_because_the_thresholds_are_unknown() {
         let mut search = local.start(&[&script("crosses-a-threshold.js")], &options);
         let output = search.ends_with(99);
         assert!(output.contains(expected), "{output}");
+    }
+}
+
+/// A machine that other tests stall sends requests in bursts, and their queue fails a threshold on latency.
+mod alone {
+    use super::*;
+
+    #[test]
+    #[ignore = "slow: make test-slow"]
+    fn the_limit_is_found_whatever_the_target_does_above_it() {
+        let steep = Limited::new(80.0, Overload::Queue);
+        let soft = Limited::new(80.0, Overload::Slower);
+        let refuses = Limited::new(80.0, Overload::Refuse);
+        // It sustains 25, 50 and 100 requests per second, and becomes slower in the trial with 200.
+        let tires = Limited { limit: 140.0, after_overload: Some(60.0), ..steep };
+        let searches = [
+            ("steep", steep, 10, 80.0, "http_req_duration p(95)<200"),
+            ("soft", soft, 10, 80.0, "http_req_duration p(95)<200"),
+            ("refuses", refuses, 10, 80.0, "http_req_failed rate<0.01"),
+            // This one has to search twice.
+            ("tires", tires, 45, 60.0, "http_req_duration p(95)<200"),
+        ];
+        let searches = searches.map(|(name, target, percent, limit, why)| {
+            (name, Search::start(target, percent), percent, limit, why)
+        });
+        for (name, mut search, percent, limit, why) in searches {
+            let summary = search.ends_with(0);
+            let found = &summary["tminus"]["limit"];
+            let holds = found["holds"].as_f64().expect("a light load holds");
+            let fails = found["fails"].as_f64().expect("a high load fails");
+            // On a busy machine, requests come in bursts, and 4 s are short. `make bench` tells how precise an answer is.
+            let is_found = holds < 1.3 * limit
+                && fails > 0.7 * limit
+                && 100.0 * (fails - holds) < f64::from(percent + 1) * fails;
+            assert!(is_found, "{name}: {found}");
+            let answer = found["answer"].as_str().unwrap_or_default();
+            assert!(answer.contains(why), "{name}: {answer}");
+            // On a busy machine, a load at the limit of any target may hold only once.
+            assert!(name != "tires" || answer.contains("held at first"), "{answer}");
+            // The files have the figures of the best trial, so that the next search can be compared with this one.
+            let rate = summary["metrics"]["http_reqs"]["rate"].as_f64();
+            assert!(rate.is_some_and(|rate| rate > 0.8 * holds), "{name}: {summary}");
+        }
     }
 }
