@@ -25,7 +25,7 @@ use super::pull_secrets::add_pull_secrets;
 use super::{Manifest, Package, check_namespace};
 use crate::{ClusterOptions, job_objects};
 
-/// How long this program tries to delete what it created. The objects stay if the API server is unreachable.
+/// How long this program tries to delete one object that it created. It stays if the API server is unreachable.
 pub(super) const DELETED_WITHIN: Duration = Duration::from_secs(10);
 
 impl Manifest {

@@ -44,15 +44,66 @@ impl Package {
 
     /// Deletes the ConfigMaps. Otherwise they would stay as long as the Job, which the user may keep for its logs.
     pub async fn delete(&self, client: &Client) {
-        let maps = Api::<ConfigMap>::default_namespaced(client.clone());
-        let options = DeleteParams::default();
-        let delete_all = async {
-            for (name, _content) in self.parts() {
-                // This fails if the user cannot delete ConfigMaps. Kubernetes then deletes them with the Job.
-                let _ = retry_while_busy(|| maps.delete(&name, &options)).await;
+        let parts = self.parts();
+        let names = Vec::from_iter(parts.into_iter().map(|(name, _content)| name));
+        delete_config_maps(client, &names).await;
+    }
+}
+
+/// Deletes all of them, however long a slow API server takes in total. Kubernetes deletes what remains with the Job.
+async fn delete_config_maps(client: &Client, names: &[String]) {
+    let maps = Api::<ConfigMap>::default_namespaced(client.clone());
+    let options = DeleteParams::default();
+    for name in names {
+        let deletion = retry_while_busy(|| maps.delete(name, &options));
+        match timeout(DELETED_WITHIN, deletion).await {
+            // The API server answered. It refuses if the ConfigMap is gone already, or the user may not delete it.
+            Ok(Ok(_) | Err(kube::Error::Api(_))) => {}
+            // It is unreachable. Give up, so that this program can exit.
+            Ok(Err(_)) | Err(_) => return,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::convert::Infallible;
+    use std::sync::Arc;
+    use std::sync::atomic::{AtomicUsize, Ordering};
+    use std::time::Duration;
+
+    use http::Response;
+    use kube::client::Body;
+    use serde_json::json;
+    use tokio::time::sleep;
+    use tower::service_fn;
+
+    use super::*;
+
+    /// A client whose API server answers each request with `code` after `delay`, and the number of requests so far.
+    fn client_of_slow_server(delay: Duration, code: u16) -> (Client, Arc<AtomicUsize>) {
+        let requests = Arc::new(AtomicUsize::new(0));
+        let counter = requests.clone();
+        let service = service_fn(move |_request| {
+            counter.fetch_add(1, Ordering::Relaxed);
+            async move {
+                sleep(delay).await;
+                let status = json!({"apiVersion": "v1", "kind": "Status", "code": code});
+                let body = Body::from(status.to_string().into_bytes());
+                Ok::<_, Infallible>(Response::builder().status(code).body(body).unwrap())
             }
-        };
-        // Give up if the API server is unreachable, so that this program can exit.
-        let _ = timeout(DELETED_WITHIN, delete_all).await;
+        });
+        (Client::new(service, "default"), requests)
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn all_parts_are_deleted_as_long_as_the_api_server_answers() {
+        let names = Vec::from_iter((0..20).map(|number| format!("part-{number}")));
+        for (seconds, code, expected) in [(0, 200, 20), (5, 200, 20), (5, 404, 20), (3600, 200, 1)]
+        {
+            let (client, requests) = client_of_slow_server(Duration::from_secs(seconds), code);
+            delete_config_maps(&client, &names).await;
+            assert_eq!(requests.load(Ordering::Relaxed), expected, "{code} after {seconds} s");
+        }
     }
 }
