@@ -42,8 +42,7 @@ fn the_pods_of_two_clusters_reach_the_target_together() {
 #[test]
 fn an_overloaded_runner_ends_the_test_before_it_is_killed_and_keeps_what_it_measured() {
     let job = Job::new("overloaded", 0);
-    let options = "--limits memory=300Mi -e VUS=300 -e DURATION=150s";
-    let output = run(&job, "sale.js", options).ends_with(78);
+    let output = run(&job, "unwritten-samples.js", "--limits memory=300Mi").ends_with(78);
     assert!(output.contains("failed with exit code 78"), "{output}");
     assert!(output.contains("exit code 72: overloaded"), "{output}");
     assert!(!output.contains("more memory"), "{output}");
