@@ -67,7 +67,6 @@ async fn delete_config_maps(client: &Client, names: &[String]) {
 
 #[cfg(test)]
 mod tests {
-    use std::convert::Infallible;
     use std::sync::Arc;
     use std::sync::atomic::{AtomicUsize, Ordering};
     use std::time::Duration;
@@ -90,7 +89,7 @@ mod tests {
                 sleep(delay).await;
                 let status = json!({"apiVersion": "v1", "kind": "Status", "code": code});
                 let body = Body::from(status.to_string().into_bytes());
-                Ok::<_, Infallible>(Response::builder().status(code).body(body).unwrap())
+                Response::builder().status(code).body(body)
             }
         });
         (Client::new(service, "default"), requests)
