@@ -1,5 +1,5 @@
 // An empty list of thresholds is the usual way to get a row for a part of a metric.
-import { sleep } from 'k6';
+import { Trend } from 'k6/metrics';
 
 export const options = {
   iterations: 2,
@@ -7,6 +7,8 @@ export const options = {
   thresholds: { 'iteration_duration{scenario:default}': [], 'iterations{scenario:default}': [] },
 };
 
+const waiting = new Trend('waiting', true);
+
 export default function () {
-  sleep(0.2);
+  waiting.add(200);
 }

@@ -120,7 +120,7 @@ const CASES: &[Case] = &[
         says: &[
             "iterations{scenario:default}: 4 ",
             "iteration_duration{scenario:default}\n",
-            "   0.20s    0.20s",
+            "waiting................   0.20s    0.20s",
         ],
     },
     Case {
