@@ -50,17 +50,20 @@ impl Package {
     }
 }
 
-/// Deletes all of them, however long a slow API server takes in total. Kubernetes deletes what remains with the Job.
+/// Deletes all of them, however long a slow API server takes in total. Gives up if it is unreachable, so that this
+/// program can exit. Kubernetes deletes what remains with the Job.
 async fn delete_config_maps(client: &Client, names: &[String]) {
     let maps = Api::<ConfigMap>::default_namespaced(client.clone());
     let options = DeleteParams::default();
     for name in names {
         let deletion = retry_while_busy(|| maps.delete(name, &options));
-        match timeout(DELETED_WITHIN, deletion).await {
-            // The API server answered. It refuses if the ConfigMap is gone already, or the user may not delete it.
-            Ok(Ok(_) | Err(kube::Error::Api(_))) => {}
-            // It is unreachable. Give up, so that this program can exit.
-            Ok(Err(_)) | Err(_) => return,
+        let Ok(result) = timeout(DELETED_WITHIN, deletion).await else {
+            return;
+        };
+        // A refusal is an answer too: the ConfigMap is gone already, or the user may not delete it.
+        let has_answered = matches!(result, Ok(_) | Err(kube::Error::Api(_)));
+        if !has_answered {
+            return;
         }
     }
 }
