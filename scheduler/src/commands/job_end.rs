@@ -41,7 +41,7 @@ pub async fn end_job(member: &Member, reporting_pods: &BTreeSet<String>) -> Opti
             // The pods may still finish on their own. `remainder` stops returning this after `time_to_end`.
             Remainder::MayEnd => {
                 if waited > ANNOUNCE_WAIT_AFTER && !has_announced_wait {
-                    let limit = time_to_end(&job, &pods).as_secs();
+                    let limit = time_to_end(&job, &pods, reporting_pods).as_secs();
                     print_error_line(format_args!(
                         "waiting at most {limit} s for the pods to finish"
                     ));

@@ -16,10 +16,10 @@ use super::{
     is_suspended, phase_of, pods_at_once, replaces_failed_pods, termination,
 };
 
-/// How long pods that run only k6 may take to end after the test. They always do, but a busy node can be slow to say so.
+/// How long runners may take to end after the test. They do so at once, but a busy node can be slow to say so.
 const RUNNERS_END_WITHIN: Duration = Duration::from_secs(40);
-/// The same for pods with other containers, which may never exit.
-const OTHER_PODS_END_WITHIN: Duration = Duration::from_secs(10);
+/// The same for other containers, which may never exit.
+const OTHER_CONTAINERS_END_WITHIN: Duration = Duration::from_secs(10);
 /// How long Kubernetes may take to mark a Job as finished after its last pod has ended. A Job that takes longer is
 /// about to create more pods.
 const JOB_ENDS_WITHIN: Duration = Duration::from_secs(3);
@@ -80,7 +80,7 @@ pub fn remainder(
             PodState::Running => running.extend(running_containers(pod)),
         }
     }
-    let is_time_up = waited > time_to_end(job, pods);
+    let is_time_up = waited > time_to_end(job, pods, reporting_pods);
     // Check this first, because ending the Job deletes running pods and their logs.
     if !running.is_empty() {
         return if is_time_up { Remainder::Runs(running) } else { Remainder::MayEnd };
@@ -108,12 +108,28 @@ pub fn remainder(
 }
 
 /// How long a Job's pods have to end on their own after the test has ended or was aborted.
-pub fn time_to_end(job: &Job, pods: &[Arc<Pod>]) -> Duration {
-    if ends_with_its_load(job, pods) {
+///
+/// `reporting_pods`: the names of those whose agent has reported.
+pub fn time_to_end(job: &Job, pods: &[Arc<Pod>], reporting_pods: &BTreeSet<String>) -> Duration {
+    let mut runners = pods
+        .iter()
+        .filter(|pod| reporting_pods.contains(&pod.name_any()));
+    let is_runner_left = runners.any(|pod| !has_runner_ended(pod));
+    if is_runner_left || ends_with_its_load(job, pods) {
         RUNNERS_END_WITHIN
     } else {
-        OTHER_PODS_END_WITHIN
+        OTHER_CONTAINERS_END_WITHIN
     }
+}
+
+/// Whether the node has reported the end of the pod, or of all its containers that start tminus-agent.
+fn has_runner_ended(pod: &Pod) -> bool {
+    let mut statuses = agent_container_statuses(pod).into_iter();
+    has_ended(pod) || statuses.all(|status| status.is_some_and(has_ever_exited))
+}
+
+fn has_ended(pod: &Pod) -> bool {
+    has_finished(pod) || pod.metadata.deletion_timestamp.is_some()
 }
 
 /// Whether enough pods have succeeded to reach the Job's `completions`.
@@ -134,7 +150,7 @@ fn creates_no_more_pods(job: &Job, pods: &[Arc<Pod>]) -> bool {
 }
 
 fn state_of(pod: &Pod, has_reported: bool) -> PodState {
-    if has_finished(pod) || pod.metadata.deletion_timestamp.is_some() {
+    if has_ended(pod) {
         return PodState::Ended;
     }
     if !running_containers(pod).is_empty() {
@@ -157,6 +173,19 @@ fn user_container_statuses(pod: &Pod) -> Vec<&ContainerStatus> {
     let mut statuses = container_statuses(pod);
     statuses.retain(|container| container.name != UNPACKING);
     statuses
+}
+
+/// The status of each container that starts tminus-agent, or `None` if the node has not reported one yet.
+fn agent_container_statuses(pod: &Pod) -> Vec<Option<&ContainerStatus>> {
+    let statuses = container_statuses(pod);
+    let mut of_agents = Vec::new();
+    for container in pod.spec.iter().flat_map(containers) {
+        if container.starts_agent() {
+            let mut statuses = statuses.iter().copied();
+            of_agents.push(statuses.find(|status| status.name == container.spec.name));
+        }
+    }
+    of_agents
 }
 
 fn running_containers(pod: &Pod) -> BTreeSet<String> {
@@ -196,19 +225,9 @@ fn exits_by_end_of_test(container: PodContainer) -> bool {
 /// The names of a pod's containers whose shell tried to start k6 a second time. tminus-agent refuses that, because the
 /// second test could not start together with the other runners.
 pub fn containers_with_second_load(pod: &Pod) -> Vec<String> {
-    let Some(spec) = &pod.spec else {
-        return Vec::new();
-    };
     let mut names = Vec::new();
-    let statuses = user_container_statuses(pod);
-    for container in containers(spec) {
-        let status = statuses
-            .iter()
-            .find(|status| status.name == container.spec.name);
-        if let Some(status) = status
-            && container.starts_agent()
-            && was_second_test_refused(status)
-        {
+    for status in agent_container_statuses(pod).into_iter().flatten() {
+        if was_second_test_refused(status) {
             names.push(status.name.clone());
         }
     }
@@ -286,6 +305,37 @@ mod tests {
             let reporting = BTreeSet::from([reporting.to_owned()]);
             let left = super::remainder(&Job::default(), &pods, &reporting, Duration::ZERO);
             assert_eq!(left, expected);
+        }
+    }
+
+    #[test]
+    fn a_slow_node_gets_as_long_to_report_the_end_of_a_shell_or_of_k6_beside_a_sidecar() {
+        let agent = json!([{"name": "TMINUS_RUN"}]);
+        let k6 = json!({"name": "k6", "args": ["run", "a.js"], "env": agent});
+        let shell = json!({"name": "k6", "command": ["sh", "entrypoint.sh"], "env": agent});
+        let beside_sidecar = json!([k6, {"name": "proxy", "command": ["proxy"]}]);
+        let status = |state: &str| json!([{"name": "k6", "state": {state: {}}}]);
+        for (containers, phase, statuses, reporting, seconds) in [
+            (&json!([shell]), "Running", status("running"), "a", 40),
+            (&beside_sidecar, "Running", status("running"), "a", 40),
+            (&beside_sidecar, "Pending", status("waiting"), "a", 40),
+            (&beside_sidecar, "Pending", json!([]), "a", 40),
+            // Only the sidecar is left.
+            (&beside_sidecar, "Running", status("terminated"), "a", 10),
+            // Its warm-up has failed, so k6 never starts.
+            (&beside_sidecar, "Failed", status("waiting"), "a", 10),
+            // It never became a runner.
+            (&beside_sidecar, "Pending", status("waiting"), "b", 10),
+        ] {
+            let pod = json!({
+                "metadata": {"name": "a"},
+                "spec": {"containers": containers},
+                "status": {"phase": phase, "containerStatuses": statuses},
+            });
+            let pods = [Arc::new(serde_json::from_value(pod).expect("it is a pod"))];
+            let reporting = BTreeSet::from([reporting.to_owned()]);
+            let time = time_to_end(&Job::default(), &pods, &reporting);
+            assert_eq!(time.as_secs(), seconds, "{containers} {phase} {statuses}");
         }
     }
 
