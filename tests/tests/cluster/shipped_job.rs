@@ -187,19 +187,18 @@ fn a_job_that_cannot_start_ends_the_wait_with_the_cause() {
             "forbidden",
         ),
     ];
-    let jobs: Vec<_> = cases
-        .iter()
-        .map(|(name, text, instead, ..)| {
+    // Starting all their pods at once would stall the node for the other tests too.
+    for some in cases.chunks(2) {
+        let runs = some.iter().map(|(name, text, instead, code, says)| {
             let job = Job::new(name, 3).with(text, instead);
             job.create();
-            let scheduler = job.scheduler(&START);
-            (job, scheduler)
-        })
-        .collect();
-    for ((name, _, _, code, says), (_job, mut scheduler)) in cases.into_iter().zip(jobs) {
-        let output = scheduler.ends_with(code);
-        assert!(output.contains(says), "{name}: {output}");
-        assert!(output.lines().count() < 20, "{name}: {output}");
+            (job.scheduler(&START), job, code, says)
+        });
+        for (mut scheduler, job, code, says) in runs.collect::<Vec<_>>() {
+            let output = scheduler.ends_with(*code);
+            assert!(output.contains(says), "{}: {output}", job.name);
+            assert!(output.lines().count() < 20, "{}: {output}", job.name);
+        }
     }
 }
 
