@@ -157,6 +157,13 @@ fn a_job_that_cannot_start_ends_the_wait_with_the_cause() {
             "without tminus-agent",
         ),
         (
+            "no-time",
+            "TMINUS_NTP, value: 10.89.0.1",
+            "TMINUS_NTP, value: 10.89.0.1:9",
+            71,
+            "no NTP server responds",
+        ),
+        (
             "no-entry",
             "args: [run,",
             "command: [k6]\n          args: [run,",
@@ -173,13 +180,6 @@ fn a_job_that_cannot_start_ends_the_wait_with_the_cause() {
         ),
         ("no-run", "name: TMINUS_RUN", "name: SOMETHING_ELSE", 64, "TMINUS_RUN"),
         (
-            "no-time",
-            "TMINUS_NTP, value: 10.89.0.1",
-            "TMINUS_NTP, value: 10.89.0.1:9",
-            71,
-            "no NTP server responds",
-        ),
-        (
             "no-rights",
             "serviceAccountName: tminus-agent",
             "serviceAccountName: default",
@@ -187,8 +187,8 @@ fn a_job_that_cannot_start_ends_the_wait_with_the_cause() {
             "forbidden",
         ),
     ];
-    // Starting all their pods at once would stall the node for the other tests too.
-    for some in cases.chunks(2) {
+    // Starting all their pods at once would stall the node for the other tests too. The first three take longest.
+    for some in cases.chunks(3) {
         let runs = some.iter().map(|(name, text, instead, code, says)| {
             let job = Job::new(name, 3).with(text, instead);
             job.create();
@@ -260,6 +260,11 @@ fn a_cancelled_pipeline_ends_the_load() {
     );
 }
 
+/// A Job that makes load until `Target::end_load` is called.
+fn job_until_enough(name: &str) -> Job {
+    Job::new(name, 1).with("DURATION, value: 1s", "DURATION, value: until-enough")
+}
+
 /// The node's processes are those of this machine.
 fn kill_container(pod: &str) {
     let processes = fs::read_dir("/proc").expect("Linux has it").flatten();
@@ -277,7 +282,7 @@ fn kill_container(pod: &str) {
 
 #[test]
 fn a_container_that_is_started_again_makes_no_second_load() {
-    let job = Job::new("restarted", 10)
+    let job = job_until_enough("restarted")
         .with("restartPolicy: Never", "restartPolicy: OnFailure")
         .with("backoffLimitPerIndex: 0", "backoffLimit: 6")
         .with("podFailurePolicy:", "# ")
@@ -288,6 +293,7 @@ fn a_container_that_is_started_again_makes_no_second_load() {
     let pod = &job.pods()[0];
     // Of an indexed Job, the last part of a pod's name is not in its host name.
     kill_container(pod.rsplit_once('-').map_or(pod, |(host, _)| host));
+    job.target.end_load();
     // The code is 78 if the container was started again before the others have ended, which the kubelet decides, and else
     // that of the killed process.
     let code = scheduler.code();
@@ -298,19 +304,22 @@ fn a_container_that_is_started_again_makes_no_second_load() {
 }
 
 /// What the scheduler says of a run that loses a pod during its warm-up.
-fn output_without_a_pod(name: &str, seconds: u32, lose: fn(&Job, &str)) -> String {
-    let job = Job::new(name, seconds);
+fn output_without_a_pod(name: &str, lose: fn(&Job, &str)) -> String {
+    let job = job_until_enough(name);
     job.create();
     let mut scheduler = job.scheduler(&START);
     job.wait_for(6, "warmup", "running");
-    lose(&job, &job.pods()[0]);
-    assert_ne!(scheduler.code(), 0);
+    let pod = &job.pods()[0];
+    lose(&job, pod);
+    until("the end of the pod", || (!job.pods().contains(pod)).then_some(()));
+    job.target.end_load();
+    assert_ne!(scheduler.code(), 0, "{}", scheduler.output());
     scheduler.output()
 }
 
 #[test]
 fn a_pod_that_is_not_replaced_is_not_waited_for() {
-    let output = output_without_a_pod("deleted", 5, |job, pod| {
+    let output = output_without_a_pod("deleted", |job, pod| {
         kubectl(&["-n", &job.name, "delete", "pod", pod]);
     });
     assert!(output.contains("does not replace it"), "{output}");
@@ -318,7 +327,7 @@ fn a_pod_that_is_not_replaced_is_not_waited_for() {
 
 #[test]
 fn a_pod_that_was_evicted_is_replaced() {
-    let output = output_without_a_pod("evicted", 8, |job, pod| {
+    let output = output_without_a_pod("evicted", |job, pod| {
         job.evict(pod).expect("nothing protects it");
     });
     assert!(output.contains("pod evicted from its node"), "{output}");
