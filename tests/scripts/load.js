@@ -6,7 +6,7 @@ import { sleep } from 'k6';
 const url = (what) => `${__ENV.TARGET}/${what}/${__ENV.TMINUS_RUNNER}`;
 
 // SLOW names a runner that does not become ready within the test.
-if (__ENV.SLOW === __ENV.TMINUS_RUNNER && __VU > 0) {
+if (__ENV.SLOW && __ENV.SLOW === __ENV.TMINUS_RUNNER && __VU > 0) {
   sleep(100);
 }
 

@@ -187,7 +187,7 @@ fn a_job_that_cannot_start_ends_the_wait_with_the_cause() {
             "forbidden",
         ),
     ];
-    // Starting all their pods at once would stall the node for the other tests too. The first three take longest.
+    // Starting all their pods at once would stall the node for the other tests too.
     for some in cases.chunks(3) {
         let runs = some.iter().map(|(name, text, instead, code, says)| {
             let job = Job::new(name, 3).with(text, instead);
