@@ -293,12 +293,12 @@ fn a_container_that_is_started_again_makes_no_second_load() {
     let pod = &job.pods()[0];
     // Of an indexed Job, the last part of a pod's name is not in its host name.
     kill_container(pod.rsplit_once('-').map_or(pod, |(host, _)| host));
+    until("the refusal of the container that was started again", || {
+        let codes = job.get(&["pod", pod, "-o", "jsonpath={.status..exitCode}"]);
+        codes.contains("77").then_some(())
+    });
     job.target.end_load();
-    // The code is 78 if the container was started again before the others have ended, which the kubelet decides, and else
-    // that of the killed process.
-    let code = scheduler.code();
-    let output = scheduler.output();
-    assert!([78, 137].contains(&code), "{code}: {output}");
+    let output = scheduler.ends_with(78);
     assert!(output.contains(pod) && output.contains("OnFailure"), "{output}");
     assert_eq!(job.target.requests(&format!("/setup/{pod}")).len(), 1);
 }
