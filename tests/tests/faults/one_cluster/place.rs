@@ -14,6 +14,9 @@ use super::{REQUESTS, RUNNERS};
 
 /// How long an agent waits for a scheduler.
 const DEADLINE: &str = "40s";
+/// The time limit of the iterations, even if k6 is stopped twice. Without a scheduler, an agent waits that long before
+/// teardown(), and k6's default of 10 minutes would outlast the round.
+const LONGEST_LOAD: &str = "60s";
 
 /// The clock of each agent, and then that of the scheduler.
 type Clocks = [SkewedClock; RUNNERS + 1];
@@ -30,6 +33,7 @@ impl Place {
     pub fn pods(seed: u64) -> Self {
         let variables = format!(
             "- {{name: K6_ITERATIONS, value: '{REQUESTS}'}}\n            \
+             - {{name: K6_DURATION, value: {LONGEST_LOAD}}}\n            \
              - {{name: TMINUS_DEADLINE, value: {DEADLINE}}}\n            - {{name: DURATION"
         );
         let job = Job::new(&format!("fault-{seed}"), 0)
@@ -144,7 +148,8 @@ impl Drop for Place {
 
 fn start_agent(run: &Run, clocks: &Clocks, number: usize) -> Process {
     let requests = format!("K6_ITERATIONS={REQUESTS}");
+    let duration = format!("K6_DURATION={LONGEST_LOAD}");
     // The cluster's node has a time server.
-    let options = ["--ntp", "10.89.0.1", "--deadline", DEADLINE, &requests];
+    let options = ["--ntp", "10.89.0.1", "--deadline", DEADLINE, &requests, &duration];
     run.agent_with_clock(&clocks[number], &script("load.js"), &number.to_string(), &options)
 }
