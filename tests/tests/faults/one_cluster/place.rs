@@ -40,7 +40,6 @@ impl Place {
             .without_warm_up()
             .with("parallelism: 6", &format!("parallelism: {RUNNERS}"))
             .with("completions: 6", &format!("completions: {RUNNERS}"))
-            .with("tminus-k6:1", "tminus-k6:v1")
             .with("- {name: DURATION", &variables);
         job.create();
         let run = job.get(&["job", &job.name, "-o", "jsonpath={.metadata.uid}"]);
