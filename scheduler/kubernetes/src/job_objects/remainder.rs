@@ -124,11 +124,14 @@ pub fn time_to_end(job: &Job, pods: &[Arc<Pod>], reporting_pods: &BTreeSet<Strin
 
 /// Whether the node has reported the end of the pod, or of all its containers that start tminus-agent.
 fn has_runner_ended(pod: &Pod) -> bool {
+    if is_finished_or_deleted(pod) {
+        return true;
+    }
     let mut statuses = agent_container_statuses(pod).into_iter();
-    has_ended(pod) || statuses.all(|status| status.is_some_and(has_ever_exited))
+    statuses.all(|status| status.is_some_and(has_ever_exited))
 }
 
-fn has_ended(pod: &Pod) -> bool {
+fn is_finished_or_deleted(pod: &Pod) -> bool {
     has_finished(pod) || pod.metadata.deletion_timestamp.is_some()
 }
 
@@ -150,7 +153,7 @@ fn creates_no_more_pods(job: &Job, pods: &[Arc<Pod>]) -> bool {
 }
 
 fn state_of(pod: &Pod, has_reported: bool) -> PodState {
-    if has_ended(pod) {
+    if is_finished_or_deleted(pod) {
         return PodState::Ended;
     }
     if !running_containers(pod).is_empty() {
