@@ -26,6 +26,24 @@ pub fn duration_text(milliseconds: f64) -> String {
     }
 }
 
+/// A duration with three digits, for tables and sentences: `8.41ms`, `315ms` or `4.98s`.
+pub fn short_duration_text(milliseconds: f64) -> String {
+    if milliseconds <= 0.0 || milliseconds >= MINUTE {
+        return duration_text(milliseconds);
+    }
+    let last_digit = 10f64.powf(milliseconds.log10().floor() - 2.0);
+    duration_text((milliseconds / last_digit).round() * last_digit)
+}
+
+/// A share from 0 to 1 as `12.34%`. It is `0.00%` only for none, and `100.00%` only for all.
+pub fn percent_text(share: f64) -> String {
+    let mut percent = 100.0 * share;
+    if 0.0 < share && share < 1.0 {
+        percent = percent.clamp(0.01, 99.99);
+    }
+    format!("{percent:.2}%")
+}
+
 /// How far a clock is off: `30s ahead`, or `2m5s behind` for a negative number.
 pub fn ahead_or_behind(seconds_ahead: f64) -> String {
     let direction = if seconds_ahead < 0.0 { "behind" } else { "ahead" };
@@ -90,6 +108,35 @@ pub fn counted(count: usize, noun: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_short_duration_has_three_digits() {
+        for (milliseconds, text) in [
+            (0.0, "0s"),
+            (0.39163, "392µs"),
+            (8.414, "8.41ms"),
+            (67.24, "67.2ms"),
+            (314.5, "315ms"),
+            (999.7, "1s"),
+            (4981.0, "4.98s"),
+            (125_000.0, "2m5s"),
+        ] {
+            assert_eq!(short_duration_text(milliseconds), text);
+        }
+    }
+
+    #[test]
+    fn a_share_is_all_or_nothing_only_if_it_is() {
+        for (share, text) in [
+            (0.0, "0.00%"),
+            (1e-9, "0.01%"),
+            (0.5, "50.00%"),
+            (1.0 - 1e-9, "99.99%"),
+            (1.0, "100.00%"),
+        ] {
+            assert_eq!(percent_text(share), text);
+        }
+    }
 
     #[test]
     fn values_look_as_in_k6() {

@@ -26,6 +26,7 @@ pub mod findings;
 mod key_metrics;
 mod marks;
 mod obstacle_text;
+pub mod request_names;
 mod runner_text;
 mod runners_line;
 mod stretches;
