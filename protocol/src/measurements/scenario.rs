@@ -28,6 +28,10 @@ pub struct Scenario {
     pub due_at_end: f64,
     /// How many VUs it plans at most. None for an arrival rate, whose load does not depend on them.
     pub looping_vus: Option<f64>,
+    /// Its average VUs or arrival rate, as a share of the highest: 0.5 for a ramp from zero, and 1 without a ramp. None
+    /// before 0.9.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub average_of_peak: Option<f64>,
 
     /// When its last iteration ended, or its time was over.
     pub end: f64,
@@ -61,6 +65,7 @@ impl Scenario {
         self.planned = add_known(self.planned, other.planned);
         self.due_at_end += other.due_at_end;
         self.looping_vus = add_known(self.looping_vus, other.looping_vus);
+        self.average_of_peak = self.average_of_peak.or(other.average_of_peak);
         self.end = self.end.max(other.end);
         self.requests = self.requests.saturating_add(other.requests);
         self.completed = self.completed.saturating_add(other.completed);
@@ -130,6 +135,9 @@ impl Scenario {
             *number = clean_number(*number).max(0.0);
         }
         self.due_at_end = clean_number(self.due_at_end).max(0.0);
+        self.average_of_peak = self
+            .average_of_peak
+            .map(|share| clean_number(share).clamp(0.0, 1.0));
         self.start = clean_number(self.start).max(0.0);
         self.end = clean_number(self.end).max(self.start);
         for count in [

@@ -166,6 +166,8 @@ fn line(summary: &Summary, finding: &Finding, names_stage: bool) -> Option<Strin
         | Finding::LoadTooSmall(_)
         | Finding::Regression(_)
         | Finding::PossibleRegression { .. }
+        | Finding::ExcusedRegression(_)
+        | Finding::BaselineOfOtherLoad
         | Finding::Stuck(_)
         | Finding::Exceptions { .. }
         | Finding::FailedChecks { .. }

@@ -69,6 +69,7 @@ pub fn ruled_out_text(mismatches: &[Mismatch]) -> String {
             Mismatch::Failed => "did not pass",
             Mismatch::MoreFailedRequests => "had more failed requests",
             Mismatch::FewerIterations => "completed fewer of their planned iterations",
+            Mismatch::Exceptions => "threw too many exceptions",
         };
         differences.push(difference.to_owned());
     }

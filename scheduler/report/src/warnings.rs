@@ -42,6 +42,12 @@ pub fn warning_text(summary: &Summary, finding: &Finding) -> Option<String> {
         Finding::PossibleRegression { difference, runs } => {
             format!("{} (only {})", regression_text(difference), counted(*runs, "earlier run"))
         }
+        Finding::ExcusedRegression(difference) => {
+            format!("{} (a bad earlier run disarms --baseline-fail)", regression_text(difference))
+        }
+        Finding::BaselineOfOtherLoad => {
+            "--baseline planned another load, so its rates were not judged".to_owned()
+        }
         Finding::HistoryRuledOut(mismatches) => ruled_out_text(mismatches),
         Finding::LoadIncomplete(part) if !part.iterations.is_too_small() => load_text(part),
         // A run that was stopped always interrupts iterations.

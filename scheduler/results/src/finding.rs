@@ -79,6 +79,10 @@ pub enum Finding {
         difference: Difference,
         runs: usize,
     },
+    /// A number is worse than `--baseline-fail` allows, and passes only because some earlier runs were bad too.
+    ExcusedRegression(Difference),
+    /// All runs of `--baseline` planned another load, so no rate can fail `--baseline-fail`.
+    BaselineOfOtherLoad,
     EmptyHistory,
     /// The history has earlier runs, but these differences rule out all of them.
     HistoryRuledOut(Vec<Mismatch>),
@@ -204,6 +208,8 @@ impl Finding {
             | Self::OldResult(_)
             | Self::NoSamples(_)
             | Self::PossibleRegression { .. }
+            | Self::ExcusedRegression(_)
+            | Self::BaselineOfOtherLoad
             | Self::HistoryRuledOut(_)
             | Self::LoadIncomplete(_)
             | Self::Stuck(_)

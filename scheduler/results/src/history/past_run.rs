@@ -38,6 +38,7 @@ pub enum Mismatch {
     Failed,
     MoreFailedRequests,
     FewerIterations,
+    Exceptions,
 }
 
 /// The load of a new run. It determines which earlier runs are comparable.
