@@ -39,7 +39,7 @@ use tokio::task::JoinHandle;
 use tokio::time::timeout;
 
 pub use api::Api;
-use errors_in_log::ErrorsInLog;
+use errors_in_log::{ErrorsInLog, NewestErrors};
 use log::StdoutReader;
 
 use crate::clock::ResumedAt;
@@ -149,6 +149,8 @@ pub struct Start<'a> {
     pub resumed_at: ResumedAt,
     /// Whether k6 gets a terminal, because the user sees its output on one.
     pub has_terminal: bool,
+    /// Gets the errors in k6's log while it runs.
+    pub newest_errors: NewestErrors,
 }
 
 /// Starts the user's command with `--paused`.
@@ -213,8 +215,13 @@ pub fn start(start: Start, standard_input: Stdio) -> io::Result<(Process, Api)> 
         .setting("secret-source")
         .is_some_and(|source| !source.is_empty());
     let api = Api::new(api_address, has_secrets);
-    let no_errors_yet = || ErrorsInLog::new(start.has_part_of_load);
-    let stdout_reader = StdoutReader::new(no_errors_yet(), start.resumed_at.clone());
+    let logs_to_stdout =
+        start.has_terminal || command.setting("log-output").as_deref() == Some("stdout");
+    let in_log = ErrorsInLog::new(start.has_part_of_load).sharing(start.newest_errors);
+    let elsewhere = ErrorsInLog::new(start.has_part_of_load);
+    let (in_stdout, in_stderr) =
+        if logs_to_stdout { (in_log, elsewhere) } else { (elsewhere, in_log) };
+    let stdout_reader = StdoutReader::new(in_stdout, start.resumed_at.clone());
     let output_task = if let Some(terminal) = terminal {
         tokio::spawn(async move {
             // Until the output ends, also tell k6 whenever the user's terminal is resized.
@@ -228,8 +235,7 @@ pub fn start(start: Start, standard_input: Stdio) -> io::Result<(Process, Api)> 
     } else {
         let stdout = child.stdout.take().expect("stdout is a pipe");
         let stderr = child.stderr.take().expect("stderr is a pipe");
-        let stderr_reader = log::copy_stderr(stderr, no_errors_yet());
-        let logs_to_stdout = command.setting("log-output").as_deref() == Some("stdout");
+        let stderr_reader = log::copy_stderr(stderr, in_stderr);
         tokio::spawn(async move {
             let (errors_in_stdout, errors_in_stderr) =
                 tokio::join!(stdout_reader.copy(stdout), stderr_reader);

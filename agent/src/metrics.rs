@@ -26,7 +26,7 @@ use first_load::LoadSample;
 use groups::Groups;
 use judged_part::JudgedSeries;
 pub use judged_part::{JudgedPart, complete_judged_scenarios, order_judged_groups};
-pub use over_time::OverTime;
+pub use over_time::{OverTime, RECENT_SECONDS};
 use request::Request;
 use request_sums::Requests;
 use sample_meaning::Meaning;
@@ -201,7 +201,10 @@ impl Metrics {
                 }
             }
             Meaning::GroupDuration(group) => self.requests.add_group_duration(group, at, value),
-            Meaning::Check(position) => self.groups.count_check(*position, value != 0.0),
+            Meaning::Check(position) => {
+                let time = at / NANOSECONDS_PER_MILLISECOND;
+                self.groups.count_check(*position, value != 0.0, time);
+            }
             Meaning::DataSent(part) => self.data_sent = Some((at, *part)),
             // k6 has no metric for interrupted iterations, but it writes these two at the end of every iteration.
             Meaning::DataReceived => {

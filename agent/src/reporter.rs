@@ -3,13 +3,17 @@
 //! The report goes through the store: the cluster, or a directory that one machine's runners share with their
 //! scheduler. The scheduler's messages to the runners, such as the start plan with the start time, go the same way.
 
+mod live_numbers;
+
+use std::cell::Cell;
 use std::rc::Rc;
 use std::time::Duration;
 
 use program::warn_once;
 use protocol::store::retry::{Patience, with_jitter};
 use protocol::{
-    Phase, Published, RENEW_EVERY, Report, Start, Store, StoreError, report_interval_during_load,
+    Phase, Plan, Published, RENEW_EVERY, Report, Start, Store, StoreError,
+    report_interval_during_load,
 };
 use rand::random_range;
 use tokio::sync::watch;
@@ -19,11 +23,14 @@ use tracing::{debug, info, warn};
 use crate::agent_options::RunOptions;
 use crate::clock::{Clock, ResumedAt, largest_drift};
 use crate::k6::samples::Samples;
+use live_numbers::{add_live_numbers, time_until_next_second};
 
 /// How long to wait after an error before publishing the report again.
 const RETRY_DELAY: Duration = Duration::from_secs(2);
 /// The longest random delay before a report, which keeps the runners from all reporting at the same moment.
 const MAX_RANDOM_DELAY: Duration = Duration::from_secs(2);
+/// The same for a report each second, which has to be on the user's screen within a second.
+const MAX_DELAY_OF_SECOND: Duration = Duration::from_millis(300);
 
 pub struct Reporter {
     store: Store,
@@ -35,6 +42,8 @@ pub struct Reporter {
     /// The report without its timestamp and the latest metrics, which `publish` adds. It is kept in a channel, so that
     /// each change wakes up `keep_publishing`.
     report: watch::Sender<Report>,
+    /// How many seconds of the test the published reports have covered.
+    reported_seconds: Cell<u32>,
 }
 
 impl Reporter {
@@ -46,7 +55,15 @@ impl Reporter {
         resumed_at: ResumedAt,
     ) -> Self {
         let report = Report::new(&options.stage, &options.runner);
-        Self { store, clock, resumed_at, samples, report: watch::Sender::new(report) }
+        let report = watch::Sender::new(report);
+        Self {
+            store,
+            clock,
+            resumed_at,
+            samples,
+            report,
+            reported_seconds: Cell::new(0),
+        }
     }
 
     /// Reports and logs that the runner has reached the next phase.
@@ -92,16 +109,12 @@ impl Reporter {
             let phase = report.phase;
             has_reported_before_plan |= phase == Phase::Ready && published.borrow().plan.is_none();
             let is_latecomer = !has_reported_before_plan;
-            // Schedulers since version 0.5 announce in the start plan that they can read compressed metrics.
-            let reads_packed_metrics = match &published.borrow().plan {
-                Some(plan) => plan.reads_packed_metrics,
-                None => false,
-            };
-            let next_report_in = match self.publish(report, reads_packed_metrics).await {
+            let plan = published.borrow().plan.clone();
+            let next_report_in = match self.publish(report, plan.as_ref()).await {
                 Ok(()) => {
                     // Forget any earlier rejections.
                     patience.renew();
-                    time_to_next_report(phase, is_latecomer, &published.borrow())
+                    self.time_to_next_report(phase, is_latecomer, &published.borrow())
                 }
                 Err(error) => {
                     let is_rejected_for_good = patience.gives_up_after(&error);
@@ -118,18 +131,54 @@ impl Reporter {
                 // A new message may come from a scheduler that has just started. It needs a fresh report from each
                 // runner, because it derives the current time from the reports' timestamps.
                 _ = published.changed() => {}
-                () = sleep(next_report_in) => {}
+                () = sleep(next_report_in) => {
+                    if is_reporting_each_second(phase, &published.borrow()) {
+                        // `next_report_in` already had a random part.
+                        continue;
+                    }
+                }
             }
             // All runners receive the start time at the same moment, and start the test at the same moment. If they
             // also reported at these moments, k6 and the API server would lack CPU time. So each runner first waits for
             // a random time.
             let has_start_time = published.borrow().plan.is_some();
             if has_start_time {
-                let delay = MAX_RANDOM_DELAY.mul_f64(random_range(0.0..1.0));
+                let delay = self.random_delay(&published.borrow());
                 // No teardown() runs until all runners have reported the end of their load, so do not delay that.
                 let mut changes = self.report.subscribe();
                 let _ = timeout(delay, changes.wait_for(|report| report.awaits_teardown)).await;
             }
+        }
+    }
+
+    /// How long to wait for a change before publishing the report again without one. That is shorter during the test,
+    /// because each report then contains new metrics, and for a runner that comes after the start plan, because the
+    /// scheduler needs two reports to be sure that its clock is wrong.
+    fn time_to_next_report(
+        &self,
+        phase: Phase,
+        is_latecomer: bool,
+        published: &Published,
+    ) -> Duration {
+        if is_reporting_each_second(phase, published) {
+            return time_until_next_second(&self.samples) + up_to(MAX_DELAY_OF_SECOND);
+        }
+        match &published.plan {
+            Some(plan) if phase == Phase::Running || is_latecomer => {
+                report_interval_during_load(plan)
+            }
+            _ => RENEW_EVERY,
+        }
+    }
+
+    /// How long to put off a report once there is a start time.
+    fn random_delay(&self, published: &Published) -> Duration {
+        let delay = up_to(MAX_RANDOM_DELAY);
+        let phase = self.report.borrow().phase;
+        if is_reporting_each_second(phase, published) {
+            delay.min(time_until_next_second(&self.samples))
+        } else {
+            delay
         }
     }
 
@@ -161,9 +210,8 @@ impl Reporter {
         let mut patience = Patience::default();
         loop {
             let report = self.report.borrow().clone();
-            // The last report contains no recent metrics, so there is nothing to compress.
-            let packs_metrics = false;
-            let Err(error) = self.publish(report, packs_metrics).await else {
+            // The last report contains no live metrics, so the plan makes no difference.
+            let Err(error) = self.publish(report, None).await else {
                 return true;
             };
             warn_once(&error);
@@ -189,8 +237,8 @@ impl Reporter {
 
     /// Publishes a report once, with the time and the latest metrics.
     ///
-    /// `packs_metrics`: whether to compress the metrics of the last few seconds.
-    async fn publish(&self, mut report: Report, packs_metrics: bool) -> Result<(), StoreError> {
+    /// `plan`: says what the scheduler can read of the live metrics.
+    async fn publish(&self, mut report: Report, plan: Option<&Plan>) -> Result<(), StoreError> {
         let waits_for_start_time = report.phase <= Phase::Ready;
         if waits_for_start_time {
             self.clock.follow_steps();
@@ -201,21 +249,19 @@ impl Reporter {
         report.longest_lag = self.samples.times().longest_lag();
         report.clock_steps = self.samples.times().clock_steps();
         if report.phase == Phase::Running {
-            report.lag = self.samples.times().lag();
-            let metrics = self.samples.metrics();
-            report.recent = metrics.over_time.recent.clone();
-            for interval in report.recent.values_mut() {
-                // Omit the latencies per request name. Only the HTML report needs them, and gets them from the result.
-                interval.by_name.clear();
-            }
-            (report.requests, report.failed_requests) = metrics.request_counts();
-            report.iterations = Some(metrics.iterations);
+            let live_reports = plan.and_then(|plan| plan.live_reports);
+            add_live_numbers(&mut report, &self.samples, live_reports, self.reported_seconds.get());
         }
-        if packs_metrics && !report.recent.is_empty() {
+        let newest_second = report.recent.keys().next_back().copied();
+        if plan.is_some_and(|plan| plan.reads_packed_metrics) && !report.recent.is_empty() {
             report.pack_recent();
         }
         report.start = self.start();
-        self.store.publish_report(&report).await
+        self.store.publish_report(&report).await?;
+        if let Some(second) = newest_second {
+            self.reported_seconds.set(second + 1);
+        }
+        Ok(())
     }
 
     /// When k6 was resumed, sent its first request, and got its first response. None until it is resumed.
@@ -244,12 +290,11 @@ impl Reporter {
     }
 }
 
-/// How long to wait for a change before publishing the report again without one. That is shorter during the test,
-/// because each report then contains new metrics, and for a runner that comes after the start plan, because the
-/// scheduler needs two reports to be sure that its clock is wrong.
-fn time_to_next_report(phase: Phase, is_latecomer: bool, published: &Published) -> Duration {
-    match &published.plan {
-        Some(plan) if phase == Phase::Running || is_latecomer => report_interval_during_load(plan),
-        _ => RENEW_EVERY,
-    }
+fn is_reporting_each_second(phase: Phase, published: &Published) -> bool {
+    phase == Phase::Running && published.plan.as_ref().is_some_and(Plan::wants_each_second)
+}
+
+/// A random time.
+fn up_to(longest: Duration) -> Duration {
+    longest.mul_f64(random_range(0.0..1.0))
 }

@@ -143,6 +143,8 @@ async fn run_k6(
         report.repeated_number = test.script.repeated_number(options.split);
         report.has_no_summary = test.has_no_summary;
         report.max_duration = test.script.load.longest_duration().map(format_like_k6);
+        report.planned_duration = test.planned_duration(options);
+        report.planned_iterations = test.planned_iterations(options);
     });
     // A single local runner waits before it starts k6, so that k6 is barely paused and behaves as without tminus.
     if options.is_only_runner()

@@ -5,11 +5,11 @@ use std::io::{self, Write};
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
+use anstream::{AutoStream, ColorChoice};
 use clap::ValueEnum;
 use tracing_subscriber::EnvFilter;
 
-use crate::terminal_text::supports_escape_codes;
-use crate::without_commands;
+use crate::terminal::write_error_text;
 
 /// How long a problem must last before it is logged.
 const LOGGED_AFTER: Duration = Duration::from_secs(3);
@@ -38,7 +38,7 @@ pub fn log(level: &str, format: Output) {
         // This program logs the errors that kube returns, so kube need not log them as well.
         Err(_unset_or_invalid) => EnvFilter::new(format!("{level},kube=off")),
     };
-    let supports_colours = supports_escape_codes(&io::stderr());
+    let supports_colours = AutoStream::choice(&io::stderr()) != ColorChoice::Never;
     let log = tracing_subscriber::fmt()
         .with_env_filter(filter)
         .with_writer(|| SanitizedStderr)
@@ -58,8 +58,7 @@ struct SanitizedStderr;
 
 impl Write for SanitizedStderr {
     fn write(&mut self, line: &[u8]) -> io::Result<usize> {
-        let text = String::from_utf8_lossy(line);
-        io::stderr().write_all(without_commands(&text).as_bytes())?;
+        write_error_text(line);
         Ok(line.len())
     }
 

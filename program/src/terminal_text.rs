@@ -16,6 +16,11 @@ pub fn supports_escape_codes(output: &impl IsTerminal) -> bool {
     output.is_terminal() && !is_dumb
 }
 
+/// Makes a terminal cut off the lines of this text at its edge, so that each takes up exactly one row.
+pub fn without_wrapping(text: &str) -> String {
+    format!("\x1b[?7l{text}\x1b[?7h")
+}
+
 /// Whether a line shows progress.
 pub fn is_progress(line: &[u8]) -> bool {
     line.ends_with(END_OF_PROGRESS)

@@ -17,6 +17,7 @@ mod clock_steps;
 mod condition;
 pub mod error_message;
 pub mod exit;
+mod highlights;
 mod latency_histogram;
 mod live_metrics;
 mod load_part;
@@ -38,6 +39,9 @@ pub use added_threshold::{AddedThreshold, tag_list, tags_of_metric};
 pub use clock_steps::ClockSteps;
 pub use condition::{Condition, has_failed};
 pub use exit::ExitMeaning;
+pub use highlights::{
+    Highlights, MOST_HIGHLIGHTED_REQUESTS, NEWEST_PROBLEMS, Problem, ProblemSource,
+};
 pub use latency_histogram::LatencyHistogram;
 pub use live_metrics::{LiveMetrics, OTHERS, take_unimportant_names};
 pub use load_part::LoadPart;
@@ -47,11 +51,12 @@ pub use logged_errors::{
 pub use measurements::{Check, Kind, Metric, RunnerResult, checks, keep_worst_checks, percent_of};
 pub use names::{RunnerName, StageName};
 pub use old_agents::Feature;
-pub use plan::{LatePolicy, MAX_OFFSET, Offsets, Plan, SharedSetup, WrongClock};
+pub use plan::{LatePolicy, LiveReports, MAX_OFFSET, Offsets, Plan, SharedSetup, WrongClock};
 pub use protocol_counts::{Attempts, Protocol, ProtocolCounts, WEBSOCKET_METHOD, duration_metric};
 pub use repeated_number::RepeatedNumber;
 pub use report::{
-    OVERLOADED_FROM_LAG, Phase, RENEW_EVERY, Report, ScaledLoad, Start, report_interval_during_load,
+    MOST_RUNNERS_FOR_EACH_SECOND, OVERLOADED_FROM_LAG, Phase, RENEW_EVERY, Report, ScaledLoad,
+    Start, report_interval_during_load,
 };
 pub use script_summary::{Content, ScriptSummary};
 pub use shortage::Shortage;

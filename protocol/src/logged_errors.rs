@@ -108,19 +108,21 @@ pub struct ErrorCounter {
 type Group = (ErrorSource, Option<String>, String);
 
 impl ErrorCounter {
-    pub fn add(&mut self, mut error: LoggedError) {
+    /// Returns whether the error is of a new kind.
+    pub fn add(&mut self, mut error: LoggedError) -> bool {
         error.clean();
         let group = (error.source, error.place.clone(), pattern(&error.message));
         if let Some(known) = self.errors.get_mut(&group) {
             known.message = common_text(&known.message, &error.message);
             known.count = known.count.saturating_add(error.count);
             known.first_at = known.first_at.min(error.first_at);
-            return;
+            return false;
         }
         if self.errors.len() == MOST_COUNTED {
             self.errors = self.take_most_frequent(MOST_COUNTED / 2).collect();
         }
         self.errors.insert(group, error);
+        true
     }
 
     pub fn most_frequent(mut self, most_kept: usize) -> LoggedErrors {

@@ -18,6 +18,7 @@
 //! | | `breakdown` | the requests by protocol come from k6's metrics; by scenario and group they are unknown |
 //! | | `setup_timeout`, `repeated_number` | setup() does not wait for `--at`; no warning |
 //! | | `has_setup_failed` | derived from the reason |
+//! | 0.9 | `highlights`, `planned_duration`, a report each second | the live view has only totals, and shows their age |
 
 use std::mem;
 

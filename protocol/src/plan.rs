@@ -61,12 +61,28 @@ pub struct Plan {
     /// [`Report::packed_recent`](crate::Report::packed_recent). Schedulers before version 0.5 cannot read that.
     #[serde(default, rename = "readsPackedFigures")]
     pub reads_packed_metrics: bool,
+    /// How often the scheduler wants reports during the test. None up to 0.8.0.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub live_reports: Option<LiveReports>,
     /// Empty if the runners have no arrival rate, or if the user wants bursts.
     #[serde(default, skip_serializing_if = "Offsets::is_empty")]
     pub offsets: Offsets,
 }
 
+/// What a scheduler asks of the reports during the test, if it shows their [`Highlights`](crate::Highlights) and lets
+/// each report correct the seconds of the one before.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct LiveReports {
+    /// Whether each second is reported as soon as it is over.
+    pub each_second: bool,
+}
+
 impl Plan {
+    pub fn wants_each_second(&self) -> bool {
+        self.live_reports.is_some_and(|wanted| wanted.each_second)
+    }
+
     /// Whether a runner is to call handleSummary(). The plan names one for the whole test, or one for each script.
     pub fn is_chosen_for_summary(&self, runner: &RunnerName) -> bool {
         self.runner_for_summary.as_ref() == Some(runner)

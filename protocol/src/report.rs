@@ -12,11 +12,11 @@ use crate::load_part::LARGEST_DENOMINATOR;
 use crate::measurements::{Arrivals, RampFoot, deflate, inflate};
 use crate::store::{MOST_PARTS, decode};
 use crate::{
-    ClockSteps, Interval, LoadPart, MAX_OFFSET, Plan, RepeatedNumber, RunnerName, StageName,
-    StoreError, VERSION, exit, is_plausible,
+    ClockSteps, Highlights, Interval, LoadPart, MAX_OFFSET, Plan, RepeatedNumber, RunnerName,
+    StageName, StoreError, VERSION, exit, is_plausible,
 };
 
-/// How many seconds of live metrics are kept when a report is read. A real agent sends only the last 12.
+/// How many seconds of live metrics are kept when a report is read. A real agent sends at most the last 12.
 const MAX_RECENT_SECONDS: usize = 60;
 /// The maximum size of these seconds' metrics in JSON. With 20 request names, they take up about 30 kB.
 const MAX_RECENT_BYTES: u64 = 256 * 1024;
@@ -32,14 +32,17 @@ pub const RENEW_EVERY: Duration = Duration::from_secs(10);
 /// A runner is overloaded if k6's samples reach its agent this late. Normally, they take a twentieth of a second.
 pub const OVERLOADED_FROM_LAG: Duration = Duration::from_secs(3);
 
-/// How often a runner publishes its report during the test, when each report contains new metrics: every 3 s. To spare
+/// Up to this many runners report each second. They then write less often than 100 runners do without that.
+pub const MOST_RUNNERS_FOR_EACH_SECOND: usize = 20;
+
+/// How often a runner publishes its report during the test, unless the plan asks for each second: every 3 s. To spare
 /// the API server, this is 1 s longer for every 200 runners, so 8 s with 1000 runners, and never more than 10 s.
 pub fn report_interval_during_load(plan: &Plan) -> Duration {
     let seconds = 3 + plan.runners as u64 / 200;
     Duration::from_secs(seconds).min(RENEW_EVERY)
 }
 
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Report {
     /// The agent's version.
@@ -83,6 +86,12 @@ pub struct Report {
     pub has_no_summary: bool,
     /// The longest time that the test can take, as k6 writes it: `10m30s`.
     pub max_duration: Option<String>,
+    /// For how long k6 starts iterations. None if the test ends after a number of them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub planned_duration: Option<Duration>,
+    /// About how many iterations this runner plans. None if its VUs run as many as they can.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub planned_iterations: Option<u64>,
     /// What k6 measured in each of the last seconds. The key 0 is the first second after the start time.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub recent: BTreeMap<u32, Interval>,
@@ -90,6 +99,12 @@ pub struct Report {
     /// The size matters, because etcd keeps every version of a report for some minutes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub packed_recent: Option<String>,
+    /// None unless the test is running, and the plan has [`LiveReports`](crate::LiveReports).
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub highlights: Option<Highlights>,
+    /// `highlights`, compressed like `packed_recent`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub packed_highlights: Option<String>,
     /// With `--setup once`, one runner runs setup() and stores its data for the others, split into parts that each fit
     /// into a Lease. This is how many parts this runner has stored, which may be 0. None without `--setup once`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -239,13 +254,17 @@ impl Report {
         }
     }
 
-    /// Compresses `recent`, and moves it to `packed_recent`.
+    /// Compresses `recent` and `highlights`, and moves them to their packed fields.
     pub fn pack_recent(&mut self) {
         let json = serde_json::to_vec(&self.recent).unwrap_or_default();
         // If this fails, the metrics stay unpacked.
         if let Ok(packed) = deflate(&json) {
             self.packed_recent = Some(packed);
             self.recent.clear();
+        }
+        if let Some(highlights) = self.highlights.take() {
+            let json = serde_json::to_vec(&highlights).unwrap_or_default();
+            self.packed_highlights = deflate(&json).ok();
         }
     }
 
@@ -260,6 +279,10 @@ impl Report {
             // Damaged metrics are dropped. Little is lost, because the next report repeats most of these seconds.
             let recent_json = inflate(&packed, MAX_RECENT_BYTES).unwrap_or_default();
             report.recent = serde_json::from_slice(&recent_json).unwrap_or_default();
+        }
+        if let Some(packed) = report.packed_highlights.take() {
+            let json = inflate(&packed, MAX_RECENT_BYTES).unwrap_or_default();
+            report.highlights = serde_json::from_slice(&json).ok();
         }
         let has_plausible_times = report.written_at.is_none_or(is_plausible)
             && report.start.is_none_or(|start| is_plausible(start.at));
@@ -295,6 +318,12 @@ impl Report {
         self.failed_requests = clean_count(self.failed_requests);
         self.iterations = self.iterations.map(clean_count);
         clean_texts(self.max_duration.as_mut());
+        let longest_test = Duration::from_secs(IMPOSSIBLE_SECOND.into());
+        self.planned_duration = self.planned_duration.filter(|time| *time < longest_test);
+        self.planned_iterations = self.planned_iterations.map(clean_count);
+        if let Some(highlights) = &mut self.highlights {
+            highlights.clean();
+        }
         self.recent.retain(|second, _| *second < IMPOSSIBLE_SECOND);
         // Drop the oldest seconds.
         while self.recent.len() > MAX_RECENT_SECONDS {

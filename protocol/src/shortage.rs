@@ -20,11 +20,15 @@ pub enum Shortage {
 }
 
 impl Shortage {
+    pub fn is_of_cpu(self) -> bool {
+        matches!(self, Self::NoCpuLeft | Self::WaitedForCpu)
+    }
+
     /// Recognizes the shortage in a runner's sentence. None if the sentence is about something else.
     ///
     /// The sentence begins with the shortage's [`Display`](fmt::Display) text. That text must never change, because
     /// runners of older versions use it too, and report a shortage in no other way.
-    pub(crate) fn of_sentence(sentence: &str) -> Option<Self> {
+    pub fn of_sentence(sentence: &str) -> Option<Self> {
         let mut all_shortages = Self::value_variants().iter().copied();
         all_shortages.find(|shortage| sentence.starts_with(&shortage.to_string()))
     }

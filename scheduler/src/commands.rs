@@ -9,6 +9,7 @@ mod local;
 mod rules;
 mod run;
 mod setup;
+mod stage_result;
 mod stages;
 mod start;
 mod status;

@@ -255,11 +255,18 @@ fn report() -> Value {
         setup_parts: Some(1),
         summary_parts: Some(1),
         iterations: Some(9),
+        planned_iterations: Some(9),
+        planned_duration: Some(Duration::from_secs(9)),
         offset: Duration::from_millis(9),
         ..Report::new(&StageName::main(), &"a".into())
     };
     let mut report = json!(report);
     report["recent"] = json!({"7": interval(), "8": interval()});
+    report["highlights"] = json!({
+        "requests": {HARMFUL_TEXT: interval()},
+        "hasOtherRequests": true,
+        "problems": [{"source": "request", "text": HARMFUL_TEXT, "firstAt": 7.5}],
+    });
     report["result"] = result();
     report
 }

@@ -6,6 +6,7 @@ mod commands;
 #[cfg(test)]
 mod hostile;
 mod live_page;
+mod live_view;
 mod machine;
 #[cfg(test)]
 mod released;
@@ -50,8 +51,14 @@ pub async fn main() -> ExitCode {
     // After `run` or `local`, an unknown option is usually a k6 flag. The hint says where to put those.
     let hint_for_unknown_option = subcommand.and_then(hint_for_flags_of_k6);
     let cli: Cli = program::options(arguments, &OPTIONS_WITHOUT_EFFECT, hint_for_unknown_option);
-    // Log only warnings, unless the environment variable TMINUS_LOG sets another level.
-    program::log("warn", program::Output::Text);
+    screen::set_up();
+    if k6_call.is_some() {
+        screen::forbid_block();
+    }
+    // `local` has its own handler, which pauses its runners too.
+    if matches!(cli.command, Command::Start(_) | Command::Run(_)) {
+        tokio::spawn(screen::pause_on_ctrl_z());
+    }
     let command_result = match cli.command {
         Command::Start(options) => commands::start(*options).await,
         Command::Run(options) => commands::run(*options).await,

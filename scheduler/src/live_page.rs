@@ -1,45 +1,51 @@
 //! Keeps the HTML report up to date while a test runs. The page reloads itself in the browser.
 
-use coordinator::ProgressHook;
+use std::time::Duration;
+
 use kubernetes::observe::Observation;
-use model::{Outcome, ReportedMetrics, Runner, Status};
-use protocol::{LiveMetrics, RunnerResult};
-use report::PAGE_RENEWED_EVERY;
-use results::{OutputDirectory, TargetActivity, summarize_so_far};
+use model::Outcome;
+use protocol::{LiveMetrics, Plan, RunnerResult};
+use report::live::{News, RequestTotals, seconds_reported_by_all};
+use results::{Finding, OutputDirectory, TargetActivity, summarize_so_far};
 use tokio::time::Instant;
 
-struct LivePage {
-    directory: OutputDirectory,
+/// How often the page is written if the runners report each second, and otherwise. It takes longer with more runners.
+const WRITTEN_EACH_SECOND: Duration = Duration::from_millis(900);
+const WRITTEN_OTHERWISE: Duration = Duration::from_secs(5);
+/// How many of the newest failures and errors the page lists.
+const MOST_NEWS: usize = 10;
+
+pub struct LivePage {
+    pub directory: OutputDirectory,
     /// What the system under test does during the test (`--observe`).
     target: Observation,
     /// `None` until the page is first written.
     written_at: Option<Instant>,
-}
-
-/// Returns a function that writes the page to this directory. It is called each time the runners are polled, and
-/// does nothing without a directory.
-pub fn progress_hook(directory: Option<OutputDirectory>, target: Observation) -> ProgressHook {
-    let Some(directory) = directory else {
-        return Box::new(|_outcome, _progress| {});
-    };
-    let mut page = LivePage { directory, target, written_at: None };
-    Box::new(move |outcome, progress| {
-        if page.is_outdated() {
-            page.write(outcome, progress);
-        }
-    })
+    news: Vec<String>,
 }
 
 impl LivePage {
-    fn is_outdated(&self) -> bool {
-        self.written_at
-            .is_none_or(|written_at| written_at.elapsed() > PAGE_RENEWED_EVERY)
+    pub fn new(directory: OutputDirectory, target: Observation) -> Self {
+        Self { directory, target, written_at: None, news: Vec::new() }
     }
 
-    /// `progress`: the progress line of the stage.
-    fn write(&mut self, outcome: &Outcome, progress: &str) {
-        let results = results_so_far(&outcome.reported, &outcome.runners);
-        let mut summary = summarize_so_far(outcome, progress, &results);
+    pub fn add_news<'a>(&mut self, news: impl Iterator<Item = &'a News>) {
+        self.news.extend(news.map(News::text));
+        self.news.drain(..self.news.len().saturating_sub(MOST_NEWS));
+    }
+
+    pub fn is_outdated(&self, outcome: &Outcome) -> bool {
+        let has_each_second = outcome.plan.as_ref().is_some_and(Plan::wants_each_second);
+        let interval = if has_each_second { WRITTEN_EACH_SECOND } else { WRITTEN_OTHERWISE };
+        self.written_at
+            .is_none_or(|written_at| written_at.elapsed() > interval)
+    }
+
+    /// `progress`: sentences about how the stage is going.
+    pub fn write(&mut self, outcome: &Outcome, progress: Vec<String>) {
+        let mut summary = summarize_so_far(outcome, &results_so_far(outcome));
+        let lines = progress.into_iter().chain(self.news.iter().cloned());
+        summary.findings.extend(lines.map(Finding::Progress));
         if self.target.is_wanted()
             && let Some(test_period) = summary.time_so_far()
         {
@@ -50,51 +56,37 @@ impl LivePage {
     }
 }
 
-/// Each runner's metrics over time. They are cut off after the last second that all running runners have reported,
-/// because later seconds would show only part of the load.
-fn results_so_far(reported: &ReportedMetrics, runners: &[Runner]) -> Vec<RunnerResult> {
-    let complete_seconds = seconds_reported_by_all(reported, runners);
+/// Each runner's metrics over time, up to the last second that all have reported, and the requests that all list.
+fn results_so_far(outcome: &Outcome) -> Vec<RunnerResult> {
+    let complete_seconds = seconds_reported_by_all(outcome).unwrap_or(u32::MAX);
+    let mut listed_by_all = RequestTotals::of_all_runners(outcome);
+    listed_by_all.retain(|row| row.is_complete);
     let mut results = Vec::new();
-    for (runner, metrics) in reported.of_all() {
-        let mut timeline = match reported.results.get(runner) {
+    for (runner, metrics) in outcome.reported.of_all() {
+        let mut timeline = match outcome.reported.results.get(runner) {
             // This runner has finished. Its final result includes the seconds after its last status report.
             Some(Ok(RunnerResult { live: Some(live), .. })) => live.timeline.clone(),
-            _ => metrics.timeline.clone(),
+            _ => metrics.timeline(),
         };
         let seconds_per_interval = timeline.step;
         let complete_intervals = complete_seconds as usize / seconds_per_interval;
         timeline.intervals.truncate(complete_intervals);
+        let mut requests = metrics.highlights.requests.clone();
+        requests.retain(|name, _totals| listed_by_all.iter().any(|row| row.name == *name));
         results.push(RunnerResult {
             runner: runner.clone(),
-            live: Some(LiveMetrics { timeline, ..LiveMetrics::default() }),
+            live: Some(LiveMetrics { timeline, requests, ..LiveMetrics::default() }),
             ..RunnerResult::default()
         });
     }
     results
 }
 
-/// How many seconds of the test all running runners have reported. `u32::MAX` if there is no runner to wait for.
-fn seconds_reported_by_all(reported: &ReportedMetrics, runners: &[Runner]) -> u32 {
-    let mut fewest_seconds = u32::MAX;
-    for runner in runners {
-        if runner.status != Status::Running {
-            continue;
-        }
-        if let Some(metrics) = reported.of_runner(&runner.name) {
-            // Do not wait for an agent that reports no metrics per second.
-            let reports_seconds = metrics.seconds > 0;
-            if reports_seconds {
-                fewest_seconds = fewest_seconds.min(metrics.seconds);
-            }
-        }
-    }
-    fewest_seconds
-}
-
 #[cfg(test)]
 mod tests {
     use std::ops::Range;
 
+    use model::{ReportedMetrics, Runner};
     use protocol::{Interval, Phase, Report, StageName, Timeline};
     use results::samples;
 
@@ -104,6 +96,9 @@ mod tests {
     fn runner(name: &str, phase: Phase, seconds: Range<u32>) -> Runner {
         let mut report = Report::new(&StageName::main(), &name.into());
         report.phase = phase;
+        if name == "of-0-2" {
+            report.version = "0.2.0".to_owned();
+        }
         for second in seconds {
             let interval = Interval { requests: 1, ..Interval::default() };
             report.recent.insert(second, interval);
@@ -124,7 +119,7 @@ mod tests {
         report.result = Some(result.pack().expect("it is small"));
         let runners = [samples::from_report(report)];
         reported.collect(&runners);
-        let results = results_so_far(&reported, &runners);
+        let results = results_so_far(&Outcome { reported, ..samples::outcome(runners.into()) });
         let live = results[0].live.as_ref().expect("it has metrics");
         assert_eq!(live.timeline.intervals.len(), 8);
     }
@@ -143,7 +138,7 @@ mod tests {
         reported.collect(&runners);
 
         let mut requests = Vec::new();
-        for result in results_so_far(&reported, &runners) {
+        for result in results_so_far(&Outcome { reported, ..samples::outcome(runners.into()) }) {
             let timeline = result.live.expect("it has metrics").timeline;
             let mut counts = Vec::new();
             for interval in &timeline.intervals {

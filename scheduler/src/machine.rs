@@ -28,7 +28,9 @@ pub use start_agents::{check_before_start, create_shared_directory, print_log_di
 
 use coordinator::{Backend, Messages, Publishing, STOPPED_WITHIN, Snapshot};
 use model::{Error, Outcome, Runner, RunnerEnd, Script, Stage, Status, Waiting, check};
-use program::{Output, Signals, progress_line, terminal};
+use program::signs_of_life::with_signs_of_life;
+use program::terminal_text::{is_progress, without_wrapping};
+use program::{Output, Signals, terminal};
 
 use local_agent::Agent;
 use runner_files::RunnerFile;
@@ -108,6 +110,8 @@ impl Machine {
             // After a complete test, wait without a timeout, because the user's command may have more to do after k6.
             let is_test_complete = outcome.error.is_none() && outcome.aborted_for.is_none();
             let exits = join_all(self.agents.iter_mut().map(|agent| agent.process.wait()));
+            let line = || "the result follows when the runners' commands have ended".to_owned();
+            let exits = with_signs_of_life(exits, line);
             tokio::select! {
                 _statuses = exits => {}
                 () = sleep(STOPPED_WITHIN), if !is_test_complete => {}
@@ -174,7 +178,7 @@ impl Machine {
                 agent.log_has_unshown_text |= !new.logged_by_k6.is_empty();
             } else if is_first_runner_of_script {
                 // Before the test, all runners of a script log the same warnings, so one runner's are enough.
-                progress_line::write_error_text(&new.logged_by_k6);
+                terminal::write_error_text(&new.logged_by_k6);
             }
         }
     }
@@ -206,16 +210,29 @@ fn runner_of<'a>(agent: &Agent, runners: &'a [Runner]) -> Option<&'a Runner> {
 
 fn show_lines(lines: &NewLines, result_format: Output) {
     show_k6_stdout(&lines.stdout, result_format);
-    progress_line::write_error_text(&lines.logged_by_k6);
+    terminal::write_error_text(&lines.logged_by_k6);
 }
 
 /// Shows what k6 wrote to its standard output.
 fn show_k6_stdout(stdout: &[u8], result_format: Output) {
     match result_format {
-        Output::Text => terminal::print(&String::from_utf8_lossy(stdout)),
+        Output::Text => terminal::print(&with_unwrapped_progress(stdout)),
         // Use standard error, because standard output must contain only the JSON result.
-        Output::Json => progress_line::write_error_text(stdout),
+        Output::Json => terminal::write_error_text(stdout),
     }
+}
+
+/// k6 learns of a narrower terminal a moment late. Until then, its progress would wrap, and leave lines behind.
+fn with_unwrapped_progress(stdout: &[u8]) -> String {
+    let mut text = String::new();
+    for line in String::from_utf8_lossy(stdout).split_inclusive('\n') {
+        if is_progress(line.as_bytes()) {
+            text += &without_wrapping(line);
+        } else {
+            text += line;
+        }
+    }
+    text
 }
 
 impl Backend for Machine {

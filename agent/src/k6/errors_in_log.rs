@@ -1,13 +1,17 @@
 //! Finds and counts the errors in k6's log. k6 has neither a metric nor an API for them.
 
 use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex};
 
 use program::k6_log::is_from_console;
-use protocol::{ErrorCounter, ErrorSource, LoggedError, MOST_ERRORS_OF_RUNNER, exit};
+use protocol::{
+    ErrorCounter, ErrorSource, LoggedError, MOST_ERRORS_OF_RUNNER, NEWEST_PROBLEMS, exit,
+};
 
 use super::K6Exit;
 use super::log_entry::{Entry, logged_message, start_of_fields};
 use crate::clock::steady_now;
+use crate::lock;
 
 /// An error's entry contains one of these, as text or as JSON. Looking for them saves parsing all other entries.
 const ERROR_MARKS: [&str; 2] = [" level=error", r#""level":"error""#];
@@ -31,12 +35,16 @@ const KEPT_LINES: usize = 5;
 /// How many bytes of an entry on a terminal are kept, apart from its last line.
 const LONGEST_ENTRY: usize = 64 << 10;
 
+/// The first error of each of the kinds that appeared last, the newest first. Status reports read it while k6 runs.
+pub type NewestErrors = Arc<Mutex<Vec<LoggedError>>>;
+
 #[derive(Debug, Default)]
 pub struct ErrorsInLog {
     /// Whether k6 has only a part of the load. It may then lack metrics that the summary reads, or have no iterations
     /// at all. The test as a whole does not have the errors that follow from this.
     has_part_of_load: bool,
     counter: ErrorCounter,
+    newest_kinds: NewestErrors,
     /// How many iterations threw an exception in each tenth of a second since 1970.
     exceptions_by_time: BTreeMap<i64, u64>,
     /// The newest of k6's own errors. It is not counted yet, because it may be the reason why k6 exits.
@@ -63,6 +71,11 @@ struct UnfinishedEntry {
 impl ErrorsInLog {
     pub fn new(has_part_of_load: bool) -> Self {
         Self { has_part_of_load, ..Self::default() }
+    }
+
+    /// Keeps this list up to date.
+    pub fn sharing(self, newest_kinds: NewestErrors) -> Self {
+        Self { newest_kinds, ..self }
     }
 
     /// Reads the next line of k6's output, with its line break.
@@ -143,14 +156,23 @@ impl ErrorsInLog {
                     .exceptions_by_time
                     .entry((10.0 * logged_at) as i64)
                     .or_default() += 1;
-                self.counter.add(error);
+                self.add(error);
             }
-            ErrorSource::Console => self.counter.add(error),
+            ErrorSource::Console => self.add(error),
             ErrorSource::K6 => {
                 if let Some(earlier) = self.newest_of_k6.replace(error) {
-                    self.counter.add(earlier);
+                    self.add(earlier);
                 }
             }
+        }
+    }
+
+    fn add(&mut self, error: LoggedError) {
+        let is_new_kind = self.counter.add(error.clone());
+        if is_new_kind {
+            let mut newest_kinds = lock(&self.newest_kinds);
+            newest_kinds.insert(0, error);
+            newest_kinds.truncate(NEWEST_PROBLEMS);
         }
     }
 

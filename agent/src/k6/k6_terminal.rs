@@ -20,7 +20,8 @@ use tokio::time::sleep;
 
 /// The user's terminal, whatever the agent's own input and output are.
 const TERMINAL_OF_USER: &str = "/dev/tty";
-const CHECK_SIZE_EVERY: Duration = Duration::from_secs(1);
+/// k6 redraws its progress this often.
+const CHECK_SIZE_EVERY: Duration = Duration::from_millis(100);
 
 /// The agent's end of the terminal.
 pub struct Terminal {

@@ -24,6 +24,7 @@ use nix::unistd::mkfifo;
 use tokio::time::Instant;
 use tracing::warn;
 
+use super::errors_in_log::NewestErrors;
 use super::sample_rows::RowReader;
 use super::sample_times::SampleTimes;
 use super::script_facts::is_older_than;
@@ -40,13 +41,15 @@ const LARGE_PIPE_SIZE: i32 = 1 << 20;
 /// write costs it 4% of its CPU time. k6 cannot fill the pipe in this time.
 const PAUSE_BETWEEN_READS: Duration = Duration::from_millis(10);
 /// k6 measures its VUs this often for as long as it runs.
-const VUS_SAMPLE_EVERY: Duration = Duration::from_secs(1);
+pub const VUS_SAMPLE_EVERY: Duration = Duration::from_secs(1);
 
 /// The samples of one k6 process.
 pub struct Samples {
     /// The totals of all samples so far. The reader thread adds to them.
     metrics: Arc<Mutex<Metrics>>,
     times: Arc<Mutex<SampleTimes>>,
+    /// k6 has no samples for these, so the reader of its log adds them.
+    pub newest_errors: NewestErrors,
     pipe: PathBuf,
     /// A write end that the agent holds until k6 has opened its own. A pipe without any writer reads as end of file.
     write_end: RefCell<Option<File>>,
@@ -85,6 +88,7 @@ impl Samples {
         Ok(Self {
             metrics,
             times,
+            newest_errors: NewestErrors::default(),
             pipe,
             write_end: RefCell::new(Some(write_end)),
             reader: RefCell::new(Some(reader)),

@@ -26,6 +26,8 @@ struct CheckCounts {
     name: String,
     passes: u64,
     fails: u64,
+    /// In ms since 1970. None if it has not failed.
+    first_failed_at: Option<i64>,
 }
 
 impl Default for Groups {
@@ -83,18 +85,26 @@ impl Groups {
             name: name.to_owned(),
             passes: 0,
             fails: 0,
+            first_failed_at: None,
         });
         position
     }
 
-    /// Counts a result of the check at this position.
-    pub fn count_check(&mut self, position: usize, has_passed: bool) {
+    /// Counts a result of the check at this position. `at`: in ms since 1970.
+    pub fn count_check(&mut self, position: usize, has_passed: bool, at: i64) {
         let check = &mut self.checks[position];
         if has_passed {
             check.passes += 1;
         } else {
             check.fails += 1;
+            check.first_failed_at.get_or_insert(at);
         }
+    }
+
+    /// The name of each check that has failed, with the time of its first failure in ms since 1970.
+    pub fn first_failures(&self) -> impl Iterator<Item = (&str, i64)> {
+        let checks = self.checks.iter();
+        checks.filter_map(|check| Some((check.name.as_str(), check.first_failed_at?)))
     }
 
     /// The groups and checks as a tree, in the shape of k6's `--summary-export`.

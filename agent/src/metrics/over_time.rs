@@ -1,14 +1,14 @@
 //! What k6 measured in each second since the start time.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 
 use protocol::{Interval, Timeline};
 
 use crate::health::ResourceWatch;
 
-/// How many seconds of metrics the runner sends to `tminus` in each status report. It reports every 3 to 12 s, so
-/// consecutive reports usually overlap, which makes up for a lost one.
-const RECENT_SECONDS: u32 = 12;
+/// How many seconds of metrics a status report contains at most. A runner reports at least every 12 s.
+pub const RECENT_SECONDS: u32 = 12;
 
 #[derive(Default)]
 pub struct OverTime {
@@ -19,7 +19,7 @@ pub struct OverTime {
     /// The complete seconds, for the result.
     timeline: Timeline,
     /// The last [`RECENT_SECONDS`] complete seconds, for the next status report.
-    pub recent: BTreeMap<u32, Interval>,
+    recent: BTreeMap<u32, Interval>,
     /// The latest value of the metric `vus`. Each new second starts with it.
     vus: u64,
     /// Checks whether the runner has enough CPU and memory. None before the test starts.
@@ -103,6 +103,25 @@ impl OverTime {
         entry.add_same_runner(interval);
         self.recent
             .retain(|kept_second, _| kept_second + RECENT_SECONDS > second);
+    }
+
+    /// What is known of these seconds, for a status report. A second without samples is empty.
+    pub fn seconds(&self, seconds: Range<u32>) -> BTreeMap<u32, Interval> {
+        let mut known = BTreeMap::new();
+        for second in seconds {
+            let parts = [self.recent.get(&second), self.open_seconds.get(&second)];
+            let mut interval = Interval::default();
+            if parts == [None, None] {
+                interval.vus = self.vus;
+            }
+            for part in parts.into_iter().flatten() {
+                interval.add_same_runner(part);
+            }
+            // Only the HTML report needs the numbers for each request name, and gets them from the result.
+            interval.by_name.clear();
+            known.insert(second, interval);
+        }
+        known
     }
 
     /// Completes all remaining seconds. Call this when k6 has written its last samples.

@@ -107,6 +107,23 @@ impl Requests {
         all
     }
 
+    /// Each name with its totals so far.
+    pub fn totals_by_name(&self) -> Vec<(&String, &Interval)> {
+        let names = self.by_name.all().iter();
+        names.map(|(name, totals)| (name, &totals.counts)).collect()
+    }
+
+    /// Each name and reason with which requests have failed, and when that first happened, in ms since 1970.
+    pub fn first_failures(&self) -> Vec<(String, i64)> {
+        let mut first_failures = Vec::new();
+        for (name, totals) in self.by_name.all() {
+            for (reason, failures) in &totals.failures {
+                first_failures.push((format!("{name}: {reason}"), failures.first_at));
+            }
+        }
+        first_failures
+    }
+
     /// Leaves as many names as a runner reports.
     pub fn merge_unimportant_names(&mut self) {
         self.by_name.merge_unimportant_names();

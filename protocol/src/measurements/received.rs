@@ -205,6 +205,9 @@ impl Report {
         for interval in self.recent.values() {
             sum += size_of::<Interval>() + interval.memory();
         }
+        for (name, totals) in self.highlights.iter().flat_map(|all| &all.requests) {
+            sum += name.len() + size_of::<Interval>() + totals.memory();
+        }
         sum
     }
 }

@@ -12,7 +12,9 @@ use program::warn_once;
 use protocol::{ExitMeaning, Message, Phase, RunMessage, RunnerName};
 
 use crate::interleave::line_about_offsets;
-use crate::{Backend, ConditionTimer, Others, Run, WaitFor, machine_now, progress, setup_turns};
+use crate::{
+    Activity, Backend, ConditionTimer, Others, Run, WaitFor, machine_now, progress, setup_turns,
+};
 
 /// How often to print a new progress line if the output goes to a log instead of a terminal.
 const LOG_EVERY: Duration = Duration::from_secs(30);
@@ -82,13 +84,10 @@ impl<P: Backend> Run<P> {
             // Runners hold teardown() back until a message says that the load of all is over.
             let only_teardown_is_left = setup_turns::only_teardown_is_left(&awaited);
 
-            // Show 0 s until the time since the start is known.
-            let shown_time = since_start.unwrap_or(TimeDelta::zero());
-            let line = progress::line_after_plan(runners, shown_time, &self.outcome.reported);
-            if runners.iter().any(progress::is_overloaded) && !self.is_trial() {
+            if runners.iter().any(Runner::is_overloaded) && !self.is_trial() {
                 warn_once(progress::OVERLOAD_WARNING);
             }
-            self.show_progress(&line, LOG_EVERY);
+            self.show_activity(since_start);
             self.abort_if_search_has_seen_enough();
             if only_teardown_is_left {
                 let is_message_published = self.published.tear_down;
@@ -106,6 +105,21 @@ impl<P: Backend> Run<P> {
             let _ = self.publish(Message::Over).await;
         }
         self.check_for_abort(&runners_at_start)
+    }
+
+    /// `since_start`: None if there is no start time, or if the runners' time is not known yet.
+    fn show_activity(&mut self, since_start: Option<TimeDelta>) {
+        let Some(since_start) = since_start.filter(|_| self.stopped_at.is_none()) else {
+            self.show_progress(&progress::status_of_all(&self.outcome.runners), LOG_EVERY);
+            return;
+        };
+        if since_start < TimeDelta::zero() {
+            self.show_progress(&progress::countdown(-since_start), LOG_EVERY);
+        } else {
+            let are_reports_current = self.are_reports_current;
+            let activity = Activity::Running { since_start, are_reports_current };
+            (self.progress_hook)(&self.outcome, activity);
+        }
     }
 
     /// Aborts this run if its `supervisor` asks for that. The supervisor is the `--find-limit` search that started it.

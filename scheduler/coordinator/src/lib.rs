@@ -29,15 +29,15 @@ mod start_time;
 mod wait_for_quorum;
 mod wrong_clocks;
 
-use std::io::stderr;
 use std::rc::Rc;
 use std::time::Duration;
 
+use chrono::TimeDelta;
 use model::{Error, Outcome, ReportedMetrics, Runner, Stage};
-use program::progress_line::ProgressLine;
-use program::terminal_text::supports_escape_codes;
+use program::terminal::erase_block;
 use program::{Signals, warn_once};
 use protocol::{Message, Published, RunMessage};
+use screen::Progress;
 use tokio::time::{Instant, timeout};
 
 use runner_slots::RunnerSlots;
@@ -57,12 +57,26 @@ const ANSWER_WITHIN: Duration = Duration::from_secs(3);
 /// How long runners may take to stop: 20 s for k6 (the agent's --grace), and 6 s to report it.
 pub const STOPPED_WITHIN: Duration = Duration::from_secs(26);
 
-/// Called after each poll of the runners, with the progress line that the terminal shows. For instance, `live_page.rs`
-/// writes the page with the results so far.
-pub type ProgressHook = Box<dyn FnMut(&Outcome, &str)>;
+/// Called after each poll of the runners. It shows the running test, on the terminal and in the HTML report.
+pub type ProgressHook = Box<dyn FnMut(&Outcome, Activity)>;
+
+/// What a stage is doing.
+#[derive(Debug, Clone, Copy)]
+pub enum Activity<'a> {
+    /// Its runners are getting ready, waiting for the start time, or stopping. The terminal already shows this line.
+    Waiting(&'a str),
+    Running {
+        since_start: TimeDelta,
+        /// See [`Snapshot::is_current`].
+        are_reports_current: bool,
+    },
+}
 
 /// The hooks with which `--find-limit` controls a *trial*: one of its runs, with part of the script's load.
 pub trait Supervisor {
+    /// Such as `trial 3`.
+    fn title(&self) -> String;
+
     /// Called when the runners are ready. An error prevents the start.
     fn check_runners(&self, outcome: &Outcome) -> Result<(), Error>;
 
@@ -94,7 +108,7 @@ pub struct Run<P> {
     signals: Signals,
     /// When this program received the first signal to stop.
     stopped_at: Option<Instant>,
-    progress: ProgressLine,
+    progress: Progress,
     /// How the current stage is going, or how the last one went.
     pub outcome: Outcome,
     progress_hook: ProgressHook,
@@ -126,9 +140,9 @@ impl<P: Backend> Run<P> {
             quorum,
             signals,
             stopped_at: None,
-            progress: ProgressLine::default(),
+            progress: Progress::default(),
             outcome,
-            progress_hook: Box::new(|_outcome, _line| {}),
+            progress_hook: Box::new(|_outcome, _activity| {}),
             published: Published::default(),
             is_queued: false,
             are_reports_current: true,
@@ -179,7 +193,7 @@ impl<P: Backend> Run<P> {
             Err(error) => Err(error),
         };
         self.outcome.error = stage_result.err();
-        self.progress.clear();
+        erase_block();
     }
 
     /// Whether more runners have failed or were lost in the last stage than `--min-runners` can spare. Those that
@@ -208,25 +222,21 @@ impl<P: Backend> Run<P> {
             () = waiting => {}
             _signal = self.signals.next() => {}
         }
-        self.progress.clear();
+        erase_block();
     }
 
-    /// Shows the runners' progress on the terminal and through the progress hook. On a terminal, each line replaces the
+    /// Shows what the stage waits for, on the terminal and through the progress hook. On a terminal, each line replaces the
     /// previous one. In a log, the lines are at least `log_every` apart.
     fn show_progress(&mut self, line: &str, log_every: Duration) {
         let line_of_stage = self.outcome.with_stage(line);
         if !self.hides_progress() {
             self.progress.show(&line_of_stage, log_every);
         }
-        (self.progress_hook)(&self.outcome, line);
+        (self.progress_hook)(&self.outcome, Activity::Waiting(line));
     }
 
     fn hides_progress(&self) -> bool {
-        let is_terminal = supports_escape_codes(&stderr());
-        // The many trials of a search would fill a log with progress lines.
-        let is_trial_in_log = self.is_trial() && !is_terminal;
-        // With a single local runner, the terminal shows k6's own progress.
-        is_trial_in_log || self.outcome.shows_k6
+        hides_progress(&self.outcome, self.is_trial())
     }
 
     /// Prints a line that stays on the terminal, unless the terminal shows the output of a single local runner's k6.
@@ -256,6 +266,14 @@ impl<P: Backend> Run<P> {
             }
         });
     }
+}
+
+/// Whether standard error gets no progress of this stage.
+pub fn hides_progress(outcome: &Outcome, is_trial: bool) -> bool {
+    // The many trials of a search would fill a log with progress lines.
+    let is_trial_in_log = is_trial && !screen::can_draw_block();
+    // With a single local runner, the terminal shows k6's own progress.
+    is_trial_in_log || outcome.shows_k6
 }
 
 /// What is known about a stage before it begins.

@@ -6,7 +6,9 @@ use std::time::Duration;
 use chrono::{DateTime, Utc};
 use model::{Error, Runner};
 use program::warn_once;
-use protocol::{LatePolicy, Message, Offsets, Plan, VERSION};
+use protocol::{
+    LatePolicy, LiveReports, MOST_RUNNERS_FOR_EACH_SECOND, Message, Offsets, Plan, VERSION,
+};
 use tokio::time::timeout;
 use tracing::info;
 
@@ -86,6 +88,9 @@ impl<P: Backend> Run<P> {
             runners_for_script_summaries,
             // Runners can compress the metrics in their reports. Schedulers before 0.5 could not read that.
             reads_packed_metrics: true,
+            live_reports: Some(LiveReports {
+                each_second: self.quorum.wanted <= MOST_RUNNERS_FOR_EACH_SECOND,
+            }),
             offsets,
         }
     }

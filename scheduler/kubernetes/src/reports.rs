@@ -41,8 +41,9 @@ impl LastReports {
             self.free_bytes += previous.memory();
         }
         if report.memory() > self.free_bytes {
-            // Drop the two large parts: the metrics of the last few seconds, and the final result.
+            // Drop the large parts: the live metrics, and the final result.
             report.recent.clear();
+            report.highlights = None;
             if report.result.is_some() {
                 report.result = None;
                 report.reason =

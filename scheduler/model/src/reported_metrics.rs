@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, HashSet};
 
-use protocol::{Phase, Report, RunnerName, RunnerResult, Timeline};
+use protocol::{Highlights, Interval, Phase, Report, RunnerName, RunnerResult, Timeline};
 
 use crate::Runner;
 
@@ -14,6 +14,8 @@ const MEMORY_FOR_RESULTS: usize = 1 << 30;
 /// The maximum number of distinct metrics, and of distinct thresholds, in the results of all runners. With thousands
 /// more, the merged result would be unreadable and take minutes to calculate.
 const MOST_NAMES: usize = 2000;
+/// How many of a runner's last seconds are kept one by one. Other runners can report the same second this much later.
+const SEPARATE_SECONDS: usize = 30;
 
 /// What the runners of a warm-up or of the main test have reported so far.
 #[derive(Debug, Default)]
@@ -37,9 +39,12 @@ pub type Results = BTreeMap<RunnerName, Result<RunnerResult, String>>;
 
 #[derive(Debug, Default)]
 pub struct MetricsOfRunner {
-    /// What the runner measured in each second since the start time, pieced together from its reports. The seconds just
-    /// before its end are missing, because only its result contains them.
-    pub timeline: Timeline,
+    /// What the runner measured before the seconds in `recent`.
+    earlier: Timeline,
+    /// Its last seconds, which a later report can still correct. The first second after the start time is 0.
+    pub recent: BTreeMap<u32, Interval>,
+    /// From the last report that had any.
+    pub highlights: Highlights,
     /// How many seconds have been reported so far. This is also the index of the next second, because the first is 0.
     pub seconds: u32,
     /// How many requests the runner made.
@@ -62,7 +67,8 @@ impl ReportedMetrics {
             metrics.add_report(report);
             if runner.clock_ahead.is_some() {
                 // Its seconds are not those of the other runners.
-                metrics.timeline = Timeline::default();
+                metrics.earlier = Timeline::default();
+                metrics.recent.clear();
             }
 
             let Some(packed_result) = &report.result else {
@@ -95,12 +101,38 @@ impl ReportedMetrics {
 }
 
 impl MetricsOfRunner {
+    /// What the runner measured in each second since the start time, pieced together from its reports. The seconds just
+    /// before its end are missing, because only its result contains them.
+    pub fn timeline(&self) -> Timeline {
+        let mut timeline = self.earlier.clone();
+        for (second, interval) in &self.recent {
+            timeline.add(*second as usize, interval);
+        }
+        timeline
+    }
+
+    fn add_seconds(&mut self, seconds: &BTreeMap<u32, Interval>) {
+        let first_open = self.recent.keys().next().copied().unwrap_or(0);
+        for (second, interval) in seconds.range(first_open..) {
+            // Most polls return a report that is already known.
+            if self.recent.get(second) != Some(interval) {
+                self.recent.insert(*second, interval.clone());
+            }
+            self.seconds = self.seconds.max(second.saturating_add(1));
+        }
+        while self.recent.len() > SEPARATE_SECONDS
+            && let Some((second, interval)) = self.recent.pop_first()
+        {
+            self.earlier.add(second as usize, &interval);
+        }
+    }
+
     fn add_report(&mut self, report: &Report) {
-        // `recent` maps each of the last few seconds to its metrics. Skip the seconds that earlier reports covered.
-        let new_seconds = report.recent.range(self.seconds..);
-        for (second, metrics) in new_seconds {
-            self.timeline.add(*second as usize, metrics);
-            self.seconds = second.saturating_add(1);
+        self.add_seconds(&report.recent);
+        if let Some(highlights) = &report.highlights
+            && *highlights != self.highlights
+        {
+            self.highlights = highlights.clone();
         }
         if report.phase != Phase::Running {
             // Reports contain the numbers below only while the test runs.

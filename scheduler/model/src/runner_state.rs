@@ -9,7 +9,9 @@ use std::time::Duration;
 
 use chrono::{DateTime, TimeDelta, Utc};
 use protocol::clean::{clean_text, first_clean_line};
-use protocol::{ExitMeaning, Phase, Plan, RENEW_EVERY, Report, RunnerName, Start, exit};
+use protocol::{
+    ExitMeaning, OVERLOADED_FROM_LAG, Phase, Plan, RENEW_EVERY, Report, RunnerName, Start, exit,
+};
 
 /// An agent renews its report every few seconds, even if nothing changed. A runner that misses this many renewals is
 /// lost.
@@ -173,6 +175,12 @@ impl Runner {
         self.report
             .as_ref()
             .is_some_and(|report| report.ended_by_threshold == Some(true))
+    }
+
+    /// Whether k6's samples reach the runner's agent too late at the moment.
+    pub fn is_overloaded(&self) -> bool {
+        let lag = self.report.as_ref().map(|report| report.lag);
+        self.status == Status::Running && lag >= Some(OVERLOADED_FROM_LAG)
     }
 
     /// Whether the runner ended its load early, because it was overloaded.

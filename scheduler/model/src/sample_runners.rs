@@ -29,6 +29,7 @@ pub fn plan() -> Plan {
         runner_for_summary: None,
         runners_for_script_summaries: Vec::new(),
         reads_packed_metrics: true,
+        live_reports: None,
         offsets: Offsets::default(),
     }
 }

@@ -15,12 +15,12 @@ use results::{OutputDirectory, Severity, Verdict};
 use serde_json::{Value, json};
 use tracing::warn;
 
-use crate::document::{Document, Part, Row, Table, VerdictKind};
+use crate::document::{Document, Part, Row, Table};
 use crate::html::STYLES_FILE;
 use crate::junit_file::{Case, CaseStatus, Suite};
 use crate::result_files::{HTML_REPORT_FILE, JSON, JUNIT, MARKDOWN, remove_old, write_rendered};
 use crate::test_of_command::TestOfCommand;
-use crate::{html, junit_file, markdown};
+use crate::{html, junit_file, markdown, print_verdict_of};
 
 pub struct CommandResult {
     name: String,
@@ -72,11 +72,10 @@ pub fn show(command: &CommandResult, directory: &OutputDirectory, output: Output
 
     print_error_line("");
     for test in &command.tests {
-        print_error_line(format_args!("  {} {}: {}", test.mark(), test.heading(), test.sentence));
+        print_verdict_of(test.judged.verdict, &format!("{}: {}", test.heading(), test.sentence));
     }
     if !command.is_told_by_only_test() {
-        let mark = VerdictKind::from(command.verdict()).symbol();
-        print_error_line(format_args!("  {mark} {}: {}", command.name, command.sentence()));
+        print_verdict_of(command.verdict(), &format!("{}: {}", command.name, command.sentence()));
     }
 }
 

@@ -1,12 +1,16 @@
 //! The content of a report on a run or a `--find-limit` search, independent of its format. The HTML report shows all
 //! of it. The log (the text on the terminal) and the Markdown summary show the most important parts.
 
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+
 use maud::Markup;
-use results::Verdict;
+use results::{RequestRow, Verdict};
+use screen::LongNames;
 
 use crate::facts::Fact;
 use crate::key_metrics::KeyMetric;
-use crate::marks::{FAILED, PASSED, UNDECIDED};
+use crate::marks::{FAILED, NOTE, PASSED, UNDECIDED};
 
 pub struct Document {
     /// The name of the test.
@@ -60,13 +64,27 @@ pub enum Part {
     Charts(Markup),
 }
 
+/// The heading of a table's last column if it contains remarks. The log puts them below the rows' names.
+pub const REMARK_COLUMN: &str = "";
+/// A shortened table keeps this many of its slowest rows, however many others have failures.
+const SLOWEST_ROWS: usize = 3;
+
 pub struct Table {
     pub title: String,
     /// The headings of the columns after the first, which contains the rows' names.
     pub columns: Vec<&'static str>,
     pub rows: Vec<Row>,
-    /// How many of the first rows the log and the Markdown summary show. The HTML report shows all.
+    /// Follows the rows, and adds up all of them.
+    pub total: Option<Row>,
+    /// How many rows the log and the Markdown summary show. The HTML report shows all.
     pub rows_in_log: usize,
+    /// What the minor rows have in common, as in `and 4 that passed`.
+    pub minor_rows: &'static str,
+    /// The log drops these columns before it shortens a name.
+    pub spare_columns: &'static [&'static str],
+    /// The log drops these columns last.
+    pub essential_columns: &'static [&'static str],
+    pub long_names: LongNames,
 }
 
 pub struct Row {
@@ -78,6 +96,12 @@ pub struct Row {
     pub link: Option<String>,
     /// Replaces the name in the Markdown summary, which people post to chats, if the name may contain secrets.
     pub public_name: Option<String>,
+    /// How many of its requests failed. This and `slowness` keep a row in a shortened table.
+    pub failures: u64,
+    /// In ms.
+    pub slowness: Option<f64>,
+    /// Whether the log and the Markdown summary only count it.
+    pub is_minor: bool,
 }
 
 /// How many of `all` rows or lines to show if there is room for `most`. "And 1 more" would take as much room as that one.
@@ -102,7 +126,8 @@ impl From<Verdict> for VerdictKind {
 impl VerdictKind {
     pub fn symbol(self) -> &'static str {
         match self {
-            Self::Passed | Self::Doubtful => PASSED,
+            Self::Passed => PASSED,
+            Self::Doubtful => NOTE,
             Self::Failed => FAILED,
             Self::Unknown | Self::Unfinished => UNDECIDED,
         }
@@ -116,7 +141,12 @@ impl Table {
             title: title.to_owned(),
             columns: columns.to_vec(),
             rows,
+            total: None,
             rows_in_log: 0,
+            minor_rows: "",
+            spare_columns: &[],
+            essential_columns: &["failed", "p(95)"],
+            long_names: LongNames::Shorten,
         }
     }
 
@@ -124,10 +154,86 @@ impl Table {
     pub fn with_rows_in_log(self, rows_in_log: usize) -> Self {
         Self { rows_in_log, ..self }
     }
+
+    /// Chooses about this many rows: those with the most failures, the slowest, and then the first. They keep their order.
+    pub fn most_important_rows(&self, most: usize) -> Vec<&Row> {
+        let mut candidates = Vec::from_iter(self.rows.iter().enumerate());
+        candidates.retain(|(_position, row)| !row.is_minor);
+        let count = shown_count(candidates.len(), most);
+
+        let mut failing = candidates.clone();
+        failing.retain(|(_position, row)| row.failures > 0);
+        failing.sort_by_key(|(_position, row)| Reverse(row.failures));
+        let mut slowest = candidates.clone();
+        slowest.retain(|(_position, row)| row.slowness.is_some());
+        slowest.sort_by_key(|(_position, row)| Reverse(row.slowness.map(|ms| (1e3 * ms) as u64)));
+        slowest.truncate(SLOWEST_ROWS.min(count / 2));
+
+        let mut chosen = BTreeMap::new();
+        for (position, row) in slowest.into_iter().chain(failing).chain(candidates) {
+            if chosen.len() < count {
+                chosen.insert(position, row);
+            }
+        }
+        chosen.into_values().collect()
+    }
+
+    /// Counts the rows other than these: `and 2 more (1 with failures), and 4 that passed`. None if there are none.
+    pub fn rest_text(&self, shown: &[&Row]) -> Option<String> {
+        let has_failures = |row: &&Row| row.failures > 0;
+        let minor = self.rows.iter().filter(|row| row.is_minor).count();
+        let more = self.rows.len() - minor - shown.len();
+        let failing = self.rows.iter().filter(has_failures).count()
+            - shown.iter().copied().filter(has_failures).count();
+        let mut parts = Vec::new();
+        if failing > 0 {
+            parts.push(format!("and {more} more ({failing} with failures)"));
+        } else if more > 0 {
+            parts.push(format!("and {more} more"));
+        }
+        if minor > 0 {
+            parts.push(format!("and {minor} {}", self.minor_rows));
+        }
+        (!parts.is_empty()).then(|| parts.join(", "))
+    }
+
+    /// Leaves out the columns with nothing but zeros and empty cells.
+    pub fn without_idle_columns(mut self) -> Self {
+        for column in (0..self.columns.len()).rev() {
+            let cell = column + 1;
+            let is_idle = |row: &Row| matches!(row.cells[cell].as_str(), "" | "0");
+            if self.rows.iter().all(is_idle) {
+                self.columns.remove(column);
+                for row in &mut self.rows {
+                    row.cells.remove(cell);
+                }
+            }
+        }
+        self
+    }
 }
 
 impl Row {
     pub fn new(mark: &'static str, cells: Vec<String>) -> Self {
-        Self { mark, cells, link: None, public_name: None }
+        Self {
+            mark,
+            cells,
+            link: None,
+            public_name: None,
+            failures: 0,
+            slowness: None,
+            is_minor: false,
+        }
+    }
+
+    /// A row about these requests. It has a mark if any of them failed.
+    pub fn of_requests(requests: Option<&RequestRow>, cells: Vec<String>) -> Self {
+        let failures = requests.map_or(0, |requests| requests.failed);
+        let mark = if failures > 0 { FAILED } else { "" };
+        Self {
+            failures,
+            slowness: requests.and_then(RequestRow::p95),
+            ..Self::new(mark, cells)
+        }
     }
 }

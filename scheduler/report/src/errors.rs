@@ -4,6 +4,7 @@ use program::units::{clock_text, counted};
 use protocol::error_message::{shortened, without_body, without_tokens};
 use protocol::{ErrorSource, LoggedError, OTHERS};
 use results::Summary;
+use screen::LongNames;
 
 use crate::document::{Row, Table};
 use crate::marks::{FAILED, NOTE};
@@ -34,7 +35,8 @@ pub fn table(summary: &Summary) -> Table {
             vec![OTHERS.to_owned(), errors.others.to_string(), String::new(), String::new()];
         rows.push(Row::new("", cells));
     }
-    Table::new("Errors", &["times", "first at", "where"], rows).with_rows_in_log(ERRORS_IN_LOG)
+    let table = Table::new("Errors", &["times", "first at", "where"], rows);
+    Table { long_names: LongNames::Wrap, ..table }.with_rows_in_log(ERRORS_IN_LOG)
 }
 
 /// A line for each error, such as `Error: no cart (6 times, first at 0:21, orders.js:12)`.

@@ -111,7 +111,7 @@ fn draw_rows(table: &Table) -> Markup {
                 th colspan="2" {}
                 @for column in &table.columns { th { (column) } }
             }
-            @for row in &table.rows { (draw_row(row)) }
+            @for row in table.rows.iter().chain(&table.total) { (draw_row(row)) }
         }
     }
 }
@@ -159,7 +159,10 @@ mod tests {
             (waiting, None, "waiting"),
         ] {
             let outcome = Outcome { plan, ..samples::outcome(vec![runner]) };
-            let mut summary = summarize_so_far(&outcome, "9 s, 1 running", &[]);
+            let mut summary = summarize_so_far(&outcome, &[]);
+            summary
+                .findings
+                .push(results::Finding::Progress("9 s, 1 running".to_owned()));
             summary.made_at = samples::start_at();
             insta::assert_snapshot!(name, header(&render(&document(&summary))));
         }

@@ -88,6 +88,7 @@ fn tminus_fields(summary: &Summary) -> Value {
         "unfinished": summary.unfinished,
         "exitCode": summary.verdict().exit_code(),
         "verdict": verdict(summary),
+        "amber": summary.verdict() == results::Verdict::Doubtful,
         "thresholds": summary.thresholds,
         "baseline": summary.differences,
         "tested": summary.run_metadata,

@@ -1,6 +1,6 @@
 //! The numbers that people look for first. Add a new one here, and every format shows it.
 
-use program::units::number_text;
+use program::units::{number_text, percent_text};
 use protocol::Protocol;
 use results::{Finding, MANY_FAILED_REQUESTS, State, Summary};
 
@@ -55,7 +55,7 @@ pub fn key_metrics(summary: &Summary) -> Vec<KeyMetric> {
             .of(protocol)
             .failed_share()
         {
-            let text = format!("{:.2}%", 100.0 * share);
+            let text = percent_text(share);
             key_metrics.push(KeyMetric { name, text, has_failed: false, is_in_k6: false });
         }
     }

@@ -10,6 +10,7 @@ pub mod json;
 pub mod junit;
 mod junit_file;
 pub mod limit;
+pub mod live;
 pub mod markdown;
 pub mod text;
 
@@ -47,12 +48,17 @@ pub mod test_of_command;
 // What the script's handleSummary() returns.
 mod script_files;
 
+use std::path::{Path, PathBuf};
+
 use program::Output;
-use program::terminal::{print_error_line, print_json, print_text};
+use program::terminal::{print_error_line, print_json};
 use results::history::History;
 use results::{OutputDirectory, Summary};
+use screen::Stream;
 use serde_json::Value;
 use tracing::warn;
+
+use text::MetricForm;
 
 pub use html::PAGE_RENEWED_EVERY;
 pub use obstacle_text::target_note_text;
@@ -60,57 +66,79 @@ pub use result_files::{HTML_REPORT_FILE, remove_old, write_live, write_trial};
 pub use script_files::show_script_summary;
 pub use verdict::verdict;
 
-/// Writes the files of a result. Does nothing without a `directory` (`--results`).
-pub fn write_result(summary: &Summary, directory: Option<&OutputDirectory>) {
-    let Some(directory) = directory else {
-        return;
-    };
-    match result_files::write_result(summary, directory) {
-        Ok(page) => print_error_line(format_args!("report: {}", page.display())),
-        Err(error) => warn!("some files of the result could not be written: {error:#}"),
-    }
+/// Writes the files of a result, and returns the path of the HTML report. Does nothing without a `directory`.
+pub fn write_result(summary: &Summary, directory: Option<&OutputDirectory>) -> Option<PathBuf> {
+    result_files::write_result(summary, directory?)
+        .inspect_err(|error| warn!("some files of the result could not be written: {error:#}"))
+        .ok()
 }
 
-/// Adds a result to the directory of `--history`, and updates `history.html` there. Does nothing without that option.
+/// Adds a result to the directory of `--history`, and returns the path of the updated `history.html`. Does nothing
+/// without that option.
 ///
 /// `summary`: builds the content of `summary.json`. It is called only if needed, because it is slow for many runners.
-pub fn keep_in_history(history: &mut History, summary: impl FnOnce() -> Value) {
-    let Some(directory) = history.directory.clone() else {
-        return;
-    };
-    let written_page = match history.add(summary(), &directory) {
-        Ok(()) => result_files::write_history(&history.runs, &directory),
-        Err(error) => Err(error),
-    };
-    match written_page {
-        Ok(page) => print_error_line(format_args!("history: {}", page.display())),
-        Err(error) => {
+pub fn keep_in_history(history: &mut History, summary: impl FnOnce() -> Value) -> Option<PathBuf> {
+    let directory = history.directory.clone()?;
+    history
+        .add(summary(), &directory)
+        .and_then(|()| result_files::write_history(&history.runs, &directory))
+        .inspect_err(|error| {
             warn!("the result cannot be saved in {}: {error}", directory.path().display());
+        })
+        .ok()
+}
+
+/// The pages that were written for a result.
+#[derive(Default)]
+pub struct Pages {
+    pub report: Option<PathBuf>,
+    pub history: Option<PathBuf>,
+}
+
+impl Pages {
+    /// Prints their paths to standard error. Programs search for these lines.
+    pub fn print(&self) {
+        let print =
+            |name: &str, path: &Path| print_error_line(format!("{name}: {}", path.display()));
+        self.report.iter().for_each(|path| print("report", path));
+        self.history.iter().for_each(|path| print("history", path));
+    }
+}
+
+/// Where and how a result is printed.
+#[derive(Debug, Clone, Copy)]
+pub enum Destination {
+    /// Standard output, in the format of `--output`.
+    Output(Output),
+    /// Standard output, as the summary of a `k6 run` in the user's command.
+    LikeK6,
+    /// Standard error, because standard output belongs to k6 or to the script.
+    Error,
+}
+
+pub fn print_result(summary: &Summary, pages: &Pages, destination: Destination) {
+    let (stream, form) = match destination {
+        Destination::Output(Output::Json) => {
+            pages.print();
+            print_json(&json::render(summary));
+            return;
         }
-    }
+        Destination::Output(Output::Text) => (Stream::Output, MetricForm::Table),
+        Destination::LikeK6 => (Stream::Output, MetricForm::LikeK6),
+        Destination::Error => (Stream::Error, MetricForm::Table),
+    };
+    let text = text::render(summary, form, stream.window());
+    stream.print(&text.measurements);
+    // The paths belong on the last screen, but the verdict stays the last line.
+    pages.print();
+    stream.print(&text.outcome);
 }
 
-/// Prints a result's problems to standard error.
-pub fn print_problems(summary: &Summary) {
-    for problem in findings::problems(summary) {
-        print_error_line(format_args!("  {} {problem}", marks::FAILED));
-    }
+/// Prints only the verdict of a stage that did not run, to standard error.
+pub fn print_verdict(summary: &Summary) {
+    print_verdict_of(summary.verdict(), &verdict(summary));
 }
 
-/// Prints a result's verdict to standard error, for a run whose last lines would otherwise not have it.
-pub fn print_verdict_line(summary: &Summary) {
-    let mark = document::VerdictKind::from(summary.verdict()).symbol();
-    print_error_line(format_args!("  {mark} {}", verdict(summary)));
-}
-
-/// Prints a result as the output of a `k6 run` in the user's command.
-pub fn print_like_k6(summary: &Summary) {
-    print_text(&text::render_like_k6(summary));
-}
-
-pub fn print_result(summary: &Summary, format: Output) {
-    match format {
-        Output::Text => print_text(&text::render(summary)),
-        Output::Json => print_json(&json::render(summary)),
-    }
+fn print_verdict_of(verdict: results::Verdict, text: &str) {
+    Stream::Error.print(&text::verdict_lines(verdict.into(), text, Stream::Error.window()));
 }

@@ -2,7 +2,7 @@
 
 use protocol::error_message::without_body;
 
-use crate::document::{Document, Line, Part, TARGET_TITLE, Table, shown_count};
+use crate::document::{Document, Line, Part, Row, TARGET_TITLE, Table, shown_count};
 use crate::facts::Fact;
 use crate::key_metrics::KeyMetric;
 
@@ -48,11 +48,11 @@ fn metrics_table(key_metrics: &[KeyMetric]) -> String {
     format!("\n{names}\n{alignment}\n{values}\n")
 }
 
-/// The first rows of a table. Empty if the table is only for the HTML report.
+/// The most important rows of a table. Empty if the table is only for the HTML report.
 fn short_table(table: &Table) -> String {
     // The Markdown is as short as the log, so it shows the same rows.
-    let shown = shown_count(table.rows.len(), table.rows_in_log.min(MOST_ROWS));
-    if shown == 0 {
+    let rows = table.most_important_rows(table.rows_in_log.min(MOST_ROWS));
+    if rows.is_empty() {
         return String::new();
     }
     // The first column is for each row's mark, such as ✗. The title is the heading of the second, with the names.
@@ -63,19 +63,23 @@ fn short_table(table: &Table) -> String {
         alignment += "---:|";
     }
     text += &format!("\n{alignment}\n");
-    for row in &table.rows[..shown] {
-        text += &format!("| {} |", row.mark);
-        let name = row.public_name.as_ref().or(row.cells.first());
-        for cell in name.into_iter().chain(row.cells.iter().skip(1)) {
-            text += &format!(" {} |", escape(cell));
-        }
-        text += "\n";
+    for row in &rows {
+        text += &row_text(row);
     }
-    let more = table.rows.len() - shown;
-    if more > 0 {
-        text += &format!("| | and {more} more |\n");
+    if let Some(rest) = table.rest_text(&rows) {
+        text += &format!("| | {rest} |\n");
     }
+    text.extend(table.total.iter().map(row_text));
     text
+}
+
+fn row_text(row: &Row) -> String {
+    let mut text = format!("| {} |", row.mark);
+    let name = row.public_name.as_ref().or(row.cells.first());
+    for cell in name.into_iter().chain(row.cells.iter().skip(1)) {
+        text += &format!(" {} |", escape(cell));
+    }
+    text + "\n"
 }
 
 /// What was observed of the system under test, as a list.

@@ -1,13 +1,28 @@
 //! Marks that show at a glance how something went. k6 uses the same `✓` and `✗`.
 
 use results::{Difference, Meaning, ThresholdVerdict};
+use screen::{Line, Tone};
 
 pub const PASSED: &str = "✓";
 pub const FAILED: &str = "✗";
 /// Neither passed nor failed.
 pub const UNDECIDED: &str = "?";
-/// A remark, which does not fail the run.
+/// A remark or a warning, which does not fail the run.
 pub const NOTE: &str = "!";
+
+pub fn tone_of_mark(mark: &str) -> Tone {
+    match mark {
+        PASSED => Tone::Good,
+        FAILED => Tone::Bad,
+        NOTE | UNDECIDED => Tone::Warning,
+        _ => Tone::Plain,
+    }
+}
+
+/// A mark in its colour, and the space after it. An empty mark takes up the same room.
+pub fn mark_prefix(mark: &str) -> Line {
+    Line::new(tone_of_mark(mark), mark).padded_to(2)
+}
 
 pub fn threshold_mark(verdict: ThresholdVerdict) -> &'static str {
     match verdict {

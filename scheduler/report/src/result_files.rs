@@ -166,7 +166,7 @@ mod tests {
         let directory = tempfile::tempdir().expect("there is room");
         let path = directory.path();
         let results = OutputDirectory::named_by_user(path.to_owned());
-        let unfinished = summarize_so_far(&outcome, "a line about the progress", &[]);
+        let unfinished = summarize_so_far(&outcome, &[]);
         write_live(&unfinished, &results);
         // The new page cannot be written, as on a full disk.
         fs::create_dir(path.join("report.html.new")).expect("there is room");
@@ -198,7 +198,7 @@ mod tests {
         assert!(files().is_empty());
 
         // A killed run left only its page. The other files are from unit tests and k6.
-        write_live(&summarize_so_far(&outcome, "a line about the progress", &[]), &results);
+        write_live(&summarize_so_far(&outcome, &[]), &results);
         for name in [JUNIT, JSON] {
             fs::write(path.join(name), "{}").expect("there is room");
         }

@@ -12,7 +12,7 @@ use crate::runners_line::{runners_line, runners_line_with_stage};
 use crate::target_lines::target_lines;
 use crate::target_table::target_table;
 use crate::values::date_text;
-use crate::verdict::verdict;
+use crate::verdict::{problem_in_verdict, verdict};
 use crate::{PAGE_RENEWED_EVERY, errors, tables};
 
 pub fn document(summary: &Summary) -> Document {
@@ -58,8 +58,11 @@ fn verdict_kind(summary: &Summary) -> VerdictKind {
 /// The lines that go with the verdict: problems, notes, and how many runners took part.
 fn lines(summary: &Summary) -> Vec<Line> {
     let mut lines = Vec::new();
+    let in_verdict = problem_in_verdict(summary);
     for text in problems(summary) {
-        lines.push(Line { mark: FAILED, text });
+        if in_verdict.as_ref() != Some(&text) {
+            lines.push(Line { mark: FAILED, text });
+        }
     }
     for text in notes(summary) {
         lines.push(Line { mark: NOTE, text });

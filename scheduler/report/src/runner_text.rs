@@ -2,7 +2,7 @@
 
 use model::{GroupedRunners, RunnerEnd, Status};
 use program::units::{ahead_or_behind, clock_text, counted, duration_text};
-use protocol::{ClockSteps, RunnerName, exit};
+use protocol::{ClockSteps, RunnerName, Shortage, exit};
 use results::{AbortingThreshold, Loss, RunnerFinding};
 
 /// A line for each text, with the runners that it applies to, such as `runner-1, runner-2: started 2.0 s late`.
@@ -13,12 +13,40 @@ pub fn runner_lines<'a>(
     known_code: Option<u8>,
 ) -> Vec<String> {
     let mut runners = GroupedRunners::default();
+    let mut short_of_cpu = Vec::new();
     for (runner, finding) in findings {
-        if let Some(text) = text(finding, known_code) {
+        if let RunnerFinding::Remark(remark) = finding
+            && Shortage::of_sentence(remark).is_some_and(Shortage::is_of_cpu)
+        {
+            short_of_cpu.push((runner, remark.as_str()));
+        } else if let Some(text) = text(finding, known_code) {
             runners.add(runner, text);
         }
     }
+    let cpu_text =
+        worst_cpu_text(&Vec::from_iter(short_of_cpu.iter().map(|(_runner, text)| *text)));
+    for (runner, _own_text) in short_of_cpu {
+        runners.add(runner, cpu_text.clone());
+    }
     runners.lines()
+}
+
+/// One sentence for all runners that were short of CPU: that of the runner which was so for the longest time.
+fn worst_cpu_text(sentences: &[&str]) -> String {
+    let percent = |sentence: &&str| {
+        let (before, _after) = sentence.split_once('%')?;
+        before.rsplit(' ').next()?.parse::<u32>().ok()
+    };
+    let worst = sentences
+        .iter()
+        .copied()
+        .max_by_key(percent)
+        .unwrap_or_default();
+    if sentences.iter().all(|sentence| *sentence == worst) {
+        worst.to_owned()
+    } else {
+        worst.replacen("for about", "for up to", 1)
+    }
 }
 
 /// The line of one finding, with all runners of which the same can be said. None if there is nothing to say.

@@ -3,9 +3,9 @@
 use std::path::{Component, Path, PathBuf};
 
 use anyhow::{Context, Result};
-use program::terminal::{print, print_error_line, printable};
+use program::terminal::{print, print_error_line, printable, write_error_text};
 use program::units::counted;
-use program::{Output, progress_line, without_commands};
+use program::{Output, without_commands};
 use protocol::{Content, ScriptSummary};
 use results::OutputDirectory;
 use tracing::warn;
@@ -73,7 +73,7 @@ fn print_to_stream(stream: &str, content: &Content, output: Output) {
     if goes_to_stdout {
         print(&text);
     } else {
-        progress_line::write_error_text(text.as_bytes());
+        write_error_text(text.as_bytes());
     }
     if !text.is_empty() && !text.ends_with('\n') {
         // Begin a new line for what follows. A program that reads standard output gets only the script's text.

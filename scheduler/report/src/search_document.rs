@@ -65,7 +65,7 @@ fn percent_failed_or_dropped(trial: &Trial) -> Option<f64> {
 }
 
 /// The kind of answer, which determines its colour and its symbol.
-fn verdict_kind(search: &Search) -> VerdictKind {
+pub(crate) fn verdict_kind(search: &Search) -> VerdictKind {
     if search.ending.is_none() {
         return VerdictKind::Unfinished;
     }

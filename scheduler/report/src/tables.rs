@@ -4,21 +4,25 @@
 //! A row consists of a mark such as ✗, which can be empty, and its cells. The first cell is the row's name and has no
 //! column heading, so each row has one more cell than its table has `columns`.
 
+mod comparison_table;
 pub(crate) mod load_parts;
 
 use std::cmp::Reverse;
 use std::ops::Range;
 
-use program::units::{duration_text, number_text};
+use program::units::{duration_text, number_text, percent_text};
 use protocol::{Kind, checks};
-use results::{Group, RunnerRow, Summary, Threshold};
+use results::{Group, RequestRow, RunnerRow, Summary, Threshold, ThresholdVerdict};
+use screen::LongNames;
 
+pub use comparison_table::comparison;
 use load_parts::{REQUEST_COLUMNS, request_cells, time_cell};
 
-use crate::document::{Row, Table, shown_count};
-use crate::marks::{FAILED, PASSED, difference_mark, threshold_mark};
+use crate::document::{REMARK_COLUMN, Row, Table, shown_count};
+use crate::marks::{FAILED, PASSED, threshold_mark};
+use crate::request_names::{shared_origin, without_origin};
 use crate::stretches::stretches_text;
-use crate::values::{compared_value_text, comparison_text, measured_text, missing_runners_text};
+use crate::values::{measured_text, missing_runners_text};
 use crate::{errors, threshold_limits};
 
 /// How many runners are shown. Those with a problem are always shown, even if there are more.
@@ -28,7 +32,7 @@ const TREND_STATISTICS: [&str; 8] =
 
 // How many rows of these tables the log and the Markdown summary show.
 const CHECKS_IN_LOG: usize = 8;
-const REQUESTS_IN_LOG: usize = 3;
+const REQUESTS_IN_LOG: usize = 10;
 const FAILURES_IN_LOG: usize = 5;
 
 /// The tables that follow the charts.
@@ -50,65 +54,67 @@ pub fn all_others(summary: &Summary) -> Vec<Table> {
 }
 
 /// A row for each script or cluster. `groups` is empty if the test has only one.
-fn runner_groups(title: &str, groups: &[Group]) -> Table {
+pub fn runner_groups(title: &str, groups: &[Group]) -> Table {
     let mut rows = Vec::new();
     for Group { name, started: started_runners, merged } in groups {
         let mut cells = vec![name.clone(), started_runners.to_string()];
         cells.extend(request_cells(&merged.all_requests));
         cells.push(merged.text("iterations", "count"));
-        rows.push(Row::new("", cells));
+        rows.push(Row::of_requests(Some(&merged.all_requests), cells));
     }
     let columns = [&["runners"][..], &REQUEST_COLUMNS, &["iterations"]].concat();
     Table::new(title, &columns, rows).with_rows_in_log(usize::MAX)
 }
 
-/// The requests by name, such as `GET /orders`.
-fn requests(summary: &Summary) -> Table {
+/// The host that all requests have in common, which their names can do without.
+pub(crate) fn origin_of_requests(summary: &Summary) -> Option<String> {
+    shared_origin(summary.merged.requests.iter().map(|row| row.name.as_str()))
+}
+
+/// The requests by name, such as `GET /orders`. Failing ones come first, and then those that are usually slowest.
+pub fn requests(summary: &Summary) -> Table {
+    let origin = origin_of_requests(summary);
+    let mut requests = Vec::from_iter(&summary.merged.requests);
+    // Unlike the p(95), the median does not depend on which request happened to meet a short stall.
+    let median = |row: &RequestRow| row.median().unwrap_or(0.0);
+    requests.sort_by(|one, other| median(other).total_cmp(&median(one)));
+    requests.sort_by_key(|row| (row.failed == 0, row.is_rare()));
     let mut rows = Vec::new();
-    for row in &summary.merged.requests {
-        let mut cells = vec![row.name.clone(), row.requests.to_string(), row.failed.to_string()];
-        cells.extend(
-            [row.median(), row.p95(), row.latency.map(|latency| latency.p99)].map(time_cell),
-        );
-        rows.push(Row::new("", cells));
+    for row in requests {
+        rows.push(request_row(without_origin(&row.name, origin.as_deref()), row));
     }
-    let columns = ["count", "failed", "median", "p(95)", "p(99)"];
-    // With only one request name, the table would repeat the totals.
-    let rows_in_log = if rows.len() > 1 { REQUESTS_IN_LOG } else { 0 };
-    Table::new("Requests, slowest first", &columns, rows).with_rows_in_log(rows_in_log)
+    let all = &summary.merged.all_requests;
+    let total = (rows.len() > 1 && all.requests > 0)
+        .then(|| Row { mark: "", ..request_row("all".to_owned(), all) });
+    let columns = ["count", "failed", "median", "p(95)", "p(99)", "max"];
+    let table = Table {
+        total,
+        spare_columns: &["p(99)"],
+        ..Table::new("Requests", &columns, rows)
+    };
+    table.with_rows_in_log(REQUESTS_IN_LOG)
+}
+
+fn request_row(name: String, row: &RequestRow) -> Row {
+    let mut cells = vec![name, row.requests.to_string(), row.failed.to_string()];
+    let p99 = row.latency.map(|latency| latency.p99);
+    let max = row.latency.map(|latency| latency.max);
+    cells.extend([row.median(), row.p95(), p99, max].map(time_cell));
+    Row::of_requests(Some(row), cells)
 }
 
 pub fn failures(summary: &Summary) -> Table {
     let live_metrics = &summary.merged.live_metrics;
+    let origin = origin_of_requests(summary);
     let mut rows = Vec::new();
     for (reason, count) in live_metrics.failures() {
         let first_at = live_metrics.first_failures.get(reason).copied();
         let first = first_at.map(errors::first_time_text).unwrap_or_default();
-        rows.push(Row::new(FAILED, vec![reason.clone(), count.to_string(), first]));
+        let name = without_origin(reason, origin.as_deref());
+        rows.push(Row::new(FAILED, vec![name, count.to_string(), first]));
     }
-    Table::new("Why requests failed", &["times", "first at"], rows)
-        .with_rows_in_log(FAILURES_IN_LOG)
-}
-
-/// This run's metrics next to those of earlier runs.
-pub fn comparison(summary: &Summary) -> Table {
-    let mut rows = Vec::new();
-    for difference in &summary.differences {
-        let metric = &difference.metric;
-        let statistic = &difference.statistic;
-        let text = |value| compared_value_text(summary, difference, value);
-        let before = &difference.before;
-        let cells = vec![
-            format!("{metric} {statistic}"),
-            text(difference.now),
-            text(before.median),
-            format!("{} to {}", text(before.lowest), text(before.highest)),
-            comparison_text(difference),
-        ];
-        rows.push(Row::new(difference_mark(difference), cells));
-    }
-    let columns = ["now", "before", "earlier range", "change"];
-    Table::new("Compared with earlier runs", &columns, rows).with_rows_in_log(usize::MAX)
+    let table = Table::new("Why requests failed", &["times", "first at"], rows);
+    Table { long_names: LongNames::Wrap, ..table }.with_rows_in_log(FAILURES_IN_LOG)
 }
 
 /// The thresholds. Failed ones come first, in the order in which they were missed.
@@ -132,41 +138,45 @@ pub fn thresholds(summary: &Summary) -> Table {
     let mut rows = Vec::new();
     for (threshold, missed) in thresholds {
         let measured = measured_text(summary, threshold);
-        let mut value = measured.value;
+        let mut remarks = Vec::new();
         // A merged percentile is an estimate. Show its bounds if the exact value could change the verdict.
         if let Some(bounds) = measured.bounds
             && threshold.is_close_to_limit()
         {
-            value += &format!(" ({bounds})");
+            remarks.push(format!("in the range {bounds}"));
         }
-        if let Some(missing) = missing_runners_text(summary, &threshold.metric) {
-            value += &format!(" ({missing})");
-        }
-        let cells = vec![threshold.name(), value, missed_text(summary, threshold, &missed)];
+        remarks.extend(missing_runners_text(summary, &threshold.metric));
+        remarks.extend(missed_text(summary, threshold, &missed));
+        let cells = vec![threshold.name(), measured.value, remarks.join("; ")];
         rows.push(Row::new(threshold_mark(threshold.verdict), cells));
     }
     // If there are several scripts, each threshold is evaluated over the runners of one of them.
     let heading = if summary.scripts.is_empty() { "all runners" } else { "measured" };
-    Table::new("Thresholds", &[heading, ""], rows).with_rows_in_log(usize::MAX)
+    let table = Table::new("Thresholds", &[heading, REMARK_COLUMN], rows);
+    Table { long_names: LongNames::Wrap, ..table }.with_rows_in_log(usize::MAX)
 }
 
-/// When or where a threshold was missed, such as `missed from 0:20 to 0:34`. Empty if there is nothing to add.
-fn missed_text(summary: &Summary, threshold: &Threshold, missed: &[Range<i64>]) -> String {
+/// When or where a threshold was missed, such as `missed from 0:20 to 0:34`. None if there is nothing to add.
+fn missed_text(summary: &Summary, threshold: &Threshold, missed: &[Range<i64>]) -> Option<String> {
+    if !matches!(threshold.verdict, ThresholdVerdict::Passed | ThresholdVerdict::Failed) {
+        // It has no samples, so it was never missed.
+        return None;
+    }
     // In these runners, k6 failed the threshold on that runner's samples alone.
     let failing = threshold.failing_runners;
     let merged = summary.merged_for(threshold);
     let runners = merged.runners;
     if let Some(when) = stretches_text(missed, &merged.live_metrics.timeline) {
-        format!("missed {when}")
+        Some(format!("missed {when}"))
     } else if failing > 0 && failing < runners {
-        format!("missed in {failing} of {runners} runners")
+        Some(format!("missed in {failing} of {runners} runners"))
     } else {
-        String::new()
+        None
     }
 }
 
 /// The checks that failed most often come first.
-fn checks_table(summary: &Summary) -> Table {
+pub fn checks_table(summary: &Summary) -> Table {
     let mut checks = checks(&summary.merged.root_group);
     checks.sort_by_key(|check| Reverse(check.fails));
     // Failed checks are not marked as a problem if the script has a threshold on `checks`, and it passed.
@@ -174,17 +184,12 @@ fn checks_table(summary: &Summary) -> Table {
     let has_threshold_failed =
         thresholds.any(|threshold| threshold.metric == "checks" && threshold.has_failed());
     let are_failures_tolerated = summary.has_threshold_on("checks") && !has_threshold_failed;
-    let has_failed_check = checks.iter().any(|check| check.fails > 0);
     let mut rows = Vec::new();
     for check in checks {
         let total = check.total();
-        let percent = 100.0 * check.passes as f64 / total.max(1) as f64;
-        let cells = vec![
-            check.name(),
-            format!("{percent:.2}%"),
-            check.fails.to_string(),
-            total.to_string(),
-        ];
+        let share = check.passes as f64 / total.max(1) as f64;
+        let cells =
+            vec![check.name(), percent_text(share), check.fails.to_string(), total.to_string()];
         let mark = if check.fails == 0 {
             PASSED
         } else if are_failures_tolerated {
@@ -192,11 +197,11 @@ fn checks_table(summary: &Summary) -> Table {
         } else {
             FAILED
         };
-        rows.push(Row::new(mark, cells));
+        rows.push(Row { is_minor: check.fails == 0, ..Row::new(mark, cells) });
     }
-    let rows_in_log = if has_failed_check { CHECKS_IN_LOG } else { 0 };
     let columns = ["succeeded", "failed", "of"];
-    Table::new("Checks", &columns, rows).with_rows_in_log(rows_in_log)
+    let table = Table::new("Checks", &columns, rows).with_rows_in_log(CHECKS_IN_LOG);
+    Table { minor_rows: "that passed", long_names: LongNames::Wrap, ..table }
 }
 
 /// The table of runners. Those with a problem come first, and all of them are shown. The rest are sorted by latency,
@@ -233,8 +238,7 @@ fn runners(summary: &Summary) -> Table {
         ];
         rows.push(Row::new("", cells));
     }
-    let status_without_heading = "";
-    let columns = ["requests", "p(95)", "first request after", status_without_heading];
+    let columns = ["requests", "p(95)", "first request after", REMARK_COLUMN];
     Table::new(&title, &columns, rows)
 }
 

@@ -47,7 +47,9 @@ pub fn target_table(target: &TargetActivity) -> Table {
     if has_throttling {
         columns.push("throttled");
     }
-    Table::new("Workloads", &columns, rows).with_rows_in_log(ROWS_IN_LOG)
+    let essential_columns = &["peak CPU", "restarts"];
+    Table { essential_columns, ..Table::new("Workloads", &columns, rows) }
+        .with_rows_in_log(ROWS_IN_LOG)
 }
 
 /// `95m (95% of limit)`, for the busiest pod.

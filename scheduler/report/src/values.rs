@@ -1,7 +1,7 @@
 //! Measured values and their changes as text.
 
 use chrono::{DateTime, Utc};
-use program::units::{counted, number_text};
+use program::units::{counted, number_text, percent_text};
 use protocol::RunnerName;
 use results::{Difference, Meaning, Summary, Threshold, ThresholdVerdict, is_about_target};
 
@@ -83,7 +83,7 @@ pub fn measured_text(summary: &Summary, threshold: &Threshold) -> MeasuredText {
 pub fn compared_value_text(summary: &Summary, difference: &Difference, value: f64) -> String {
     let is_share = difference.points.is_some();
     if is_share {
-        return format!("{:.2}%", 100.0 * value);
+        return percent_text(value);
     }
     summary
         .merged
@@ -137,7 +137,7 @@ pub fn memory_text(bytes: f64) -> String {
 }
 
 /// `0.25`, `2.5` or `43`
-fn rounded_text(value: f64) -> String {
+pub fn rounded_text(value: f64) -> String {
     let factor = match value {
         ..1.0 => 100.0,
         ..10.0 => 10.0,

@@ -1,6 +1,9 @@
 //! The verdict: how a test stage went, in one sentence. It is the last line of a log, and the headline of the HTML
 //! report.
 
+use std::collections::BTreeSet;
+
+use model::Status;
 use program::units::{counted, number_text};
 use protocol::exit;
 use results::{
@@ -12,7 +15,7 @@ use crate::values::change_text;
 use crate::warnings::{load_text, warnings_text};
 
 /// The verdict cuts off a problem's text after this many characters. The list of problems shows the full text.
-const MAX_PROBLEM_LENGTH: usize = 100;
+const MAX_PROBLEM_LENGTH: usize = 240;
 
 /// Returns a text such as `is running`, or `failed with exit code 99: p(95) of http_req_duration is 612ms, not <500ms`.
 pub fn verdict(summary: &Summary) -> String {
@@ -94,10 +97,34 @@ fn explanation(summary: &Summary) -> Option<String> {
     }
     match deciding {
         Finding::EarlierStage(earlier) => Some(earlier_stage_text(summary, earlier)),
-        // The line before the verdict has this error.
-        Finding::StageFailed(_) => None,
-        _ => line_of(summary, deciding, Some(summary.verdict().exit_code())).map(shortened),
+        _ => line_of(summary, cause(summary, deciding), Some(summary.verdict().exit_code()))
+            .map(shortened),
     }
+}
+
+/// If a stage failed only because its runners did, their own problem says more, such as an error in the script.
+fn cause<'a>(summary: &'a Summary, deciding: &'a Finding) -> &'a Finding {
+    if !matches!(deciding, Finding::StageFailed(problem) if problem.is_explained_by_runners) {
+        return deciding;
+    }
+    let is_of_runner = |it: &&Finding| matches!(it, Finding::Runner(..)) && it.is_failure();
+    let mut of_runners = summary.findings.iter().filter(is_of_runner);
+    // The others may only have been waiting for that runner.
+    let is_beyond_waiting = |it: &&Finding| {
+        !matches!(
+            it,
+            Finding::Runner(_, RunnerFinding::DidNotStart { status: Status::Waiting(_), .. })
+        )
+    };
+    let first = of_runners.clone().find(is_beyond_waiting);
+    first.or(of_runners.next()).unwrap_or(deciding)
+}
+
+/// The problem that the verdict already tells in full, so that people need not read it twice.
+pub(crate) fn problem_in_verdict(summary: &Summary) -> Option<String> {
+    let cause = cause(summary, summary.deciding_finding()?);
+    let in_verdict = line_of(summary, cause, Some(summary.verdict().exit_code()))?;
+    line_of(summary, cause, None).filter(|_| verdict(summary).contains(&in_verdict))
 }
 
 /// `stage search failed: 2 of 3 thresholds failed`
@@ -135,8 +162,8 @@ fn passed_thresholds_text(summary: &Summary) -> Option<String> {
     }
 }
 
-/// Describes the measurement that failed the run. It looks at thresholds first, then at `--baseline-fail`, then at
-/// `--min-load`. None if they all passed, for instance if a threshold failed for one runner but not for all together.
+/// Describes the measurements that failed the run: its thresholds, `--baseline-fail` and `--min-load`. None if they
+/// all passed, for instance if a threshold failed for one runner but not for all together.
 fn failed_metric_text(summary: &Summary) -> Option<String> {
     let mut thresholds = Vec::new();
     let mut regressions = Vec::new();
@@ -149,17 +176,35 @@ fn failed_metric_text(summary: &Summary) -> Option<String> {
             _ => {}
         }
     }
-    if let [only] = thresholds[..] {
-        Some(failed_threshold_text(summary, only))
-    } else if thresholds.len() > 1 {
-        Some(failed_thresholds_text(summary, &thresholds))
-    } else if let Some(difference) = regressions.first() {
-        Some(regression_text(difference))
-    } else {
-        let part = loads.first()?;
-        let required_percent = 100.0 * part.iterations.required_share?;
-        Some(format!("{}, not {}%", load_text(part), number_text(required_percent)))
+    let mut reasons = Vec::new();
+    match thresholds[..] {
+        [] => {}
+        [only] => reasons.push(failed_threshold_text(summary, only)),
+        _ => reasons.push(failed_thresholds_text(summary, &thresholds)),
     }
+    reasons.extend(regressions_text(&regressions));
+    if let Some(part) = loads.first()
+        && let Some(required_share) = part.iterations.required_share
+    {
+        reasons.push(format!("{}, not {}%", load_text(part), number_text(100.0 * required_share)));
+    }
+    (!reasons.is_empty()).then(|| reasons.join("; "))
+}
+
+/// `3 values are worse than before, most of all p(95) of http_req_duration: +40%`
+fn regressions_text(regressions: &[&Difference]) -> Option<String> {
+    let size = |difference: &Difference| difference.change.abs();
+    let all = regressions.iter();
+    let worst = all.max_by(|one, other| size(one).total_cmp(&size(other)))?;
+    if regressions.len() == 1 {
+        return Some(regression_text(worst));
+    }
+    let Difference { statistic, metric, .. } = worst;
+    let count = regressions.len();
+    let change = change_text(worst);
+    Some(format!(
+        "{count} values are worse than before, most of all {statistic} of {metric}: {change}"
+    ))
 }
 
 /// `p(95) of http_req_duration is worse than before: +40%`
@@ -168,7 +213,7 @@ pub(crate) fn regression_text(difference: &Difference) -> String {
     format!("{statistic} of {metric} is worse than before: {}", change_text(difference))
 }
 
-/// Returns a text such as `2 of 3 thresholds failed`. `failed` must not be empty.
+/// Returns a text such as `2 of 3 thresholds failed, on checks, http_req_duration`. `failed` must not be empty.
 ///
 /// If the test has several scripts and only one of them failed, the text names that script and counts only its
 /// thresholds: `checkout: 2 of 3 thresholds failed`.
@@ -180,7 +225,9 @@ fn failed_thresholds_text(summary: &Summary, failed: &[&Threshold]) -> String {
     } else {
         summary.thresholds.len()
     };
-    let text = format!("{} of {} failed", failed.len(), counted(total, "threshold"));
+    let mut text = format!("{} of {} failed", failed.len(), counted(total, "threshold"));
+    let metrics = BTreeSet::from_iter(failed.iter().map(|threshold| threshold.metric.as_str()));
+    text += &shortened(format!(", on {}", Vec::from_iter(metrics).join(", ")));
     if are_of_same_script { first.with_script(&text) } else { text }
 }
 
@@ -250,7 +297,7 @@ mod tests {
                 99,
                 metrics(two_of_three_fail),
                 1,
-                "failed with exit code 99: 2 of 3 thresholds failed",
+                "failed with exit code 99: 2 of 3 thresholds failed, on steps",
             ),
             (
                 0,

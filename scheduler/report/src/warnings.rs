@@ -71,6 +71,10 @@ pub fn warning_text(summary: &Summary, finding: &Finding) -> Option<String> {
         Finding::Runner(_, RunnerFinding::Overloaded { .. }) => {
             "a runner was overloaded".to_owned()
         }
+        Finding::Runner(_, RunnerFinding::Shortage(shortage)) if shortage.is_of_cpu() => {
+            "a runner was short of CPU".to_owned()
+        }
+        Finding::Runner(_, RunnerFinding::Shortage(shortage)) => format!("a runner {shortage}"),
         Finding::Runner(_, RunnerFinding::ClockSet(_)) => "a runner's clock was set".to_owned(),
         Finding::SkippedScenarios(names) => {
             format!("--skip-first left out all of {}", names.join(", "))

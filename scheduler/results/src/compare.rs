@@ -240,7 +240,9 @@ fn compare_requests(slowest_first: &[RequestRow], baselines: &[&Baseline]) -> Ve
         if let Some(p95) = row.p95().filter(|_| !before.is_empty()) {
             let metric = format!("{}{{name:{name}}}", duration_metric(name));
             let compared = ComparedMetric { metric, statistic: STATISTIC, worse: Worse::Neither };
-            differences.push(Difference::new(compared, p95, before, None));
+            let request = Some(name.clone());
+            differences
+                .push(Difference { request, ..Difference::new(compared, p95, before, None) });
         }
     }
     differences

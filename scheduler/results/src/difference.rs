@@ -16,6 +16,9 @@ const SMALLEST_CHANGE: f64 = 0.05;
 #[serde(rename_all = "camelCase")]
 pub struct Difference {
     pub metric: String,
+    /// The name of the request, if the number is about only one.
+    #[serde(skip)]
+    pub request: Option<String>,
     /// Such as `p(95)`.
     #[serde(rename = "method")]
     pub statistic: String,
@@ -29,6 +32,9 @@ pub struct Difference {
     pub is_outside: bool,
     #[serde(skip)]
     pub meaning: Meaning,
+    /// Whether it changed in the direction that is known to be worse, however little.
+    #[serde(skip)]
+    pub is_for_the_worse: bool,
     /// Whether the number is so much worse that it fails the run.
     pub fails: bool,
 }
@@ -132,6 +138,7 @@ impl Difference {
         };
         Self {
             metric: compared.metric,
+            request: None,
             statistic: compared.statistic.to_owned(),
             now,
             before: EarlierValues { lowest, median, highest },
@@ -139,6 +146,8 @@ impl Difference {
             points: None,
             is_outside,
             meaning,
+            is_for_the_worse: now != median
+                && compared.worse.meaning_of(now, median) == Meaning::Worse,
             fails: is_worse_than_all && exceeds_allowed_change,
         }
     }

@@ -6,7 +6,7 @@ mod request_rows;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use program::units::{bytes_text, duration_text, number_text};
+use program::units::{bytes_text, duration_text, number_text, percent_text};
 use protocol::measurements::USUAL_STATS;
 use protocol::{Kind, LiveMetrics, RunnerResult};
 use serde_json::Value;
@@ -155,7 +155,7 @@ impl MergedResult {
             return number_text(value);
         };
         match kind {
-            Kind::Rate if statistic == "rate" => format!("{:.2}%", 100.0 * value),
+            Kind::Rate if statistic == "rate" => percent_text(value),
             Kind::Trend if statistic != "count" && *unit == Unit::Time => self.time_text(value),
             Kind::Counter => {
                 let is_data = *unit == Unit::Data;

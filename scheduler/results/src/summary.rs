@@ -277,16 +277,14 @@ pub(crate) fn unix_seconds(start_at: DateTime<Utc>, seconds: f64) -> Range<i64> 
 
 /// Summarizes an unfinished stage. It has no thresholds and checks yet, because runners report them at the end.
 ///
-/// - `progress`: a line about how the stage is going.
-/// - `results`: the metrics that the runners reported so far.
-pub fn summarize_so_far(outcome: &Outcome, progress: &str, results: &[RunnerResult]) -> Summary {
+/// `results`: the metrics that the runners reported so far.
+pub fn summarize_so_far(outcome: &Outcome, results: &[RunnerResult]) -> Summary {
     let state = if outcome.plan.is_some() { State::Running } else { State::Gathering };
     let mut runners = Vec::new();
     for runner in &outcome.runners {
         runners.push(RunnerRow::new(runner, outcome));
     }
     Summary {
-        findings: vec![Finding::Progress(progress.to_owned())],
         merged: MergedResult::new(&Vec::from_iter(results)),
         scripts: groups_by_script(&runners, results),
         // The names, the times and the runners are known without results.

@@ -77,6 +77,7 @@ fn partial_result(
 ) -> RunnerResult {
     // Counts are divided by this time, so it must not be 0.
     let seconds = so_far.load_seconds.max(1.0);
+    let timeline = so_far.timeline();
     let mut metrics = BTreeMap::new();
     if let Some(iterations) = so_far.iterations {
         metrics.insert("iterations".to_owned(), Metric::counter(iterations as f64, seconds));
@@ -85,11 +86,11 @@ fn partial_result(
         metrics.insert("http_reqs".to_owned(), Metric::counter(so_far.requests as f64, seconds));
         let failed = Metric::rate(so_far.failed_requests, so_far.requests);
         metrics.insert("http_req_failed".to_owned(), failed);
-        if let Some(duration) = trend(&so_far.timeline.total()) {
+        if let Some(duration) = trend(&timeline.total()) {
             metrics.insert("http_req_duration".to_owned(), duration);
         }
     }
-    let live = LiveMetrics { timeline: so_far.timeline.clone(), ..LiveMetrics::default() };
+    let live = LiveMetrics { timeline, ..LiveMetrics::default() };
     RunnerResult {
         runner: runner.clone(),
         metrics,

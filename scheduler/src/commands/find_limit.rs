@@ -12,19 +12,21 @@ use chrono::Utc;
 use coordinator::Supervisor;
 use futures_util::FutureExt;
 use model::Error;
-use program::terminal::{print_error_line, print_json, print_text};
+use program::terminal::{print_error_line, print_json};
 use program::{Output, Signals, warn_once};
 use protocol::LoadPart;
-use report::limit;
+use report::{Pages, limit};
 use results::history::{Baselines, History, LoadToCompare, Mismatch};
 use results::search::{
     Ending, LoadUnit, Measurements, RecoveryGoal, Search, Step, Trial, Verdict, judge_all,
     lightest_that_holds, next_step,
 };
 use results::{Baseline, Difference, ExitReason, OutputDirectory, Summary, compare_limit};
+use screen::{Line, Stream};
 use tokio::time::Instant;
 
-use super::stages::{RunEnd, directory_of_stage};
+use super::stage_result::directory_of_stage;
+use super::stages::RunEnd;
 use crate::cli::{LimitOptions, TestOptions};
 use trial::{TrialRun, failure_of_run};
 
@@ -147,7 +149,7 @@ where
         let number = self.search.trials.len() + 1;
         let began = Instant::now();
         // The run gets this as its supervisor, and records in it what the runners report about the script.
-        let trial = Rc::new(TrialRun::new(part));
+        let trial = Rc::new(TrialRun::new(number, part));
         let name = format!("trial-{number:02}");
         let end = match self.run_test_once(&trial, &name).await {
             Ok(end) => end,
@@ -184,7 +186,8 @@ where
         self.search.unit = LoadUnit::of(trial.has_arrival_rate.get(), &self.search.trials);
         // Evaluate the earlier trials again too, because this one may show what share of failures is normal.
         judge_all(&mut self.search.trials);
-        self.show_lines(&limit::search_table::trial_line(&self.search));
+        let stream = self.stream_for_people();
+        stream.print(&limit::search_table::trial_lines(&self.search, stream.window()));
         self.write_files();
         Ok(None)
     }
@@ -207,7 +210,7 @@ where
             if !self.has_time_for_trial() {
                 return Err(Ending::NoTimeLeft);
             }
-            let trial = Rc::new(TrialRun::until_recovered(part, goal));
+            let trial = Rc::new(TrialRun::until_recovered(failed_trial, part, goal));
             let name = format!("trial-{failed_trial:02}-recovery-{attempt}");
             let end = match self.run_test_once(&trial, &name).await {
                 Ok(end) => end,
@@ -334,22 +337,25 @@ where
         self.write_files();
         // The name is unknown if the search was stopped before its first trial had runners.
         let has_name = !self.search.test_name.is_empty();
+        let mut pages = Pages::default();
         if has_name {
-            report::keep_in_history(&mut history, || limit::search_json::render(&self.search));
+            let summary = || limit::search_json::render(&self.search);
+            pages.history = report::keep_in_history(&mut history, summary);
         }
-        if let Some(directory) = &self.options.test.result.results {
-            print_error_line(format_args!(
-                "report: {}",
-                directory.path().join(report::HTML_REPORT_FILE).display()
-            ));
-        }
+        let results = self.options.test.result.results.as_ref();
+        pages.report = results.map(|directory| directory.path().join(report::HTML_REPORT_FILE));
+        self.stream_for_people().print(&[Line::default()]);
+        pages.print();
         match self.options.test.result.output {
             // The first trial was interrupted or failed to run, so there is no table to finish.
             Output::Text if self.search.trials.is_empty() => {
                 let answer = limit::answer_text(&self.search);
                 print_error_line(format_args!("error: {answer}"));
             }
-            Output::Text => self.show_lines(&limit::search_table::last_lines(&self.search)),
+            Output::Text => {
+                let window = Stream::Output.window();
+                Stream::Output.print(&limit::search_table::last_lines(&self.search, window));
+            }
             Output::Json => print_json(&limit::search_json::render(&self.search)),
         }
     }
@@ -369,12 +375,11 @@ where
         }
     }
 
-    /// Shows lines for people. With `--output json`, they go to standard error, because a program reads standard
-    /// output.
-    fn show_lines(&self, text: &str) {
+    /// With `--output json`, a program reads standard output.
+    fn stream_for_people(&self) -> Stream {
         match self.options.test.result.output {
-            Output::Text => print_text(text),
-            Output::Json => print_error_line(text.trim_end_matches('\n')),
+            Output::Text => Stream::Output,
+            Output::Json => Stream::Error,
         }
     }
 }

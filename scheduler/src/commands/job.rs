@@ -11,7 +11,7 @@ use kubernetes::observe::{Observation, ObservedCluster};
 use kubernetes::{JobAddress, ObserveOptions, WatchedJob, job_objects};
 use model::{Error, Stage, StageKind, Status};
 use program::Signals;
-use program::progress_line::with_signs_of_life;
+use program::signs_of_life::with_signs_of_life;
 use program::terminal::print_error_line;
 use protocol::{ExitMeaning, StageName, exit};
 use results::Finding;
@@ -19,7 +19,7 @@ use tokio::time::timeout;
 
 use super::job_end::{ENDED_WITHIN, end_job, end_job_at_once};
 use super::rules::Rules;
-use super::stages::{RunEnd, add_late_finding, start_stages};
+use super::stages::{RunEnd, start_stages};
 use crate::cli::TestOptions;
 
 /// Which Jobs and test stages (warm-ups and the main test) to start, and how.
@@ -65,27 +65,38 @@ pub async fn start_jobs(mut start: JobStart, mut signals: Signals) -> Result<Run
     run.rules = Some(rules.to_json());
     run.supervisor = start.supervisor;
     let options = &start.options.result;
-    let mut end = start_stages(&mut run, options, &stages, start.wait, &target).await?;
+    let mut ended = start_stages(&mut run, options, &stages, start.wait, &target).await?;
 
     if let Some(Error::Silent(_) | Error::NotStopped) = &run.outcome.error {
         // The runners stopped reporting (`Silent`), or did not confirm an abort (`NotStopped`). They may still be
         // generating load, so leave the Job running.
         // `run.backend` contains the Jobs, and this returns the command-line options that select them.
-        let options = run.backend.options_to_find();
+        let to_find = run.backend.options_to_find();
         print_error_line(format_args!(
-            "to follow the run: tminus start{options} --wait\n\
-             to abort it: tminus abort{options}"
+            "to follow the run: tminus start{to_find} --wait\n\
+             to abort it: tminus abort{to_find}"
         ));
-        return Ok(end);
+        return Ok(ended.show(options));
     }
     // The user may have started only the stages before the main test.
-    let has_followed_main_test = start.wait && end.last.kind == StageKind::Main;
-    for member in run.backend.members() {
-        if let Some(finding) = end_job_if_over(&run, member, has_followed_main_test).await {
-            add_late_finding(&run, options, &mut end.last, finding);
-        }
+    let has_followed_main_test = start.wait && ended.last.summary.kind == StageKind::Main;
+    if run.outcome.error.is_some() {
+        // The error alone decides the verdict, and a pipeline that was cancelled has no time to wait for the pods.
+        let end = ended.show(options);
+        end_jobs_if_over(&run, has_followed_main_test).await;
+        return Ok(end);
     }
-    Ok(end)
+    let findings = end_jobs_if_over(&run, has_followed_main_test).await;
+    ended.last.summary.findings.extend(findings);
+    Ok(ended.show(options))
+}
+
+async fn end_jobs_if_over(run: &Run<Jobs>, has_followed_main_test: bool) -> Vec<Finding> {
+    let mut findings = Vec::new();
+    for member in run.backend.members() {
+        findings.extend(end_job_if_over(run, member, has_followed_main_test).await);
+    }
+    findings
 }
 
 /// The clusters of these Jobs, each only once.

@@ -120,7 +120,9 @@ async fn run_stages(
     let wait_for_end = true;
     // `--observe` needs a cluster.
     let no_target = Observation::default();
-    start_stages(&mut run, &options.test.result, &stages, wait_for_end, &no_target).await
+    let result_options = &options.test.result;
+    let ended = start_stages(&mut run, result_options, &stages, wait_for_end, &no_target).await?;
+    Ok(ended.show(result_options))
 }
 
 /// `--find-limit`: runs the test repeatedly. `directory` gets a subdirectory for each run's logs.

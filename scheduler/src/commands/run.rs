@@ -11,7 +11,7 @@ use kubernetes::manifest::{Manifest, Package, ScriptFile};
 use kubernetes::{ClusterOptions, JobAddress};
 use model::{Error, check};
 use program::Signals;
-use program::progress_line::with_signs_of_life;
+use program::signs_of_life::with_signs_of_life;
 use program::terminal::{print, print_error_line};
 use program::units::{bytes_text, counted};
 use results::ExitReason;

@@ -1,4 +1,4 @@
-//! Starts a run's stages one after another, and shows the result of each.
+//! Starts a run's stages one after another.
 
 use std::mem;
 use std::rc::Rc;
@@ -6,19 +6,19 @@ use std::time::Duration;
 
 use coordinator::{Backend, Others, Run, WaitFor, outcome_before_start};
 use kubernetes::observe::Observation;
-use model::{Error, Outcome, Stage, StageKind, on_file};
+use model::{Error, Outcome, Stage, on_file};
 use program::terminal::print_error_line;
 use program::warn_once;
 use protocol::{Feature, RunMessage, ScriptSummary, StageName};
 use results::history::{History, LoadToCompare};
 use results::{
-    Assessment, Context, ExitReason, Finding, OutputDirectory, Pipeline, ResultOptions,
-    RunnerFinding, Summary, TargetActivity, Verdict, assess_runners, judge, metrics_for_script,
-    summarize_not_started,
+    Assessment, Context, ExitReason, Finding, Pipeline, ResultOptions, RunnerFinding, Summary,
+    TargetActivity, Verdict, assess_runners, judge, metrics_for_script, summarize_not_started,
 };
 use tokio::time::timeout;
 
-use crate::live_page;
+use super::stage_result::{Course, Extras, StageResult, results_directory, write_files};
+use crate::live_view;
 
 /// How long to try to tell waiting runners that they will not start. The API server may be unreachable.
 pub const ABORTED_WITHIN: Duration = Duration::from_secs(10);
@@ -57,7 +57,19 @@ impl RunEnd {
     }
 }
 
-/// Starts stages one after another, and stops after the first one that goes wrong.
+/// A run whose runners have ended. The caller can still add findings to its last stage, and must then show it.
+pub struct UnshownRun {
+    earlier: Vec<Rc<Summary>>,
+    pub last: StageResult,
+}
+
+impl UnshownRun {
+    pub fn show(self, options: &ResultOptions) -> RunEnd {
+        RunEnd { earlier: self.earlier, last: self.last.show(options) }
+    }
+}
+
+/// Starts stages one after another, and stops after the first one that goes wrong. Shows the results of all but the last.
 ///
 /// `wait`: whether to follow the last stage's runners to their end. Those of earlier stages are always followed.
 ///
@@ -68,7 +80,7 @@ pub async fn start_stages(
     stages: &[Stage],
     wait: bool,
     target: &Observation,
-) -> Result<RunEnd, Error> {
+) -> Result<UnshownRun, Error> {
     if options.has_threshold_on_target() && !target.is_wanted() {
         warn_once("a threshold on target_restarts needs --observe, so this test cannot pass");
     }
@@ -86,28 +98,24 @@ pub async fn start_stages(
     for (index, stage) in earlier_stages.iter().enumerate() {
         // All runners have to finish this stage before the next one can start.
         let start = StageStart { stage, wait_for: WaitFor::AllEnded, earlier: &[] };
-        let summary = Rc::new(run_stage(run, options, &start, target).await?);
+        let summary = Rc::new(run_stage(run, options, &start, target).await?.show(options));
         earlier.push(summary.clone());
         if !can_go_on(run, &summary).await {
-            if stage.kind == StageKind::AddedWarmUp {
-                print_error_line("the main test does not run, because the warm-up did not pass");
-            }
             for stage in &earlier_stages[index + 1..] {
-                write_not_started(run, options, stage, &earlier);
+                let skipped = not_started(run, stage, &earlier);
+                if !run.is_trial() {
+                    write_files(&skipped.summary, options).print();
+                }
             }
-            let last = write_not_started(run, options, last_stage, &earlier);
-            if !run.is_trial() {
-                // The last lines on the terminal are about the stage that has failed.
-                report::print_verdict_line(&last);
-            }
-            return Ok(RunEnd { earlier, last });
+            let last = not_started(run, last_stage, &earlier);
+            return Ok(UnshownRun { earlier, last });
         }
     }
 
     let wait_for = if wait { WaitFor::AllEnded } else { WaitFor::AllStarted };
     let start = StageStart { stage: last_stage, wait_for, earlier: &earlier };
     let last = run_stage(run, options, &start, target).await?;
-    Ok(RunEnd { earlier, last })
+    Ok(UnshownRun { earlier, last })
 }
 
 /// Whether the next stage can start after this one. If not, the runners learn that here, unless they know it.
@@ -142,75 +150,52 @@ async fn run_stage(
     options: &ResultOptions,
     start: &StageStart<'_>,
     target: &Observation,
-) -> Result<Summary, Error> {
+) -> Result<StageResult, Error> {
     run.backend.start_agents(start.stage)?;
-    let mut summary = start_stage(run, options, start, target).await;
-    if let Some(error) = &run.outcome.error {
-        abort_waiting_runners(run, error).await;
-    }
-    let failure_after_k6 = run.backend.end_agents(&run.outcome).await;
-    if let Some((runner, end)) = failure_after_k6
-        && !summary.verdict().has_failed()
-    {
-        let finding = Finding::Runner(runner, RunnerFinding::CommandFailed(end));
-        add_late_finding(run, options, &mut summary, finding);
-    }
-    Ok(summary)
-}
-
-/// Starts one stage, follows it, and shows its result.
-async fn start_stage(
-    run: &mut Run<impl Backend>,
-    options: &ResultOptions,
-    start: &StageStart<'_>,
-    target: &Observation,
-) -> Summary {
-    let StageStart { stage, wait_for, earlier } = *start;
-    let directory = results_directory(options, &stage.name, run.backend.names(stage));
-    // This keeps the HTML report up to date while the stage runs.
-    let page_writer = live_page::progress_hook(directory.clone(), target.clone());
-    run.start_and_follow(stage, wait_for, page_writer).await;
+    let directory = results_directory(options, &start.stage.name, run.backend.names(start.stage));
+    let hook = live_view::progress_hook(run, directory, target, options.is_output_of_k6);
+    run.start_and_follow(start.stage, start.wait_for, hook)
+        .await;
 
     let mut history = History::of_options(options);
     // An earlier command may have saved this very result, which must not be compared with itself, or count twice.
     let is_in_history = remove_from_history(&mut history, &run.outcome);
-    let mut assessment = assess(run, wait_for);
-    if target.is_wanted() && wait_for == WaitFor::AllEnded {
+    let mut summary = judge_stage(run, options, start, target, &history).await;
+    let script_summaries = call_handle_summaries(run, &summary).await;
+    if let Some(error) = &run.outcome.error {
+        abort_waiting_runners(run, error).await;
+    }
+    if let Some((runner, end)) = run.backend.end_agents(&run.outcome).await
+        && !summary.verdict().has_failed()
+    {
+        let finding = RunnerFinding::CommandFailed(end);
+        summary.findings.push(Finding::Runner(runner, finding));
+    }
+    if run.is_trial() {
+        return Ok(StageResult { summary, course: Course::Trial });
+    }
+    let extras = Extras {
+        history: (summary.has_results() && !is_in_history).then_some(history),
+        script_summaries,
+        logs: run.backend.finish_output(),
+    };
+    Ok(StageResult { summary, course: Course::Followed(Box::new(extras)) })
+}
+
+/// Evaluates a stage whose runners are no longer followed.
+async fn judge_stage(
+    run: &mut Run<impl Backend>,
+    options: &ResultOptions,
+    start: &StageStart<'_>,
+    target: &Observation,
+    history: &History,
+) -> Summary {
+    let mut assessment = assess(run, start.wait_for);
+    if target.is_wanted() && start.wait_for == WaitFor::AllEnded {
         assessment.target = target_activity(run, &assessment, target).await;
     }
-    let context = context(&run.outcome, &assessment, options, &history, earlier);
-    let summary = judge(&run.outcome, assessment, &context);
-    if run.is_trial() {
-        // `--find-limit` writes and prints the results of its trials itself.
-        return summary;
-    }
-
-    // Write the files before calling the script's handleSummary(), which may take a minute, or never return.
-    report::write_result(&summary, directory.as_ref());
-    if summary.has_results() && !is_in_history {
-        report::keep_in_history(&mut history, || report::json::render(&summary));
-    }
-    let has_script_printed =
-        call_handle_summaries(run, options, &summary, directory.as_ref()).await;
-    // Runners on this machine have logs of what k6 and the script printed. The terminal may show only part of it.
-    if let Some(logs) = run.backend.finish_output() {
-        print_error_line(format_args!("full output of k6 and the script: {logs}"));
-    }
-    if summary.is_old && run.outcome.is_main_test() {
-        print_error_line(
-            "this test had already finished. A new one needs a new Job, or with --store a new --run",
-        );
-    }
-    // As in `k6 run a.js | jq`, nothing may follow the summary that k6 or the script has printed.
-    let has_other_output = summary.shows_k6 || has_script_printed || !run.outcome.is_main_test();
-    if options.is_output_of_k6 && has_other_output {
-        print_error_line(report::text::render(&summary).trim_end());
-    } else if options.is_output_of_k6 {
-        report::print_like_k6(&summary);
-    } else {
-        report::print_result(&summary, options.output);
-    }
-    summary
+    let context = context(&run.outcome, &assessment, options, history, start.earlier);
+    judge(&run.outcome, assessment, &context)
 }
 
 /// Forgets this stage among the earlier runs, and returns whether it was one of them. Its file stays.
@@ -256,33 +241,21 @@ async fn target_activity(
     Some(activity)
 }
 
-/// Asks a runner to call the script's handleSummary() with the merged metrics, and shows what it returns. If there are
-/// several scripts, each one gets the metrics of its own runners. Returns whether one had a text for standard output.
+/// Asks a runner to call the script's handleSummary() with the merged metrics, and returns what it returns. If there
+/// are several scripts, each one gets the metrics of its own runners.
 async fn call_handle_summaries(
     run: &mut Run<impl Backend>,
-    options: &ResultOptions,
     summary: &Summary,
-    directory: Option<&OutputDirectory>,
-) -> bool {
-    let mut has_printed = false;
-    let mut results = Vec::new();
-    for script in &summary.scripts {
-        results.push((Some(script.name.as_str()), &script.merged));
-    }
-    if results.is_empty() {
-        // `summary.scripts` is empty if all runners have the same script.
-        results.push((None, &summary.merged));
-    }
-    for (script, merged) in results {
+) -> Vec<(Option<String>, ScriptSummary)> {
+    let mut script_summaries = Vec::new();
+    for (script, merged) in summary.merged_by_script() {
         let metrics = || metrics_for_script(merged, &summary.thresholds_of(script));
         // This returns `None` if no runner is waiting to call handleSummary() for this script.
         if let Some(returned) = run.call_handle_summary(script, metrics).await {
-            report::show_script_summary(&returned, script, options.output, directory);
-            has_printed |=
-                matches!(&returned, ScriptSummary::Files(files) if files.contains_key("stdout"));
+            script_summaries.push((script.map(str::to_owned), returned));
         }
     }
-    has_printed
+    script_summaries
 }
 
 /// Evaluates the runners of a finished stage.
@@ -348,61 +321,11 @@ fn vus_to_compare(assessment: &Assessment) -> Option<f64> {
     assessment.merged.value("vus_max", "max")
 }
 
-/// Writes the result of a stage that did not start because the last of the `earlier` ones failed.
-fn write_not_started(
-    run: &Run<impl Backend>,
-    options: &ResultOptions,
-    stage: &Stage,
-    earlier: &[Rc<Summary>],
-) -> Summary {
+/// The result of a stage that did not start because the last of the `earlier` ones failed.
+fn not_started(run: &Run<impl Backend>, stage: &Stage, earlier: &[Rc<Summary>]) -> StageResult {
     let outcome = outcome_before_start(&run.backend, stage, run.outcome.wanted);
-    let summary = summarize_not_started(&outcome, earlier);
-    write_result(run, options, &summary);
-    summary
-}
-
-/// Adds a problem that has come to light only after a stage's result was shown, and shows the new verdict.
-pub fn add_late_finding(
-    run: &Run<impl Backend>,
-    options: &ResultOptions,
-    summary: &mut Summary,
-    finding: Finding,
-) {
-    summary.findings.push(finding);
-    write_result(run, options, summary);
-    report::print_problems(summary);
-    report::print_verdict_line(summary);
-}
-
-fn write_result(run: &Run<impl Backend>, options: &ResultOptions, summary: &Summary) {
-    // `--find-limit` writes the results of its trials itself.
-    if !run.is_trial() {
-        let directory = results_directory(options, &summary.stage, summary.shows_stage);
-        report::write_result(summary, directory.as_ref());
-    }
-}
-
-/// The directory for a stage's result. `None` without `--results`.
-fn results_directory(
-    options: &ResultOptions,
-    stage: &StageName,
-    shows_stage: bool,
-) -> Option<OutputDirectory> {
-    Some(directory_of_stage(options.results.as_ref()?, stage, shows_stage))
-}
-
-/// The directory for one stage's result, given the `--results` directory.
-pub fn directory_of_stage(
-    results: &OutputDirectory,
-    stage: &StageName,
-    shows_stage: bool,
-) -> OutputDirectory {
-    if shows_stage {
-        results.join(stage.to_string())
-    } else {
-        // The main test of `local` has no directory of its own.
-        results.clone()
-    }
+    let course = if run.is_trial() { Course::Trial } else { Course::NotStarted };
+    StageResult { summary: summarize_not_started(&outcome, earlier), course }
 }
 
 /// Tells runners that are waiting for a start time that they will not get one, because of this error.

@@ -59,7 +59,7 @@ pub async fn start(options: StartOptions) -> Result<ExitReason, Error> {
         // There is no Job that lists the runners' stages, so assume that they have none besides these.
         let stages = Stage::named(&stages);
         let end = start_stages(&mut run, &test.result, &stages, options.wait, &no_target).await?;
-        return Ok(end.verdict().reason());
+        return Ok(end.show(&test.result).verdict().reason());
     }
 
     let jobs = options.backend.jobs()?;

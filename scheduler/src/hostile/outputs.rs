@@ -4,8 +4,11 @@ use chrono::TimeDelta;
 use coordinator::progress;
 use model::{Outcome, Runner};
 use program::terminal::harmless;
+use report::live::{self, LiveTest, NewsDesk};
 use report::run_document;
-use results::{samples, summarize_so_far};
+use report::text::MetricForm;
+use results::{Verdict, samples, summarize_so_far};
+use screen::{Window, plain_text};
 
 /// No result of a few runners needs more characters, however long their names are.
 const LONGEST_OUTPUT: usize = 1_000_000;
@@ -17,15 +20,14 @@ pub fn show(runners: Vec<Runner>, plan: protocol::Plan) {
     check_lines(&progress::status_of_all(&runners), 1);
     let outcome = Outcome { plan: Some(plan), wanted, ..samples::outcome(runners) };
     let since_start = TimeDelta::seconds(9);
-    let progress = progress::line_after_plan(&outcome.runners, since_start, &outcome.reported);
-    check_lines(&progress, 1);
+    show_live(&outcome, since_start);
     let summary = samples::summary(&outcome);
     let document = run_document::document(&summary);
     check_page(&report::html::render(&document));
-    let verdicts = if summary.verdict().has_failed() { 0 } else { 1 };
-    let text = report::text::render(&summary);
+    let verdicts = usize::from(summary.verdict() == Verdict::Passed);
+    let text = plain_text(&report::text::render(&summary, MetricForm::Table, Window::LOG).lines());
     check_lines(&text, usize::MAX);
-    let looks_like_verdict = |line: &&str| line.trim_start().starts_with("✓ passed");
+    let looks_like_verdict = |line: &&str| line.starts_with("✓ passed");
     assert_eq!(text.lines().filter(looks_like_verdict).count(), verdicts, "{text}");
 
     let markdown = report::markdown::render(&document);
@@ -49,8 +51,26 @@ pub fn show(runners: Vec<Runner>, plan: protocol::Plan) {
 
     let results = outcome.reported.results.values().flatten().cloned();
     let results = Vec::from_iter(results);
-    let unfinished = summarize_so_far(&outcome, &progress, &results);
+    let unfinished = summarize_so_far(&outcome, &results);
     check_page(&report::html::render(&run_document::document(&unfinished)));
+}
+
+fn show_live(outcome: &Outcome, since_start: TimeDelta) {
+    let mut test = LiveTest::default();
+    let view = test.update(outcome, None, since_start, true);
+    check_lines(&live::log_line(&view), 1);
+    let room = Window::terminal(79, 22);
+    let block = live::block_lines(&view, None, room);
+    assert!(block.iter().all(|line| line.width() <= room.columns), "{}", plain_text(&block));
+    check_lines(&plain_text(&block), room.rows);
+    let mut desk = NewsDesk::default();
+    for news in desk
+        .new_problems(outcome)
+        .into_iter()
+        .chain(desk.new_losses(&view))
+    {
+        check_lines(&plain_text(&news.lines(Window::LOG)), 1);
+    }
 }
 
 fn check_page(page: &str) {

@@ -32,8 +32,7 @@ async fn follow_ctrl_z(agents: Vec<Pid>) {
         for agent in &agents {
             signal_with_children(*agent, Signal::SIGSTOP);
         }
-        // Handling SIGTSTP keeps it from pausing this process. So pause here, until the shell resumes it with `fg`.
-        let _ = raise(Signal::SIGSTOP);
+        screen::pause();
         for agent in &agents {
             signal_with_children(*agent, Signal::SIGCONT);
         }

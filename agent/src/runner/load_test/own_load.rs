@@ -45,6 +45,21 @@ impl LoadTest {
         changed
     }
 
+    /// For how long k6 starts iterations. None if the test ends after a number of them.
+    pub fn planned_duration(&self, options: &RunOptions) -> Option<Duration> {
+        let limits = [self.script.load.planned_duration(), options.settings.stop_after];
+        limits.into_iter().flatten().min()
+    }
+
+    /// About how many iterations this runner plans. None if that is unknown.
+    pub fn planned_iterations(&self, options: &RunOptions) -> Option<u64> {
+        if self.script.load.segment.is_some() {
+            return None;
+        }
+        let share = Part::of_runner(options).map_or(1.0, Part::share);
+        Some((share * self.script.load.most_iterations()?).round() as u64)
+    }
+
     /// How far a warm-up with a time gets on the script's ramps. None if that is far enough.
     pub fn ramp_foot(&self, options: &RunOptions) -> Option<RampFoot> {
         let settings = &options.settings;

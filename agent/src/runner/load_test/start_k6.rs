@@ -94,6 +94,7 @@ impl LoadTest {
             resumed_at: resumed_at.clone(),
             // With several runners, the terminal only shows their combined metrics.
             has_terminal: options.is_only_runner() && options.is_on_terminal(),
+            newest_errors: samples.newest_errors.clone(),
         };
         let cannot_run = |error| EndReason::CannotRun(self.command.words[0].clone(), error);
         // Unless k6 gets the test on its standard input, it inherits the agent's, because the script may read from it.

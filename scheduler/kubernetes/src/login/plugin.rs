@@ -7,6 +7,7 @@ use std::process::Stdio;
 use chrono::{DateTime, Utc};
 use kube::config::{ExecConfig, ExecInteractiveMode};
 use model::Error;
+use program::terminal::lend_terminal;
 use serde::Deserialize;
 use serde_json::json;
 use tokio::process::Command;
@@ -61,6 +62,7 @@ pub async fn run(plugin: &ExecConfig) -> Result<Credentials, Error> {
     command.stderr(Stdio::inherit());
     command.kill_on_drop(true);
 
+    let _loan = lend_terminal();
     let output = command.output().await.map_err(|error| {
         let hint = plugin.install_hint.as_deref().unwrap_or_default();
         let why = format!("cannot be run: {error}. {hint}");

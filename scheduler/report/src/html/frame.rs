@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use maud::{DOCTYPE, Markup, PreEscaped, html};
 
-/// How often the HTML report is rewritten during the test.
-pub const PAGE_RENEWED_EVERY: Duration = Duration::from_secs(5);
+/// How often a browser reloads the HTML report during the test.
+pub const PAGE_RENEWED_EVERY: Duration = Duration::from_secs(2);
 
 /// The name of the file next to a page that contains a copy of [`STYLES`].
 pub const STYLES_FILE: &str = "report.css";

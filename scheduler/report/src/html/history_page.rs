@@ -112,6 +112,7 @@ fn runs_by_test(runs: &[PastRun]) -> Vec<Vec<&PastRun>> {
 fn render_test(runs: &[&PastRun]) -> Markup {
     let last = runs[runs.len() - 1];
     let (css_class, verdict) = match last.status() {
+        RunStatus::Passed if last.is_amber() => ("doubtful", "passed with warnings"),
         RunStatus::Passed => ("passed", "passed"),
         RunStatus::ThresholdFailed => ("failed", "failed"),
         RunStatus::Incomplete => ("unfinished", "not complete"),
@@ -159,7 +160,12 @@ impl<'a> Chart<'a> {
         let mut points = Vec::new();
         for run in runs {
             if let Some(value) = (metric.value)(run) {
-                points.push(Point { date: date(run), value, run_status: run.status() });
+                points.push(Point {
+                    date: date(run),
+                    value,
+                    run_status: run.status(),
+                    is_amber: run.is_amber(),
+                });
             }
         }
         let is_always_zero = points.iter().all(|point| point.value <= f64::MIN_POSITIVE);
@@ -199,7 +205,7 @@ impl<'a> Chart<'a> {
         }
         for level in &self.levels {
             for index in level.runs.clone() {
-                let Point { date, value, run_status } = &self.points[index];
+                let Point { date, value, run_status, .. } = &self.points[index];
                 if *run_status != RunStatus::Incomplete && level.is_unusual(*value) {
                     remarks.push(format!(
                         "Only on {date}: {name} {} (usually {})",

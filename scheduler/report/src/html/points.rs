@@ -20,6 +20,8 @@ pub struct Point {
     pub value: f64,
     /// Whether the run passed, failed or was incomplete.
     pub run_status: RunStatus,
+    /// Whether it passed with warnings.
+    pub is_amber: bool,
 }
 
 /// Draws the chart.
@@ -39,8 +41,8 @@ pub fn draw(points: &[Point], levels: &[Level], label: impl Fn(f64) -> String) -
         @for (index, point) in points.iter().enumerate() {
             @let x = scale.middle_of_column(index);
             @let y = scale.y(point.value.min(cutoff));
-            circle.(css_class(point.run_status)) cx=(x) cy=(y) r="4" {
-                title { (point.date) ": " (label(point.value)) (tooltip_suffix(point.run_status)) }
+            circle.(css_class(point)) cx=(x) cy=(y) r="4" {
+                title { (point.date) ": " (label(point.value)) (tooltip_suffix(point)) }
             }
             // An outlier is drawn at the cutoff, with its real value to the right of it.
             @if point.value > cutoff {
@@ -85,16 +87,18 @@ fn draw_level(level: &Level, scale: &Scale) -> Markup {
     }
 }
 
-fn css_class(run_status: RunStatus) -> &'static str {
-    match run_status {
+fn css_class(point: &Point) -> &'static str {
+    match point.run_status {
+        RunStatus::Passed if point.is_amber => "doubtful",
         RunStatus::Passed => "passed",
         RunStatus::ThresholdFailed => "failed",
         RunStatus::Incomplete => "incomplete",
     }
 }
 
-fn tooltip_suffix(run_status: RunStatus) -> &'static str {
-    match run_status {
+fn tooltip_suffix(point: &Point) -> &'static str {
+    match point.run_status {
+        RunStatus::Passed if point.is_amber => ", with warnings",
         RunStatus::Passed => "",
         RunStatus::ThresholdFailed => ", failed",
         RunStatus::Incomplete => ", not complete",

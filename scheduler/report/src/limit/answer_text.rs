@@ -329,6 +329,8 @@ mod tests {
     use results::ExitReason;
     use results::search::calculated_targets::{answers, trial};
 
+    use screen::{Window, plain_text};
+
     use super::*;
     use crate::limit::{search_junit, search_table};
 
@@ -477,17 +479,11 @@ mod tests {
         let fails =
             &Verdict::Fails(Failure::Thresholds(vec!["http_req_failed rate<0.01".to_owned()]));
         let mut search = search(&[(6.25, &Verdict::Holds)], None);
-        assert_eq!(
-            search_table::trial_line(&search),
-            "\n      load      requests/s      p(95)\n      6.2%         4,500/s       20ms   holds\n"
-        );
+        let mut table = search_table::trial_lines(&search, Window::terminal(60, 24));
         let failed = trial(LoadPart::near(0.065, 1e-4), answers(4680.0, 20.0), fails.clone());
         search.trials.extend([failed.clone(), failed]);
-        let line = search_table::trial_line(&search);
-        assert!(
-            line.ends_with("4,680/s       20ms   fails: http_req_failed rate<0.01  (twice)\n"),
-            "{line}"
-        );
+        table.extend(search_table::trial_lines(&search, Window::terminal(60, 24)));
+        insta::assert_snapshot!("trials", plain_text(&table));
 
         search.ending = Some(Ending::Complete);
         let junit = search_junit::render(&search).expect("it can be written");

@@ -1,33 +1,47 @@
 //! A `--find-limit` search as text: a table that gets a new line after each trial, and the answer in the last line.
 
-use program::units::duration_text;
+use program::units::short_duration_text;
 use results::search::{LoadUnit, Search, Trial, Verdict};
+use screen::{Line, Tone, Window, sentence};
 
 use super::answer_text::{
-    amount_text, answer_mark, answer_text, note, share_text, target_text, trial_text,
+    amount_text, answer_text, note, share_text, target_text, trial_mark, trial_text,
 };
+use crate::marks::{NOTE, mark_prefix};
+use crate::search_document::verdict_kind;
+use crate::text::{marked_sentence, verdict_lines};
 
 /// The table row for the latest trial. For the first trial, this includes the table's header.
-pub fn trial_line(search: &Search) -> String {
+pub fn trial_lines(search: &Search, window: Window) -> Vec<Line> {
     let Some((trial, earlier)) = search.trials.split_last() else {
-        return String::new();
+        return Vec::new();
     };
-    let mut text = String::new();
+    let unit = search.unit.name();
+    let cells = |share: &str, load: &str, p95: &str| format!("{share:>6}  {load:>12}  {p95:>7}  ");
+    let mut lines = Vec::new();
     if earlier.is_empty() {
-        text += &format!("\n  {:>8}  {:>14}  {:>9}\n", "load", search.unit.name(), "p(95)");
+        lines.push(Line::default());
+        lines.push(mark_prefix("").and(Tone::Faint, cells("load", unit, "p(95)")));
     }
     let unit_suffix = if search.unit == LoadUnit::Users { "" } else { "/s" };
     let load = format!("{}{unit_suffix}", amount_text(search.load(trial)));
-    let p95 = trial.measured.p95.map(duration_text).unwrap_or_default();
-    let verdict = trial_text(trial);
-    // A load that does not hold is tried a second time, to confirm the result.
-    let is_repeated = trial.verdict != Verdict::Holds && repeats_earlier_result(trial, earlier);
-    let twice = if is_repeated { "  (twice)" } else { "" };
-    let target_shortages = target_text(search, trial);
+    let p95 = trial
+        .measured
+        .p95
+        .map(short_duration_text)
+        .unwrap_or_default();
     // `part` is the fraction of the script's load that the trial ran with.
     let share = share_text(trial.part.share());
-    text += &format!("  {share:>8}  {load:>14}  {p95:>9}   {verdict}{target_shortages}{twice}\n");
-    text
+    let numbers =
+        mark_prefix(trial_mark(trial).symbol()).and(Tone::Plain, cells(&share, &load, &p95));
+
+    let mut text = trial_text(trial) + &target_text(search, trial);
+    // A load that does not hold is tried a second time, to confirm the result.
+    if trial.verdict != Verdict::Holds && repeats_earlier_result(trial, earlier) {
+        text += " (twice)";
+    }
+    lines.extend(sentence(&numbers, Tone::Plain, &text, window.columns));
+    lines
 }
 
 /// Whether an earlier trial had the same load and the same result.
@@ -39,11 +53,8 @@ fn repeats_earlier_result(trial: &Trial, earlier: &[Trial]) -> bool {
 }
 
 /// The end of the table: the answer, and whether it is good.
-pub fn last_lines(search: &Search) -> String {
-    let mark = answer_mark(search).symbol();
-    let note = match note(search) {
-        Some(caveat) => format!("    {caveat}\n"),
-        None => String::new(),
-    };
-    format!("\n{note}  {mark} {}\n", answer_text(search))
+pub fn last_lines(search: &Search, window: Window) -> Vec<Line> {
+    let mut lines = note(search).map_or(Vec::new(), |caveat| marked_sentence(NOTE, caveat, window));
+    lines.extend(verdict_lines(verdict_kind(search), &answer_text(search), window));
+    lines
 }

@@ -2,11 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use program::units::{clock_text, duration_text, number_text};
+use program::units::{clock_text, counted, number_text, percent_text, short_duration_text};
 use protocol::measurements::{ALL_SCENARIOS, Scenario};
 use results::{RequestRow, Summary};
 
-use crate::document::{Row, Table};
+use crate::document::{REMARK_COLUMN, Row, Table};
 
 // How many rows of these tables the log and the Markdown summary show.
 const SCENARIOS_IN_LOG: usize = 10;
@@ -22,36 +22,60 @@ pub fn request_cells(row: &RequestRow) -> [String; 4] {
     };
     [
         row.requests.to_string(),
-        format!("{:.2}%", 100.0 * failed_share),
+        percent_text(failed_share),
         time_cell(row.median()),
         time_cell(row.p95()),
     ]
 }
 
 pub fn time_cell(milliseconds: Option<f64>) -> String {
-    milliseconds.map(duration_text).unwrap_or_default()
+    milliseconds.map(short_duration_text).unwrap_or_default()
 }
 
-/// What became of each scenario's iterations and requests. Empty if the test has only one.
+/// What became of each scenario's iterations and requests. They are in the order of time. Empty if the
+/// test has only one.
 pub fn scenarios(summary: &Summary) -> Table {
+    let mut scenarios = summary.scenarios_with_requests();
+    // Names that are only tags have no time, and come last. A scenario that was skipped ends where the others begin.
+    scenarios.sort_by_key(|scenario| {
+        let order = |load: &Scenario| (!is_skipped(load), (1e3 * load.start) as u64);
+        (scenario.load.is_none(), scenario.load.map(order))
+    });
     let mut rows = Vec::new();
-    for scenario in summary.scenarios_with_requests() {
+    for scenario in scenarios {
         let name = match (scenario.name, scenario.load) {
             (ALL_SCENARIOS, Some(_)) => "all scenarios",
             (ALL_SCENARIOS, None) => "no scenario",
             (name, _) => name,
         };
         let mut cells = vec![with_prefix(scenario.script, name)];
-        cells.extend(scenario.load.map(iteration_cells).unwrap_or_default());
+        let judged_load = scenario.load.filter(|load| !is_skipped(load));
+        cells.extend(judged_load.map(iteration_cells).unwrap_or_default());
         cells.extend(scenario.requests.map(request_cells).unwrap_or_default());
-        rows.push(Row::new("", cells));
+        cells.push(scenario.load.and_then(skipped_text).unwrap_or_default());
+        rows.push(Row::of_requests(scenario.requests, cells));
     }
     if rows.len() == 1 {
         rows.clear();
     }
-    let columns = [&ITERATION_COLUMNS[..], &REQUEST_COLUMNS].concat();
+    let columns = [&ITERATION_COLUMNS[..], &REQUEST_COLUMNS, &[REMARK_COLUMN]].concat();
     let table = Table::new(&title(summary, "Scenarios"), &columns, rows);
-    without_idle_columns(table).with_rows_in_log(SCENARIOS_IN_LOG)
+    let table = Table {
+        spare_columns: &["median"],
+        essential_columns: &["time", "dropped", "failed", "p(95)"],
+        ..table.without_idle_columns()
+    };
+    table.with_rows_in_log(SCENARIOS_IN_LOG)
+}
+
+/// Whether `--skip-first` has left out all of its iterations.
+fn is_skipped(load: &Scenario) -> bool {
+    load.skipped > 0 && [load.completed, load.dropped, load.interrupted] == [0; 3]
+}
+
+fn skipped_text(load: &Scenario) -> Option<String> {
+    let iterations = counted(load.skipped as usize, "iteration");
+    is_skipped(load).then(|| format!("skipped: --skip-first left out its {iterations}"))
 }
 
 fn iteration_cells(load: &Scenario) -> [String; 5] {
@@ -85,7 +109,9 @@ pub fn groups(summary: &Summary) -> Table {
                 group.requests.failed.to_string(),
                 time_cell(group.requests.p95()),
             ];
-            rows.push(Row::new("", cells));
+            let slowness = group.duration.map(|duration| duration.p95);
+            let row = Row::of_requests(Some(&group.requests), cells);
+            rows.push(Row { slowness: slowness.or(row.slowness), ..row });
         }
     }
     let rows_in_log = if rows.len() > 1 { GROUPS_IN_LOG } else { 0 };
@@ -108,22 +134,4 @@ fn title(summary: &Summary, name: &str) -> String {
     } else {
         format!("{name}, with the requests of {known} of {all} runners")
     }
-}
-
-/// Leaves out the columns with nothing but zeros and empty cells, so that a row fits into a line of the log.
-fn without_idle_columns(mut table: Table) -> Table {
-    for column in (0..table.columns.len()).rev() {
-        let cell = column + 1;
-        if table
-            .rows
-            .iter()
-            .all(|row| matches!(row.cells[cell].as_str(), "" | "0"))
-        {
-            table.columns.remove(column);
-            for row in &mut table.rows {
-                row.cells.remove(cell);
-            }
-        }
-    }
-    table
 }

@@ -304,7 +304,8 @@ fn a_large_target_and_a_hostile_query_stay_short_and_harmless() {
         .queries
         .push(Query::new("up # > <script>".to_owned(), series.into(), &TEST));
     let summary = summary(&recording, "p(95)<999");
-    assert!(text::render(&summary).contains("and 988 more"));
+    let log = text::render(&summary, text::MetricForm::Table, screen::Window::LOG);
+    assert!(screen::plain_text(&log.lines()).contains("and 988 more"));
     let page = html::render(&document(&summary));
     assert!(!page.contains("<script") && page.len() < 200_000, "{}", page.len());
     let markdown = markdown::render(&document(&summary));

@@ -6,16 +6,15 @@
 //!    http_reqs......................: 7320 243.512345/s
 //! ```
 
-use std::fmt::{self, Write};
-
 use program::units::duration_text;
 use protocol::Kind;
 use results::{MergedResult, Unit};
+use screen::{Line, Tone};
 
 /// Even the longest name is followed by this many dots.
 const FEWEST_DOTS: usize = 3;
 
-pub fn write_metrics(text: &mut String, merged: &MergedResult) -> fmt::Result {
+pub fn lines(merged: &MergedResult) -> Vec<Line> {
     let mut metrics = Vec::from_iter(merged.metrics());
     // A submetric comes right after its metric.
     metrics.sort_by_key(|(name, _kind)| name.split('{').next());
@@ -25,10 +24,8 @@ pub fn write_metrics(text: &mut String, merged: &MergedResult) -> fmt::Result {
     }
     let name_lengths = lines.iter().map(|(name, _values)| name.chars().count());
     let width = name_lengths.max().unwrap_or(0) + FEWEST_DOTS;
-    for (name, values) in lines {
-        writeln!(text, "    {name:.<width$}: {values}")?;
-    }
-    Ok(())
+    let line = |(name, values)| Line::new(Tone::Plain, format!("    {name:.<width$}: {values}"));
+    lines.into_iter().map(line).collect()
 }
 
 /// The names and values of the lines that k6 has had since v1.0 instead of the line `checks`.
@@ -105,8 +102,7 @@ mod tests {
             "size": trend,
         });
         let summary = samples::summary(&samples::outcome(vec![samples::finished("a", 0, metrics)]));
-        let mut text = String::new();
-        write_metrics(&mut text, &summary.merged).expect("it is a string");
+        let text = screen::plain_text(&lines(&summary.merged));
         let expected = [
             "checks_total.......: 100000 25000/s",
             "checks_succeeded...: 99.99% 99999 out of 100000",

@@ -5,47 +5,80 @@
 //!    http_req_duration......  5.68ms  201.1µs   2.21ms  149.8ms  11.78ms  21.28ms
 //! ```
 
-use std::fmt::{self, Write};
-
 use protocol::Kind;
 use results::Summary;
+use screen::fit::width;
+use screen::{Line, Tone};
 
-use super::NAME_WIDTH;
+use super::totals::{INDENT, NAME_WIDTH, name_line, with_dots};
 use crate::values::{GOOD_REQUESTS, failed_share};
 
-/// In characters. A column is wider if its heading needs more room.
+/// A column is wider if its heading or a value needs more room.
 const MIN_COLUMN_WIDTH: usize = 8;
 
-pub fn write_table(text: &mut String, summary: &Summary) -> fmt::Result {
-    let statistics = &summary.merged.chosen_statistics;
-    let mut headings = Vec::new();
-    for statistic in statistics {
-        let width = column_width(statistic);
-        headings.push(format!("{statistic:>width$}"));
+/// A statistic, with its value for each Trend.
+struct Column<'a> {
+    heading: &'a str,
+    values: Vec<String>,
+    width: usize,
+}
+
+/// The user has chosen the statistics. So those that do not fit are not dropped, but continue in another table.
+pub fn lines(summary: &Summary, columns: usize) -> Vec<Line> {
+    let mut trends = Vec::new();
+    for (name, kind) in summary.merged.metrics() {
+        if kind == Kind::Trend && is_in_table(summary, name) {
+            trends.push(name);
+        }
+    }
+    let mut lines = Vec::new();
+    let mut table: Vec<Column> = Vec::new();
+    for heading in &summary.merged.chosen_statistics {
+        let values = Vec::from_iter(trends.iter().map(|name| summary.merged.text(name, heading)));
+        let widest = values.iter().chain([heading]).map(|text| width(text)).max();
+        let column = Column { heading, values, width: widest.unwrap_or(0).max(MIN_COLUMN_WIDTH) };
+        let used: usize = table.iter().map(|column| column.width + 1).sum();
+        if INDENT.len() + NAME_WIDTH + used + column.width > columns && !table.is_empty() {
+            lines.extend(table_lines(&trends, &table, columns));
+            table.clear();
+        }
+        table.push(column);
+    }
+    lines.extend(table_lines(&trends, &table, columns));
+    lines
+}
+
+fn table_lines(trends: &[&str], table: &[Column], columns: usize) -> Vec<Line> {
+    if trends.is_empty() {
+        return Vec::new();
     }
     let blank_name = " ".repeat(NAME_WIDTH);
-    writeln!(text, "\n    {blank_name}{}", headings.join(" "))?;
-
-    for (name, kind) in summary.merged.metrics() {
-        if kind != Kind::Trend || !is_in_table(summary, name) {
-            continue;
+    let mut lines = vec![row(&blank_name, table, Tone::Faint, |column| column.heading)];
+    for (index, name) in trends.iter().enumerate() {
+        let mut padded_name = with_dots(name);
+        if width(name) > NAME_WIDTH {
+            lines.push(name_line(name, columns));
+            padded_name.clone_from(&blank_name);
         }
-        if name.contains('{') {
-            // A name with tags, such as `http_req_duration{status:200}`, may be long, so it gets its own line.
-            write!(text, "    {name}\n    {blank_name}")?;
-        } else {
-            // Pad the name with dots, as k6 does.
-            write!(text, "    {name:.<NAME_WIDTH$}")?;
-        }
-        let mut cells = Vec::new();
-        for statistic in statistics {
-            let value = summary.merged.text(name, statistic);
-            let width = column_width(statistic);
-            cells.push(format!("{value:>width$}"));
-        }
-        writeln!(text, "{}", cells.join(" "))?;
+        lines.push(row(&padded_name, table, Tone::Plain, |column| &column.values[index]));
     }
-    Ok(())
+    lines
+}
+
+fn row<'a>(
+    name: &str,
+    table: &'a [Column],
+    tone: Tone,
+    text_of: impl Fn(&'a Column) -> &'a str,
+) -> Line {
+    let mut line = Line::new(Tone::Plain, format!("{INDENT}{name}"));
+    let mut end = line.width();
+    for column in table {
+        end += column.width;
+        line = line.and_at_right(tone, text_of(column), end);
+        end += 1;
+    }
+    line
 }
 
 /// Whether the table shows this Trend. The HTML report and `summary.json` show all.
@@ -62,8 +95,4 @@ fn is_in_table(summary: &Summary, trend: &str) -> bool {
     // The phases of a request, such as `http_req_waiting`, are less informative than its whole duration.
     let is_phase_of_request = trend.starts_with("http_req_") && !trend.contains("duration");
     !is_phase_of_request
-}
-
-fn column_width(statistic: &str) -> usize {
-    statistic.len().max(MIN_COLUMN_WIDTH)
 }

@@ -105,6 +105,11 @@ impl PastRun {
         self.stage == stage && self.test == TestId::of(test_name)
     }
 
+    /// Whether it passed with warnings. Results up to 0.8.0 do not say.
+    pub fn is_amber(&self) -> bool {
+        self.summary["tminus"]["amber"] == true
+    }
+
     /// The number at a path such as `/metrics/http_reqs/rate`.
     pub fn number(&self, path: &str) -> Option<f64> {
         self.summary.pointer(path)?.as_f64()

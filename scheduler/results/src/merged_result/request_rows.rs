@@ -39,6 +39,7 @@ pub struct Latency {
     pub p95: f64,
     #[serde(rename = "p(99)")]
     pub p99: f64,
+    pub max: f64,
 }
 
 impl Latency {
@@ -48,6 +49,7 @@ impl Latency {
             p90: percentile(90.0)?,
             p95: percentile(95.0)?,
             p99: percentile(99.0)?,
+            max: percentile(100.0)?,
         })
     }
 
@@ -91,6 +93,11 @@ impl RequestRow {
 
     pub fn attempts(&self) -> Attempts {
         Attempts { requests: self.requests, failed: self.failed }
+    }
+
+    /// Whether there are so few that their latencies may be chance.
+    pub fn is_rare(&self) -> bool {
+        self.requests < ENOUGH_REQUESTS
     }
 
     pub fn median(&self) -> Option<f64> {
@@ -157,7 +164,7 @@ pub fn rows_by_name(
             .unwrap_or(0.0)
             .total_cmp(&one.p95().unwrap_or(0.0))
     });
-    rows.sort_by_key(|row| Reverse((row.requests >= ENOUGH_REQUESTS, row.requests > 1)));
+    rows.sort_by_key(|row| Reverse((!row.is_rare(), row.requests > 1)));
     rows
 }
 

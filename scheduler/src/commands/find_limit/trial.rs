@@ -15,6 +15,8 @@ use results::{ExitReason, Finding, RunnerFinding, Summary, ThresholdVerdict, is_
 /// The search and the run share this value, so fields that change are in a `Cell`.
 #[derive(Debug)]
 pub struct TrialRun {
+    /// Starts at 1. A run with a recovery goal has the number of the trial before it.
+    number: usize,
     /// The part of the script's load that the runners have to generate.
     pub part: LoadPart,
     /// Set if the run only waits for the target to recover from an overload: how well the target must respond for the
@@ -32,8 +34,9 @@ pub struct TrialRun {
 
 impl TrialRun {
     /// A run that finds out whether the target sustains a load.
-    pub fn new(part: LoadPart) -> Self {
+    pub fn new(number: usize, part: LoadPart) -> Self {
         Self {
+            number,
             part,
             recovery_goal: None,
             has_recovered: Cell::new(false),
@@ -44,12 +47,19 @@ impl TrialRun {
     }
 
     /// A run that only waits for the target to recover from an earlier run, and ends as soon as `goal` is reached.
-    pub fn until_recovered(part: LoadPart, goal: RecoveryGoal) -> Self {
-        Self { recovery_goal: Some(goal), ..Self::new(part) }
+    pub fn until_recovered(number: usize, part: LoadPart, goal: RecoveryGoal) -> Self {
+        Self { recovery_goal: Some(goal), ..Self::new(number, part) }
     }
 }
 
 impl Supervisor for TrialRun {
+    fn title(&self) -> String {
+        match self.recovery_goal {
+            Some(_) => format!("recovery from trial {}", self.number),
+            None => format!("trial {}", self.number),
+        }
+    }
+
     /// Rejects runners that would generate a different part of the load than `part`, and a test without thresholds,
     /// which would not show when a load is too high. Also records `has_arrival_rate` and `most_vus`.
     fn check_runners(&self, outcome: &Outcome) -> Result<(), Error> {
@@ -185,7 +195,7 @@ mod tests {
             Runner::new(&"a".into(), Some(Arc::new(report)), Status::Waiting(Waiting::NoReport));
         runner.update_status(None);
         let part = LoadPart { numerator: 1, denominator: 16 };
-        let trial = TrialRun::new(part);
+        let trial = TrialRun::new(1, part);
         let outcome = samples::outcome(vec![runner]);
         trial
             .check_runners(&outcome)

@@ -1,0 +1,153 @@
+//! What a status report contains of a running test: its last seconds, a few requests, and the newest problems.
+
+use std::cmp::Reverse;
+use std::ops::Range;
+use std::time::Duration;
+
+use protocol::{
+    ErrorSource, Highlights, Interval, LiveReports, LoggedError, MOST_HIGHLIGHTED_REQUESTS,
+    NEWEST_PROBLEMS, Problem, ProblemSource, Report,
+};
+
+use crate::clock::steady_now;
+use crate::k6::samples::{Samples, VUS_SAMPLE_EVERY};
+use crate::lock;
+use crate::metrics::{Metrics, RECENT_SECONDS};
+
+/// The samples of a second have arrived this many seconds after its end, unless k6 lags. It usually needs 0.05 s.
+const SAMPLES_ARRIVE_WITHIN: f64 = 0.25;
+/// A report repeats this many seconds of the one before. That corrects them, and makes up for a report that is missed.
+const REPEATED_SECONDS: u32 = 3;
+
+/// `reported_seconds`: how many seconds of the test the earlier reports have covered.
+pub fn add_live_numbers(
+    report: &mut Report,
+    samples: &Samples,
+    live_reports: Option<LiveReports>,
+    reported_seconds: u32,
+) {
+    report.lag = samples.times().lag();
+    let newest_sample = samples.times().latest() / 1_000_000;
+    let metrics = samples.metrics();
+    let complete = complete_seconds(
+        metrics
+            .over_time
+            .seconds_after_start(steady_now().timestamp_millis()),
+        metrics.over_time.seconds_after_start(newest_sample),
+        report.lag,
+    );
+    // Schedulers up to 0.8.0 get as many seconds as they always did.
+    let known_to_scheduler = if live_reports.is_some() { reported_seconds } else { 0 };
+    report.recent = metrics
+        .over_time
+        .seconds(seconds_to_report(complete, known_to_scheduler));
+    (report.requests, report.failed_requests) = metrics.request_counts();
+    report.iterations = Some(metrics.iterations);
+    if let Some(LiveReports { each_second }) = live_reports {
+        // With many runners, each byte counts for the API server.
+        let most_requests = MOST_HIGHLIGHTED_REQUESTS / if each_second { 1 } else { 2 };
+        let errors = lock(&samples.newest_errors);
+        report.highlights = Some(highlights(&metrics, &errors, most_requests));
+    }
+}
+
+/// How long it takes until another second of the test is complete.
+pub fn time_until_next_second(samples: &Samples) -> Duration {
+    let now = steady_now().timestamp_millis();
+    let since_start = samples.metrics().over_time.seconds_after_start(now);
+    // The margin keeps rounding from putting the report just before that moment.
+    let settled = (since_start - SAMPLES_ARRIVE_WITHIN - 0.01).max(0.0);
+    Duration::from_secs_f64(1.0 - settled.fract())
+}
+
+/// For how many seconds of the test all samples have arrived. The times are in seconds after the start.
+fn complete_seconds(now: f64, newest_sample: f64, lag: Duration) -> u32 {
+    if lag.as_secs_f64() > SAMPLES_ARRIVE_WITHIN {
+        return newest_sample as u32;
+    }
+    // Even if nothing responds, k6 writes a sample each second. If it does not, it is unknown what has happened since.
+    let next_sample = newest_sample + VUS_SAMPLE_EVERY.as_secs_f64();
+    next_sample.min(now - SAMPLES_ARRIVE_WITHIN) as u32
+}
+
+fn seconds_to_report(complete: u32, reported: u32) -> Range<u32> {
+    let oldest_kept = complete.saturating_sub(RECENT_SECONDS);
+    let first_repeated = reported.min(complete).saturating_sub(REPEATED_SECONDS);
+    oldest_kept.max(first_repeated)..complete
+}
+
+fn highlights(metrics: &Metrics, errors: &[LoggedError], most_requests: usize) -> Highlights {
+    let mut requests = metrics.requests.totals_by_name();
+    let has_other_requests = requests.len() > most_requests;
+    requests.sort_by_key(|(_name, totals)| Reverse(importance(totals)));
+    let mut highlights = Highlights { has_other_requests, ..Highlights::default() };
+    for (name, totals) in requests.into_iter().take(most_requests) {
+        highlights.requests.insert(name.clone(), totals.clone());
+    }
+
+    let mut add_problem = |source, text: &str, at: i64| {
+        let first_at = metrics.over_time.seconds_after_start(at);
+        let problem = Problem { source, text: text.to_owned(), first_at };
+        highlights.problems.push(problem);
+    };
+    for (text, at) in newest(metrics.requests.first_failures()) {
+        add_problem(ProblemSource::Request, &text, at);
+    }
+    for (name, at) in newest(metrics.groups.first_failures().collect()) {
+        add_problem(ProblemSource::Check, name, at);
+    }
+    for error in errors {
+        let source = match error.source {
+            ErrorSource::Exception => ProblemSource::Exception,
+            ErrorSource::Console | ErrorSource::K6 => ProblemSource::Log,
+        };
+        add_problem(source, &error.message, (1e3 * error.first_at) as i64);
+    }
+    highlights
+}
+
+/// Failing requests come first, and then the busiest. Similar counts are equal, so that all runners of a script choose
+/// the same names, whose numbers can then be added up.
+fn importance(totals: &Interval) -> (bool, u32) {
+    (totals.failed > 0, totals.requests.max(1).ilog2())
+}
+
+/// `problems`: each with the time at which it first happened.
+fn newest<T>(mut problems: Vec<(T, i64)>) -> Vec<(T, i64)> {
+    problems.sort_by_key(|(_problem, first_at)| Reverse(*first_at));
+    problems.truncate(NEWEST_PROBLEMS);
+    problems
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_second_is_complete_soon_after_its_end_unless_k6_is_behind() {
+        for (case, now, newest_sample, lag, complete) in [
+            ("just over", 7.1, 7.05, 0.05, 6),
+            ("settled", 7.3, 7.25, 0.05, 7),
+            ("nothing responds", 7.3, 6.4, 0.05, 7),
+            ("k6 is paused", 7.3, 3.4, 0.05, 4),
+            ("k6 lags", 7.3, 5.9, 1.4, 5),
+            ("no sample since the start", 0.1, -1e9, 0.0, 0),
+        ] {
+            let lag = Duration::from_secs_f64(lag);
+            assert_eq!(complete_seconds(now, newest_sample, lag), complete, "{case}");
+        }
+    }
+
+    #[test]
+    fn a_report_has_the_new_seconds_and_repeats_a_few() {
+        for (complete, reported, expected) in [
+            (1, 0, 0..1),
+            (21, 20, 17..21),
+            (27, 20, 17..27),
+            (60, 20, 48..60),
+            (19, 20, 16..19),
+        ] {
+            assert_eq!(seconds_to_report(complete, reported), expected);
+        }
+    }
+}

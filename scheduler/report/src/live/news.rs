@@ -1,0 +1,126 @@
+//! Finds what has gone wrong for the first time: a kind of failure or error, or a runner.
+
+use std::collections::HashSet;
+
+use model::{GroupedRunners, Outcome, Status};
+use program::units::clock_text;
+use protocol::error_message::pattern;
+use protocol::{ExitMeaning, Problem, ProblemSource, RunnerName};
+use screen::fit::shorten_end;
+use screen::{Line, Tone, Window, sentence};
+
+use super::LiveView;
+use crate::marks::{FAILED, NOTE, mark_prefix};
+use crate::request_names::{shared_origin, without_origin};
+
+/// After this many kinds, more would only push the first ones out of view.
+const MOST_KINDS: usize = 30;
+/// The most rows that a terminal spends on one piece of news.
+const MOST_ROWS: usize = 3;
+
+/// A line that stays, such as `0:12 ✗ POST /checkout: status 500`.
+#[derive(Debug, Clone)]
+pub struct News {
+    second: i64,
+    mark: &'static str,
+    text: String,
+}
+
+impl News {
+    pub fn lines(&self, window: Window) -> Vec<Line> {
+        let time = Line::new(Tone::Faint, format!("{} ", clock_text(self.second)));
+        let prefix = time.and_line(&mark_prefix(self.mark));
+        if !window.is_terminal {
+            return vec![prefix.and(Tone::Plain, &self.text)];
+        }
+        let room = window.columns.saturating_sub(prefix.width());
+        // Wrapping leaves some room unused.
+        let text = shorten_end(&self.text, (MOST_ROWS - 1) * room + room / 2);
+        sentence(&prefix, Tone::Plain, &text, window.columns)
+    }
+
+    pub fn text(&self) -> String {
+        format!("{} {}", clock_text(self.second), self.text)
+    }
+}
+
+/// Remembers what has been told.
+#[derive(Default)]
+pub struct NewsDesk {
+    kinds: HashSet<(ProblemSource, String)>,
+    runners: HashSet<RunnerName>,
+}
+
+impl NewsDesk {
+    /// The kinds of failures and errors that are new since the last call, in the order of time.
+    pub fn new_problems(&mut self, outcome: &Outcome) -> Vec<News> {
+        let highlights = || {
+            outcome
+                .reported
+                .of_all()
+                .map(|(_runner, metrics)| &metrics.highlights)
+        };
+        let mut problems = Vec::from_iter(highlights().flat_map(|of_runner| &of_runner.problems));
+        // What went wrong in setup() is no news of the running test.
+        problems.retain(|problem| problem.first_at >= 0.0);
+        problems.sort_by(|one, other| one.first_at.total_cmp(&other.first_at));
+        let mut news = Vec::new();
+        for problem in problems {
+            if self.kinds.len() > MOST_KINDS || !self.kinds.insert(kind(problem)) {
+                continue;
+            }
+            let second = problem.first_at as i64;
+            if self.kinds.len() > MOST_KINDS {
+                let text = "there are more kinds of errors, which the result will count".to_owned();
+                news.push(News { second, mark: NOTE, text });
+            } else {
+                let names = highlights().flat_map(|of_runner| of_runner.requests.keys());
+                let origin = shared_origin(names.map(String::as_str));
+                news.push(problem_news(second, problem, origin.as_deref()));
+            }
+        }
+        news
+    }
+
+    /// The runners that were lost or have failed since the last call.
+    pub fn new_losses(&mut self, view: &LiveView) -> Vec<News> {
+        // After an abort, all runners end with an error.
+        if view.outcome.aborted_for.is_some() {
+            return Vec::new();
+        }
+        let mut runners = GroupedRunners::default();
+        for runner in &view.outcome.runners {
+            let was_aborted = matches!(&runner.status, Status::Ended(end) if end.meaning() == ExitMeaning::Aborted);
+            let is_gone = runner.status.is_lost() || (runner.has_failed() && !was_aborted);
+            // If no runner is left, the result follows at once.
+            if is_gone && view.count_running() > 0 && self.runners.insert(runner.name.clone()) {
+                let what = if runner.status.is_lost() { "lost" } else { "failed" };
+                runners.add(&runner.name, format!("{what} ({})", runner.status));
+            }
+        }
+        let second = view.elapsed.as_secs() as i64;
+        let lines = runners.lines().into_iter();
+        lines
+            .map(|text| News { second, mark: FAILED, text })
+            .collect()
+    }
+}
+
+/// Errors that differ only in numbers and IDs are of one kind. A request's status is no such number.
+fn kind(problem: &Problem) -> (ProblemSource, String) {
+    let text = match problem.source {
+        ProblemSource::Request | ProblemSource::Check => problem.text.clone(),
+        ProblemSource::Exception | ProblemSource::Log => pattern(&problem.text),
+    };
+    (problem.source, text)
+}
+
+fn problem_news(second: i64, problem: &Problem, origin: Option<&str>) -> News {
+    let (mark, text) = match problem.source {
+        ProblemSource::Request => (FAILED, without_origin(&problem.text, origin)),
+        ProblemSource::Check => (FAILED, format!("check \"{}\" failed", problem.text)),
+        ProblemSource::Exception => (FAILED, problem.text.clone()),
+        ProblemSource::Log => (NOTE, problem.text.clone()),
+    };
+    News { second, mark, text }
+}

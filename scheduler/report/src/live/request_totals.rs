@@ -1,0 +1,49 @@
+//! Adds up the few requests that each running runner lists by name.
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+
+use model::Outcome;
+use protocol::Interval;
+
+pub struct RequestTotals {
+    pub name: String,
+    pub totals: Interval,
+    /// False if a runner may have made such requests without listing them.
+    pub is_complete: bool,
+}
+
+impl RequestTotals {
+    /// Failing requests come first, and then the busiest.
+    pub fn of_all_runners(outcome: &Outcome) -> Vec<Self> {
+        let mut sums: BTreeMap<&String, Interval> = BTreeMap::new();
+        let mut shortened_lists = Vec::new();
+        let mut has_unlisted_runner = false;
+        for (_runner, metrics) in outcome.reported.of_all() {
+            let listed = &metrics.highlights.requests;
+            for (name, totals) in listed {
+                sums.entry(name).or_default().add_other_runner(totals);
+            }
+            if metrics.highlights.has_other_requests {
+                shortened_lists.push(listed);
+            }
+            // Agents before 0.9 list no requests.
+            has_unlisted_runner |= listed.is_empty() && metrics.requests > 0;
+        }
+        let mut rows = Vec::new();
+        for (name, totals) in sums {
+            let is_in_all_lists = shortened_lists.iter().all(|list| list.contains_key(name));
+            let is_complete = is_in_all_lists && !has_unlisted_runner;
+            rows.push(Self { name: name.clone(), totals, is_complete });
+        }
+        // Rows with similar counts keep the order of their names, instead of changing places all the time.
+        let most = rows
+            .iter()
+            .map(|row| row.totals.requests)
+            .max()
+            .unwrap_or(0);
+        let rarity = |row: &Self| (most / row.totals.requests.max(1)).max(1).ilog2();
+        rows.sort_by_key(|row| (Reverse(row.totals.failed > 0), rarity(row)));
+        rows
+    }
+}

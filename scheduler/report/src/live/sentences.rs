@@ -1,0 +1,191 @@
+//! Says in words how far a running test is, and what needs the user's attention.
+
+use std::time::Duration;
+
+use model::GroupedRunners;
+use program::units::{clock_text, counted, short_duration_text};
+use protocol::Interval;
+
+use super::{LiveView, reporting_runners};
+use crate::limit::answer_text::share_text;
+
+/// Numbers that are older than this show their age.
+const CURRENT_FOR: Duration = Duration::from_secs(2);
+/// Without a report each second, numbers get about this old. Beyond that, a runner is behind.
+const USUAL_AGE: Duration = Duration::from_secs(15);
+/// A silence is measured against this many seconds before it, all of which must have had responses.
+const SECONDS_BEFORE_SILENCE: u32 = 3;
+/// A silence is worth a line once this many responses are missing.
+const MISSING_RESPONSES: u64 = 5;
+/// A test in which nothing has finished gets a line after this many seconds.
+const FIRST_RESPONSE_WITHIN: u32 = 5;
+
+/// `shop.js`, `warm-up of shop.js at 10.0% of the load`, or `trial 3 of shop.js at 25.0% of the load`
+pub(super) fn title(view: &LiveView) -> String {
+    let name = &view.outcome.test_name;
+    let mut title = match part_name(view) {
+        Some(part) => format!("{part} of {name}"),
+        None => name.clone(),
+    };
+    if let Some(share) = view.share_of_load() {
+        title += &format!(" at {} of the load", share_text(share));
+    }
+    title
+}
+
+/// The stage or the trial. None for the main test of an ordinary run.
+fn part_name(view: &LiveView) -> Option<String> {
+    if view.outcome.is_main_test() {
+        view.trial.map(str::to_owned)
+    } else {
+        Some(view.outcome.stage.to_string())
+    }
+}
+
+/// How far the test is, from 0 to 1. None if it has no planned end.
+pub(super) fn share_done(view: &LiveView) -> Option<f64> {
+    match view.planned_duration() {
+        Some(planned) if !planned.is_zero() => {
+            Some(view.elapsed.div_duration_f64(planned).min(1.0))
+        }
+        _ => view.share_of_iterations(),
+    }
+}
+
+/// `0:23 of 0:45`, or `0:23, 45% done`
+pub(super) fn time_text(view: &LiveView) -> String {
+    let elapsed = clock_text(view.elapsed.as_secs() as i64);
+    if let Some(planned) = view.planned_duration() {
+        let end = planned.as_secs_f64().ceil() as u64;
+        if view.elapsed.as_secs() > end {
+            // k6 waits for the last iterations, and runs teardown().
+            return format!("{elapsed}, finishing");
+        }
+        return format!("{elapsed} of {}", clock_text(end as i64));
+    }
+    match view.share_of_iterations() {
+        Some(share) => format!("{elapsed}, {:.0}% done", (100.0 * share).floor()),
+        None => elapsed,
+    }
+}
+
+/// `3 runners`, or `2 of 3 runners`
+pub(super) fn runners_text(view: &LiveView) -> String {
+    let wanted = counted(view.outcome.wanted, "runner");
+    match view.count_running() {
+        running if running == view.outcome.wanted => wanted,
+        running => format!("{running} of {wanted}"),
+    }
+}
+
+/// `589 so far, 1 failed`
+pub(super) fn requests_text(view: &LiveView, noun: &str) -> String {
+    let so_far = view.requests_so_far();
+    format!("{} {noun}, {} failed", so_far.requests, so_far.failed)
+}
+
+/// The age of the newest second in whole seconds. None if it is current.
+pub(super) fn shown_age(view: &LiveView) -> Option<u64> {
+    let age = view.age();
+    (view.newest().is_some() && age > CURRENT_FOR).then(|| age.as_secs_f64().ceil() as u64)
+}
+
+/// The parts of a line about the test, the most important first.
+pub(super) fn short_parts(view: &LiveView) -> Vec<String> {
+    let mut parts = vec![time_text(view)];
+    if let Some((_second, newest)) = view.newest() {
+        let when = shown_age(view).map_or("now".to_owned(), |age| format!("{age} s ago"));
+        parts.push(match newest.percentile(95.0) {
+            Some(p95) => {
+                let p95 = short_duration_text(p95);
+                format!("{when} {}/s with p(95) {p95}", newest.requests)
+            }
+            None if view.requests_so_far().requests > 0 => format!("{when} no response"),
+            None => format!("{when} {} iterations/s", newest.iterations),
+        });
+        parts.push(counted(newest.vus as usize, "VU"));
+    }
+    if view.requests_so_far().requests > 0 {
+        parts.push(requests_text(view, "requests"));
+    }
+    parts.push(runners_text(view));
+    parts
+}
+
+/// `0:30 of 0:45, now 30/s with p(95) 118ms, 7 VUs, 916 requests, 1 failed, 3 runners`
+pub fn log_line(view: &LiveView) -> String {
+    let line = short_parts(view).join(", ");
+    match part_name(view) {
+        Some(part) => format!("{part}: {line}"),
+        None => view.outcome.with_stage(&line),
+    }
+}
+
+/// What is wrong at the moment.
+pub fn alerts(view: &LiveView) -> Vec<String> {
+    [delay(view), silence(view)].into_iter().flatten().collect()
+}
+
+/// Why the numbers are older than they should be.
+fn delay(view: &LiveView) -> Option<String> {
+    let runners = view.outcome.runners.iter();
+    let overloaded = runners.filter(|runner| runner.is_overloaded()).count();
+    if !view.are_reports_current {
+        return Some("The API server does not answer. The runners go on without it.".to_owned());
+    }
+    if overloaded > 0 {
+        return Some(format!(
+            "{} overloaded, so the numbers are late.",
+            counted(overloaded, "runner")
+        ));
+    }
+    let mut behind = GroupedRunners::default();
+    for (runner, metrics) in reporting_runners(view.outcome) {
+        if Duration::from_secs(metrics.seconds.into()) + USUAL_AGE < view.elapsed {
+            behind.add(&runner.name, format!("no numbers for over {} s.", USUAL_AGE.as_secs()));
+        }
+    }
+    behind.lines().pop()
+}
+
+/// `No response for 2 s, since 0:21. Active VUs rose from 7 to 22.` None if that may be the script's own pause.
+fn silence(view: &LiveView) -> Option<String> {
+    let (newest_second, newest) = view.newest()?;
+    let end = newest_second + 1;
+    if newest.vus == 0 {
+        return None;
+    }
+    if view.requests_so_far().requests == 0 && view.iterations_so_far() == 0 {
+        let is_overdue = end >= FIRST_RESPONSE_WITHIN;
+        return is_overdue.then(|| "No response and no finished iteration yet.".to_owned());
+    }
+    let is_silent = |second: &u32| view.seconds.get(second).is_some_and(|it| it.requests == 0);
+    let since = (0..end).rev().take_while(is_silent).last()?;
+    let seconds = end - since;
+    let before = steady_seconds_before(since, view)?;
+    let fewest_responses = before.iter().map(|interval| interval.requests).min()?;
+    let usual_responses = before.iter().map(|interval| interval.requests).max()?;
+    let vus_before = before.iter().map(|interval| interval.vus).min()?;
+
+    let is_load_over = view
+        .planned_duration()
+        .is_some_and(|planned| planned.as_secs() <= since.into());
+    let are_many_missing = usual_responses.saturating_mul(seconds.into()) >= MISSING_RESPONSES;
+    // With an arrival rate, each new iteration needs another VU. Otherwise, all VUs may sleep for the same second.
+    let have_vus_risen = newest.vus >= vus_before.saturating_add(2.max(vus_before / 2));
+    let is_long = seconds >= 2 || have_vus_risen || newest.dropped > 0;
+    if is_load_over || fewest_responses == 0 || !are_many_missing || !is_long {
+        return None;
+    }
+    let mut text = format!("No response for {seconds} s, since {}.", clock_text(since.into()));
+    if have_vus_risen {
+        text += &format!(" Active VUs rose from {vus_before} to {}.", newest.vus);
+    }
+    Some(text)
+}
+
+/// None if the test is too young, or if one of these seconds is unknown.
+fn steady_seconds_before<'a>(second: u32, view: &LiveView<'a>) -> Option<Vec<&'a Interval>> {
+    let seconds = second.checked_sub(SECONDS_BEFORE_SILENCE)?..second;
+    seconds.map(|second| view.seconds.get(&second)).collect()
+}

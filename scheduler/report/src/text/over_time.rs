@@ -1,0 +1,154 @@
+//! The whole test as a few charts of one line each:
+//!
+//! ```text
+//!             0:00      0:10      0:20      0:30
+//! requests/s  ▄▆▆▆▆▆▆▆▆▆▆▆▆▆▆▆▆▆▆▆▁····↑↑▆▆▇▆▆▆▆▆▆  up to 36, ↑ 147
+//! ```
+
+use program::units::{clock_text, short_duration_text};
+use protocol::{Interval, Timeline};
+use screen::fit::width;
+use screen::{Line, Point, Sparkline, Tone};
+
+use crate::marks::FAILED;
+use crate::values::rounded_text;
+
+/// The room for a chart's name.
+pub(crate) const LABEL_WIDTH: usize = 12;
+/// The room for what follows a chart, such as `  up to 332ms, ↑ 4.71s`.
+const SCALE_WIDTH: usize = 24;
+/// A short test gets at most this many columns for each second.
+const WIDEST_INTERVAL: usize = 4;
+/// The times above the charts are at least this many columns apart.
+const TICK_DISTANCE: usize = 9;
+const ROUND_SECONDS: [usize; 12] = [1, 2, 5, 10, 15, 30, 60, 120, 300, 600, 900, 1800];
+
+/// What the columns of the charts show.
+struct Columns {
+    intervals: Vec<Interval>,
+    /// How many seconds each interval has.
+    seconds: Vec<usize>,
+    seconds_per_column: f64,
+}
+
+/// Empty if the test is too short for a chart, or if nothing was measured over time.
+pub fn lines(timeline: &Timeline, columns: usize) -> Vec<Line> {
+    let total = timeline.total();
+    let has_measured = total.requests > 0 || total.iterations > 0;
+    let room = columns.saturating_sub(LABEL_WIDTH + SCALE_WIDTH);
+    if timeline.intervals.len() < 2 || !has_measured || room < TICK_DISTANCE {
+        return Vec::new();
+    }
+    let chart = fit(timeline, room);
+    let mut lines = vec![time_axis(&chart)];
+    if total.requests > 0 {
+        lines.push(rate_line("requests/s", &chart, |interval| interval.requests));
+    } else {
+        lines.push(rate_line("iter./s", &chart, |interval| interval.iterations));
+    }
+    // The oldest agents report only how many requests there were.
+    if total.latency.count() > 0 {
+        let p95 = Vec::from_iter(chart.intervals.iter().map(p95_point));
+        lines.push(chart_line("p(95)", Sparkline::with_clipped_spikes(&p95), short_duration_text));
+    }
+    if total.vus > 0 {
+        let vus = chart
+            .intervals
+            .iter()
+            .map(|interval| Point::Value(interval.vus as f64));
+        lines.push(chart_line("VUs", Sparkline::new(&Vec::from_iter(vus)), rounded_text));
+    }
+    if total.failed > 0 {
+        lines.push(failures_line(&chart, total.failed));
+    }
+    lines
+}
+
+/// Adds up neighbouring intervals if there are too many, and repeats them if there are few.
+fn fit(timeline: &Timeline, room: usize) -> Columns {
+    let per_column = timeline.intervals.len().div_ceil(room);
+    let repeats = (room / timeline.intervals.len()).clamp(1, WIDEST_INTERVAL);
+    let seconds_per_column = (per_column * timeline.step) as f64 / repeats as f64;
+    let mut columns = Columns { intervals: Vec::new(), seconds: Vec::new(), seconds_per_column };
+    for neighbours in timeline.intervals.chunks(per_column) {
+        let mut sum = Interval::default();
+        for interval in neighbours {
+            sum.add_same_runner(interval);
+        }
+        for _ in 0..repeats {
+            columns.intervals.push(sum.clone());
+            columns.seconds.push(neighbours.len() * timeline.step);
+        }
+    }
+    columns
+}
+
+fn time_axis(chart: &Columns) -> Line {
+    let shortest_step = (TICK_DISTANCE as f64 * chart.seconds_per_column).ceil() as usize;
+    let round_step = ROUND_SECONDS
+        .into_iter()
+        .find(|step| *step >= shortest_step);
+    let step = round_step.unwrap_or(shortest_step.next_multiple_of(3600));
+    let mut axis = Line::default();
+    for second in (0..).step_by(step) {
+        let column = (second as f64 / chart.seconds_per_column) as usize;
+        if column >= chart.intervals.len() {
+            break;
+        }
+        axis = axis
+            .padded_to(LABEL_WIDTH + column)
+            .and(Tone::Faint, clock_text(second));
+    }
+    axis
+}
+
+fn rate_line(label: &str, chart: &Columns, count: fn(&Interval) -> u64) -> Line {
+    let mut points = Vec::new();
+    for (interval, seconds) in chart.intervals.iter().zip(&chart.seconds) {
+        points.push(rate_point(count(interval) as f64 / *seconds as f64));
+    }
+    chart_line(label, Sparkline::with_clipped_spikes(&points), rounded_text)
+}
+
+pub(crate) fn rate_point(rate: f64) -> Point {
+    if rate > 0.0 { Point::Value(rate) } else { Point::Nothing }
+}
+
+pub(crate) fn p95_point(interval: &Interval) -> Point {
+    interval
+        .percentile(95.0)
+        .map_or(Point::Nothing, Point::Value)
+}
+
+/// `up to 332ms, ↑ 4.71s`
+pub(crate) fn scale_text(chart: &Sparkline, text_of: fn(f64) -> String) -> String {
+    let top = format!("up to {}", text_of(chart.top));
+    match chart.spike {
+        Some(spike) => format!("{top}, ↑ {}", text_of(spike)),
+        None => top,
+    }
+}
+
+fn chart_line(label: &str, chart: Sparkline, text_of: fn(f64) -> String) -> Line {
+    with_label_and_scale(label, &chart.line, &scale_text(&chart, text_of))
+}
+
+fn failures_line(chart: &Columns, failed: u64) -> Line {
+    let mut marks = Line::default();
+    for interval in &chart.intervals {
+        marks = marks.and(Tone::Bad, if interval.failed > 0 { FAILED } else { " " });
+    }
+    with_label_and_scale("failed", &marks, &format!("{failed} in all"))
+}
+
+fn with_label_and_scale(label: &str, chart: &Line, scale: &str) -> Line {
+    let line = Line::new(Tone::Plain, label)
+        .padded_to(LABEL_WIDTH)
+        .and_line(chart);
+    let scale = format!("  {scale}");
+    if width(&scale) <= SCALE_WIDTH {
+        line.and(Tone::Faint, scale)
+    } else {
+        line
+    }
+}

@@ -1,0 +1,65 @@
+//! Lays out the most important rows of a table for a terminal or a log.
+
+use screen::{Column, Grid, GridRow, Line, Need, Tone};
+
+use crate::document::{REMARK_COLUMN, Row, Table};
+use crate::marks::{mark_prefix, tone_of_mark};
+
+/// Empty if the table has no rows, or is only for the HTML report.
+pub fn table_lines(table: &Table, columns: usize) -> Vec<Line> {
+    let rows = table.most_important_rows(table.rows_in_log);
+    if rows.is_empty() {
+        return Vec::new();
+    }
+    let rest = table.rest_text(&rows);
+    let mut grid = Grid {
+        title: upper_case_title(&table.title),
+        columns: Vec::new(),
+        rows: Vec::from_iter(rows.into_iter().map(|row| grid_row(table, row))),
+        long_names: table.long_names,
+    };
+    grid.rows
+        .extend(table.total.iter().map(|row| grid_row(table, row)));
+    for heading in table.columns.iter().copied() {
+        if heading != REMARK_COLUMN {
+            grid.columns
+                .push(Column { heading, need: need(table, heading) });
+        }
+    }
+    let mut lines = grid.lines(columns);
+    if let Some(rest) = rest {
+        let before_total = lines.len() - usize::from(table.total.is_some());
+        lines.insert(before_total, mark_prefix("").and(Tone::Faint, rest));
+    }
+    lines
+}
+
+/// What follows a comma is a remark, and stays as it is.
+fn upper_case_title(title: &str) -> String {
+    match title.split_once(',') {
+        Some((name, remark)) => format!("{},{remark}", name.to_uppercase()),
+        None => title.to_uppercase(),
+    }
+}
+
+fn need(table: &Table, heading: &str) -> Need {
+    if table.spare_columns.contains(&heading) {
+        Need::Spare
+    } else if table.essential_columns.contains(&heading) {
+        Need::Essential
+    } else {
+        Need::Usual
+    }
+}
+
+fn grid_row(table: &Table, row: &Row) -> GridRow {
+    let mut cells = row.cells.clone();
+    let name = cells.remove(0);
+    let has_remarks = table.columns.last() == Some(&REMARK_COLUMN);
+    let remark = if has_remarks {
+        cells.pop().unwrap_or_default()
+    } else {
+        String::new()
+    };
+    GridRow { mark: Line::new(tone_of_mark(row.mark), row.mark), name, cells, remark }
+}

@@ -1,0 +1,125 @@
+//! The totals of all metrics. In a log, programs search these lines, so they stay as they are:
+//!
+//! ```text
+//!     http_reqs..............: 7320     243.5/s
+//! ```
+
+use program::units::percent_text;
+use protocol::{Kind, checks};
+use results::Summary;
+use screen::fit::{shorten_middle, width};
+use screen::{Line, Tone, Window};
+
+use super::{MetricForm, like_k6, trends};
+use crate::key_metrics::key_metrics;
+
+pub(super) const INDENT: &str = "    ";
+/// The width of the column with the metric names.
+pub(super) const NAME_WIDTH: usize = 23;
+/// A terminal does without these lines, because the charts and the tables show the same.
+const REPEATED_METRICS: [&str; 3] = ["http_req_failed", "vus", "vus_max"];
+
+struct Total {
+    name: String,
+    value: String,
+    details: String,
+}
+
+impl Total {
+    fn new(name: &str, value: String, details: String) -> Self {
+        Self { name: name.to_owned(), value, details }
+    }
+}
+
+pub fn lines(summary: &Summary, form: MetricForm, window: Window) -> Vec<Line> {
+    let mut lines = vec![Line::new(Tone::Strong, "TOTAL RESULTS")];
+    let mut totals = Vec::new();
+    match form {
+        MetricForm::LikeK6 => lines.extend(like_k6::lines(&summary.merged)),
+        MetricForm::Table => {
+            totals.extend(checks_total(summary).into_iter().chain(metrics(summary)))
+        }
+    }
+    for key_metric in key_metrics(summary) {
+        // k6's own metrics already have a line.
+        if !key_metric.is_in_k6 {
+            totals.push(Total::new(key_metric.name, key_metric.text, String::new()));
+        }
+    }
+    for total in totals {
+        if !window.is_terminal {
+            lines.push(total_line(&total.name, &total));
+        } else if !REPEATED_METRICS.contains(&total.name.as_str()) {
+            lines.extend(fitted_lines(&total, window.columns));
+        }
+    }
+    if form == MetricForm::Table {
+        lines.extend(trends::lines(summary, window.columns));
+    }
+    lines
+}
+
+/// All checks together.
+fn checks_total(summary: &Summary) -> Option<Total> {
+    let mut passes: u64 = 0;
+    let mut total: u64 = 0;
+    for check in checks(&summary.merged.root_group) {
+        passes = passes.saturating_add(check.passes);
+        total = total.saturating_add(check.total());
+    }
+    let share = (total > 0).then(|| passes as f64 / total as f64)?;
+    Some(Total::new("checks", percent_text(share), format!("{passes} out of {total}")))
+}
+
+/// Each Counter, Rate and Gauge, except for `checks`.
+fn metrics(summary: &Summary) -> Vec<Total> {
+    let mut totals = Vec::new();
+    for (name, kind) in summary.merged.metrics() {
+        if name == "checks" {
+            continue;
+        }
+        let value = |statistic| summary.merged.text(name, statistic);
+        totals.push(match kind {
+            Kind::Counter => Total::new(name, value("count"), value("rate")),
+            Kind::Rate => {
+                let counts = format!("{} out of {}", value("passes"), value("count"));
+                Total::new(name, value("rate"), counts)
+            }
+            Kind::Gauge => {
+                let range = format!("min={} max={}", value("min"), value("max"));
+                Total::new(name, value("value"), range)
+            }
+            // Trends have a table of their own.
+            Kind::Trend => continue,
+        });
+    }
+    totals
+}
+
+fn total_line(name: &str, Total { value, details, .. }: &Total) -> Line {
+    let text = format!("{INDENT}{}: {value:8} {details}", with_dots(name));
+    Line::new(Tone::Plain, text.trim_end())
+}
+
+/// Gives the name a line of its own if it leaves no room for the numbers, and then does without the details.
+fn fitted_lines(total: &Total, columns: usize) -> Vec<Line> {
+    let whole = total_line(&total.name, total);
+    if whole.width() <= columns {
+        return vec![whole];
+    }
+    let mut numbers = total_line("", total);
+    if numbers.width() > columns {
+        numbers = total_line("", &Total::new("", total.value.clone(), String::new()));
+    }
+    vec![name_line(&total.name, columns), numbers]
+}
+
+pub(super) fn name_line(name: &str, columns: usize) -> Line {
+    let room = columns.saturating_sub(INDENT.len());
+    Line::new(Tone::Plain, INDENT).and(Tone::Plain, shorten_middle(name, room))
+}
+
+/// Pads a name with dots, as k6 does.
+pub(super) fn with_dots(name: &str) -> String {
+    format!("{name}{}", ".".repeat(NAME_WIDTH.saturating_sub(width(name))))
+}

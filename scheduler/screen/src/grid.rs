@@ -1,0 +1,212 @@
+//! Fits a table into a width without cutting a number. It first drops the spare columns, then shortens the names, and
+//! then drops other columns.
+
+use crate::fit::{LongPaths, shorten_middle, width, wrap};
+use crate::{Line, Tone};
+
+/// The room for a row's mark, such as `✗ `.
+const MARK_WIDTH: usize = 2;
+/// The least room between two columns.
+const GAP: usize = 2;
+/// Names are not shortened any further while there is a column to drop.
+const SHORTEST_NAME: usize = 20;
+/// Narrower tables are stretched to this width, so that their last columns line up.
+const USUAL_WIDTH: usize = 80;
+/// Narrower columns are stretched to this width if there is room, for the same reason.
+const USUAL_COLUMN_WIDTH: usize = 7;
+
+pub struct Grid {
+    /// The heading of the names.
+    pub title: String,
+    pub columns: Vec<Column>,
+    pub rows: Vec<GridRow>,
+    pub long_names: LongNames,
+}
+
+pub struct Column {
+    pub heading: &'static str,
+    pub need: Need,
+}
+
+/// How much a column is missed. Of equal ones, the rightmost is dropped first.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Need {
+    Spare,
+    Usual,
+    Essential,
+}
+
+pub struct GridRow {
+    /// One character, or none.
+    pub mark: Line,
+    pub name: String,
+    /// One for each column.
+    pub cells: Vec<String>,
+    /// Goes below the name. Can be empty.
+    pub remark: String,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum LongNames {
+    Shorten,
+    /// For names that are sentences, or contain numbers.
+    Wrap,
+}
+
+/// A column that is shown.
+struct Placed {
+    /// Its position among all columns.
+    index: usize,
+    width: usize,
+}
+
+impl Grid {
+    pub fn lines(&self, columns: usize) -> Vec<Line> {
+        let longest_name = self.rows.iter().map(|row| width(&row.name)).max();
+        let names_width = MARK_WIDTH + longest_name.unwrap_or(0);
+        let placed = self.place_columns(names_width, columns);
+        let cells_width = total_width(&placed);
+        let table_width = (names_width + cells_width).max(USUAL_WIDTH).min(columns);
+        let room_for_names = table_width.saturating_sub(cells_width);
+
+        let mut lines = Vec::new();
+        let mut heading = Line::new(Tone::Strong, &self.title);
+        if heading.width() > room_for_names {
+            let title = wrap(&self.title, columns, LongPaths::Break);
+            lines.extend(title.iter().map(|part| Line::new(Tone::Strong, part)));
+            heading = Line::default();
+        }
+        let heading_of = |index: usize| self.columns[index].heading;
+        lines.push(with_cells(heading, room_for_names, &placed, Tone::Faint, heading_of));
+        for row in &self.rows {
+            lines.extend(self.row_lines(row, room_for_names, &placed, columns));
+        }
+        lines
+    }
+
+    /// Chooses the columns that fit beside the names.
+    fn place_columns(&self, names_width: usize, columns: usize) -> Vec<Placed> {
+        let mut placed = Vec::new();
+        for (index, column) in self.columns.iter().enumerate() {
+            let widest_cell = self.rows.iter().map(|row| width(&row.cells[index])).max();
+            if let Some(cell_width @ 1..) = widest_cell {
+                placed.push(Placed { index, width: cell_width.max(width(column.heading)) });
+            }
+        }
+        let shortened_width = names_width.min(MARK_WIDTH + SHORTEST_NAME);
+        for need in [Need::Spare, Need::Usual, Need::Essential] {
+            let wanted_width = if need == Need::Spare { names_width } else { shortened_width };
+            let has_need = |column: &Placed| self.columns[column.index].need == need;
+            while wanted_width + total_width(&placed) > columns
+                && let Some(position) = placed.iter().rposition(has_need)
+            {
+                placed.remove(position);
+            }
+        }
+        let stretched = Vec::from_iter(placed.iter().map(|column| Placed {
+            index: column.index,
+            width: column.width.max(USUAL_COLUMN_WIDTH),
+        }));
+        if names_width + total_width(&stretched) <= columns {
+            stretched
+        } else {
+            placed
+        }
+    }
+
+    fn row_lines(
+        &self,
+        row: &GridRow,
+        room_for_names: usize,
+        placed: &[Placed],
+        columns: usize,
+    ) -> Vec<Line> {
+        let room = room_for_names.saturating_sub(MARK_WIDTH);
+        let name = match self.long_names {
+            LongNames::Shorten => vec![shorten_middle(&row.name, room)],
+            LongNames::Wrap => wrap(&row.name, room, LongPaths::Break),
+        };
+        let mark = row.mark.clone().padded_to(MARK_WIDTH);
+        let first = mark.and(Tone::Plain, &name[0]);
+        let cell = |index: usize| row.cells[index].as_str();
+        let mut lines = vec![with_cells(first, room_for_names, placed, Tone::Plain, cell)];
+        let indent = || Line::default().padded_to(MARK_WIDTH);
+        for part in &name[1..] {
+            lines.push(indent().and(Tone::Plain, part));
+        }
+        if !row.remark.is_empty() {
+            for part in wrap(&row.remark, columns.saturating_sub(MARK_WIDTH), LongPaths::Break) {
+                lines.push(indent().and(Tone::Faint, part));
+            }
+        }
+        lines
+    }
+}
+
+fn total_width(placed: &[Placed]) -> usize {
+    placed.iter().map(|column| GAP + column.width).sum()
+}
+
+/// Appends the text of each column to a name, aligned to the right.
+fn with_cells<'a>(
+    name: Line,
+    room_for_names: usize,
+    placed: &[Placed],
+    tone: Tone,
+    text_of: impl Fn(usize) -> &'a str,
+) -> Line {
+    let mut line = name;
+    let mut end = room_for_names;
+    for column in placed {
+        end += GAP + column.width;
+        line = line.and_at_right(tone, text_of(column.index), end);
+    }
+    line
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::plain_text;
+
+    fn grid() -> Grid {
+        let column = |heading, need| Column { heading, need };
+        Grid {
+            title: "REQUESTS".to_owned(),
+            columns: vec![
+                column("count", Need::Usual),
+                column("p(95)", Need::Essential),
+                column("p(99)", Need::Spare),
+            ],
+            rows: vec![GridRow {
+                mark: Line::new(Tone::Bad, "✗"),
+                name: "GET /商品/recently-viewed".to_owned(),
+                cells: ["12345", "74.2ms", "1.25s"].map(str::to_owned).into(),
+                remark: String::new(),
+            }],
+            long_names: LongNames::Shorten,
+        }
+    }
+
+    #[test]
+    fn spare_columns_go_first_then_parts_of_names_and_then_other_columns() {
+        for (columns, row) in [
+            (49, "✗ GET /商品/recently-viewed  12345  74.2ms  1.25s"),
+            (42, "✗ GET /商品/recently-viewed  12345  74.2ms"),
+            (37, "✗ GET /商品/…ly-viewed  12345  74.2ms"),
+            (35, "✗ GET /商品/recently-viewed  74.2ms"),
+        ] {
+            assert_eq!(grid().lines(columns)[1].to_string(), row);
+        }
+    }
+
+    #[test]
+    fn no_width_cuts_a_number() {
+        for columns in 10..200 {
+            let lines = grid().lines(columns);
+            let text = plain_text(&lines);
+            assert!(lines.iter().all(|line| line.width() <= columns), "{columns}:\n{text}");
+            assert_eq!(text.contains("74"), text.contains("74.2ms"), "{text}");
+        }
+    }
+}

@@ -1,0 +1,123 @@
+//! Shows a running stage: on the terminal or in the log, and in its HTML report.
+
+use std::sync::{LazyLock, Mutex, PoisonError};
+use std::time::Duration;
+
+use coordinator::{Activity, Backend, ProgressHook, Run};
+use kubernetes::observe::Observation;
+use model::Outcome;
+use program::terminal::print_error_line;
+use report::HTML_REPORT_FILE;
+use report::live::{
+    LiveTest, LiveView, News, NewsDesk, alerts, block_lines, has_room_for_path, log_line,
+};
+use results::OutputDirectory;
+use screen::{Progress, Stream};
+
+use crate::live_page::LivePage;
+
+/// How often a log gets a line, and how often while something is wrong.
+const LOG_EVERY: Duration = Duration::from_secs(30);
+const LOG_ALERT_EVERY: Duration = Duration::from_secs(10);
+
+/// A search repeats the same failures in each of its trials, and tells of them only once.
+static NEWS_OF_SEARCH: LazyLock<Mutex<NewsDesk>> = LazyLock::new(Mutex::default);
+
+struct Screens {
+    page: Option<LivePage>,
+    progress: Progress,
+    news_desk: NewsDesk,
+    /// Such as `trial 3`. None outside a search.
+    trial: Option<String>,
+    /// Whether the user's command gets k6's log, which has the failures and errors.
+    is_in_command: bool,
+    has_printed_path: bool,
+}
+
+/// Returns the function that shows a stage each time that its runners are polled.
+///
+/// `directory`: gets the HTML report. `is_in_command`: whether this is a `k6 run` in the user's command.
+pub fn progress_hook(
+    run: &Run<impl Backend>,
+    directory: Option<OutputDirectory>,
+    target: &Observation,
+    is_in_command: bool,
+) -> ProgressHook {
+    let mut test = LiveTest::default();
+    let trial = run.supervisor.as_ref().map(|supervisor| supervisor.title());
+    let mut screens = Screens {
+        page: directory.map(|directory| LivePage::new(directory, target.clone())),
+        progress: Progress::after_a_line(),
+        news_desk: NewsDesk::default(),
+        trial: trial.clone(),
+        is_in_command,
+        has_printed_path: false,
+    };
+    Box::new(move |outcome, activity| match activity {
+        Activity::Waiting(line) => screens.update_page(outcome, || vec![line.to_owned()]),
+        Activity::Running { since_start, are_reports_current } => {
+            screens.show(&test.update(outcome, trial.as_deref(), since_start, are_reports_current));
+        }
+    })
+}
+
+impl Screens {
+    fn show(&mut self, view: &LiveView) {
+        let problems = self.new_problems(view.outcome);
+        let losses = self.news_desk.new_losses(view);
+        let alerts = alerts(view);
+        if let Some(page) = &mut self.page {
+            page.add_news(problems.iter().chain(&losses));
+        }
+        self.update_page(view.outcome, || [vec![log_line(view)], alerts.clone()].concat());
+        if coordinator::hides_progress(view.outcome, self.trial.is_some()) {
+            return;
+        }
+        let shown_problems = if self.is_in_command { &[][..] } else { &problems };
+        for news in shown_problems.iter().chain(&losses) {
+            Stream::Error.print(&news.lines(Stream::Error.window()));
+        }
+        self.show_progress(view, &alerts);
+    }
+
+    fn new_problems(&mut self, outcome: &Outcome) -> Vec<News> {
+        if self.trial.is_none() {
+            return self.news_desk.new_problems(outcome);
+        }
+        let mut desk = NEWS_OF_SEARCH
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner);
+        desk.new_problems(outcome)
+    }
+
+    fn show_progress(&mut self, view: &LiveView, alerts: &[String]) {
+        let path = self
+            .page
+            .as_ref()
+            .map(|page| page.directory.path().join(HTML_REPORT_FILE));
+        if let Some(path) = &path
+            && !self.has_printed_path
+            && screen::can_draw_block()
+            && !has_room_for_path(path, Stream::Error.window())
+        {
+            print_error_line(format_args!("Report: {}", path.display()));
+            self.has_printed_path = true;
+        }
+        let mut line = log_line(view);
+        let mut log_every = LOG_EVERY;
+        if !alerts.is_empty() {
+            line = format!("{line}. {}", alerts.join(" "));
+            log_every = LOG_ALERT_EVERY;
+        }
+        let layout = |room| block_lines(view, path.as_deref(), room);
+        self.progress.show_block(layout, &line, log_every);
+    }
+
+    fn update_page(&mut self, outcome: &Outcome, progress: impl FnOnce() -> Vec<String>) {
+        if let Some(page) = &mut self.page
+            && page.is_outdated(outcome)
+        {
+            page.write(outcome, progress());
+        }
+    }
+}
