@@ -126,9 +126,9 @@ impl Reporter {
             let has_start_time = published.borrow().plan.is_some();
             if has_start_time {
                 let delay = MAX_RANDOM_DELAY.mul_f64(random_range(0.0..1.0));
-                // No teardown() runs until all runners have reported the end of their load, so do not delay that.
+                // teardown() and the abort of the others wait for the end of the load, so do not delay that.
                 let mut changes = self.report.subscribe();
-                let _ = timeout(delay, changes.wait_for(|report| report.awaits_teardown)).await;
+                let _ = timeout(delay, changes.wait_for(Report::has_ended_load)).await;
             }
         }
     }

@@ -7,6 +7,7 @@
 
 mod abort_on_fail;
 mod call_handle_summary;
+mod end_of_load;
 mod follow_load;
 mod get_ready;
 mod hung_k6;
@@ -143,6 +144,13 @@ async fn run_k6(
         report.repeated_number = test.script.repeated_number(options.split);
         report.has_no_summary = test.has_no_summary;
         report.max_duration = test.script.load.longest_duration().map(format_like_k6);
+        report.plans_iterations = test.script.load.plans_iterations();
+        // If k6 runs setup() itself, the scenarios start whenever that ends.
+        report.planned_duration = test
+            .script
+            .load
+            .planned_duration()
+            .filter(|_| !test.k6_runs_setup());
     });
     // A single local runner waits before it starts k6, so that k6 is barely paused and behaves as without tminus.
     if options.is_only_runner()
@@ -171,6 +179,7 @@ async fn run_k6(
         samples,
         known_metrics: RefCell::new(test.known_metrics.clone()),
         has_unknown_thresholds: Cell::new(false),
+        own_metrics: Cell::default(),
         messages: messages.clone(),
         reporter,
         store,
@@ -183,7 +192,7 @@ async fn run_k6(
         // This takes k6 through the test, and returns only if something goes wrong.
         Err(end) = runner.run_load() => end,
         signal = signals.next() => EndReason::Signal(signal),
-        reason = runner.wait_for_message(|messages| messages.abort.clone()) => EndReason::Aborted(reason),
+        reason = runner.wait_for_message(|messages| runner.reason_to_abort(messages)) => EndReason::Aborted(reason),
         // These two return only after an error, for example if this runner has no permission to read messages or to
         // write reports.
         error = wait_for_error(&mut message_reader) => EndReason::Store(error),
@@ -233,7 +242,7 @@ async fn run_k6(
     let exit_code = runner.report_end(trigger, k6_exit, has_k6_died).await;
     tokio::select! {
         // The scheduler chooses one runner per script to call handleSummary() with the merged metrics.
-        () = runner.summarize_whole_test_if_chosen(), if !has_setup_failed => {}
+        () = runner.summarize_after_test(), if !has_setup_failed => {}
         () = runner.summarize_failed_setup(), if has_setup_failed => {}
         // Give up on a signal, because Kubernetes kills the pod soon after it.
         _ = signals.next() => {}
@@ -285,6 +294,8 @@ struct Runner<'a> {
     known_metrics: RefCell<KnownMetrics>,
     /// Whether k6 has thresholds that the agent does not know, because it could not read the script's options.
     has_unknown_thresholds: Cell<bool>,
+    /// This runner's metrics for handleSummary(), as JSON. None unless the agent may have to call it in k6's place.
+    own_metrics: Cell<Option<String>>,
 
     /// The messages that the scheduler has published so far.
     messages: watch::Receiver<Published>,
@@ -335,8 +346,10 @@ impl Runner<'_> {
         if self.test.keeps_data_of_late_setup() {
             self.fetch_setup_data().await;
         }
+        self.report_ended_load(status).await;
         if self.tears_down_after_load() {
-            self.tear_down_after_others(status).await;
+            self.wait_for_others().await;
+            self.run_teardown().await;
         }
         self.finish_k6();
     }

@@ -1,6 +1,6 @@
 //! A threshold's condition, such as `p(95)<500`.
 
-use crate::{Metric, percent_of};
+use crate::{Kind, Metric, percent_of};
 
 /// Compares a value (first) with the condition's limit (second).
 type Compare = fn(&f64, &f64) -> bool;
@@ -56,6 +56,35 @@ impl<'a> Condition<'a> {
     pub fn percent(&self) -> Option<f64> {
         percent_of(self.statistic)
     }
+
+    /// Why it can never be evaluated. None if it can.
+    ///
+    /// `kind`: the type of its metric, if that is known.
+    pub fn mistake(&self, kind: Option<Kind>) -> Option<String> {
+        let statistic = self.statistic;
+        let is_percentile = statistic.starts_with("p(");
+        if is_percentile && self.percent().is_none() {
+            return Some(format!(
+                "`{statistic}` is not a percentile: use a number from 0 to 100, such as p(99.9)"
+            ));
+        }
+        if self.limit.is_nan() {
+            return Some("its limit is not a number: write it like p(95)<500".to_owned());
+        }
+        let kind = kind?;
+        let (statistics, advice) = match kind {
+            Kind::Counter => (&["count", "rate"][..], "count or rate"),
+            Kind::Gauge => (&["value", "min", "max"][..], "value, min or max"),
+            Kind::Rate => (&["rate", "value", "count"][..], "rate"),
+            Kind::Trend => (
+                &["avg", "min", "med", "max", "count"][..],
+                "avg, min, med, max or a percentile such as p(95)",
+            ),
+        };
+        let exists = statistics.contains(&statistic) || (is_percentile && kind == Kind::Trend);
+        (!exists)
+            .then(|| format!("the metric is a {kind:?}, which has no `{statistic}`: use {advice}"))
+    }
 }
 
 /// Whether a threshold failed according to one runner's measurements.
@@ -76,6 +105,27 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+
+    #[test]
+    fn a_condition_that_can_never_be_evaluated_is_a_mistake() {
+        for (expression, kind, is_mistake) in [
+            ("p(99.9)<500", None, false),
+            ("p(100)<500", Some(Kind::Trend), false),
+            ("p(999)<500", None, true),
+            ("p(-1)<500", None, true),
+            ("p(NaN)<500", None, true),
+            ("p()<500", None, true),
+            ("avg!=NaN", None, true),
+            ("count>5", Some(Kind::Trend), false),
+            ("rate<0.1", Some(Kind::Trend), true),
+            ("p(95)<5", Some(Kind::Counter), true),
+            ("avg<0.1", Some(Kind::Rate), true),
+            ("count>0", Some(Kind::Gauge), true),
+        ] {
+            let condition = Condition::parse(expression).expect("it has an operator");
+            assert_eq!(condition.mistake(kind).is_some(), is_mistake, "{expression} {kind:?}");
+        }
+    }
 
     #[test]
     fn a_threshold_without_samples_is_judged_as_k6_does() {

@@ -12,6 +12,7 @@
 //! optional, with a default that is correct for documents from those agents. `old_agents.rs` lists what they lack.
 
 mod added_threshold;
+mod built_in_metrics;
 pub mod clean;
 mod clock_steps;
 mod condition;
@@ -35,6 +36,7 @@ pub mod store;
 mod timeline;
 
 pub use added_threshold::{AddedThreshold, tag_list, tags_of_metric};
+pub use built_in_metrics::{BUILT_IN_METRICS, built_in_kind};
 pub use clock_steps::ClockSteps;
 pub use condition::{Condition, has_failed};
 pub use exit::ExitMeaning;

@@ -15,6 +15,7 @@ mod ramp_foot;
 mod received;
 mod scenario;
 mod script_load;
+mod segment;
 mod trend_stats;
 
 use std::collections::BTreeMap;

@@ -18,6 +18,8 @@
 //! | | `breakdown` | the requests by protocol come from k6's metrics; by scenario and group they are unknown |
 //! | | `setup_timeout`, `repeated_number` | setup() does not wait for `--at`; no warning |
 //! | | `has_setup_failed` | derived from the reason |
+//! | 0.9 | `planned_duration`, `plans_iterations` | `--skip-first` and `--min-load` are checked only in the end |
+//! | | the script's name, a scenario's `average_of_peak` | they rule out no comparison |
 
 use std::mem;
 

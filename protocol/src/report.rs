@@ -52,7 +52,7 @@ pub struct Report {
     /// None until the test starts.
     pub start: Option<Start>,
     /// The runner's exit code: k6's, or one of the agent's in [`exit`]. None until it ends, unless it is
-    /// known while the runner waits to run teardown().
+    /// known when its load ends.
     pub exit_code: Option<u8>,
     /// Why the runner is not ready yet, or why it ended.
     pub reason: Option<String>,
@@ -83,6 +83,12 @@ pub struct Report {
     pub has_no_summary: bool,
     /// The longest time that the test can take, as k6 writes it: `10m30s`.
     pub max_duration: Option<String>,
+    /// How long after its start the script stops starting iterations. None if that is unknown.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub planned_duration: Option<Duration>,
+    /// Whether any of the script's scenarios plans a number of iterations. None if that is unknown.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub plans_iterations: Option<bool>,
     /// What k6 measured in each of the last seconds. The key 0 is the first second after the start time.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub recent: BTreeMap<u32, Interval>,
@@ -110,7 +116,7 @@ pub struct Report {
     /// Whether this runner's load is over, and it will run teardown() as soon as that of all others is.
     #[serde(default, skip_serializing_if = "is_false")]
     pub awaits_teardown: bool,
-    /// Whether this runner is going to exit with an error after teardown(), for example after `exec.test.abort()`.
+    /// Whether this runner is going to exit with an error after teardown() and its summary, for example after `exec.test.abort()`.
     #[serde(default, skip_serializing_if = "is_false")]
     pub failed_before_teardown: bool,
     /// For the user: how teardown() differs here from that of one big k6, for example because it could not wait.
@@ -228,6 +234,14 @@ impl Report {
     /// Whether the script called `exec.test.abort()`.
     pub fn ended_by_script_abort(&self) -> bool {
         self.exit_code == Some(exit::SCRIPT_ABORTED)
+    }
+
+    /// Whether the runner has reported the end of its load ahead of its result.
+    pub fn has_ended_load(&self) -> bool {
+        self.awaits_teardown
+            || self.failed_before_teardown
+            || self.ended_by_threshold == Some(true)
+            || self.exit_code.is_some()
     }
 
     pub fn new(stage: &StageName, runner: &RunnerName) -> Self {

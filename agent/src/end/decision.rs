@@ -45,10 +45,13 @@ pub fn decide_end(facts: EndFacts) -> End {
         // This outranks even an abort. The scheduler aborts all runners when a threshold stops one of them, so the
         // abort may have arrived while the same threshold was already stopping k6 here.
         EndReason::Threshold(facts.failed_aborting_thresholds.join(", "))
-    } else if is_told_by_k6(&facts) {
-        EndReason::K6Exited(k6_exit.clone())
-    } else {
+    } else if !is_told_by_k6(&facts) {
         facts.trigger
+    } else if k6_exit.code == 0 && facts.agent_finds_failed_threshold {
+        // The errors in k6's log are then those of iterations, which end no test.
+        EndReason::FailedThresholds
+    } else {
+        EndReason::K6Exited(k6_exit.clone())
     };
     let exit_code = match reason.exit_code(k6_exit.code) {
         0 if facts.agent_finds_failed_threshold => exit::THRESHOLDS,
@@ -123,7 +126,7 @@ mod tests {
         };
         let k6_exit = K6Exit {
             code: k6_code,
-            errors: if k6_code == 0 { "" } else { "k6's error" }.to_owned(),
+            errors: if k6_code == 0 && !has("exception") { "" } else { "k6's error" }.to_owned(),
             ended_by_threshold: has("logged-abort"),
             is_marked_as_failed: has("marked"),
             ..K6Exit::default()
@@ -153,7 +156,8 @@ mod tests {
         for (trigger, k6_code, also, exit_code, reason) in [
             (exited(), 0, "", 0, ""),
             (exited(), 107, "", 107, "k6's error"),
-            (exited(), 0, "threshold", 99, ""),
+            (exited(), 0, "threshold", 99, "thresholds failed"),
+            (exited(), 0, "threshold exception", 99, "thresholds failed"),
             (exited(), 108, "threshold", 108, "k6's error"),
             (exited(), 99, "aborting", 99, "k6's error"),
             (exited(), 99, "aborting logged-abort", 99, by_threshold),

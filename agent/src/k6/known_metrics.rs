@@ -13,7 +13,7 @@ use std::process::Command;
 
 use nix::sys::signal::Signal;
 use program::{K6Command, signals};
-use protocol::Kind;
+use protocol::{BUILT_IN_METRICS, Kind};
 use serde::Deserialize;
 use serde_json::{Deserializer, Value, json};
 
@@ -27,30 +27,6 @@ const ANSWER_PREFIX: &str = "tminus: ";
 /// The user's flags that the extra k6 process also gets, because the script's init code may fail without them.
 const FLAGS_FOR_KINDS: [&str; 4] =
     ["compatibility-mode", "env", "include-system-env-vars", "secret-source"];
-
-/// k6's built-in metrics. Each row lists a type, a value for [`MetricInfo::contains`], and names separated by spaces.
-const BUILT_IN_METRICS: [(Kind, &str, &str); 5] = [
-    (Kind::Gauge, "default", "vus vus_max"),
-    (Kind::Rate, "default", "checks http_req_failed browser_http_req_failed"),
-    (
-        Kind::Counter,
-        "data",
-        "data_sent data_received browser_data_sent browser_data_received",
-    ),
-    (
-        Kind::Counter,
-        "default",
-        "iterations dropped_iterations http_reqs ws_sessions ws_msgs_sent ws_msgs_received grpc_streams \
-         grpc_streams_msgs_sent grpc_streams_msgs_received",
-    ),
-    (
-        Kind::Trend,
-        "time",
-        "iteration_duration group_duration http_req_duration http_req_blocked http_req_connecting \
-         http_req_tls_handshaking http_req_sending http_req_waiting http_req_receiving ws_session_duration \
-         ws_connecting ws_ping grpc_req_duration browser_http_req_duration",
-    ),
-];
 
 #[derive(Debug, Clone, Deserialize)]
 pub struct MetricInfo {

@@ -64,6 +64,10 @@ pub struct Script {
     pub uses_instance: bool,
     /// Whether the code mentions `exec.test.fail()`.
     pub uses_test_fail: bool,
+    /// Whether the code mentions `abort`, as in `exec.test.abort()`.
+    pub uses_abort: bool,
+    /// The name of the script's file, without its directory. None if it is unknown, as with `k6 run -`.
+    pub file_name: Option<String>,
     /// The numbers such as `__VU` that the user's own code reads.
     numbers: Vec<RepeatedNumber>,
     /// Whether that code reads `TMINUS_INDEX`.
@@ -243,6 +247,7 @@ fn read_archive(archive: &mut ChildStdout, directory: &Path) -> io::Result<Scrip
             script.k6_version = text(&metadata["k6version"]);
             script.options = metadata["options"].take();
             script_url = text(&metadata["filename"]);
+            script.file_name = file_name_in(&script_url);
         } else if is_code(&name) {
             let code = read_all(entry)?;
             script.has_handle_summary |= contains(&code, b"handleSummary");
@@ -252,6 +257,7 @@ fn read_archive(archive: &mut ChildStdout, directory: &Path) -> io::Result<Scrip
                 .iter()
                 .any(|word| contains(&code, word.as_bytes()));
             script.uses_test_fail |= contains(&code, b"test.fail");
+            script.uses_abort |= contains(&code, b"abort");
             let is_from_internet = name.starts_with("https");
             if !is_from_internet {
                 script.find_numbers(&String::from_utf8_lossy(&code));
@@ -264,6 +270,14 @@ fn read_archive(archive: &mut ChildStdout, directory: &Path) -> io::Result<Scrip
         script.archive = Archive::new(copy, script_url, directory).ok();
     }
     Ok(script)
+}
+
+/// `a.js` for `https://example.com/load/a.js?token=secret`. None for standard input, and for a pipe as in `/dev/fd/63`.
+fn file_name_in(url: &str) -> Option<String> {
+    let without_query = url.split(['?', '#']).next()?;
+    let name = without_query.rsplit('/').next()?;
+    let is_stream = name == "-" || url.starts_with("file:///dev/");
+    (!name.is_empty() && !is_stream).then(|| name.to_owned())
 }
 
 /// A reader that also writes everything it reads to a file, like `tee`.

@@ -57,8 +57,17 @@ const FIXED_VARIABLES: [(&str, &str); 7] = [
     ("K6_WEB_DASHBOARD", "false"),
 ];
 
+/// Whose metrics handleSummary() gets.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum SummaryOf {
+    AllRunners,
+    /// k6 has written no summary of its own, and no other one follows.
+    ThisRunner,
+}
+
 /// What handleSummary() gets.
 pub struct WholeTest<'a> {
+    pub summary_of: SummaryOf,
     /// The metrics of all runners, as a JSON object that `whole_test.js` describes.
     pub metrics_of_all: &'a str,
     /// The paths of groups and checks, in the order in which the script reached them.
@@ -89,11 +98,15 @@ pub async fn summarize(
     limit: Duration,
 ) -> Result<ScriptSummary> {
     let setup_data = if test.setup_data.is_empty() { "undefined" } else { test.setup_data };
+    let runners = match test.summary_of {
+        SummaryOf::AllRunners => "all runners",
+        SummaryOf::ThisRunner => "this runner",
+    };
     // Each of these texts in the module is replaced with a JavaScript expression.
     let placeholders = [
         ("'IS_ON_TERMINAL'", test.is_on_terminal.to_string()),
         ("'WRITES_FILES'", test.writes_files.to_string()),
-        ("'LOG_MARKER'", literal(&format!("{BEFORE_HANDLE_SUMMARY} all runners"))),
+        ("'LOG_MARKER'", literal(&format!("{BEFORE_HANDLE_SUMMARY} {runners}"))),
         ("'NO_LOAD'", literal(NO_LOAD)),
         ("'SUMMARY_EXPORT'", json!(test.summary_export).to_string()),
         ("'PATHS_IN_ORDER'", json!(test.paths_in_order).to_string()),
@@ -133,8 +146,9 @@ pub async fn summarize(
     let log = String::from_iter(lines.filter(|line| !line.contains(NO_LOAD)));
     // The script's log output belongs in this runner's log.
     eprint!("{log}");
+    let sends_log = test.shows_log && test.summary_of == SummaryOf::AllRunners;
     match serde_json::from_slice(&stdout) {
-        Ok(summary) if test.shows_log => Ok(with_log(summary, &log)),
+        Ok(summary) if sends_log => Ok(with_log(summary, &log)),
         Ok(summary) => Ok(summary),
         Err(_not_json) => {
             // k6 printed no summary. The last line of its log is the best explanation.

@@ -3,6 +3,7 @@
 use std::future::pending;
 use std::time::Duration;
 
+use protocol::RunnerResult;
 use tokio::time::interval;
 
 use super::Runner;
@@ -45,7 +46,59 @@ impl Runner<'_> {
     }
 }
 
+/// A warm-up fails only by a threshold that would have aborted it. As in k6, none does so before its delayAbortEval is
+/// over, or before its metric has samples.
+pub(super) fn remove_thresholds_that_cannot_abort(
+    result: &mut RunnerResult,
+    thresholds: &[Threshold],
+) {
+    let load_took = Duration::from_secs_f64(result.load_seconds());
+    let mut aborting = Vec::from_iter(thresholds);
+    aborting.retain(|threshold| can_abort(threshold, load_took));
+    for (name, metric) in &mut result.metrics {
+        let has_samples = metric.has_samples();
+        metric.thresholds.retain(|expression, _has_failed| {
+            let is_meant = |threshold: &&Threshold| {
+                threshold.selection.name == *name && threshold.expression == *expression
+            };
+            has_samples && aborting.iter().any(is_meant)
+        });
+    }
+    result.missing_metrics.retain(|name| {
+        let mut metrics = aborting.iter().map(|threshold| &threshold.selection.name);
+        metrics.any(|metric| metric == name)
+    });
+}
+
 /// Whether a threshold has abortOnFail, and its delayAbortEval is over when the test has run for `elapsed`.
 fn can_abort(threshold: &Threshold, elapsed: Duration) -> bool {
     threshold.aborts_after.is_some_and(|delay| delay <= elapsed)
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+    use crate::k6::script_thresholds::thresholds;
+
+    #[test]
+    fn a_warm_up_keeps_only_the_thresholds_that_could_have_aborted_it() {
+        for (delay, count, is_kept) in [
+            (None, 3, true),
+            (Some("2s"), 3, true),
+            (Some("1m0s"), 3, false),
+            (None, 0, false),
+        ] {
+            let threshold =
+                json!({"threshold": "count>5", "abortOnFail": true, "delayAbortEval": delay});
+            let options = json!({"thresholds": {"orders": [threshold]}});
+            let orders = json!({"count": count, "rate": 1, "thresholds": {"count>5": true}});
+            let result = json!({"load_seconds": 3, "metrics": {"orders": orders}});
+            let mut result: RunnerResult = serde_json::from_value(result).expect("it is a result");
+            remove_thresholds_that_cannot_abort(&mut result, &thresholds(&options));
+            let kept = &result.metrics["orders"].thresholds;
+            assert_eq!(!kept.is_empty(), is_kept, "{delay:?} {count}");
+        }
+    }
 }

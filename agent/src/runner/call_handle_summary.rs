@@ -1,19 +1,23 @@
 //! Each k6 process calls the script's handleSummary() with its own metrics only. So when all runners have finished, one
 //! of them calls it again, with the metrics of all. The scheduler chooses that runner.
+//!
+//! In a long test, k6 does not call the function. If no merged metrics come either, the agent calls it with its own.
 
+use std::io::{self, Write};
 use std::time::Duration;
 
 use anyhow::Result;
 use protocol::measurements::inflate;
 use protocol::store::{DataKey, DataOf};
-use protocol::{Published, Report, ScriptSummary};
+use protocol::{Published, Report, RunnerResult, ScriptSummary};
 use tokio::time::timeout;
 use tracing::{info, warn};
 
 use super::Runner;
 use crate::k6::arguments::with_variables;
 use crate::k6::named_files::name_in_files;
-use crate::k6::whole_test::{self, WholeTest};
+use crate::k6::own_metrics::metrics_for_script;
+use crate::k6::whole_test::{self, SummaryOf, WholeTest};
 
 /// How long to wait for the other runners' work after the test, such as teardown(). Without this timeout, the Job would
 /// never end if the scheduler was killed.
@@ -46,10 +50,25 @@ impl Runner<'_> {
 
     /// Whether the user wants a summary, and no other script has one.
     pub(super) fn has_one_summary(&self) -> bool {
+        self.options.script.is_none() && !self.is_summary_off()
+    }
+
+    fn is_summary_off(&self) -> bool {
         let k6 = &self.test.command;
-        let is_summary_off = k6.switch("no-summary") == Some(true)
-            || k6.setting("summary-mode").as_deref() == Some("disabled");
-        self.options.script.is_none() && !is_summary_off
+        k6.switch("no-summary") == Some(true)
+            || k6.setting("summary-mode").as_deref() == Some("disabled")
+    }
+
+    /// Keeps this runner's metrics if only the agent's care for memory has kept k6 from calling handleSummary().
+    pub(super) fn keep_metrics_for_own_summary(&self, result: &RunnerResult) {
+        // A warm-up and a trial of `--find-limit` have a part of the load, and are not meant to be reported.
+        let is_whole_load = self.options.settings.load.is_none();
+        let is_wanted = self.test.script.has_handle_summary && !self.is_summary_off();
+        if self.test.has_no_summary && is_wanted && is_whole_load {
+            let load_seconds = result.load_seconds() - result.skipped().as_secs_f64();
+            let metrics = metrics_for_script(result, load_seconds + result.setup_seconds);
+            self.own_metrics.set(Some(metrics.to_string()));
+        }
     }
 
     /// The path of the user's `--summary-export`.
@@ -58,16 +77,44 @@ impl Runner<'_> {
         (!path.is_empty()).then_some(path)
     }
 
-    /// If this runner was chosen for it, waits for the metrics of all runners, and makes k6 call handleSummary() with
-    /// them. Otherwise does nothing.
-    pub(super) async fn summarize_whole_test_if_chosen(&self) {
-        if !self.is_chosen_for_summary() {
-            return;
+    /// Makes the call of handleSummary() that is left to this runner, if there is one. Call this after its last report.
+    pub(super) async fn summarize_after_test(&self) {
+        if self.is_chosen_for_summary() {
+            self.summarize_whole_test().await;
+        } else if !self.is_any_chosen_for_summary() {
+            self.summarize_own_metrics().await;
         }
+    }
+
+    fn is_any_chosen_for_summary(&self) -> bool {
+        let messages = self.messages.borrow();
+        messages.plan.as_ref().is_some_and(|plan| {
+            plan.runner_for_summary.is_some() || !plan.runners_for_script_summaries.is_empty()
+        })
+    }
+
+    /// Calls handleSummary() as this runner's k6 would have, if it has not.
+    async fn summarize_own_metrics(&self) {
+        let Some(metrics) = self.own_metrics.take() else {
+            return;
+        };
+        let writes_files = true;
+        match self
+            .call_handle_summary(SummaryOf::ThisRunner, &metrics, writes_files)
+            .await
+        {
+            Ok(summary) => print_streams(&summary),
+            Err(error) => warn!("handleSummary() failed: {error:#}"),
+        }
+    }
+
+    /// Waits for the metrics of all runners, and makes k6 call handleSummary() with them.
+    async fn summarize_whole_test(&self) {
         let Some(metrics) = self.wait_for_merged_metrics().await else {
             warn!(
                 "handleSummary() does not run for the whole test, because tminus did not send the metrics"
             );
+            self.summarize_own_metrics().await;
             return;
         };
         info!("handleSummary() runs with the metrics of all runners");
@@ -109,8 +156,12 @@ impl Runner<'_> {
     async fn summarize_merged(&self, compressed_metrics: &str) -> Result<ScriptSummary> {
         let metrics_bytes = inflate(compressed_metrics, MAX_METRICS_BYTES)?;
         let metrics_json = String::from_utf8(metrics_bytes)?;
-        self.call_handle_summary(&metrics_json, self.writes_files_of_whole_test())
-            .await
+        self.call_handle_summary(
+            SummaryOf::AllRunners,
+            &metrics_json,
+            self.writes_files_of_whole_test(),
+        )
+        .await
     }
 
     /// Starts k6 again, only to call the script's handleSummary() with these metrics.
@@ -118,12 +169,14 @@ impl Runner<'_> {
     /// `writes_files`: whether k6 writes that function's files and `--summary-export`, at the paths that the user named.
     pub(super) async fn call_handle_summary(
         &self,
+        summary_of: SummaryOf,
         metrics_json: &str,
         writes_files: bool,
     ) -> Result<ScriptSummary> {
         // What setup() returned, as JSON.
         let setup_data = String::from_utf8(self.setup_data.borrow().clone())?;
         let input = WholeTest {
+            summary_of,
             metrics_of_all: metrics_json,
             // The script's groups and checks, in the order in which it reached them.
             paths_in_order: self.samples.metrics().groups.paths_in_order(),
@@ -135,7 +188,7 @@ impl Runner<'_> {
         };
         let mut variables = self.options.variables();
         for (name, value) in &mut variables {
-            if *name == "TMINUS_RUNNER" {
+            if *name == "TMINUS_RUNNER" && summary_of == SummaryOf::AllRunners {
                 // This lets the script distinguish this call from the one for a single runner.
                 *value = "all".to_owned();
             }
@@ -159,5 +212,21 @@ impl Runner<'_> {
             .publish_end(add_part_count, REPORT_TIMEOUT)
             .await;
         Ok(())
+    }
+}
+
+/// Prints what handleSummary() has returned for `stdout` and `stderr`. k6 has logged any exception.
+fn print_streams(summary: &ScriptSummary) {
+    let ScriptSummary::Files(files) = summary else {
+        return;
+    };
+    for (path, content) in files {
+        let bytes = content.bytes().unwrap_or_default();
+        // An error means that nobody reads the stream.
+        let _ = match path.as_str() {
+            "stdout" | "/dev/stdout" => io::stdout().write_all(&bytes),
+            "stderr" | "/dev/stderr" => io::stderr().write_all(&bytes),
+            _ => Ok(()),
+        };
     }
 }

@@ -9,6 +9,7 @@ use tokio::time::Instant;
 use tracing::{info, warn};
 
 use super::Runner;
+use super::abort_on_fail::remove_thresholds_that_cannot_abort;
 use crate::end::EndReason;
 use crate::end::decision::{End, EndFacts, decide_end};
 use crate::health::cpu_use_of_k6;
@@ -38,6 +39,9 @@ impl Runner<'_> {
         let result = self
             .has_started()
             .then(|| self.result(&k6_exit, last_sample_at));
+        if let Some(result) = &result {
+            self.keep_metrics_for_own_summary(result);
+        }
         let End { reason: end, exit_code, k6_errors } = decide_end(EndFacts {
             trigger,
             k6_exit,
@@ -83,8 +87,13 @@ impl Runner<'_> {
             report.result = packed_result;
         };
         // If nothing stopped the runner from outside, there is time to wait for the API server.
-        let has_ended_by_itself =
-            matches!(end, EndReason::K6Exited(_) | EndReason::Threshold(_) | EndReason::Overloaded);
+        let has_ended_by_itself = matches!(
+            end,
+            EndReason::K6Exited(_)
+                | EndReason::Threshold(_)
+                | EndReason::FailedThresholds
+                | EndReason::Overloaded
+        );
         let timeout = if has_ended_by_itself {
             TIMEOUT_AFTER_TEST
         } else {
@@ -163,6 +172,9 @@ impl Runner<'_> {
             result.setup_seconds += (end_of_teardown - result.load_seconds()).max(0.0);
         }
         self.leave_out_skipped_part(&mut result, k6_exit);
+        if self.options.settings.is_warm_up {
+            remove_thresholds_that_cannot_abort(&mut result, &self.test.thresholds);
+        }
         result
     }
 

@@ -95,11 +95,8 @@ impl LoadTest {
             &options.settings.thresholds,
             directory,
         );
-        if options.settings.is_warm_up {
-            // A cold target is expected to miss its goals, and the script's report is meant for the main test.
-            keep_only_aborting_thresholds(&mut script.options);
-            script.has_handle_summary = false;
-        }
+        // The script's report is meant for the main test.
+        script.has_handle_summary &= !options.settings.is_warm_up;
         let mut test = Self {
             setup: when_setup_runs(options, &script),
             is_only_runner: options.is_only_runner(),
@@ -137,6 +134,12 @@ impl LoadTest {
         }
         // This must come after the decision above, because it only looks at thresholds that the agent evaluates.
         test.learn_types_of_threshold_metrics(options)?;
+        test.check_thresholds(options)?;
+        if options.settings.is_warm_up {
+            // A cold target is expected to miss its goals.
+            keep_only_aborting_thresholds(&mut test.script.options);
+            test.thresholds = thresholds(&test.script.options);
+        }
         test.add_runner_name_to_summary_files()
             .map_err(cannot_run)?;
         Ok(test)
@@ -209,6 +212,7 @@ impl LoadTest {
         let container = Cgroup::of_this_container();
         MadeWith {
             k6_version: self.script.k6_version.clone(),
+            script: self.script.file_name.clone(),
             variables,
             cpu_limit: container.cpu_limit(),
             memory_limit: container.memory_limit(),

@@ -9,16 +9,15 @@ use std::time::Duration;
 
 use futures_util::FutureExt;
 use futures_util::future::{BoxFuture, Shared};
-use protocol::{ExitMeaning, Published, exit};
+use protocol::Published;
 use tokio::time::{Instant, sleep, timeout};
 use tracing::warn;
 
 use super::Runner;
 use crate::agent_options::Setup;
-use crate::end::EndReason;
 use crate::end::decision::TeardownEnd;
 use crate::k6::Api;
-use crate::k6::api::{FunctionError, INTERRUPTED, has_failed};
+use crate::k6::api::FunctionError;
 
 /// If the scheduler's announcement never comes, teardown() runs anyway, this long after the latest possible end of the
 /// load.
@@ -88,61 +87,6 @@ impl Runner<'_> {
         }
     }
 
-    /// Finds out why k6 ended its load early by itself, if a threshold with abortOnFail was the reason. k6 says so only
-    /// when it exits, but the scheduler has to stop the other runners now.
-    ///
-    /// `status`: k6's status after the load.
-    async fn threshold_that_ended_load(&self, status: u64) -> Option<EndReason> {
-        if status != INTERRUPTED || !self.k6.api.has_failed_threshold().await {
-            return None;
-        }
-        let mut thresholds = self.test.thresholds.iter();
-        let aborting = thresholds.find(|threshold| threshold.aborts_after.is_some())?;
-        // The agent's samples may lag behind k6's, or may already pass again.
-        let best_guess = format!("{} {}", aborting.selection.name, aborting.expression);
-        Some(EndReason::Threshold(self.failed_aborting_thresholds().unwrap_or(best_guess)))
-    }
-
-    /// Runs teardown() when its time has come, after k6 ended the load by itself with this `status`.
-    pub(super) async fn tear_down_after_others(&self, status: u64) {
-        match self.threshold_that_ended_load(status).await {
-            Some(end) => self.report_stopped_load(&end),
-            None => self.reporter.change(|report| {
-                report.awaits_teardown = true;
-                if has_failed(status) {
-                    report.failed_before_teardown = true;
-                    report.reason = Some("the script failed the test".to_owned());
-                }
-                // Neither a threshold nor the agent has interrupted k6, so the script has.
-                if status == INTERRUPTED {
-                    report.exit_code = Some(exit::SCRIPT_ABORTED);
-                    report.reason = Some("the script aborted the test".to_owned());
-                }
-            }),
-        }
-        self.wait_for_others().await;
-        self.run_teardown().await;
-    }
-
-    /// Reports that this runner generates no more load because of `end`, and waits to run teardown().
-    pub(super) fn report_stopped_load(&self, end: &EndReason) {
-        // The exit code of k6 is not known yet, and matters only after a signal.
-        let meaning = ExitMeaning::of(end.exit_code(0));
-        self.reporter.change(|report| {
-            if report.awaits_teardown {
-                // The load had ended before, for another reason.
-                return;
-            }
-            report.awaits_teardown = true;
-            report.failed_before_teardown = meaning.is_failure();
-            report.ended_by_threshold = Some(matches!(end, EndReason::Threshold(_)));
-            report.reason = end.explanation();
-            if matches!(end, EndReason::Overloaded) {
-                report.exit_code = Some(exit::OVERLOADED);
-            }
-        });
-    }
-
     /// Waits until the load of all runners is over. Returns at once if nobody is going to announce that.
     pub(super) async fn wait_for_others(&self) {
         let Some(plan) = self.messages.borrow().plan.clone() else {
@@ -195,11 +139,7 @@ impl Runner<'_> {
     }
 
     fn note_early_teardown(&self, reason: &str) {
-        let has_others = match &self.messages.borrow().plan {
-            Some(plan) => plan.runners > 1,
-            None => false,
-        };
-        if has_others {
+        if self.has_others() {
             let note = format!("teardown() did not wait for the other runners' load: {reason}");
             warn!("{note}");
             self.reporter

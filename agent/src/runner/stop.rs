@@ -1,6 +1,7 @@
 //! Stops k6 if it still runs when its runner must end, for example after a signal. k6 then has the time set by
 //! `--grace` to run teardown() and to write its summary.
 
+use std::convert::Infallible;
 use std::future::pending;
 
 use nix::sys::signal::Signal;
@@ -37,11 +38,23 @@ impl Runner<'_> {
         }
         tokio::select! {
             k6_exit = self.stop_gracefully(end, process, signals) => return k6_exit,
+            never = self.tell_others_to_stop(end) => match never {},
             () = self.wait_until(|messages| messages.kill) => {}
             () = self.wait_out_grace(end) => {}
         }
         self.k6.group.signal(Signal::SIGKILL);
         process.wait_for_end().await
+    }
+
+    /// If `end` also stops the other runners, reports it now, because k6's summary may take long.
+    async fn tell_others_to_stop(&self, end: &EndReason) -> Infallible {
+        if matches!(end, EndReason::Threshold(_) | EndReason::Overloaded) {
+            let awaits_teardown = false;
+            self.report_stopped_load(end, awaits_teardown);
+            // This returns only after an error, which the last report will meet too.
+            self.reporter.keep_publishing(self.messages.clone()).await;
+        }
+        pending().await
     }
 
     async fn wait_out_grace(&self, end: &EndReason) {
@@ -59,7 +72,8 @@ impl Runner<'_> {
     async fn stop_load_and_wait_for_others(&self, end: &EndReason) {
         let stopping = async {
             self.stop_load().await;
-            self.report_stopped_load(end);
+            let awaits_teardown = true;
+            self.report_stopped_load(end, awaits_teardown);
             pending().await
         };
         // After a signal, the pod is about to be killed. Without the store, no announcement can arrive. And a hung k6

@@ -4,14 +4,14 @@
 use std::fs::File;
 
 use chrono::Utc;
-use protocol::measurements::USUAL_STATS;
-use protocol::{Kind, Metric, RunnerResult};
-use serde_json::{Map, Value, json};
+use protocol::RunnerResult;
 use tracing::warn;
 
 use super::Runner;
 use crate::k6::named_files::name_in_files;
+use crate::k6::own_metrics::metrics_for_script;
 use crate::k6::results::runner_result;
+use crate::k6::whole_test::SummaryOf;
 use crate::metrics::TestTime;
 
 /// The runner that creates this file in the shared directory writes the summary.
@@ -24,9 +24,14 @@ impl Runner<'_> {
             return;
         }
         self.read_metric_types_from_script().await;
-        let metrics = metrics_for_script(&self.result_of_setup()).to_string();
+        // The test has not begun.
+        let seconds = 0.0;
+        let metrics = metrics_for_script(&self.result_of_setup(), seconds).to_string();
         let writes_files = true;
-        if let Err(error) = self.call_handle_summary(&metrics, writes_files).await {
+        if let Err(error) = self
+            .call_handle_summary(SummaryOf::AllRunners, &metrics, writes_files)
+            .await
+        {
             warn!("the summary of setup() cannot be written: {error:#}");
         }
     }
@@ -54,44 +59,5 @@ impl Runner<'_> {
             &self.test.script.options,
             TestTime { resumed_at: now, seen_over_after: 0.0 },
         )
-    }
-}
-
-/// The form in which the scheduler would send the metrics of all runners.
-fn metrics_for_script(result: &RunnerResult) -> Value {
-    let mut metrics = Map::new();
-    for (name, metric) in &result.metrics {
-        let name_without_tags = name.split('{').next().unwrap_or_default();
-        let unit = result
-            .units
-            .get(name_without_tags)
-            .map_or("default", String::as_str);
-        let (type_name, values) = type_and_values(metric, result.trend_stats.as_deref());
-        let mut entry = json!({"type": type_name, "contains": unit, "values": values});
-        for (expression, has_failed) in &metric.thresholds {
-            entry["thresholds"][expression] = json!({"ok": !has_failed});
-        }
-        metrics.insert(name.clone(), entry);
-    }
-    json!({"metrics": metrics, "root_group": result.root_group, "testRunDurationMs": 0})
-}
-
-fn type_and_values(metric: &Metric, trend_stats: Option<&[String]>) -> (&'static str, Value) {
-    let get = |field| metric.get(field).unwrap_or(0.0);
-    match metric.kind() {
-        // A test that has not begun has no rates.
-        Kind::Counter => ("counter", json!({"count": get("count"), "rate": 0})),
-        Kind::Gauge => {
-            ("gauge", json!({"value": get("value"), "min": get("min"), "max": get("max")}))
-        }
-        Kind::Rate => (
-            "rate",
-            json!({"rate": get("value"), "passes": get("passes"), "fails": get("fails")}),
-        ),
-        Kind::Trend => {
-            let names = trend_stats.map_or(USUAL_STATS.to_owned(), |names| names.join(","));
-            let value = |name: &str| json!(metric.statistic(name).unwrap_or(0.0));
-            ("trend", names.split(',').map(|name| (name, value(name))).collect())
-        }
     }
 }

@@ -39,7 +39,8 @@ impl Arrivals {
     /// `given_part`: the part of the script's load that this runner generates, such as 0.25. Defaults to the script's
     /// `executionSegment`, or else to the whole load.
     pub fn of_script(load: &ScriptLoad, given_part: Option<f64>) -> Self {
-        let part = given_part.or(load.share_of_segment()).unwrap_or(1.0);
+        let users_part = load.users_segment().map(|segment| segment.length());
+        let part = given_part.or(users_part).unwrap_or(1.0);
         let mut intervals = Vec::new();
         let mut start_time = f64::INFINITY;
         let mut has_ramp = false;

@@ -181,6 +181,19 @@ impl Executor {
         }
     }
 
+    /// Its average VUs or arrival rate, as a share of the highest. 1 unless it ramps.
+    pub fn average_of_peak(&self) -> f64 {
+        match self {
+            Self::RampingVus { start_vus, stages, .. } => {
+                average_of_peak(start_vus.unwrap_or(1), stages)
+            }
+            Self::RampingArrivalRate { start_rate, stages, .. } => {
+                average_of_peak(start_rate.unwrap_or(0), stages)
+            }
+            _ => 1.0,
+        }
+    }
+
     pub fn is_ramping_rate(&self) -> bool {
         matches!(self, Self::RampingArrivalRate { .. })
     }
@@ -275,6 +288,20 @@ fn peak_within(start: u64, stages: &[Stage], mut seconds_left: f64) -> f64 {
     peak
 }
 
+fn average_of_peak(start: u64, stages: &[Stage]) -> f64 {
+    let mut level = start as f64;
+    let mut area = 0.0;
+    let mut seconds = 0.0;
+    for stage in stages {
+        let target = stage.target.unwrap_or(0) as f64;
+        area += (level + target) / 2.0 * stage.seconds();
+        seconds += stage.seconds();
+        level = target;
+    }
+    let area_at_peak = seconds * peak_within(start, stages, seconds);
+    if area_at_peak > 0.0 { area / area_at_peak } else { 1.0 }
+}
+
 fn highest_target(stages: &[Stage]) -> Option<u64> {
     stages.iter().filter_map(|stage| stage.target).max()
 }
@@ -335,6 +362,19 @@ mod tests {
         ] {
             let expected = PlannedIterations { count, is_last_due_at_end };
             assert_eq!(executor.planned_iterations(), Some(expected), "{executor:?}");
+        }
+    }
+
+    #[test]
+    fn a_longer_ramp_has_a_lower_average() {
+        for (executor, expected) in [
+            (constant(30, "1s", "3s"), 1.0),
+            (ramp(&[("0s", 8), ("4s", 8)]), 1.0),
+            (ramp(&[("4s", 8), ("4s", 8)]), 0.75),
+            (ramp(&[("4s", 8), ("4s", 0)]), 0.5),
+            (ramp(&[("4s", 0)]), 1.0),
+        ] {
+            assert_eq!(executor.average_of_peak(), expected, "{executor:?}");
         }
     }
 

@@ -1,4 +1,4 @@
-//! A runner's k6 version, variables and resource limits, for comparing its result with others.
+//! A runner's script, k6 version, variables and resource limits, for comparing its result with others.
 
 use serde::{Deserialize, Serialize};
 
@@ -12,6 +12,9 @@ const MOST_VARIABLES: usize = 50;
 pub struct MadeWith {
     /// Such as `2.2.0`. Empty if it is unknown.
     pub k6_version: String,
+    /// The name of the script's file, without its directory. None if it is unknown.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub script: Option<String>,
     /// The names of the variables that the script gets with `-e`. Their values are omitted, because they may be secret.
     pub variables: Vec<String>,
     /// In thousandths of a CPU. None if there is no limit.
@@ -25,6 +28,7 @@ impl MadeWith {
     pub(super) fn clean(&mut self) {
         self.variables.truncate(MOST_VARIABLES);
         clean_texts([&mut self.k6_version]);
+        clean_texts(self.script.as_mut());
         clean_texts(&mut self.variables);
         self.cpu_limit = self.cpu_limit.map(clean_count);
         self.memory_limit = self.memory_limit.map(clean_count);

@@ -46,7 +46,7 @@ impl PlannedScenario {
 }
 
 impl ScriptLoad {
-    /// What a runner should do in each scenario.
+    /// What a runner should do in each scenario, if its agent sets the execution segment.
     ///
     /// - `part`: the part of the script's load that is generated, such as 0.25.
     /// - `runners`: how many runners share that part. k6 deals it out in whole VUs, so only the sum of their plans is
@@ -54,27 +54,49 @@ impl ScriptLoad {
     pub fn plan(&self, part: f64, runners: u32) -> Vec<PlannedScenario> {
         let mut plans = Vec::new();
         for load in &self.scenarios {
-            let iterations = load.executor.planned_iterations();
-            let is_last_due_at_end = iterations.is_some_and(|planned| planned.is_last_due_at_end);
-            let mut scenario = Scenario {
-                start: load.start_seconds,
-                planned_seconds: load.executor.planned_seconds(),
-                planned: load.iterations(),
-                looping_vus: (!load.has_rate()).then(|| load.most_vus() as f64),
-                ..Scenario::default()
-            };
-            let share = match self.share_of_segment() {
-                Some(users_segment) if runners == 1 => users_segment,
-                _ => load.share_in_part(part) / f64::from(runners),
-            };
-            scenario.scale_plan(share);
-            if is_last_due_at_end {
-                scenario.due_at_end = 1.0 / f64::from(runners);
-            }
-            let patience_seconds = load.patience_seconds();
-            plans.push(PlannedScenario { load: load.clone(), scenario, patience_seconds, share });
+            let mut plan = load.plan_share(load.share_in_part(part) / f64::from(runners));
+            plan.scenario.due_at_end /= f64::from(runners);
+            plans.push(plan);
         }
         plans
+    }
+
+    /// What a runner should do in each scenario, if it generates the whole load, or the user's own execution segment.
+    pub fn plan_as_written(&self) -> Vec<PlannedScenario> {
+        let Some(segment) = self.users_segment() else {
+            return self.plan(1.0, 1);
+        };
+        let mut plans = Vec::new();
+        for load in &self.scenarios {
+            let all_vus = load.most_vus();
+            let mut plan = load.plan_share(segment.own_vus(all_vus) as f64 / all_vus as f64);
+            if let Some(all_iterations) = load.iterations() {
+                let own_iterations = segment.own_iterations(all_iterations as u64, all_vus);
+                plan.scenario.planned = Some(own_iterations as f64);
+            }
+            plans.push(plan);
+        }
+        plans
+    }
+}
+
+impl ScenarioLoad {
+    fn plan_share(&self, share: f64) -> PlannedScenario {
+        let mut scenario = Scenario {
+            start: self.start_seconds,
+            planned_seconds: self.executor.planned_seconds(),
+            planned: self.iterations(),
+            looping_vus: (!self.has_rate()).then(|| self.most_vus() as f64),
+            average_of_peak: Some(self.executor.average_of_peak()),
+            ..Scenario::default()
+        };
+        scenario.scale_plan(share);
+        let iterations = self.executor.planned_iterations();
+        if iterations.is_some_and(|planned| planned.is_last_due_at_end) {
+            scenario.due_at_end = 1.0;
+        }
+        let patience_seconds = self.patience_seconds();
+        PlannedScenario { load: self.clone(), scenario, patience_seconds, share }
     }
 }
 
@@ -113,7 +135,12 @@ mod tests {
         for (options, part, expected) in [
             (json!({}), None, planned(1.0)),
             (json!({"vus": 2, "iterations": 5}), None, planned(5.0)),
-            (json!({"iterations": 5, "executionSegment": "1/4:1/2"}), None, planned(1.25)),
+            (json!({"iterations": 5, "executionSegment": "1/4:1/2"}), None, planned(0.0)),
+            (
+                json!({"vus": 4, "iterations": 10, "executionSegment": "0:3/10"}),
+                None,
+                planned(3.0),
+            ),
             (
                 json!({"iterations": 6, "executionSegment": "0:1"}),
                 Some((1.0, 2)),
@@ -133,10 +160,11 @@ mod tests {
             (json!({"scenarios": {"b": by_time}}), None, None),
             (Value::Null, None, None),
         ] {
-            let (load, runners) = part.unwrap_or((1.0, 1));
-            let plans = ScriptLoad::of_options(&options)
-                .plan(load, runners)
-                .into_iter();
+            let script = ScriptLoad::of_options(&options);
+            let plans = match part {
+                Some((load, runners)) => script.plan(load, runners).into_iter(),
+                None => script.plan_as_written().into_iter(),
+            };
             let load =
                 PlannedLoad::of(&plans.map(|plan| (plan.load.name, plan.scenario)).collect());
             let load = load.map(|load| (load.iterations, load.has_other_scenarios));

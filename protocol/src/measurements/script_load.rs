@@ -7,6 +7,7 @@ use serde::Deserialize;
 use serde_json::Value;
 
 use super::executor::{DEFAULT_GRACE, Executor, Seconds, Stage};
+use super::segment::Segment;
 
 /// The name of the scenario of a script without `scenarios`.
 const DEFAULT_SCENARIO: &str = "default";
@@ -18,6 +19,8 @@ pub struct ScriptLoad {
     pub scenarios: Vec<ScenarioLoad>,
     /// The option `executionSegment`, such as `1/4:1/2`.
     pub segment: Option<String>,
+    /// The option `executionSegmentSequence`, such as `0,1/4,1/2,1`.
+    segment_sequence: Option<String>,
 }
 
 /// The load of one scenario. All numbers are those of the whole script, and not of a runner's part.
@@ -39,6 +42,7 @@ struct LoadOptions {
     duration: Option<Seconds>,
     stages: Option<Vec<Stage>>,
     execution_segment: Option<String>,
+    execution_segment_sequence: Option<String>,
 }
 
 /// The options that all executors have.
@@ -64,7 +68,11 @@ impl ScriptLoad {
             let executor = options.executor_of_shortcuts();
             scenarios.push(ScenarioLoad::new(DEFAULT_SCENARIO, Timing::default(), executor));
         }
-        Self { scenarios, segment: options.execution_segment }
+        Self {
+            scenarios,
+            segment: options.execution_segment,
+            segment_sequence: options.execution_segment_sequence,
+        }
     }
 
     /// Whether any scenario starts iterations at its own rate, no matter how long responses take.
@@ -86,6 +94,12 @@ impl ScriptLoad {
     pub fn most_vus(&self) -> Option<u64> {
         let vus = self.scenarios.iter().map(ScenarioLoad::most_vus);
         vus.reduce(u64::saturating_add)
+    }
+
+    /// Whether any scenario plans a number of iterations. None if the load is unknown.
+    pub fn plans_iterations(&self) -> Option<bool> {
+        let plans = self.scenarios.iter().map(ScenarioLoad::iterations);
+        plans.map(|count| count.is_some()).reduce(|a, b| a || b)
     }
 
     /// The iterations of all scenarios together. None if any scenario runs as many as it can, or if the load is unknown.
@@ -138,10 +152,9 @@ impl ScriptLoad {
         Duration::try_from_secs_f64(first_iteration).ok()
     }
 
-    /// The part of the load that the option `executionSegment` makes k6 generate: 0.25 for `1/4:1/2`.
-    pub(super) fn share_of_segment(&self) -> Option<f64> {
-        let (from, to) = self.segment.as_ref()?.split_once(':')?;
-        Some(fraction(to)? - fraction(from)?)
+    /// The part of the load that the option `executionSegment` makes k6 generate.
+    pub(super) fn users_segment(&self) -> Option<Segment> {
+        Segment::parse(self.segment.as_ref()?, self.segment_sequence.as_deref())
     }
 }
 
@@ -228,14 +241,6 @@ pub fn vus_in_part(all_vus: f64, part: f64) -> f64 {
     } else {
         (share_of_other_vus - 1e-9).ceil().abs()
     }
-}
-
-/// Reads `1/4` or `1`.
-fn fraction(text: &str) -> Option<f64> {
-    let (numerator, denominator) = text.split_once('/').unwrap_or((text, "1"));
-    let dividend: f64 = numerator.parse().ok()?;
-    let divisor: f64 = denominator.parse().ok()?;
-    Some(dividend / divisor)
 }
 
 #[cfg(test)]

@@ -106,8 +106,9 @@ fn rounded(value: f64) -> f64 {
     format!("{value:.3e}").parse().unwrap_or(value)
 }
 
-/// `95` for the statistic `p(95)`. None if it is not a percentile.
+/// `95` for the statistic `p(95)`. None if it is not a percentile, or not one from 0 to 100.
 pub fn percent_of(statistic: &str) -> Option<f64> {
     let number = statistic.strip_prefix("p(")?.strip_suffix(')')?;
-    number.trim().parse().ok()
+    let percent = number.trim().parse().ok()?;
+    (0.0..=100.0).contains(&percent).then_some(percent)
 }

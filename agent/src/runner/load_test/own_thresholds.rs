@@ -3,6 +3,7 @@
 use std::io;
 
 use program::K6Command;
+use protocol::Condition;
 use serde_json::Value;
 use tracing::warn;
 
@@ -61,6 +62,23 @@ impl LoadTest {
             }
             remove_thresholds(&mut self.script.options, &name);
             self.thresholds = thresholds(&self.script.options);
+        }
+        Ok(())
+    }
+
+    /// Fails if a threshold can never be evaluated. k6 does not see those of `--threshold`, and before v2, it accepts a
+    /// percentile such as `p(999)`.
+    pub(super) fn check_thresholds(&self, options: &RunOptions) -> Result<(), EndReason> {
+        for Threshold { selection, expression, .. } in &self.thresholds {
+            // With several scripts, a `--threshold` may be meant for another one's metric of the same name.
+            let has_one_script = options.script.is_none();
+            let kind = self.known_metrics.kind(&selection.metric);
+            if let Some(condition) = Condition::parse(expression)
+                && let Some(mistake) = condition.mistake(kind.filter(|_| has_one_script))
+            {
+                let threshold = format!("{} {expression}", selection.name);
+                return Err(EndReason::WrongThreshold { threshold, mistake });
+            }
         }
         Ok(())
     }

@@ -7,7 +7,15 @@ use crate::k6::script_facts::Script;
 impl LoadTest {
     /// Whether k6 keeps running after the test until it gets a signal, because the agent still needs its API.
     pub(super) fn waits_after_load(&self) -> bool {
-        self.agent_runs_teardown() || self.keeps_data_of_late_setup()
+        self.agent_runs_teardown() || self.keeps_data_of_late_setup() || self.may_abort_others()
+    }
+
+    /// Whether k6 may end its load early, and so that of the other runners. Only its API shows that at once, because k6
+    /// exits only after its outputs and handleSummary().
+    fn may_abort_others(&self) -> bool {
+        let mut thresholds = self.thresholds.iter();
+        let has_abort_on_fail = thresholds.any(|threshold| threshold.aborts_after.is_some());
+        (self.script.uses_abort || has_abort_on_fail) && !self.is_only_runner
     }
 
     /// Whether k6 leaves teardown() to the agents, which hold it back until the load of all runners is over.

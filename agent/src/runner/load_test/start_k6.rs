@@ -32,7 +32,7 @@ impl LoadTest {
         let metrics_with_thresholds = selections(&self.script.options);
         let mut scenarios = match Part::of_runner(options) {
             Some(part) => self.script.load.plan(part.load.share(), part.runners),
-            None => self.script.load.plan(1.0, 1),
+            None => self.script.load.plan_as_written(),
         };
         if options.settings.stop_after.is_some() {
             for plan in &mut scenarios {
