@@ -3,6 +3,7 @@
 
 mod command_line;
 pub mod comments;
+mod encoding;
 pub mod find_k6;
 pub mod guessed_k6;
 pub mod k6_command;
@@ -18,6 +19,7 @@ pub mod terminal_text;
 pub mod units;
 
 pub use command_line::{USAGE_EXIT_CODE, options};
+pub use encoding::decode_text;
 pub use k6_command::{Action, K6Command};
 pub use log_commands::without_commands;
 pub use logging::{Output, log, warn_if_it_lasts, warn_of_runner, warn_once};

@@ -3,6 +3,7 @@
 mod given_options;
 mod limit_options;
 mod local_options;
+mod results_option;
 mod script_position;
 mod setup_options;
 mod test_options;
@@ -21,6 +22,7 @@ pub use limit_options::LimitOptions;
 pub use local_options::{
     CommandRuns, InCommand, LocalOptions, LocalScript, name_in_command, name_of_test,
 };
+pub use results_option::UnparsedOptions;
 pub use script_position::{hint_for_flags_of_k6, with_script_before_baseline};
 pub use setup_options::{Destination, SetupOptions};
 pub use test_options::TestOptions;

@@ -1,7 +1,8 @@
-//! The program's commands, one per file. The exceptions are `find_limit.rs`, `job.rs`, `job_end.rs`, `rules.rs` and
-//! `stages.rs`, which contain code that several commands share.
+//! The program's commands, one per file. The exceptions are `before_load.rs`, `find_limit.rs`, `job.rs`, `job_end.rs`,
+//! `rules.rs` and `stages.rs`, which contain code that several commands share.
 
 mod abort;
+mod before_load;
 mod find_limit;
 mod job;
 mod job_end;
@@ -14,6 +15,7 @@ mod start;
 mod status;
 
 pub use abort::abort;
+pub use before_load::check_writable;
 pub use local::{K6Call, local};
 pub use run::run;
 pub use setup::setup;

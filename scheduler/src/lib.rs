@@ -10,18 +10,19 @@ mod machine;
 #[cfg(test)]
 mod released;
 
-use std::ffi::OsStr;
+use std::ffi::{OsStr, OsString};
 use std::path::Path;
 use std::process::ExitCode;
-use std::{env, io};
+use std::{env, fs, io};
 
 use clap::CommandFactory;
 use model::Error;
 use program::terminal;
-use results::ExitReason;
+use results::{ExitReason, OutputDirectory};
 
 use cli::{
-    Cli, Command, OPTIONS_WITHOUT_EFFECT, hint_for_flags_of_k6, with_script_before_baseline,
+    Cli, Command, OPTIONS_WITHOUT_EFFECT, UnparsedOptions, hint_for_flags_of_k6,
+    with_script_before_baseline,
 };
 use commands::K6Call;
 
@@ -46,6 +47,9 @@ pub async fn main() -> ExitCode {
     };
     // `--baseline` takes any number of files, so clap would take a script after it for one of them.
     let arguments = with_script_before_baseline(words.into_iter());
+    if k6_call.is_none() {
+        remove_earlier_results(&arguments);
+    }
     let subcommand = arguments.get(1);
     // After `run` or `local`, an unknown option is usually a k6 flag. The hint says where to put those.
     let hint_for_unknown_option = subcommand.and_then(hint_for_flags_of_k6);
@@ -73,6 +77,17 @@ pub async fn main() -> ExitCode {
         Command::Abort(options) => commands::abort(&options.backend, &options.why).await,
     };
     exit_code(command_result)
+}
+
+/// Clears `--results` before anything can fail. Only a file that is also a `--baseline` stays.
+fn remove_earlier_results(arguments: &[OsString]) {
+    let words = arguments.get(1..).unwrap_or_default();
+    let options = UnparsedOptions { words, variable: env::var_os };
+    if let Some(path) = options.results_of_new_run() {
+        let baselines = options.possible_baselines().into_iter();
+        let needed = Vec::from_iter(baselines.flat_map(fs::canonicalize));
+        report::remove_earlier_results(&OutputDirectory::named_by_user(path), &needed);
+    }
 }
 
 /// Prints the error if there is one.

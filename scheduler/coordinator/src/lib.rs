@@ -90,6 +90,8 @@ pub struct Run<P> {
     pub rules: Option<String>,
     /// The cut that the main test's runners must make (`--skip-first`).
     pub skip_first: Option<Duration>,
+    /// Whether the main test must plan a number of iterations (`--min-load`).
+    pub needs_planned_iterations: bool,
     quorum: Quorum,
     signals: Signals,
     /// When this program received the first signal to stop.
@@ -123,6 +125,7 @@ impl<P: Backend> Run<P> {
             supervisor: None,
             rules: None,
             skip_first: None,
+            needs_planned_iterations: false,
             quorum,
             signals,
             stopped_at: None,

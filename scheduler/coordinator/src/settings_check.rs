@@ -1,8 +1,9 @@
-//! What users must know before the start about how the runners apply `--warm-up` and `--skip-first`.
+//! What users must know before the start about how the runners apply `--warm-up`, `--skip-first` and
+//! `--min-load`.
 
 use std::time::Duration;
 
-use model::{Error, GroupedRunners, Runner, StageKind, Status, Waiting};
+use model::{Error, GroupedRunners, Runner, StageKind, Status, Waiting, check};
 use protocol::measurements::RampFoot;
 use protocol::{Feature, Report, SKIP_VARIABLE};
 
@@ -28,23 +29,47 @@ pub fn warnings_of_warm_up(runners: &[Runner]) -> Vec<String> {
     warnings.lines()
 }
 
-/// Fails if a runner of this stage shows that the main test would not leave out the time `skipped`.
+/// Fails if a runner of this stage shows that the main test would not leave out the time `skipped`, or have nothing
+/// left.
 pub fn check_cut(runners: &[Runner], kind: StageKind, skipped: Duration) -> Result<(), Error> {
-    // The stage of `--warm-up` has the main test's agent, but not its settings.
-    let has_agent_of_main_test = matches!(kind, StageKind::Main | StageKind::AddedWarmUp);
+    if !has_script_of_main_test(kind) {
+        return Ok(());
+    }
     for (runner, report) in prepared(runners) {
         let is_too_old = report.lacks(Feature::WarmUp) && !skipped.is_zero();
         let has_other_cut = !report.lacks(Feature::ReportedCut) && report.skipped != skipped;
-        let why = if is_too_old && has_agent_of_main_test {
+        let why = if is_too_old {
             format!("it has tminus-agent {}, and needs 0.7 or later", report.version)
         } else if has_other_cut && kind == StageKind::Main {
             format!("start its agent with {SKIP_VARIABLE}={}", humantime::format_duration(skipped))
+        } else if let Some(planned) = report.planned_duration
+            && planned <= skipped
+            && !skipped.is_zero()
+        {
+            let planned = humantime::format_duration(planned);
+            format!("its script ends after {planned}: skip less, or run it for longer")
         } else {
             continue;
         };
         return Err(Error::Usage(format!("{} cannot apply --skip-first: {why}", runner.name)));
     }
     Ok(())
+}
+
+/// Fails if the runners of this stage show that `--min-load` would have nothing to count.
+pub fn check_planned_iterations(runners: &[Runner], kind: StageKind) -> Result<(), Error> {
+    let may_plan_iterations =
+        prepared(runners).any(|(_, report)| report.plans_iterations != Some(false));
+    check(
+        may_plan_iterations || !has_script_of_main_test(kind),
+        "--min-load cannot be evaluated, because no scenario plans its iterations: use an arrival rate or a number \
+         of iterations, or a threshold such as 'iterations: rate>100'",
+    )
+}
+
+/// The stage of `--warm-up` has the main test's agent and script, but not its settings.
+fn has_script_of_main_test(kind: StageKind) -> bool {
+    matches!(kind, StageKind::Main | StageKind::AddedWarmUp)
 }
 
 /// The runners that have read their test, with their reports.
@@ -86,6 +111,36 @@ mod tests {
                 .unwrap_or_default();
             assert!(mistake.contains(expected), "{mistake}");
             assert_eq!(mistake.is_empty(), expected.is_empty(), "{version} {kind:?}: {mistake}");
+        }
+    }
+
+    fn ready(change: impl FnOnce(&mut Report)) -> Runner {
+        let mut report = Report::new(&StageName::main(), &"a".into());
+        change(&mut report);
+        Runner::new(&"a".into(), Some(Arc::new(report)), Status::Ready)
+    }
+
+    #[test]
+    fn a_cut_that_leaves_nothing_is_refused_even_before_the_warm_up() {
+        for (seconds, is_refused) in [(None, false), (Some(31), false), (Some(30), true)] {
+            let runner = ready(|report| report.planned_duration = seconds.map(Duration::from_secs));
+            let checked = check_cut(&[runner], StageKind::AddedWarmUp, Duration::from_secs(30));
+            assert_eq!(checked.is_err(), is_refused, "{seconds:?}");
+        }
+    }
+
+    #[test]
+    fn min_load_is_refused_if_no_script_plans_iterations() {
+        for (plans, kind, is_refused) in [
+            ([Some(false), Some(false)], StageKind::Main, true),
+            ([Some(false), Some(false)], StageKind::AddedWarmUp, true),
+            ([Some(false), Some(false)], StageKind::OwnWarmUp, false),
+            ([Some(false), Some(true)], StageKind::Main, false),
+            ([Some(false), None], StageKind::Main, false),
+        ] {
+            let runners = plans.map(|plans| ready(|report| report.plans_iterations = plans));
+            let checked = check_planned_iterations(&runners, kind);
+            assert_eq!(checked.is_err(), is_refused, "{plans:?} {kind:?}");
         }
     }
 }

@@ -96,6 +96,12 @@ impl<P: Backend> Run<P> {
             }
             let has_enough_runners = self.decide_on_start(&mut gathering)?;
             if has_enough_runners {
+                if self.needs_planned_iterations {
+                    settings_check::check_planned_iterations(
+                        &self.outcome.runners,
+                        self.outcome.kind,
+                    )?;
+                }
                 repeated_numbers::warnings(&self.outcome)
                     .into_iter()
                     .for_each(warn_once);

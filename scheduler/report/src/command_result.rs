@@ -125,9 +125,15 @@ fn move_first_test(directory: &OutputDirectory) -> Result<()> {
 }
 
 impl CommandResult {
-    pub fn new(name: String, end: CommandEnd, tests: Vec<TestOfCommand>) -> Self {
+    /// `refusal`: why tminus kept a k6 in the command from running, if it did.
+    pub fn new(
+        name: String,
+        end: CommandEnd,
+        refusal: Option<String>,
+        tests: Vec<TestOfCommand>,
+    ) -> Self {
         let judged = Vec::from_iter(tests.iter().map(|test| test.judged));
-        Self { name, findings: judge_command(end, &judged), tests }
+        Self { name, findings: judge_command(end, refusal, &judged), tests }
     }
 
     pub fn verdict(&self) -> Verdict {
@@ -139,7 +145,9 @@ impl CommandResult {
         let [test] = &self.tests[..] else {
             return false;
         };
-        test.judged.verdict.exit_code() == self.verdict().exit_code() && test.json.is_object()
+        let has_refusal = matches!(self.findings[..], [CommandFinding::RefusedK6 { .. }]);
+        let has_same_code = test.judged.verdict.exit_code() == self.verdict().exit_code();
+        has_same_code && test.json.is_object() && !has_refusal
     }
 
     fn sentence(&self) -> String {
@@ -183,7 +191,11 @@ impl CommandResult {
             CommandFinding::NoTest => format!(
                 "the command ended without starting `k6`. If it did start one: {K6_IS_OUT_OF_REACH}"
             ),
-            CommandFinding::K6OutOfReach => K6_IS_OUT_OF_REACH.to_owned(),
+            CommandFinding::RefusedK6 { reason, .. } => reason.clone(),
+            CommandFinding::RefusedTest { test } => format!(
+                "the command exited with 0, but tminus refused {}",
+                self.tests[*test].heading()
+            ),
             CommandFinding::FailedBeforeTest(_) => {
                 "the command failed before its first test".to_owned()
             }

@@ -40,6 +40,7 @@ mod verdict;
 mod warnings;
 
 // The directory with the files of a result.
+mod earlier_results;
 mod result_files;
 // The result of a command that starts k6, such as `make load`.
 pub mod command_result;
@@ -54,6 +55,7 @@ use results::{OutputDirectory, Summary};
 use serde_json::Value;
 use tracing::warn;
 
+pub use earlier_results::remove_earlier_results;
 pub use html::PAGE_RENEWED_EVERY;
 pub use obstacle_text::target_note_text;
 pub use result_files::{HTML_REPORT_FILE, remove_old, write_live, write_trial};

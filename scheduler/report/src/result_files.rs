@@ -128,12 +128,20 @@ fn write(directory: &OutputDirectory, name: &str, content: &str) -> Result<()> {
 /// Fails if the directory is behind a symbolic link that [`OutputDirectory`] refuses to follow.
 pub fn remove_old(directory: &OutputDirectory) -> io::Result<()> {
     directory.check()?;
-    let path = directory.path();
+    for name in old_files(&directory.path()) {
+        // If this fails, the next result still replaces the file.
+        let _ = directory.remove(name);
+    }
+    Ok(())
+}
+
+/// The names of the files that an earlier run may have written to this directory.
+pub(crate) fn old_files(path: &Path) -> Vec<&'static str> {
     // Every `summary.json` from tminus has this key.
     let is_result_of_tminus = file_contains(&path.join(JSON), "\"tminus\"");
     // Every HTML report from tminus links to this style sheet.
     let is_page_of_tminus = file_contains(&path.join(HTML_REPORT_FILE), STYLES_FILE);
-    let old_files = if is_result_of_tminus {
+    if is_result_of_tminus {
         // `script_files::DIRECTORY` contains the files that the script's handleSummary() returned.
         vec![HTML_REPORT_FILE, STYLES_FILE, JUNIT, JSON, MARKDOWN, script_files::DIRECTORY]
     } else if is_page_of_tminus {
@@ -141,12 +149,7 @@ pub fn remove_old(directory: &OutputDirectory) -> io::Result<()> {
         vec![HTML_REPORT_FILE, STYLES_FILE]
     } else {
         Vec::new()
-    };
-    for name in old_files {
-        // If this fails, the next result still replaces the file.
-        let _ = directory.remove(name);
     }
-    Ok(())
 }
 
 /// False if the file does not exist.

@@ -1,11 +1,14 @@
 //! The results of earlier runs, to compare a result with.
 
-use std::fs;
+use std::collections::BTreeSet;
 use std::path::Path;
 use std::time::Duration;
 
 use protocol::ProtocolCounts;
 use serde_json::{Value, json};
+
+use crate::ScenarioRow;
+use crate::history::saved_summary;
 
 /// How many earlier runs it takes to know how much results usually vary.
 pub const ENOUGH_RUNS: usize = 3;
@@ -35,15 +38,10 @@ impl Baseline {
 
     /// Reads a file that the user chose.
     pub fn read(path: &str) -> Result<Self, String> {
-        let json = fs::read(path).map_err(|error| error.to_string())?;
-        let summary: Value = serde_json::from_slice(&json).map_err(|error| error.to_string())?;
-        if !summary["metrics"].is_object() {
-            return Err("it is not a summary.json from an earlier run".to_owned());
-        }
-        let has_several_tests = summary["tminus"]["tests"][1].is_object();
-        if has_several_tests {
-            let files = Path::new(path).with_file_name("test-*/summary.json");
-            return Err(format!("it only lists the tests of a command: use {}", files.display()));
+        let path = Path::new(path);
+        let summary = saved_summary::read_file(path)?;
+        if let Some(mistake) = why_not_comparable(&summary, path) {
+            return Err(mistake);
         }
         Ok(Self { summary, is_chosen_by_user: true, is_of_other_test: false })
     }
@@ -55,6 +53,15 @@ impl Baseline {
     /// Whether this is a result of the test with this name.
     pub fn is_of_test(&self, name: &str) -> bool {
         self.summary["tminus"]["subject"] == name
+    }
+
+    pub(super) fn has_other_scripts(&self, scripts: &BTreeSet<String>) -> bool {
+        saved_summary::are_other_scripts(&saved_summary::scripts(&self.summary), scripts)
+    }
+
+    /// Empty before 0.7, and for k6's own files.
+    pub(super) fn scenarios(&self) -> Vec<ScenarioRow> {
+        saved_summary::scenarios(&self.summary)
     }
 
     /// The metrics of one of this run's several scripts. None if it has no such script.
@@ -105,12 +112,72 @@ impl Baseline {
         Some(tminus_fields["interleaved"] == true)
     }
 
-    /// Whether this is the result of this test's stage with this name and `--skip-first`. k6's own files name no stage.
+    /// Whether this is the result of this test's stage with this name and `--skip-first`.
     pub fn is_of_part(&self, stage: &str, skipped: Duration) -> bool {
-        let fields = &self.summary["tminus"];
-        let skipped_before = fields["skippedSeconds"].as_f64().unwrap_or(0.0);
-        !self.is_of_other_test
-            && fields["stage"].as_str().is_none_or(|name| name == stage)
-            && skipped_before == skipped.as_secs_f64()
+        let skipped_before = self.summary["tminus"]["skippedSeconds"]
+            .as_f64()
+            .unwrap_or(0.0);
+        self.is_of_stage(stage) && skipped_before == skipped.as_secs_f64()
+    }
+
+    /// Whether this is the result of this test's stage with this name. k6's own files name no stage.
+    pub fn is_of_stage(&self, stage: &str) -> bool {
+        let stage_before = self.summary["tminus"]["stage"].as_str();
+        !self.is_of_other_test && stage_before.is_none_or(|name| name == stage)
+    }
+
+    /// Whether this is the result of a `--find-limit` in which some load held.
+    pub fn has_limit(&self) -> bool {
+        self.summary["tminus"]["limit"]["holds"].is_number()
+    }
+}
+
+/// Why no run could be compared with the content of this file. None if one could.
+fn why_not_comparable(summary: &Value, path: &Path) -> Option<String> {
+    const FILE_THAT_IS_MEANT: &str =
+        "use the summary.json in the --results of an earlier run, or k6's --summary-export";
+    let Some(metrics) = summary["metrics"].as_object() else {
+        return Some(format!("it is not the result of a run: {FILE_THAT_IS_MEANT}"));
+    };
+    let is_measured = |metric: &Value| {
+        ["rate", "value", "p(95)"]
+            .iter()
+            .any(|name| metric[name].is_number())
+    };
+    if summary["tminus"]["tests"][1].is_object() {
+        let files = path.with_file_name("test-*/summary.json");
+        Some(format!("it only lists the tests of a command: use {}", files.display()))
+    } else if metrics.values().any(|metric| metric["values"].is_object()) {
+        Some(format!("it comes from a script's handleSummary(): {FILE_THAT_IS_MEANT}"))
+    } else if !metrics.values().any(is_measured) {
+        Some("it has no metrics: choose a run that has generated load".to_owned())
+    } else if saved_summary::threw_throughout(summary) {
+        Some("its script threw exceptions throughout: choose another run".to_owned())
+    } else {
+        None
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_file_that_would_compare_nothing_is_refused() {
+        let iterations = json!({"iterations": {"count": 10, "rate": 5}});
+        for (summary, expected) in [
+            (json!({"metrics": iterations}), ""),
+            (json!({"metrics": iterations, "tminus": {"iterationsThatThrew": 1}}), ""),
+            (json!({"metrics": iterations, "tminus": {"iterationsThatThrew": 10}}), "threw"),
+            (json!({"metrics": {"iterations": {"values": {"rate": 5}}}}), "handleSummary()"),
+            (json!({"metrics": {}, "tminus": {"tests": [{}, {}]}}), "old/test-*/summary.json"),
+            (json!({"metrics": {}, "tminus": {"stage": "main"}}), "no metrics"),
+            (json!({"metrics": {"cpu": [1, 2]}}), "no metrics"),
+            (json!([1]), "not the result"),
+        ] {
+            let mistake = why_not_comparable(&summary, Path::new("old/summary.json"));
+            assert_eq!(mistake.is_none(), expected.is_empty(), "{summary}");
+            assert!(mistake.unwrap_or_default().contains(expected), "{summary}");
+        }
     }
 }

@@ -1,5 +1,6 @@
 //! The findings about a command such as `make load`, in which each `k6 run` is a test.
 
+use program::posing::K6_IS_OUT_OF_REACH;
 use protocol::exit;
 use serde::{Deserialize, Serialize};
 
@@ -36,8 +37,15 @@ pub enum CommandFinding {
     Stopped(String),
     /// It exited with 0, but a run without a test must not pass.
     NoTest,
-    /// k6 refused to run, because it was started past tminus.
-    K6OutOfReach,
+    /// tminus kept a k6 from running, for this reason. `code` is the command's, unless that is 0.
+    RefusedK6 {
+        reason: String,
+        code: u8,
+    },
+    /// It exited with 0, although tminus refused a test for what was asked of it.
+    RefusedTest {
+        test: usize,
+    },
     FailedBeforeTest(u8),
     Failed(u8),
     /// It exited with 0, although a test did not pass the gates that the user gave to tminus. The command can ignore
@@ -61,9 +69,10 @@ impl CommandFinding {
             Self::CannotRun { was_found: true, .. } => ExitReason::Runner(exit::CANNOT_RUN),
             Self::CannotRun { was_found: false, .. } => ExitReason::Runner(exit::NOT_FOUND),
             Self::Stopped(_) => ExitReason::Aborted,
-            Self::NoTest => ExitReason::WrongUsage,
-            Self::K6OutOfReach => ExitReason::Runner(exit::WRONG_CONFIGURATION),
-            Self::FailedBeforeTest(code) | Self::Failed(code) => ExitReason::Runner(code),
+            Self::NoTest | Self::RefusedTest { .. } => ExitReason::WrongUsage,
+            Self::RefusedK6 { code, .. } | Self::FailedBeforeTest(code) | Self::Failed(code) => {
+                ExitReason::Runner(code)
+            }
             Self::IgnoredGate { reason, .. } => reason,
             Self::IgnoredFailure { .. } | Self::DoubtfulTest { .. } => return Severity::Warning,
         };
@@ -77,7 +86,16 @@ impl Verdict {
     }
 }
 
-pub fn judge_command(end: CommandEnd, tests: &[JudgedTest]) -> Vec<CommandFinding> {
+/// `refusal`: why tminus kept a k6 in the command from running, if it has noticed that.
+pub fn judge_command(
+    end: CommandEnd,
+    refusal: Option<String>,
+    tests: &[JudgedTest],
+) -> Vec<CommandFinding> {
+    if let (CommandEnd::Exited(code), Some(reason)) = (&end, refusal) {
+        let code = if *code == 0 { exit::WRONG_CONFIGURATION } else { *code };
+        return vec![CommandFinding::RefusedK6 { reason, code }];
+    }
     let failure = match end {
         CommandEnd::CannotRun { was_found, error } => {
             CommandFinding::CannotRun { was_found, error }
@@ -85,7 +103,9 @@ pub fn judge_command(end: CommandEnd, tests: &[JudgedTest]) -> Vec<CommandFindin
         CommandEnd::Stopped(signal) => CommandFinding::Stopped(signal),
         CommandEnd::Exited(code) if tests.is_empty() => match code {
             0 => CommandFinding::NoTest,
-            exit::WRONG_CONFIGURATION => CommandFinding::K6OutOfReach,
+            exit::WRONG_CONFIGURATION => {
+                CommandFinding::RefusedK6 { reason: K6_IS_OUT_OF_REACH.to_owned(), code }
+            }
             _ => CommandFinding::FailedBeforeTest(code),
         },
         CommandEnd::Exited(0) => return hidden_by_success(tests),
@@ -101,6 +121,9 @@ fn hidden_by_success(tests: &[JudgedTest]) -> Vec<CommandFinding> {
         match judged.verdict {
             Verdict::Passed => {}
             Verdict::Doubtful => findings.push(CommandFinding::DoubtfulTest { test }),
+            Verdict::Failed(reason) if reason.exit_code() == exit::USAGE => {
+                findings.push(CommandFinding::RefusedTest { test });
+            }
             Verdict::Failed(_) if judged.has_passed_gates => {
                 findings.push(CommandFinding::IgnoredFailure { test });
             }
@@ -128,11 +151,22 @@ mod tests {
             (0, vec![gated(threshold), gated(crash)], Failed(crash)),
             (2, vec![gated(threshold)], Failed(ExitReason::Runner(2))),
             (3, vec![test(Passed)], Failed(ExitReason::Runner(3))),
+            (0, vec![test(Failed(ExitReason::WrongUsage))], Failed(ExitReason::WrongUsage)),
             (0, vec![], Failed(ExitReason::WrongUsage)),
             (1, vec![], Failed(ExitReason::Runner(1))),
         ] {
-            let findings = judge_command(CommandEnd::Exited(code), &tests);
+            let findings = judge_command(CommandEnd::Exited(code), None, &tests);
             assert_eq!(Verdict::of_command(&findings), expected, "{code} {tests:?}");
+        }
+    }
+
+    #[test]
+    fn a_refused_k6_fails_the_command() {
+        let passed = JudgedTest { verdict: Verdict::Passed, has_passed_gates: true };
+        for (code, expected) in [(0, exit::WRONG_CONFIGURATION), (2, 2)] {
+            let refusal = Some("it has a path".to_owned());
+            let findings = judge_command(CommandEnd::Exited(code), refusal, &[passed]);
+            assert_eq!(Verdict::of_command(&findings).exit_code(), expected);
         }
     }
 }

@@ -1,14 +1,18 @@
 //! Compares a stage's result with earlier runs (`--baseline`). With `--baseline-fail`, a metric that got too much worse
 //! fails the run.
 
+mod throughput;
+
 use protocol::clean::clean_text;
 use protocol::{Attempts, Kind, Protocol, duration_metric};
 
 use crate::baseline::{ENOUGH_RUNS, can_be_judged_by};
 use crate::difference::{ComparedMetric, Difference, EarlierValues, Worse};
 use crate::history::Baselines;
+use crate::history::same_plan::is_same_plan;
 use crate::unit::Unit;
 use crate::{Baseline, Demand, Finding, Group, MergedResult, Obstacle, RequestRow, Summary};
+use throughput::{Rates, rates_while_sending};
 
 /// If the latency changed by more than this share, but there are only few earlier runs, a note warns that the change
 /// may be chance.
@@ -19,7 +23,7 @@ const COMPARED_RATES: [(&str, Worse); 11] = [
     ("http_reqs", Worse::Lower),
     ("http_req_failed", Worse::Higher),
     ("iterations", Worse::Lower),
-    ("checks", Worse::Lower),
+    ("checks", Worse::MoreFailures),
     ("browser_http_req_failed", Worse::Higher),
     ("grpc_streams", Worse::Lower),
     ("grpc_streams_msgs_received", Worse::Lower),
@@ -32,7 +36,7 @@ const COMPARED_RATES: [(&str, Worse); 11] = [
 const COMPARED_BY_SCRIPT: [(&str, &str, Worse); 3] = [
     ("http_req_duration", "p(95)", Worse::Higher),
     ("http_req_failed", "rate", Worse::Higher),
-    ("checks", "rate", Worse::Lower),
+    ("checks", "rate", Worse::MoreFailures),
 ];
 
 /// How many request names are compared at most.
@@ -60,6 +64,11 @@ pub(super) fn compare(
 ) -> Comparison {
     let mut runs = Vec::from_iter(&baselines.runs);
     runs.retain(|run| run.is_of_part(&summary.stage, summary.merged.skipped()));
+    // The user may have chosen runs with another plan. They count only if there is nothing else.
+    let has_same_plan = runs.iter().any(|run| may_have_same_plan(run, summary));
+    if has_same_plan {
+        runs.retain(|run| may_have_same_plan(run, summary));
+    }
     let has_baseline_fail = allowed_change.is_some();
     let mut findings = Vec::from_iter(unused_runs(baselines, runs.len(), has_baseline_fail));
     let other_kind = Some(!summary.is_interleaved);
@@ -73,8 +82,11 @@ pub(super) fn compare(
     if runs.is_empty() {
         return Comparison { differences: Vec::new(), findings };
     }
+    if has_baseline_fail && !has_same_plan {
+        findings.push(Finding::BaselineOfOtherLoad);
+    }
 
-    let mut differences = compare_totals(&summary.merged, &runs, allowed_change);
+    let mut differences = compare_totals(summary, &runs, has_same_plan, allowed_change);
     let mut lost = lost_metrics(&summary.merged, &runs);
     for script in &summary.scripts {
         let runs_of_script =
@@ -93,6 +105,7 @@ pub(super) fn compare(
         findings.extend(doubt(&differences, runs.len()));
     } else if can_be_judged_by(&runs) {
         findings.extend(failures(&differences, lost));
+        findings.extend(excused_regression(&differences));
         findings.extend(doubt(&differences, runs.len()));
     } else {
         // With too few earlier runs, a worse number may be chance.
@@ -105,11 +118,28 @@ pub(super) fn compare(
         {
             findings.push(Finding::PossibleRegression { difference, runs });
         }
+        findings.extend(excused_regression(&differences));
         for difference in &mut differences {
             difference.fails = false;
         }
     }
     Comparison { differences, findings }
+}
+
+fn may_have_same_plan(run: &Baseline, summary: &Summary) -> bool {
+    let skipped = summary.merged.skipped();
+    is_same_plan(&run.scenarios(), &summary.scenarios, skipped) != Some(false)
+}
+
+/// The first number that passes only because of bad earlier runs. None if another one is a regression anyway.
+fn excused_regression(differences: &[Difference]) -> Option<Finding> {
+    if differences.iter().any(|difference| difference.fails) {
+        return None;
+    }
+    let excused = differences
+        .iter()
+        .find(|difference| difference.is_excused)?;
+    Some(Finding::ExcusedRegression(excused.clone()))
 }
 
 /// Says why some or all earlier runs are not compared. `usable`: how many of the `baselines` are.
@@ -141,13 +171,23 @@ fn failures(differences: &[Difference], lost: Vec<String>) -> Vec<Finding> {
 
 /// Compares what all runners measured together.
 fn compare_totals(
-    merged: &MergedResult,
+    summary: &Summary,
     runs: &[&Baseline],
+    has_same_plan: bool,
     allowed_change: Option<f64>,
 ) -> Vec<Difference> {
+    let merged = &summary.merged;
     let mut differences = Vec::new();
-    for compared in compared_metrics(merged) {
-        differences.extend(compare_metric(compared, merged, runs, allowed_change));
+    for mut compared in compared_metrics(merged) {
+        if merged.kind(&compared.metric) != Some(Kind::Counter) {
+            differences.extend(compare_metric(compared, merged, runs, allowed_change));
+            continue;
+        }
+        if !has_same_plan {
+            // Another plan sends at another rate, however fast the target is.
+            compared.worse = Worse::Neither;
+        }
+        differences.extend(compare_counter(compared, summary, runs, allowed_change));
     }
     // `http_req_failed` is among the metrics above.
     for protocol in [Protocol::WebSocket, Protocol::Grpc, Protocol::Browser] {
@@ -161,6 +201,21 @@ fn compare_totals(
         }
     }
     differences
+}
+
+/// None if this run or all earlier ones have no samples of the metric.
+fn compare_counter(
+    compared: ComparedMetric,
+    summary: &Summary,
+    runs: &[&Baseline],
+    allowed_change: Option<f64>,
+) -> Option<Difference> {
+    match rates_while_sending(&compared.metric, summary, runs) {
+        Some(Rates { now, before }) if now > 0.0 && !before.is_empty() => {
+            Some(Difference::new(compared, now, before, allowed_change))
+        }
+        _ => compare_metric(compared, &summary.merged, runs, allowed_change),
+    }
 }
 
 /// `runs`: this script's part of the earlier runs.

@@ -31,6 +31,9 @@ pub struct Difference {
     pub meaning: Meaning,
     /// Whether the number is so much worse that it fails the run.
     pub fails: bool,
+    /// Whether it would fail the run if some of the earlier runs had not been bad too.
+    #[serde(skip)]
+    pub is_excused: bool,
 }
 
 /// A number's values in the earlier runs.
@@ -72,6 +75,8 @@ pub enum Meaning {
 pub(super) enum Worse {
     Higher,
     Lower,
+    /// The number is a share of successes. It is judged by the rest, because a fall from 100% to 92% is not small.
+    MoreFailures,
     /// Neither direction is known to be worse. Such a number is shown, but never fails the run.
     Neither,
 }
@@ -82,10 +87,20 @@ impl Worse {
         let is_higher = now > before;
         let is_worse = match self {
             Self::Higher => is_higher,
-            Self::Lower => !is_higher,
+            Self::Lower | Self::MoreFailures => !is_higher,
             Self::Neither => return Meaning::Different,
         };
         if is_worse { Meaning::Worse } else { Meaning::Better }
+    }
+
+    /// How much a number has changed, as a share of the earlier value.
+    fn size_of_change(self, now: f64, before: f64) -> f64 {
+        let divisor = if self == Self::MoreFailures { 1.0 - before } else { before };
+        (now - before).abs() / divisor.max(MIN_DIVISOR)
+    }
+
+    fn is_worse(self, now: f64, before: f64) -> bool {
+        now != before && self.meaning_of(now, before) == Meaning::Worse
     }
 }
 
@@ -113,17 +128,21 @@ impl Difference {
         let median = median(&before);
         let change = (now - median) / median.max(MIN_DIVISOR);
 
-        let is_worse_than_all = match compared.worse {
-            Worse::Higher => now > highest,
-            Worse::Lower => now < lowest,
-            Worse::Neither => false,
+        let worse = compared.worse;
+        let is_too_much_worse_than = |earlier: &f64| {
+            let size = worse.size_of_change(now, *earlier);
+            worse.is_worse(now, *earlier) && allowed_change.is_some_and(|allowed| size > allowed)
         };
-        let exceeds_allowed_change =
-            allowed_change.is_some_and(|allowed_change| change.abs() > allowed_change);
+        let is_worse_than_all = before.iter().all(|earlier| worse.is_worse(now, *earlier));
+        let fails = is_worse_than_all && is_too_much_worse_than(&median);
+        let good_runs = before
+            .iter()
+            .filter(|earlier| is_too_much_worse_than(earlier));
+        let is_excused = !fails && 2 * good_runs.count() >= before.len();
         let is_in_range = lowest <= now && now <= highest;
         // A single earlier run has no range to be outside of.
         let is_outside = before.len() > 1 && !is_in_range;
-        let is_negligible = change.abs() < SMALLEST_CHANGE;
+        let is_negligible = worse.size_of_change(now, median) < SMALLEST_CHANGE;
         let stands_out = is_outside && !is_negligible;
         let meaning = if stands_out {
             compared.worse.meaning_of(now, median)
@@ -139,7 +158,8 @@ impl Difference {
             points: None,
             is_outside,
             meaning,
-            fails: is_worse_than_all && exceeds_allowed_change,
+            fails,
+            is_excused,
         }
     }
 }
@@ -155,7 +175,7 @@ mod tests {
 
     #[test]
     fn only_what_is_worse_than_all_earlier_runs_fails() {
-        use Worse::{Higher, Lower, Neither};
+        use Worse::{Higher, Lower, MoreFailures, Neither};
         let allowed_change = Some(0.1);
         for (metric, statistic, worse, now, before, fails) in [
             ("http_req_duration", "p(95)", Higher, 115.0, vec![100.0], true),
@@ -167,10 +187,34 @@ mod tests {
             ("http_reqs", "rate", Lower, 200.0, vec![100.0], false),
             ("http_req_failed", "rate", Higher, 0.0005, vec![0.0], false),
             ("http_req_failed", "rate", Higher, 0.005, vec![0.0], true),
+            ("checks", "rate", MoreFailures, 0.9995, vec![1.0], false),
+            ("checks", "rate", MoreFailures, 0.995, vec![1.0], true),
+            ("checks", "rate", MoreFailures, 0.79, vec![0.8], false),
+            ("checks", "rate", MoreFailures, 0.77, vec![0.8], true),
+            ("checks", "rate", MoreFailures, 1.0, vec![0.8], false),
         ] {
             let compared = ComparedMetric { metric: metric.to_owned(), statistic, worse };
             let difference = Difference::new(compared, now, before, allowed_change);
             assert_eq!(difference.fails, fails, "{difference:?}");
+        }
+    }
+
+    #[test]
+    fn bad_earlier_runs_excuse_a_regression_but_do_not_hide_it() {
+        for (now, before, is_excused) in [
+            (650.0, vec![150.0, 800.0, 150.0, 150.0], true),
+            (650.0, vec![150.0, 800.0], true),
+            (650.0, vec![150.0, 800.0, 800.0, 150.0], true),
+            (200.0, vec![150.0, 800.0, 150.0], false),
+            // One good run is as unusual as one bad run.
+            (650.0, vec![150.0, 640.0, 660.0], false),
+            // This one fails.
+            (900.0, vec![150.0, 800.0, 150.0], false),
+        ] {
+            let metric = "http_req_duration".to_owned();
+            let compared = ComparedMetric { metric, statistic: "p(95)", worse: Worse::Higher };
+            let difference = Difference::new(compared, now, before, Some(0.5));
+            assert_eq!(difference.is_excused, is_excused, "{difference:?}");
         }
     }
 }

@@ -2,6 +2,8 @@
 
 mod level;
 mod past_run;
+pub(crate) mod same_plan;
+pub(crate) mod saved_summary;
 mod test_id;
 
 use std::collections::BTreeSet;
@@ -44,6 +46,19 @@ impl From<Vec<Baseline>> for Baselines {
 }
 
 impl History {
+    /// Fails if the `--history` directory can neither give earlier runs nor keep this one. Call this before the test.
+    pub fn check(options: &ResultOptions) -> io::Result<()> {
+        let Some(path) = &options.history else {
+            return Ok(());
+        };
+        let directory = options.output_directory(path.clone());
+        // A build may get a history only to compare with.
+        if read_runs(&directory)?.is_empty() {
+            directory.check_writable()?;
+        }
+        Ok(())
+    }
+
     /// Reads the results in the `--history` directory. If that fails, warns and continues without a history.
     pub fn of_options(options: &ResultOptions) -> Self {
         let Some(path) = &options.history else {
@@ -73,7 +88,7 @@ impl History {
         if options.baselines.is_empty() {
             self.comparable_runs(&TestId::of(test_name), stage, load)
         } else {
-            options.baselines.clone().into()
+            chosen_runs(options, load).into()
         }
     }
 
@@ -85,7 +100,9 @@ impl History {
         let newest_first = self.runs.iter().rev().filter(|run| run.stage == stage);
         for run in newest_first {
             if run.test != *test {
-                other_test.get_or_insert(&run.test_name);
+                other_test.get_or_insert(run.test_name.clone());
+            } else if run.has_other_scripts(&load.scripts) {
+                other_test.get_or_insert(Vec::from_iter(run.scripts()).join(", "));
             } else if let Some(mismatch) = run.mismatch(load) {
                 mismatches.insert(mismatch);
             } else {
@@ -94,15 +111,14 @@ impl History {
         }
         if comparable.is_empty() {
             if mismatches.is_empty() {
-                mismatches.extend(other_test.map(|name| Mismatch::OtherTest(clean_text(name))));
+                mismatches.extend(other_test.map(|name| Mismatch::OtherTest(clean_text(&name))));
             }
             return Baselines { runs: Vec::new(), ruled_out: Vec::from_iter(mismatches) };
         }
+        // A run that does not name its scripts may have had others.
+        keep_only_if_enough(&mut comparable, |run| run.scripts() == load.scripts);
         // A run that fell short of its plan may have been overloaded, and would set the bar too low.
-        let is_complete = |run: &&PastRun| run.status() == RunStatus::Passed;
-        if comparable.iter().copied().filter(is_complete).count() >= ENOUGH_RUNS {
-            comparable.retain(is_complete);
-        }
+        keep_only_if_enough(&mut comparable, |run| run.status() == RunStatus::Passed);
         let latest = comparable.iter().take(RUNS_IN_BASELINE);
         Vec::from_iter(latest.map(|run| Baseline::from_history(run.summary.clone()))).into()
     }
@@ -125,6 +141,27 @@ impl History {
     }
 }
 
+/// The runs of `--baseline`. Those of other scripts are compared only if there is nothing else, and no gate.
+fn chosen_runs(options: &ResultOptions, load: &LoadToCompare) -> Vec<Baseline> {
+    let is_of_other_script = |run: &Baseline| run.has_other_scripts(&load.scripts);
+    let mut runs = options.baselines.clone();
+    if options.baseline_fail.is_some() || !runs.iter().all(is_of_other_script) {
+        for run in &mut runs {
+            if is_of_other_script(run) {
+                run.mark_as_other_test();
+            }
+        }
+    }
+    runs
+}
+
+/// Removes the other runs, unless too few would be left to compare with.
+fn keep_only_if_enough(runs: &mut Vec<&PastRun>, is_preferred: impl Fn(&PastRun) -> bool) {
+    if runs.iter().filter(|run| is_preferred(run)).count() >= ENOUGH_RUNS {
+        runs.retain(|run| is_preferred(run));
+    }
+}
+
 /// Reads all results in a directory, whatever their names, and ignores other files. Creates the directory if it is
 /// missing, as it is before the first run.
 fn read_runs(directory: &OutputDirectory) -> io::Result<Vec<PastRun>> {
@@ -133,8 +170,7 @@ fn read_runs(directory: &OutputDirectory) -> io::Result<Vec<PastRun>> {
     for file in fs::read_dir(directory.path())? {
         let path = file?.path();
         if path.extension().unwrap_or_default() == "json"
-            && let Ok(json) = fs::read(&path)
-            && let Ok(summary) = serde_json::from_slice(&json)
+            && let Ok(summary) = saved_summary::read_file(&path)
             && let Some(run) = PastRun::read(summary)
         {
             runs.push(run);
@@ -171,7 +207,17 @@ mod tests {
         let same = || json!({});
         let made = |made: u64| json!({"load": {"planned": 100, "made": made}});
         let other_test = || json!({"subject": "Job cart in old"});
+        let of_script = |name: &str| json!({"tested": {"scripts": [name]}});
+        let own = || of_script("shop.js");
         for (runs, made_now, used, ruled_out) in [
+            (vec![own(), same(), of_script("cart.js")], 100, 2, vec![]),
+            (vec![own(), own(), own(), same()], 100, 3, vec![]),
+            (
+                vec![of_script("cart.js")],
+                100,
+                0,
+                vec![Mismatch::OtherTest("cart.js".to_owned())],
+            ),
             (vec![], 100, 0, vec![]),
             (vec![json!({"stage": "warm-up"})], 100, 0, vec![]),
             (vec![same(), other_test()], 100, 1, vec![]),
@@ -198,7 +244,8 @@ mod tests {
                 History { directory: None, runs: runs.iter().cloned().map(run).collect() };
             let rows = json!([{"name": "shop", "planned": 100, "completed": made_now}]);
             let scenarios = serde_json::from_value(rows).expect("they are scenarios");
-            let load = LoadToCompare { scenarios, ..LoadToCompare::default() };
+            let scripts = BTreeSet::from(["shop.js".to_owned()]);
+            let load = LoadToCompare { scripts, scenarios, ..LoadToCompare::default() };
             let found = history.comparable_runs(&TestId::of("Job shop in new"), "main", &load);
             assert_eq!((found.runs.len(), found.ruled_out), (used, ruled_out), "{runs:?}");
         }

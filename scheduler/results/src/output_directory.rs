@@ -93,6 +93,13 @@ impl OutputDirectory {
         Ok(())
     }
 
+    /// Creates the directory if it does not exist, and fails if no file can be created in it.
+    pub fn check_writable(&self) -> io::Result<()> {
+        let name = format!(".tminus-{:08x}", rand::random::<u32>());
+        self.create_file(&name)?;
+        self.remove(&name)
+    }
+
     /// Creates an empty file in this directory, and replaces an existing file or link of that name.
     pub fn create_file(&self, name: &str) -> io::Result<File> {
         let directory = self.open(IfMissing::Create)?;

@@ -6,7 +6,7 @@ use std::time::Duration;
 use clap::builder::{PathBufValueParser, TypedValueParser};
 use clap::{ArgGroup, Args};
 use program::Output;
-use protocol::AddedThreshold;
+use protocol::{AddedThreshold, Condition, built_in_kind};
 
 use crate::is_about_target;
 use crate::thresholds::parse_threshold;
@@ -39,7 +39,7 @@ pub struct ResultOptions {
     pub baseline_fail: Option<f64>,
     /// A threshold in addition to the script's own, such as 'http_req_duration: p(95)<500'. It applies to all runners
     /// together, and can be repeated. With --observe, 'target_restarts: count==0' fails the test if the target restarts
-    #[arg(long = "threshold", value_name = "METRIC: CONDITION", value_delimiter = '\n', value_parser = parse_threshold)]
+    #[arg(long = "threshold", value_name = "METRIC: CONDITION", value_delimiter = '\n', value_parser = parse_workable_threshold)]
     pub thresholds: Vec<AddedThreshold>,
     /// Exit with 99 if a script's runners together complete less than this percentage of its planned iterations
     #[arg(long, value_name = "PERCENT", value_parser = parse_share)]
@@ -81,6 +81,17 @@ impl ResultOptions {
             Some(results) => results.other_directory(path),
             None => OutputDirectory::named_by_user(path),
         }
+    }
+}
+
+/// Also refuses a threshold that can never be evaluated. Only the runners know the types of the script's own metrics.
+fn parse_workable_threshold(text: &str) -> Result<AddedThreshold, String> {
+    let threshold = parse_threshold(text)?;
+    let kind = built_in_kind(&threshold.metric);
+    let condition = Condition::parse(&threshold.expression);
+    match condition.and_then(|condition| condition.mistake(kind)) {
+        Some(mistake) => Err(mistake),
+        None => Ok(threshold),
     }
 }
 

@@ -76,6 +76,8 @@ impl BuildServer {
 pub struct RunMetadata {
     /// The hosts that got requests. A host is missing if the script gave all requests to it a name other than the URL.
     pub hosts: Vec<String>,
+    /// The names of the scripts' files. Empty if a runner does not know its own.
+    pub scripts: BTreeSet<String>,
     /// The versions of k6. Runners may have different ones.
     pub k6_versions: BTreeSet<String>,
     /// The names of the script's environment variables. Their values are left out, because they may be secrets.
@@ -108,6 +110,7 @@ impl RunMetadata {
             .collect();
         let mut metadata = Self {
             hosts: hosts(live_metrics),
+            scripts: script_files(runners),
             cpu_limit: common_limit(&environments, |environment| environment.cpu_limit),
             memory_limit: common_limit(&environments, |environment| environment.memory_limit),
             pipeline,
@@ -121,6 +124,16 @@ impl RunMetadata {
         }
         metadata
     }
+}
+
+/// The names of the scripts' files. Empty if a runner does not know its own.
+pub(crate) fn script_files(runners: &[RunnerResult]) -> BTreeSet<String> {
+    // A partial result says nothing about the runner's environment.
+    let environments = runners
+        .iter()
+        .filter_map(|runner| runner.made_with.as_ref());
+    let names = environments.map(|environment| environment.script.clone());
+    Option::from_iter(names).unwrap_or_default()
 }
 
 /// The hosts in the names of the requests. If the script does not name a request, its name is its URL, as in `GET

@@ -40,7 +40,11 @@ impl Verdict {
 
     pub fn of_search(search: &Search) -> Self {
         let mut severities = vec![Severity::Failure(search.exit_reason())];
-        if !search.history_ruled_out.is_empty() {
+        let is_excused = search
+            .difference
+            .as_ref()
+            .is_some_and(|limit| limit.is_excused);
+        if is_excused || !search.history_ruled_out.is_empty() {
             severities.push(Severity::Warning);
         }
         Self::of_severities(severities)

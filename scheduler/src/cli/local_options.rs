@@ -93,7 +93,7 @@ impl LocalOptions {
 
     pub fn settings_of(&self, stage: &Stage) -> StageSettings {
         match (&self.before.warm_up, stage.kind) {
-            (Some(warm_up), StageKind::AddedWarmUp) => warm_up.clone(),
+            (Some(warm_up), StageKind::AddedWarmUp) => self.test.settings_of_warm_up(warm_up),
             _ => self.test.settings(),
         }
     }

@@ -32,4 +32,9 @@ impl TestOptions {
             ..StageSettings::default()
         }
     }
+
+    /// What the agents of `--warm-up` have to know. They get the thresholds only to find a mistake before any load.
+    pub fn settings_of_warm_up(&self, warm_up: &StageSettings) -> StageSettings {
+        StageSettings { thresholds: self.settings().thresholds, ..warm_up.clone() }
+    }
 }

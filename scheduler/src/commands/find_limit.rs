@@ -24,6 +24,7 @@ use results::search::{
 use results::{Baseline, Difference, ExitReason, OutputDirectory, Summary, compare_limit};
 use tokio::time::Instant;
 
+use super::before_load::check_baselines_of_search;
 use super::stages::{RunEnd, directory_of_stage};
 use crate::cli::{LimitOptions, TestOptions};
 use trial::{TrialRun, failure_of_run};
@@ -66,6 +67,7 @@ pub async fn find_limit(
     options: SearchOptions,
     run_test: impl AsyncFn(TestOptions, Rc<dyn Supervisor>, &str) -> Result<RunEnd, Error>,
 ) -> Result<Search, Error> {
+    check_baselines_of_search(&options.test.result, limit::search_json::STAGE)?;
     if options.test.result.min_load.is_some() {
         warn_once("--find-limit ignores --min-load: it has its own rules for when a load holds");
     }
@@ -309,10 +311,8 @@ where
         // The history groups results by test and stage. Searches have a stage name of their own, so that they are
         // compared only with other searches.
         let stage = limit::search_json::STAGE;
-        // A search has no single load, so earlier searches are not filtered by its size.
-        let is_interleaved = self.search.is_interleaved();
         let skipped = self.search.skipped;
-        let load = LoadToCompare { is_interleaved, skipped, ..LoadToCompare::default() };
+        let load = LoadToCompare::of_search(&self.search);
         let Baselines { runs: mut baselines, ruled_out } =
             history.baselines(options, &self.search.test_name, stage, &load);
         baselines.retain(|baseline| baseline.is_of_part(stage, skipped));

@@ -26,6 +26,7 @@ use program::posing::mistake_with_container;
 use results::search::Search;
 use results::{ExitReason, OutputDirectory, Summary, Verdict};
 
+use super::before_load::{check_directories, check_target_thresholds};
 use super::find_limit::{SearchOptions, find_limit};
 use super::stages::{RunEnd, start_stages};
 use crate::cli::{CommandRuns, LocalOptions};
@@ -39,8 +40,11 @@ pub async fn local(mut options: LocalOptions) -> Result<ExitReason, Error> {
     // Reject an invalid `--min-runners` before creating anything.
     Quorum::new(&options.test.stage, runner_count(&options)?)?;
     let directory = prepare_directories(&mut options);
+    check_before_start(&options, &directory)?;
+    check_directories(&options.test.result)?;
+    let is_observed = false;
+    check_target_thresholds(&options.test.result, is_observed)?;
     if let Some(command) = options.users_command() {
-        check_before_start(&options, &directory)?;
         let shared = CommandDirectory::create(&directory.path())?;
         // If the command is k6 itself, each runner starts it.
         if !is_k6_itself(command, &shared).await

@@ -16,6 +16,7 @@ use program::terminal::{print, print_error_line};
 use program::units::{bytes_text, counted};
 use results::ExitReason;
 
+use super::before_load::{check_directories, check_target_thresholds};
 use super::find_limit::{SearchOptions, find_limit};
 use super::job::{JobStart, accept_missing_cluster, end_unstarted_jobs, start_jobs};
 use super::stages::{RunEnd, prepare_results};
@@ -43,6 +44,8 @@ pub async fn run(options: RunOptions) -> Result<ExitReason, Error> {
         print(&yaml.join("---\n"));
         return Ok(ExitReason::Passed);
     }
+    check_directories(&options.test.result)?;
+    check_target_thresholds(&options.test.result, options.target.is_wanted())?;
     let mut scripts = Vec::new();
     for manifest in manifests {
         let mut package = None;
@@ -374,7 +377,9 @@ impl JobInCluster {
 
 fn add_warm_up(manifest: &mut Manifest, options: &RunOptions) -> Result<(), Error> {
     match &options.before.warm_up {
-        Some(warm_up) => manifest.add_warm_up(&options.job, warm_up),
+        Some(warm_up) => {
+            manifest.add_warm_up(&options.job, &options.test.settings_of_warm_up(warm_up))
+        }
         None => Ok(()),
     }
 }

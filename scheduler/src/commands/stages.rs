@@ -9,7 +9,7 @@ use kubernetes::observe::Observation;
 use model::{Error, Outcome, Stage, StageKind, on_file};
 use program::terminal::print_error_line;
 use program::warn_once;
-use protocol::{Feature, RunMessage, ScriptSummary, StageName};
+use protocol::{RunMessage, ScriptSummary, StageName};
 use results::history::{History, LoadToCompare};
 use results::{
     Assessment, Context, ExitReason, Finding, OutputDirectory, Pipeline, ResultOptions,
@@ -18,6 +18,7 @@ use results::{
 };
 use tokio::time::timeout;
 
+use super::before_load::check_gates;
 use crate::live_page;
 
 /// How long to try to tell waiting runners that they will not start. The API server may be unreachable.
@@ -69,10 +70,9 @@ pub async fn start_stages(
     wait: bool,
     target: &Observation,
 ) -> Result<RunEnd, Error> {
-    if options.has_threshold_on_target() && !target.is_wanted() {
-        warn_once("a threshold on target_restarts needs --observe, so this test cannot pass");
-    }
+    check_gates(run, options, stages, target)?;
     run.skip_first = options.skip_first;
+    run.needs_planned_iterations = options.min_load.is_some() && wait;
     // Remove an earlier run's results. `prepare_results` does that only for stages that are known in advance.
     for stage in stages {
         if let Some(directory) = results_directory(options, &stage.name, run.backend.names(stage)) {
@@ -305,17 +305,7 @@ fn context<'a>(
     history: &History,
     earlier_stages: &'a [Rc<Summary>],
 ) -> Context<'a> {
-    let load = LoadToCompare {
-        scenarios: assessment.scenarios.clone(),
-        vus: vus_to_compare(assessment),
-        failed_share: assessment
-            .merged
-            .live_metrics
-            .protocols
-            .highest_failed_share(assessment.merged.value("http_req_failed", "rate")),
-        is_interleaved: outcome.is_interleaved(),
-        skipped: assessment.merged.skipped(),
-    };
+    let load = LoadToCompare::of_stage(outcome, assessment);
     // Find the earlier runs to compare this one with.
     let baselines = history.baselines(options, &outcome.test_name, &outcome.stage, &load);
     let pipeline = Pipeline::of_environment();
@@ -333,19 +323,6 @@ fn context<'a>(
         context.thresholds = &options.thresholds;
     }
     context
-}
-
-/// The total number of VUs. If a script does not plan a fixed number of iterations, its run is compared only with
-/// earlier runs that had about as many VUs.
-///
-/// `None` if a runner's agent never reports planned iterations. Its script may then use
-/// an arrival rate, where the number of VUs depends on the target's speed and does not identify the load.
-fn vus_to_compare(assessment: &Assessment) -> Option<f64> {
-    let mut results = assessment.results.iter();
-    if results.any(|result| result.lacks(Feature::PlannedLoad)) {
-        return None;
-    }
-    assessment.merged.value("vus_max", "max")
 }
 
 /// Writes the result of a stage that did not start because the last of the `earlier` ones failed.

@@ -10,6 +10,7 @@ use program::terminal::print_error_line;
 use protocol::StageName;
 use results::ExitReason;
 
+use super::before_load::check_directories;
 use super::job::{JobStart, end_unstarted_jobs, start_jobs};
 use super::rules::Rules;
 use super::stages::{prepare_results, start_stages};
@@ -17,6 +18,7 @@ use crate::cli::StartOptions;
 use crate::machine::Machine;
 
 pub async fn start(options: StartOptions) -> Result<ExitReason, Error> {
+    check_directories(&options.test.result)?;
     prepare_results(&options.test.result, &options.stages)?;
     // Without `--wait`, tminus exits after the start, and would not see a runner fail.
     let aborts_others = options.test.stage.on_lost == Others::Abort

@@ -28,6 +28,7 @@ use super::runner_files::runner_files;
 use super::runner_logs::RunnerOutput;
 use super::script_lines::ScriptLines;
 use crate::cli::{LocalOptions, LocalScript, name_of_test};
+use crate::commands::check_writable;
 
 /// The run's ID, which is the name of its subdirectory in the directory that the agents share. It can be constant,
 /// because each `tminus local` creates its own shared directory.
@@ -158,7 +159,7 @@ pub fn print_log_directory(runner_count: usize, directory: &OutputDirectory) {
     print_error_line(format_args!("{runners}, with their logs in {}", directory.path().display()));
 }
 
-/// Fails if there is no agent, or no place for the logs or the results. Returns the agent's absolute path.
+/// Fails if there is no agent, or no place for the logs. Returns the agent's absolute path.
 pub fn check_before_start(
     options: &LocalOptions,
     log_directory: &OutputDirectory,
@@ -168,11 +169,7 @@ pub fn check_before_start(
     // If there is no such file, report that before creating anything.
     fs::metadata(&agent_path).map_err(agent_error(&agent_path))?;
 
-    // If the results cannot be written, the user should know that before the test.
     check_writable(log_directory, "--dir")?;
-    if let Some(results) = &options.test.result.results {
-        check_writable(results, "--results")?;
-    }
     Ok(agent_path)
 }
 
@@ -202,23 +199,6 @@ fn read_standard_input(command: &[OsString], directory: &Path) -> Result<Standar
     } else {
         Ok(StandardInput::default())
     }
-}
-
-/// Creates a directory if it does not exist, and fails if no file can be created in it.
-///
-/// `option`: the command-line option that sets this directory, for the error message.
-fn check_writable(directory: &OutputDirectory, option: &str) -> Result<(), Error> {
-    let path = directory.path();
-    // The file has no name, and disappears at once.
-    let created = directory
-        .create()
-        .and_then(|()| tempfile::tempfile_in(&path));
-    if let Err(error) = created {
-        let mistake =
-            format!("{}: {error}: choose another directory with {option}", path.display());
-        return Err(Error::Usage(mistake));
-    }
-    Ok(())
 }
 
 /// Starts the agents of one script. The fields are the same for all of them.

@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 use std::{fs, io};
 
 use model::{Error, on_file};
+use program::decode_text;
 use serde_json::Value;
 use serde_saphyr::DuplicateKeyPolicy;
 
@@ -32,7 +33,7 @@ pub fn read_objects(path: &Path) -> Result<Vec<Value>, Error> {
         fs::read(path)
     };
     let content = read_result.map_err(on_file(path))?;
-    let Some(text) = decode(content) else {
+    let Some(text) = decode_text(content) else {
         return Err(Error::Usage(format!("{}: save it as UTF-8", path.display())));
     };
 
@@ -114,22 +115,6 @@ fn syntax_error(path: &Path, text: &str, error: &serde_saphyr::Error) -> Error {
     Error::Usage(message)
 }
 
-/// The text of a file in UTF-8 or UTF-16. `None` if it is neither.
-fn decode(content: Vec<u8>) -> Option<String> {
-    // PowerShell writes UTF-16, which starts with a byte order mark.
-    let code_unit_from_bytes = match content[..] {
-        [0xff, 0xfe, ..] => u16::from_le_bytes,
-        [0xfe, 0xff, ..] => u16::from_be_bytes,
-        _ => return String::from_utf8(content).ok(),
-    };
-    let after_byte_order_mark = &content[2..];
-    let mut code_units = Vec::new();
-    for bytes in after_byte_order_mark.chunks_exact(2) {
-        code_units.push(code_unit_from_bytes([bytes[0], bytes[1]]));
-    }
-    String::from_utf16(&code_units).ok()
-}
-
 #[cfg(test)]
 mod tests {
     use serde_json::json;
@@ -161,20 +146,5 @@ mod tests {
             let error = read(content).expect_err("it is no YAML").to_string();
             assert!(error.contains(expected) && !error.contains("hunter"), "{error}");
         }
-    }
-
-    #[test]
-    fn a_file_is_read_however_it_is_saved() {
-        let text = "a: é";
-        let little_endian: Vec<u8> = text.encode_utf16().flat_map(u16::to_le_bytes).collect();
-        let big_endian: Vec<u8> = text.encode_utf16().flat_map(u16::to_be_bytes).collect();
-        for content in [
-            [&[0xff, 0xfe], &little_endian[..]].concat(),
-            [&[0xfe, 0xff], &big_endian[..]].concat(),
-            text.into(),
-        ] {
-            assert_eq!(decode(content).as_deref(), Some(text));
-        }
-        assert_eq!(decode(b"a: \xe9".into()), None);
     }
 }

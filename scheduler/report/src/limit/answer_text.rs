@@ -82,6 +82,9 @@ pub fn answer_text(search: &Search) -> String {
         let percent = 100.0 * difference.change;
         let direction = if percent < 0.0 { "less" } else { "more" };
         text += &format!("; {:.0}% {direction} than before", percent.abs());
+        if difference.is_excused {
+            text += " (a bad earlier run disarms --baseline-fail)";
+        }
     }
     if search.lacks_baseline {
         let unit = search.unit.name();

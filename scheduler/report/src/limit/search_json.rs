@@ -1,6 +1,7 @@
 //! A `--find-limit` search as JSON, in the format of k6's summary, so that the same programs can read it. The metrics
 //! come from the trial with the highest sustained load. The maximum load and all trials are under the key `tminus`.
 
+use results::history::LoadToCompare;
 use results::search::{Search, Verdict};
 use serde_json::{Value, json};
 
@@ -45,6 +46,7 @@ pub fn render(search: &Search) -> Value {
             "startAt": search.start_at,
             "interleaved": search.is_interleaved(),
             "skippedSeconds": search.skipped.as_secs_f64(),
+            "tested": {"scripts": LoadToCompare::of_search(search).scripts},
             "limit": {
                 "unit": search.unit.name(),
                 "holds": answer.holds.as_ref().map(|bound| bound.load),

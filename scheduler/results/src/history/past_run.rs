@@ -1,24 +1,25 @@
 //! A run whose `summary.json` was saved.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use chrono::{DateTime, Utc};
-use protocol::ProtocolCounts;
-use serde::Deserialize;
+use model::Outcome;
+use protocol::{Feature, ProtocolCounts};
 use serde_json::Value;
 
-use super::TestId;
+use super::same_plan::{is_same_plan, is_similar_or_unknown};
+use super::{TestId, saved_summary};
+use crate::run_metadata::script_files;
 use crate::scenario_rows::COMPLETE_SHARE;
-use crate::{CompletedIterations, ScenarioRow};
+use crate::search::Search;
+use crate::{Assessment, CompletedIterations, ScenarioRow};
 
 /// The largest fields in the object `tminus` of a `summary.json`. No comparison needs them.
 const LARGE_FIELDS: [&str; 3] = ["overTime", "requests", "runners"];
 
-/// Two runs are comparable if their loads differ by at most this share.
-const MAX_LOAD_DIFFERENCE: f64 = 0.05;
-
-/// An earlier run is not comparable if its share of failed requests exceeds the new run's by more than this, because
-/// failed requests distort the other metrics.
+/// An earlier run is not comparable if its share of failed requests, or of iterations that threw, exceeds the new
+/// run's by more than this, because these distort the other metrics.
 const MAX_EXTRA_FAILED_SHARE: f64 = 0.05;
 
 /// An earlier run is not comparable if its share of completed iterations is lower than the new run's by more than this.
@@ -44,15 +45,60 @@ pub enum Mismatch {
 /// The load of a new run. It determines which earlier runs are comparable.
 #[derive(Debug, Clone, Default)]
 pub struct LoadToCompare {
+    /// The names of the scripts' files. Empty if they are unknown.
+    pub scripts: BTreeSet<String>,
     pub scenarios: Vec<ScenarioRow>,
     /// How many VUs all runners had together. `None` if it is unknown whether they determine the load.
     pub vus: Option<f64>,
     /// The share of HTTP requests that failed.
     pub failed_share: Option<f64>,
+    /// The share of iterations that ended with an exception.
+    pub exception_share: Option<f64>,
     /// Whether offsets spread the runners' arrivals.
     pub is_interleaved: bool,
     /// `--skip-first`
     pub skipped: Duration,
+}
+
+impl LoadToCompare {
+    pub fn of_stage(outcome: &Outcome, assessment: &Assessment) -> Self {
+        let Assessment { results, merged, .. } = assessment;
+        // An agent that reports no plan may have run an arrival rate, whose VUs depend on the target's speed.
+        let is_plan_unknown = results
+            .iter()
+            .any(|result| result.lacks(Feature::PlannedLoad));
+        let failed_http_share = merged.value("http_req_failed", "rate");
+        let exceptions = results.iter().filter_map(|result| result.exceptions);
+        let exceptions: f64 = exceptions.map(|count| count as f64).sum();
+        let iterations = merged
+            .value("iterations", "count")
+            .filter(|count| *count > 0.0);
+        Self {
+            scripts: script_files(results),
+            scenarios: assessment.scenarios.clone(),
+            vus: merged.value("vus_max", "max").filter(|_| !is_plan_unknown),
+            failed_share: merged
+                .live_metrics
+                .protocols
+                .highest_failed_share(failed_http_share),
+            exception_share: iterations.map(|iterations| exceptions / iterations),
+            is_interleaved: outcome.is_interleaved(),
+            skipped: merged.skipped(),
+        }
+    }
+
+    pub fn of_search(search: &Search) -> Self {
+        let first_trial = search.trials.first();
+        // A search has no single load, so earlier searches are not filtered by its size.
+        Self {
+            scripts: first_trial
+                .map(|trial| saved_summary::scripts(&trial.summary))
+                .unwrap_or_default(),
+            is_interleaved: search.is_interleaved(),
+            skipped: search.skipped,
+            ..Self::default()
+        }
+    }
 }
 
 pub struct PastRun {
@@ -105,6 +151,16 @@ impl PastRun {
         self.stage == stage && self.test == TestId::of(test_name)
     }
 
+    /// The names of its scripts' files. Empty if they are unknown, as before 0.9.
+    pub fn scripts(&self) -> BTreeSet<String> {
+        saved_summary::scripts(&self.summary)
+    }
+
+    /// Whether it is known to have run other scripts than these. A command or a Job keeps its name whatever it runs.
+    pub fn has_other_scripts(&self, scripts: &BTreeSet<String>) -> bool {
+        saved_summary::are_other_scripts(&self.scripts(), scripts)
+    }
+
     /// The number at a path such as `/metrics/http_reqs/rate`.
     pub fn number(&self, path: &str) -> Option<f64> {
         self.summary.pointer(path)?.as_f64()
@@ -127,14 +183,16 @@ impl PastRun {
 
     /// Why a later run of the same test, with this load, cannot be compared with this one. None if it can.
     pub fn mismatch(&self, load: &LoadToCompare) -> Option<Mismatch> {
-        if !self.has_same_load(load) {
-            Some(Mismatch::OtherLoad)
-        } else if self.skipped_seconds() != load.skipped.as_secs_f64() {
+        if self.skipped_seconds() != load.skipped.as_secs_f64() {
             Some(Mismatch::OtherCut)
+        } else if !self.has_same_load(load) {
+            Some(Mismatch::OtherLoad)
         } else if self.is_interleaved() != load.is_interleaved {
             Some(Mismatch::OtherInterleaving)
         } else if self.exit_code != 0 {
             Some(Mismatch::Failed)
+        } else if self.has_too_many_exceptions(load) {
+            Some(Mismatch::Exceptions)
         } else if let (Some(before), Some(now)) = (self.failed_share(), load.failed_share)
             && before > now + MAX_EXTRA_FAILED_SHARE
         {
@@ -149,6 +207,12 @@ impl PastRun {
         }
     }
 
+    fn has_too_many_exceptions(&self, load: &LoadToCompare) -> bool {
+        let before = saved_summary::exception_share(&self.summary).unwrap_or(0.0);
+        let now = load.exception_share.unwrap_or(0.0);
+        saved_summary::threw_throughout(&self.summary) || before > now + MAX_EXTRA_FAILED_SHARE
+    }
+
     /// `--skip-first`
     pub fn skipped_seconds(&self) -> f64 {
         self.number("/tminus/skippedSeconds").unwrap_or(0.0)
@@ -161,13 +225,9 @@ impl PastRun {
 
     /// Whether both runs had about the same load. True if one of the loads is unknown.
     fn has_same_load(&self, load: &LoadToCompare) -> bool {
-        let before = Vec::<ScenarioRow>::deserialize(&self.summary["tminus"]["scenarios"]);
-        let before = before.unwrap_or_default();
-        let is_known = |rows: &[ScenarioRow]| rows.first().is_some_and(|row| !row.name.is_empty());
-        if is_known(&before) && is_known(&load.scenarios) {
-            let mut pairs = sorted(&before).into_iter().zip(sorted(&load.scenarios));
-            return before.len() == load.scenarios.len()
-                && pairs.all(|(before, now)| has_same_plan(before, now));
+        let before = saved_summary::scenarios(&self.summary);
+        if let Some(is_same) = is_same_plan(&before, &load.scenarios, load.skipped) {
+            return is_same;
         }
         // Up to 0.6.0, results only have totals.
         let planned = CompletedIterations::of(&load.scenarios, None).map(|load| load.planned);
@@ -197,32 +257,6 @@ impl PastRun {
     }
 }
 
-/// The order of the scripts on the command line does not matter.
-fn sorted(rows: &[ScenarioRow]) -> Vec<&ScenarioRow> {
-    let mut sorted = Vec::from_iter(rows);
-    sorted.sort_by_key(|row| (&row.script, &row.name));
-    sorted
-}
-
-fn has_same_plan(before: &ScenarioRow, now: &ScenarioRow) -> bool {
-    let (before, now) = (before.load, now.load);
-    let is_same =
-        |a: Option<f64>, b: Option<f64>| a.is_some() == b.is_some() && is_similar_or_unknown(a, b);
-    // Looping VUs cause the same load however long they run.
-    let has_same_rate =
-        before.planned.is_none() || is_same(before.planned_seconds, now.planned_seconds);
-    is_same(before.planned, now.planned)
-        && is_same(before.looping_vus, now.looping_vus)
-        && has_same_rate
-}
-
-fn is_similar_or_unknown(load_before: Option<f64>, load_now: Option<f64>) -> bool {
-    match (load_before, load_now) {
-        (Some(before), Some(now)) => (now - before).abs() <= MAX_LOAD_DIFFERENCE * before,
-        _ => true,
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use serde_json::json;
@@ -234,24 +268,25 @@ mod tests {
     }
 
     #[test]
-    fn each_scenario_must_plan_the_same() {
-        let users = |vus: u64, seconds: u64| json!({"name": "a", "loopingVus": vus, "plannedSeconds": seconds});
-        let rate = |planned: u64, seconds: u64| json!({"name": "b", "planned": planned, "plannedSeconds": seconds});
-        let before = PastRun::read(json!({"tminus": {
-            "subject": "shop", "stage": "main", "startAt": "2026-12-22T19:00:00Z", "exitCode": 0,
-            "scenarios": [users(8, 10), rate(100, 10)],
-        }}));
-        let before = before.expect("it has started");
-        for (now, is_same) in [
-            (json!([users(8, 60), rate(101, 10)]), true),
-            (json!([rate(100, 10), users(8, 10)]), true),
-            (json!([users(1, 10), rate(100, 10)]), false),
-            (json!([users(8, 10), rate(100, 5)]), false),
-            (json!([users(8, 10), users(8, 10)]), false),
-            (json!([users(8, 10)]), false),
+    fn a_run_that_threw_is_no_baseline() {
+        for (exceptions_before, share_now, is_comparable) in [
+            (json!(null), 0.0, true),
+            (json!(3), 0.0, true),
+            (json!(30), 0.0, false),
+            (json!(30), 0.28, true),
+            (json!(100), 1.0, false),
         ] {
-            let load = LoadToCompare { scenarios: rows(now), ..LoadToCompare::default() };
-            assert_eq!(before.mismatch(&load).is_none(), is_same, "{load:?}");
+            let before = PastRun::read(json!({
+                "metrics": {"iterations": {"count": 100}},
+                "tminus": {
+                    "subject": "shop", "stage": "main", "startAt": "2026-12-22T19:00:00Z", "exitCode": 0,
+                    "iterationsThatThrew": exceptions_before,
+                },
+            }));
+            let load =
+                LoadToCompare { exception_share: Some(share_now), ..LoadToCompare::default() };
+            let mismatch = before.expect("it has started").mismatch(&load);
+            assert_eq!(mismatch.is_none(), is_comparable, "{exceptions_before} {share_now}");
         }
     }
 

@@ -6,6 +6,8 @@
 //! | `bin/k6` | a link to tminus |
 //! | `invocation.json` | how `tminus local` was started. It holds a lock on this file for as long as tests may run |
 //! | `test-N.json` | a test, and later its result. The test holds a lock on this file while it runs |
+//! | `other-k6.log` | the log of each k6 that the command starts past tminus |
+//! | `refusal.txt` | why tminus has refused to start k6 in a container |
 //!
 //! The kernel releases a lock when its process dies, so neither side can be left waiting.
 
@@ -16,6 +18,7 @@ use std::os::unix::fs::{FileExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 
 use model::Error;
+use program::posing::K6_IS_OUT_OF_REACH;
 use report::test_of_command::TestOfCommand;
 use serde::{Deserialize, Serialize};
 use tempfile::TempDir;
@@ -24,6 +27,10 @@ use crate::machine::create_shared_directory;
 
 const LINKS: &str = "bin";
 const INVOCATION: &str = "invocation.json";
+const LOG_OF_OTHER_K6: &str = "other-k6.log";
+const REFUSAL: &str = "refusal.txt";
+/// The variable that tells k6 where to write its log.
+pub const LOG_OUTPUT: &str = "K6_LOG_OUTPUT";
 
 pub struct CommandDirectory {
     pub path: PathBuf,
@@ -75,6 +82,27 @@ impl CommandDirectory {
 
     pub fn links(&self) -> PathBuf {
         self.path.join(LINKS)
+    }
+
+    /// The value of [`LOG_OUTPUT`] for the command. A k6 that is started past tminus refuses to run, and only its log
+    /// shows that if a pipe hides its exit code.
+    pub fn log_output_of_other_k6(&self) -> OsString {
+        let mut output = OsString::from("file=");
+        output.push(self.path.join(LOG_OF_OTHER_K6));
+        output
+    }
+
+    pub fn note_refusal(&self, reason: &str) -> io::Result<()> {
+        fs::write(self.path.join(REFUSAL), reason)
+    }
+
+    /// Why a k6 in the command was kept from running. None if none was.
+    pub fn refusal(&self) -> Option<String> {
+        let log = fs::read(self.path.join(LOG_OF_OTHER_K6)).unwrap_or_default();
+        if String::from_utf8_lossy(&log).contains(K6_IS_OUT_OF_REACH) {
+            return Some(K6_IS_OUT_OF_REACH.to_owned());
+        }
+        fs::read_to_string(self.path.join(REFUSAL)).ok()
     }
 
     /// Lets tests run until the returned file is closed.

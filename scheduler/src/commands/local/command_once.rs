@@ -19,7 +19,7 @@ use results::command::CommandEnd;
 use tokio::process::{Child, Command};
 use tokio::time::sleep;
 
-use super::command_directory::{CommandDirectory, Invocation, TestRecord};
+use super::command_directory::{CommandDirectory, Invocation, LOG_OUTPUT, TestRecord};
 use super::command_signals::{pass_on, pause_after_tests};
 use crate::cli::{LocalOptions, name_of_test};
 
@@ -39,6 +39,11 @@ pub async fn run_command_once(
     command
         .args(&options.command[1..])
         .envs(options.env.iter().cloned());
+    let has_own_log_output =
+        env::var_os(LOG_OUTPUT).is_some() || options.env.iter().any(|(name, _)| name == LOG_OUTPUT);
+    if !has_own_log_output {
+        command.env(LOG_OUTPUT, shared.log_output_of_other_k6());
+    }
     pose_as_k6_in(command.as_std_mut(), &shared.links()).map_err(on_file(shared.links()))?;
     signals::set_parent_death_signal(command.as_std_mut(), Signal::SIGTERM);
     let output = options.test.result.output;
@@ -58,7 +63,7 @@ pub async fn run_command_once(
 
     let has_gates = !options.test.result.gates().is_empty();
     let tests = results_of_tests(shared.tests(), has_gates);
-    let result = CommandResult::new(name_of_test(&options.command), end, tests);
+    let result = CommandResult::new(name_of_test(&options.command), end, shared.refusal(), tests);
     let results = options
         .test
         .result

@@ -23,7 +23,7 @@ use report::test_of_command::{TestEnd, TestOfCommand};
 use results::{Baseline, ExitReason, OutputDirectory};
 use tokio::time::sleep;
 
-use super::command_directory::{CommandDirectory, Invocation, TestRecord};
+use super::command_directory::{CommandDirectory, Invocation, LOG_OUTPUT, TestRecord};
 use super::{TestResult, prepare_directories, run_test};
 use crate::cli::{InCommand, LocalOptions, name_in_command, name_of_test};
 
@@ -63,6 +63,12 @@ impl K6Call {
         unsafe { uncover_real_program(&name, &shared, &invocation) };
         words[0] = name.as_str().into();
         if let Some(mistake) = mistake_with_container(&words[..]).filter(|_| name != "k6") {
+            // A command such as `docker rm k6-target || true` was not going to start a test.
+            if words.iter().any(|word| word == "run") {
+                shared
+                    .note_refusal(&mistake)
+                    .map_err(on_file(&shared.path))?;
+            }
             return Err(Error::Usage(mistake));
         }
         if name != "k6" || is_other_command_of_k6(&words) {
@@ -181,6 +187,9 @@ unsafe fn uncover_real_program(name: &str, shared: &CommandDirectory, invocation
     unsafe {
         env::set_var("PATH", path);
         posing::remove_guard();
+        if env::var_os(LOG_OUTPUT) == Some(shared.log_output_of_other_k6()) {
+            env::remove_var(LOG_OUTPUT);
+        }
     }
 }
 

@@ -1,0 +1,133 @@
+//! Whether two runs planned the same load.
+
+use std::time::Duration;
+
+use protocol::measurements::Scenario;
+
+use crate::ScenarioRow;
+
+/// Two runs are comparable if their loads differ by at most this share.
+const MAX_LOAD_DIFFERENCE: f64 = 0.05;
+/// A scenario's times include how late its runners were, which is not part of the plan.
+const LATENESS_SECONDS: f64 = 0.5;
+
+/// None if a run does not tell its scenarios apart.
+///
+/// `skipped`: the `--skip-first` of both runs.
+pub fn is_same_plan(
+    before: &[ScenarioRow],
+    now: &[ScenarioRow],
+    skipped: Duration,
+) -> Option<bool> {
+    if before.first()?.name.is_empty() || now.first()?.name.is_empty() {
+        return None;
+    }
+    let before = sorted(before);
+    let now = sorted(now);
+    let mut pairs = before.iter().zip(&now);
+    let is_same = before.len() == now.len()
+        && pairs.all(|(before, now)| has_same_load(before, now))
+        && has_same_timing(&times(&before, skipped), &times(&now, skipped));
+    Some(is_same)
+}
+
+pub fn is_similar_or_unknown(load_before: Option<f64>, load_now: Option<f64>) -> bool {
+    match (load_before, load_now) {
+        (Some(before), Some(now)) => (now - before).abs() <= MAX_LOAD_DIFFERENCE * before,
+        _ => true,
+    }
+}
+
+fn is_similar(before: Option<f64>, now: Option<f64>) -> bool {
+    before.is_some() == now.is_some() && is_similar_or_unknown(before, now)
+}
+
+/// The order of the scripts on the command line does not matter.
+fn sorted(rows: &[ScenarioRow]) -> Vec<Scenario> {
+    let mut sorted = Vec::from_iter(rows);
+    sorted.sort_by_key(|row| (&row.script, &row.name));
+    sorted.iter().map(|row| row.load).collect()
+}
+
+fn has_same_load(before: &Scenario, now: &Scenario) -> bool {
+    // Looping VUs cause the same load however long they run. But if the earlier run does not tell the shape of its
+    // ramp, as before 0.9, only the duration shows that it has changed.
+    let is_unknown_ramp =
+        before.average_of_peak.is_none() && now.average_of_peak.is_some_and(|share| share < 1.0);
+    let does_duration_matter = before.planned.is_some() || is_unknown_ramp;
+    is_similar(before.planned, now.planned)
+        && is_similar(before.looping_vus, now.looping_vus)
+        && is_similar_or_unknown(before.average_of_peak, now.average_of_peak)
+        && (!does_duration_matter || is_similar(before.planned_seconds, now.planned_seconds))
+}
+
+/// When each scenario begins and is to end, in seconds after the first one begins.
+fn times(scenarios: &[Scenario], skipped: Duration) -> Vec<f64> {
+    let mut times = Vec::new();
+    for scenario in scenarios {
+        times.push(scenario.start);
+        times.push(scenario.planned_end().unwrap_or(scenario.start));
+    }
+    let cut = skipped.as_secs_f64();
+    let first = times.iter().copied().fold(f64::INFINITY, f64::min).max(cut);
+    times.iter().map(|time| (time - first).max(0.0)).collect()
+}
+
+/// Whether the scenarios overlap in the same way. They still do if all times are stretched alike.
+fn has_same_timing(before: &[f64], now: &[f64]) -> bool {
+    let length_before = before.iter().copied().fold(0.0, f64::max);
+    let length_now = now.iter().copied().fold(0.0, f64::max);
+    let has_lengths = length_before > LATENESS_SECONDS && length_now > LATENESS_SECONDS;
+    let stretch = if has_lengths { length_now / length_before } else { 1.0 };
+    let tolerance = f64::max(MAX_LOAD_DIFFERENCE * length_now, LATENESS_SECONDS);
+    let mut pairs = before.iter().zip(now);
+    pairs.all(|(before, now)| (now - stretch * before).abs() <= tolerance)
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{Value, json};
+
+    use super::*;
+
+    fn with(mut scenario: Value, field: &str, value: impl Into<Value>) -> Value {
+        scenario[field] = value.into();
+        scenario
+    }
+
+    #[test]
+    fn each_scenario_must_plan_the_same_at_the_same_time() {
+        let users = |vus: u64, seconds: u64| json!({"name": "a", "loopingVus": vus, "plannedSeconds": seconds, "averageOfPeak": 1});
+        let rate = |planned: u64, seconds: u64| json!({"name": "b", "planned": planned, "plannedSeconds": seconds, "averageOfPeak": 1});
+        let ramp = |seconds: u64, share: f64| with(users(8, seconds), "averageOfPeak", share);
+        let old_ramp = || with(users(8, 10), "averageOfPeak", Value::Null);
+        let after = |start: f64, scenario: Value| with(scenario, "start", start);
+        let mix = || vec![users(8, 10), rate(100, 10)];
+        for (before, now, is_same) in [
+            (mix(), vec![rate(101, 10), users(8, 10)], true),
+            (mix(), vec![users(1, 10), rate(100, 10)], false),
+            (mix(), vec![users(8, 10), rate(100, 5)], false),
+            (mix(), vec![users(8, 10), users(8, 10)], false),
+            (mix(), vec![users(8, 10)], false),
+            // The rate is a smaller part of the test, or no longer meets the users.
+            (mix(), vec![users(8, 60), rate(100, 10)], false),
+            (mix(), vec![users(8, 10), after(10.0, rate(100, 10))], false),
+            // k6 ran a slower setup(), and a runner was late.
+            (mix(), vec![after(3.0, users(8, 10)), after(3.2, rate(100, 10))], true),
+            (vec![users(8, 10)], vec![users(8, 60)], true),
+            (vec![users(8, 10)], vec![ramp(10, 0.6)], false),
+            (vec![ramp(10, 0.9)], vec![ramp(15, 0.7)], false),
+            (vec![ramp(10, 0.9)], vec![ramp(20, 0.9)], true),
+            (vec![rate(100, 10)], vec![with(rate(100, 10), "averageOfPeak", 0.2)], false),
+            (vec![old_ramp()], vec![ramp(10, 0.9)], true),
+            (vec![old_ramp()], vec![ramp(15, 0.7)], false),
+            (vec![old_ramp()], vec![users(8, 60)], true),
+        ] {
+            let rows = |scenarios: &[Value]| -> Vec<ScenarioRow> {
+                serde_json::from_value(json!(scenarios)).expect("they are scenarios")
+            };
+            let found = is_same_plan(&rows(&before), &rows(&now), Duration::ZERO);
+            assert_eq!(found, Some(is_same), "{before:?} {now:?}");
+        }
+    }
+}

@@ -1,0 +1,97 @@
+//! Finds the directory of a run's results before the options are parsed. A mistake in another option must not leave an
+//! earlier result in it, which a pipeline would publish.
+
+use std::ffi::{OsStr, OsString};
+use std::os::unix::ffi::OsStrExt;
+use std::path::PathBuf;
+
+/// A command line, and the variables that can stand for its options.
+pub struct UnparsedOptions<'a, Variables> {
+    /// Without the program's name.
+    pub words: &'a [OsString],
+    pub variable: Variables,
+}
+
+impl<Variables: Fn(String) -> Option<OsString>> UnparsedOptions<'_, Variables> {
+    /// Where a new run is going to write its results. None if it has no such directory yet, or if there is no new run.
+    pub fn results_of_new_run(&self) -> Option<PathBuf> {
+        let has = |name: &str| self.own_words().any(|word| word == name);
+        if has("--help") || has("-h") {
+            return None;
+        }
+        let is_dry_run = has("--dry-run") || self.variable_of("dry-run") == Some("true".into());
+        let directory = match self.words.first()?.to_str()? {
+            "local" => self.value("results").or(self.value("dir")),
+            "run" if !is_dry_run => self.value("results"),
+            // With `--stage`, earlier commands may have started other stages of the same run.
+            "start" if self.value("stage").is_none() => self.value("results"),
+            _ => None,
+        };
+        directory.map(PathBuf::from)
+    }
+
+    /// All that may be the path of a `--baseline`.
+    pub fn possible_baselines(&self) -> Vec<PathBuf> {
+        let words = self.own_words().cloned().chain(self.values("baseline"));
+        words
+            .chain(self.variable_of("baseline"))
+            .map(PathBuf::from)
+            .collect()
+    }
+
+    /// The words after `--` are for k6, or for the user's command.
+    fn own_words(&self) -> impl Iterator<Item = &OsString> {
+        self.words.iter().take_while(|word| *word != "--")
+    }
+
+    fn value(&self, name: &str) -> Option<OsString> {
+        self.values(name).pop().or(self.variable_of(name))
+    }
+
+    /// Reads each `--name VALUE` and `--name=VALUE`.
+    fn values(&self, name: &str) -> Vec<OsString> {
+        let option = format!("--{name}");
+        let with_equals_sign = format!("{option}=");
+        let mut values = Vec::new();
+        let mut words = self.own_words();
+        while let Some(word) = words.next() {
+            if *word == *option {
+                values.extend(words.next().cloned());
+            } else if let Some(value) = word.as_bytes().strip_prefix(with_equals_sign.as_bytes()) {
+                values.push(OsStr::from_bytes(value).to_owned());
+            }
+        }
+        values
+    }
+
+    fn variable_of(&self, option: &str) -> Option<OsString> {
+        (self.variable)(format!("TMINUS_{}", option.to_uppercase().replace('-', "_")))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_directory_is_found_whatever_else_is_wrong() {
+        for (line, variable, expected) in [
+            ("run --typo -f job.yaml --results out", "", Some("out")),
+            ("run a.js --results=out", "TMINUS_RESULTS", Some("out")),
+            ("start --job a", "TMINUS_RESULTS", Some("true")),
+            ("local a.js --dir logs", "", Some("logs")),
+            ("local a.js --dir logs --results out", "", Some("out")),
+            ("local -- ./load.sh --results out", "", None),
+            ("local --results out --help", "", None),
+            ("run a.js --results out --dry-run", "", None),
+            ("run a.js --results out", "TMINUS_DRY_RUN", None),
+            ("start --job a --stage main --results out", "", None),
+            ("status --job a", "TMINUS_RESULTS", None),
+        ] {
+            let words = Vec::from_iter(line.split(' ').map(OsString::from));
+            let variable = |name: String| (name == variable).then(|| "true".into());
+            let found = UnparsedOptions { words: &words, variable }.results_of_new_run();
+            assert_eq!(found, expected.map(PathBuf::from), "{line}");
+        }
+    }
+}

@@ -1,0 +1,89 @@
+//! Refuses what cannot work, before there is any load. What depends on the script is checked once the runners have read
+//! it, in the coordinator's `settings_check.rs`.
+
+use std::time::Duration;
+
+use coordinator::{Backend, Run};
+use kubernetes::observe::Observation;
+use model::{Error, Stage, StageKind, check};
+use results::history::History;
+use results::{Baseline, OutputDirectory, ResultOptions};
+
+/// Fails if `--results` or `--history` cannot be used. Creates them if they do not exist.
+pub fn check_directories(options: &ResultOptions) -> Result<(), Error> {
+    if let Some(results) = &options.results {
+        check_writable(results, "--results")?;
+    }
+    if let (Some(path), Err(error)) = (&options.history, History::check(options)) {
+        let path = path.display();
+        return Err(Error::Usage(format!(
+            "{path}: {error}: choose another directory with --history"
+        )));
+    }
+    Ok(())
+}
+
+/// `option`: the command-line option that sets this directory, for the error message.
+pub fn check_writable(directory: &OutputDirectory, option: &str) -> Result<(), Error> {
+    directory.check_writable().map_err(|error| {
+        let path = directory.path();
+        Error::Usage(format!("{}: {error}: choose another directory with {option}", path.display()))
+    })
+}
+
+/// Fails if a gate could not be evaluated in a run with these stages.
+pub fn check_gates(
+    run: &Run<impl Backend>,
+    options: &ResultOptions,
+    stages: &[Stage],
+    target: &Observation,
+) -> Result<(), Error> {
+    check_target_thresholds(options, target.is_wanted())?;
+    // Agents that others have started may have a cut of their own.
+    let cut_of_agents = run.backend.starts_agents().then_some(Duration::ZERO);
+    match stages.iter().find(|stage| stage.kind == StageKind::Main) {
+        Some(main) => check_baselines(options, &main.name, options.skip_first.or(cut_of_agents)),
+        None => Ok(()),
+    }
+}
+
+pub fn check_target_thresholds(options: &ResultOptions, is_observed: bool) -> Result<(), Error> {
+    check(
+        is_observed || !options.has_threshold_on_target(),
+        "a threshold on target_restarts needs --observe, in a cluster",
+    )
+}
+
+/// Fails if `--baseline-fail` could use no run of `--baseline` for this stage.
+///
+/// `skipped`: the test's `--skip-first`. None if only the runners know it.
+fn check_baselines(
+    options: &ResultOptions,
+    stage: &str,
+    skipped: Option<Duration>,
+) -> Result<(), Error> {
+    let is_usable = |baseline: &Baseline| match skipped {
+        Some(skipped) => baseline.is_of_part(stage, skipped),
+        None => baseline.is_of_stage(stage),
+    };
+    check(
+        !has_gate_with_baselines(options) || options.baselines.iter().any(is_usable),
+        format!(
+            "--baseline is from another test or stage, or has another --skip-first: --baseline-fail needs a \
+             summary.json of this test's stage {stage}"
+        ),
+    )
+}
+
+/// The same for `--find-limit`, whose results have this `stage`.
+pub fn check_baselines_of_search(options: &ResultOptions, stage: &str) -> Result<(), Error> {
+    check(
+        !has_gate_with_baselines(options) || options.baselines.iter().any(Baseline::has_limit),
+        "--baseline has no maximum load: --baseline-fail needs the summary.json of an earlier --find-limit",
+    )?;
+    check_baselines(options, stage, Some(options.skip_first.unwrap_or_default()))
+}
+
+fn has_gate_with_baselines(options: &ResultOptions) -> bool {
+    options.baseline_fail.is_some() && !options.baselines.is_empty()
+}
