@@ -1,10 +1,12 @@
 //! Random load tests, with each result held against what the target saw: executors × scenarios × scripts × runners ×
 //! `--split` × `--setup` × `--warm-up` × `--skip-first` × groups × tags × growing VUs × a target that is slow, refuses
 //! or hangs.
-//! Half of them run twice, with a difference that must not matter. `make test-generated` runs as many as you like.
+//! Half of them run twice, with a difference that must not matter. `histories.rs` does the like for `--baseline-fail`.
+//! `make test-generated` runs as many as you like.
 
 mod choices;
 mod execution;
+mod histories;
 mod load_plan;
 mod pairs;
 
@@ -291,8 +293,7 @@ impl Finished {
             let refused = self.count(|it| is_own(it) && it.is("refused"));
             has_failed |= refused / self.count(|it| is_own(it) && it.is_answered()) >= 0.1;
         }
-        let has_enough_load =
-            !completed_shares.is_empty() && completed_shares.iter().all(|share| *share >= 0.9);
+        let has_enough_load = completed_shares.iter().all(|share| *share >= 0.9);
         has_failed |= self.plan.has_min_load && !has_enough_load;
         assert_eq!(self.code, if has_failed { 99 } else { 0 });
     }
@@ -320,42 +321,37 @@ fn run_and_check(plan: LoadPlan) -> Execution {
     run
 }
 
-fn is_right(seed: u64) -> bool {
+fn check_load(seed: u64) {
     let plan = LoadPlan::new(&mut Choices::new(seed));
-    let checked = panic::catch_unwind(|| {
-        thread::scope(|scope| {
-            let twin = twin_of(&plan).map(|twin| scope.spawn(|| run_and_check(twin)));
-            let first = run_and_check(plan.clone());
-            if let Some(twin) = twin {
-                check_pair(&first, &twin.join().expect("the second run is right by itself"));
-            }
-        });
+    thread::scope(|scope| {
+        let twin = twin_of(&plan).map(|twin| scope.spawn(|| run_and_check(twin)));
+        let first = run_and_check(plan.clone());
+        if let Some(twin) = twin {
+            check_pair(&first, &twin.join().expect("the second run is right by itself"));
+        }
     });
-    if checked.is_err() {
-        eprintln!("TMINUS_SEED={seed}: {plan:?}\n");
-    }
-    checked.is_ok()
 }
 
-/// Those that the user has asked for, or else a few that reach every value of every choice.
-fn seeds() -> Vec<u64> {
+/// Those that the user has asked for, or else a few with which `choose` reaches every value of every choice.
+fn seeds(choose: impl Fn(&mut Choices)) -> Vec<u64> {
     if env::var_os("TMINUS_SEED").is_some() || env::var_os("TMINUS_ROUNDS").is_some() {
         random::seeds_from(1, 1)
     } else {
-        seeds_for_all_values(|choices| drop(LoadPlan::new(choices)))
+        seeds_for_all_values(choose)
     }
 }
 
-#[test]
-fn every_number_is_what_the_target_saw() {
-    let seeds = Mutex::new(seeds());
+/// Goes on after `check` has panicked, and names all such seeds in the end.
+fn check_seeds(seeds: Vec<u64>, at_once: usize, check: fn(u64)) {
+    let seeds = Mutex::new(seeds);
     let wrong = Mutex::new(Vec::new());
     let next_seed = || seeds.lock().expect("no thread panics with it").pop();
     thread::scope(|scope| {
-        for _ in 0..4 {
+        for _ in 0..at_once {
             scope.spawn(|| {
                 while let Some(seed) = next_seed() {
-                    if !is_right(seed) {
+                    if panic::catch_unwind(|| check(seed)).is_err() {
+                        eprintln!("TMINUS_SEED={seed} has failed\n");
                         wrong.lock().expect("no thread panics with it").push(seed);
                     }
                 }
@@ -363,4 +359,10 @@ fn every_number_is_what_the_target_saw() {
         }
     });
     assert_eq!(wrong.into_inner().ok(), Some(Vec::new()), "these seeds gave a wrong result");
+}
+
+#[test]
+fn every_number_is_what_the_target_saw() {
+    let at_once = 4;
+    check_seeds(seeds(|choices| drop(LoadPlan::new(choices))), at_once, check_load);
 }

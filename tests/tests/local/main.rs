@@ -12,6 +12,7 @@ mod endings;
 mod executors;
 mod find_limit;
 mod forged_reports;
+mod gates;
 mod generated_loads;
 mod handle_summary;
 mod history;

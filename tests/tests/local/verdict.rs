@@ -175,8 +175,8 @@ const CASES: &[Case] = &[
         script: "../load",
         options: &["--runners=1", "--min-load=95%"],
         variables: &[("DURATION", "1s")],
-        code: 99,
-        says: &["99: --min-load was not evaluated: no scenario plans its iterations\n"],
+        code: 64,
+        says: &["no scenario plans its iterations"],
     },
 ];
 

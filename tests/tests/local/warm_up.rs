@@ -34,7 +34,7 @@ fn only_a_target_that_stays_slow_fails() {
         ("COLD_ITERATIONS=4 --skip-first 3s", 0, "1 of 1 threshold holds"),
         ("COLD_ITERATIONS=99 --skip-first 3s", 99, "p(95) of http_req_duration"),
         ("COLD_ITERATIONS=99 ABORTS=1 DURATION=2m --skip-first 1m", 99, "ended early"),
-        ("DURATION=1s --skip-first 1m", 99, "--skip-first left out all its samples"),
+        ("DURATION=1s --skip-first 1m", 64, "its script ends after 1s"),
         ("COLD_ITERATIONS=99 --warm-up 25%,3s", 99, "p(95) of http_req_duration"),
         (
             "COLD_ITERATIONS=4 COLD=hangs --skip-first 3s --min-load 80%",

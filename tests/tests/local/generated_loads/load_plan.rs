@@ -15,7 +15,7 @@ pub const GRACEFUL_STOP: f64 = 4.0;
 pub const SKIPPED: f64 = 4.0;
 /// How long each timed scenario runs, in seconds.
 const DURATION: f64 = 2.0;
-const EXECUTORS: [&str; 6] = [
+pub const EXECUTORS: [&str; 6] = [
     "constant-vus",
     "ramping-vus",
     "shared-iterations",
@@ -114,6 +114,9 @@ impl LoadPlan {
             }
             scripts.push(script);
         }
+        // Otherwise, `--min-load` is refused.
+        let mut scenarios = scripts.iter().flat_map(|script| &script.scenarios);
+        let plans_iterations = scenarios.any(|scenario| scenario.iterations.is_some());
         Self {
             scripts,
             skips_first,
@@ -122,7 +125,7 @@ impl LoadPlan {
             is_split: varies_runners || choices.one_in("--split", 3),
             setup: choices.one_of("--setup", setups),
             most_points: choices.one_of("--threshold", &[70.25, 1000.0, 1000.0]),
-            has_min_load: choices.one_in("--min-load", 3),
+            has_min_load: plans_iterations && choices.one_in("--min-load", 3),
             tag: "shop",
             way: Way::Local,
             variation,

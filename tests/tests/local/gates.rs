@@ -1,0 +1,184 @@
+//! What cannot work is refused before the load, no earlier result passes for a new one, and k6's own rules hold.
+
+use std::fs;
+use std::process::Command;
+
+use serde_json::{Value, json};
+use tminus_tests::{Local, Process, Run, program, script, until};
+
+/// `options`: those of k6.
+fn project(options: &Value) -> Local {
+    let local = Local::default();
+    let code = fs::read_to_string(script("gates/orders.js")).expect("it is part of the tests");
+    write(&local, "orders.js", code.replace("= OPTIONS", &format!("= {options}")));
+    local
+}
+
+fn write(local: &Local, file: &str, content: impl AsRef<[u8]>) {
+    fs::write(local.directory.path().join(file), content).expect("there is room");
+}
+
+/// The key `tminus` of the `summary.json`.
+fn result(local: &Local) -> Value {
+    let json = fs::read(local.directory.path().join("out/summary.json")).expect("it is written");
+    serde_json::from_slice::<Value>(&json).expect("it is JSON")["tminus"].take()
+}
+
+#[test]
+fn what_cannot_work_makes_no_load() {
+    let timed = json!({"duration": "2s"});
+    let own_mistake = json!({"thresholds": {"http_req_duration": ["p(999)<500"]}});
+    let cases = [
+        (&timed, "--threshold http_req_duration:p(999)<500", 64),
+        (&timed, "--threshold http_req_failed:p(95)<1", 64),
+        (&timed, "--threshold orders:avg<1 --warm-up 50%", 104),
+        (&timed, "--threshold target_restarts:count<1", 64),
+        (&own_mistake, "--runners 2", 104),
+        (&timed, "--min-load 90%", 64),
+        (&timed, "--min-load 90% --warm-up 50%", 64),
+        (&timed, "--skip-first 2s", 64),
+        (&timed, "--history orders.js", 64),
+        (&timed, "--baseline of-script.json", 64),
+        (&timed, "--baseline of-warm-up.json --baseline-fail 10%", 64),
+        (&timed, "--baseline of-warm-up.json --baseline-fail 10% --find-limit", 64),
+    ];
+    let of_script = json!({"metrics": {"http_reqs": {"values": {"count": 6, "rate": 3}}}});
+    let of_warm_up = json!({"metrics": {"http_reqs": {"rate": 3}}, "tminus": {"stage": "warm-up"}});
+    let started = cases.map(|(options_of_k6, options, _)| {
+        let local = project(options_of_k6);
+        write(&local, "of-script.json", of_script.to_string());
+        write(&local, "of-warm-up.json", of_warm_up.to_string());
+        (local.start(&[], &format!("orders.js {options}")), local)
+    });
+    for ((mut tminus, local), (_, options, code)) in started.into_iter().zip(cases) {
+        let output = tminus.ends_with(code);
+        assert!(local.target.is_idle(), "{options}: {output}");
+    }
+}
+
+#[test]
+fn a_baseline_from_powershell_is_compared_even_in_the_directory_of_the_results() {
+    let local = project(&json!({}));
+    let earlier = json!({"metrics": {"http_req_duration": {"p(95)": 0}}, "tminus": {}});
+    let text = format!("\u{feff}{earlier}");
+    fs::create_dir(local.directory.path().join("out")).expect("there is room");
+    write(
+        &local,
+        "out/summary.json",
+        Vec::from_iter(text.encode_utf16().flat_map(u16::to_le_bytes)),
+    );
+    local
+        .start(&[], "orders.js --baseline out/summary.json --baseline-fail 1%")
+        .ends_with(99);
+    assert_eq!(result(&local)["baseline"][0]["fails"], true);
+}
+
+#[test]
+fn a_run_that_cannot_begin_leaves_no_earlier_result() {
+    for line in [
+        "run -f job.yaml --results out",
+        "run missing.js --results out",
+        "run orders.js --runers 2 --results out",
+        "local orders.js --min-runners 2 --dir out",
+    ] {
+        let local = project(&json!({}));
+        write(&local, "job.yaml", "kind: [");
+        let files = ["out", "out/main", "out/test-2"].map(|directory| {
+            fs::create_dir(local.directory.path().join(directory)).expect("there is room");
+            let file = format!("{directory}/summary.json");
+            write(&local, &file, r#"{"tminus": {"verdict": "passed"}}"#);
+            local.directory.path().join(file)
+        });
+        let mut tminus = Command::new(program("tminus"));
+        tminus
+            .args(line.split(' '))
+            .env("KUBECONFIG", "missing")
+            .current_dir(&local.directory);
+        assert_ne!(Process::start(&mut tminus).code(), 0, "{line}");
+        assert!(!files.iter().any(|file| file.exists()), "{line}");
+    }
+}
+
+#[test]
+fn a_refused_k6_fails_its_command_even_behind_a_pipe() {
+    let cases = [
+        ("bin/k6 run orders.js | cat", 104),
+        ("PATH=$PWD/bin:$PATH k6 run orders.js 2>/dev/null || true", 104),
+        ("bin/k6 version | cat", 0),
+    ];
+    let started = cases.map(|(line, _)| {
+        let local = project(&json!({}));
+        let mut command = local.command(&[], "-- sh -c");
+        (Process::start(command.arg(format!("k6 run orders.js; {line}"))), local)
+    });
+    for ((mut tminus, local), (line, code)) in started.into_iter().zip(cases) {
+        tminus.ends_with(code);
+        assert_eq!(result(&local)["exitCode"], code, "{line}");
+    }
+}
+
+#[test]
+fn an_abort_reaches_the_others_before_handle_summary_ends() {
+    let cases = [("script", 108), ("k6", 99), ("agent", 99)];
+    let started = cases.map(|(aborter, _)| {
+        let local = Local::default();
+        let options = format!("ABORTER={aborter} --runners 2 --late-tolerance 1m");
+        // With this flag, k6 keeps its own summary on any machine.
+        let options = format!("{options} -- --summary-export k6.json");
+        (local.start(&[&script("gates/slow-summary.js")], &options), local)
+    });
+    for (_, local) in &started {
+        until("the end of the other runner", || {
+            local.target.requests("/summary/runner-2").pop()
+        });
+        local.target.end_load();
+    }
+    for ((mut tminus, local), (aborter, code)) in started.into_iter().zip(cases) {
+        let output = tminus.ends_with(code);
+        let summaries = local.target.requests("/summary/runner-1");
+        assert_eq!(summaries.len(), 1, "{aborter}: {output}");
+    }
+}
+
+#[test]
+fn a_long_test_calls_handle_summary_even_if_nobody_waits() {
+    let run = Run::default();
+    let agents =
+        ["a", "b"].map(|name| run.agent_with(&script("long.js"), name, &["MOST_ORDERS=1000"]));
+    run.start(&["--runners", "2", "--lead", "1s", "--late-tolerance", "1m"])
+        .ends_with(0);
+    for (mut agent, name) in agents.into_iter().zip(["a", "b"]) {
+        let log = agent.ends_with(0);
+        assert!(log.contains("k6 keeps no samples"), "{log}");
+        assert_eq!(log.matches(&format!("orders of {name}: 40")).count(), 1, "{log}");
+    }
+}
+
+#[test]
+fn a_warm_up_is_not_judged_before_delay_abort_eval() {
+    let threshold = json!({"threshold": "count<1", "abortOnFail": true, "delayAbortEval": "10m"});
+    let local = project(&json!({"thresholds": {"orders{stage:warm-up}": [threshold]}}));
+    local.start(&[], "orders.js --warm-up 50%").ends_with(0);
+}
+
+#[test]
+fn an_exception_is_not_blamed_for_a_failed_threshold() {
+    // Without a delay, the agent evaluates such a threshold instead of k6.
+    let aborting = json!({"threshold": "count<99", "abortOnFail": true});
+    let local = project(&json!({"thresholds": {"orders": [aborting, "count<1"]}}));
+    local
+        .start(&[], "THROWS=1 orders.js --runners 2 --late-tolerance 1m")
+        .ends_with(99);
+    assert_eq!(result(&local)["runners"][0]["status"], "exit code 99: thresholds failed");
+}
+
+#[test]
+fn the_users_execution_segment_plans_what_k6_runs() {
+    let shared = json!({"executor": "shared-iterations", "vus": 4, "iterations": 10});
+    let own = json!({"executor": "per-vu-iterations", "vus": 7, "iterations": 2});
+    let local = project(&json!({"scenarios": {"shared": shared, "own": own}}));
+    local
+        .start(&[], "orders.js --min-load 100% -- --execution-segment 0:30%")
+        .ends_with(0);
+    assert_eq!(result(&local)["load"]["planned"], local.target.requests("/load/a").len() as f64);
+}
