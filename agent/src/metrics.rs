@@ -14,6 +14,7 @@ mod request_sums;
 mod sample_meaning;
 mod scenario_counts;
 mod selection;
+mod stuck_iterations;
 #[cfg(test)]
 mod tests;
 
@@ -232,10 +233,7 @@ impl Metrics {
                     second.dropped += value as u64;
                 }
             }
-            Meaning::StreamOpened(part) => self.scenarios.add(*part, Event::ConnectionOpened, at),
-            Meaning::WebSocketClosed(part) => {
-                self.scenarios.add(*part, Event::ConnectionClosed, at)
-            }
+            Meaning::StreamOpened(part) => self.scenarios.add(*part, Event::SessionOpened, at),
             Meaning::Vus => self
                 .over_time
                 .set_vus(at / NANOSECONDS_PER_MILLISECOND, value as u64),
@@ -252,17 +250,12 @@ impl Metrics {
 
     fn add_request_to_part(&mut self, request: &Request, part: Part) {
         self.scenarios.add(part, Event::Request, request.at);
-        match request.tags.protocol {
-            Protocol::WebSocket if !request.has_failed => {
-                self.scenarios
-                    .add(part, Event::ConnectionOpened, request.at);
-            }
-            // k6 measures a stream when it is closed.
-            Protocol::Grpc => self
-                .scenarios
-                .add(part, Event::ConnectionClosed, request.at),
-            Protocol::WebSocket | Protocol::Http | Protocol::Browser => {}
-        }
+        let session_event = match request.tags.protocol {
+            Protocol::WebSocket | Protocol::Grpc if request.has_failed => Event::SessionRefused,
+            Protocol::WebSocket => Event::SessionOpened,
+            Protocol::Grpc | Protocol::Http | Protocol::Browser => return,
+        };
+        self.scenarios.add(part, session_event, request.at);
     }
 
     fn add_to_first_load(&mut self, sample: Option<LoadSample>, time: SampleTime, value: f64) {

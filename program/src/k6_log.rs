@@ -17,6 +17,18 @@ pub fn is_about_k6(line: &str) -> bool {
     (is_text_entry || is_json_entry) && !is_from_console(line) && !has_source(line, "stacktrace")
 }
 
+/// Removes the error that k6 logs when its agent ends it, which a user would take for the cause.
+pub fn without_stop_by_agent(log: &[u8]) -> Vec<u8> {
+    let mut kept = Vec::new();
+    for line in log.split_inclusive(|byte| *byte == b'\n') {
+        let text = String::from_utf8_lossy(line);
+        if !(is_about_k6(&text) && text.contains("test run stopped from REST API")) {
+            kept.extend(line);
+        }
+    }
+    kept
+}
+
 fn has_source(line: &str, source: &str) -> bool {
     // In a message, JSON escapes the quotes.
     let is_in_json = line.contains(&format!(r#""source":"{source}""#));

@@ -3,6 +3,9 @@
 use std::fmt;
 use std::str::FromStr;
 
+/// In `--threshold`, the iterations that threw an exception, unless the script has a metric of this name.
+pub const SCRIPT_EXCEPTIONS: &str = "script_exceptions";
+
 /// The value of `--threshold`, such as `http_req_duration{name:login}: p(95)<500`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct AddedThreshold {

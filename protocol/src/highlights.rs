@@ -57,7 +57,7 @@ impl Highlights {
         }
         clean_map(&mut self.requests, Interval::clean);
         for totals in self.requests.values_mut() {
-            totals.by_name.clear();
+            totals.forget_names();
         }
         // Requests, checks and k6's log each have their own list.
         self.problems.truncate(3 * NEWEST_PROBLEMS);

@@ -37,6 +37,18 @@ impl LatencyHistogram {
         1000.0 * seconds
     }
 
+    /// The latency in ms in the middle of a bucket.
+    pub fn middle_of(bucket: i16) -> f64 {
+        Self::latency_in(bucket, 0.5)
+    }
+
+    /// How many requests certainly took longer than this.
+    pub fn count_above(&self, milliseconds: f64) -> u64 {
+        let first_bucket = Self::bucket_of(milliseconds).saturating_add(1);
+        let counts = self.0.range(first_bucket..).map(|(_bucket, count)| *count);
+        counts.fold(0, u64::saturating_add)
+    }
+
     /// Adds a request to a bucket.
     pub fn count_in(&mut self, bucket: i16) {
         *self.0.entry(bucket).or_default() += 1;
@@ -64,8 +76,7 @@ impl LatencyHistogram {
         let mut sum = 0.0;
         for (bucket, count) in &self.0 {
             if *bucket != Self::NO_TIME {
-                let middle_latency = Self::latency_in(*bucket, 0.5);
-                sum += middle_latency * *count as f64;
+                sum += Self::middle_of(*bucket) * *count as f64;
             }
         }
         let count = self.count();

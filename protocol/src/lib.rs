@@ -36,7 +36,7 @@ mod stage_settings;
 pub mod store;
 mod timeline;
 
-pub use added_threshold::{AddedThreshold, tag_list, tags_of_metric};
+pub use added_threshold::{AddedThreshold, SCRIPT_EXCEPTIONS, tag_list, tags_of_metric};
 pub use built_in_metrics::{BUILT_IN_METRICS, built_in_kind};
 pub use clock_steps::ClockSteps;
 pub use condition::{Condition, has_failed};

@@ -77,7 +77,7 @@ impl LiveMetrics {
             // Drop the latencies by name, because they may be incomplete: a runner stops recording them as soon as it
             // has seen more than `FEW_NAMES` request names.
             for interval in &mut all.timeline.intervals {
-                interval.by_name.clear();
+                interval.forget_names();
             }
         }
         all

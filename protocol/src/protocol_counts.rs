@@ -11,11 +11,18 @@ pub const WEBSOCKET_METHOD: &str = "WS";
 const BROWSER: &str = "browser";
 
 /// k6's metric for the duration of the request with this name, such as `GET /orders`.
-pub fn duration_metric(request_name: &str) -> &'static str {
-    let protocol = match request_name.split(' ').next().unwrap_or_default() {
+///
+/// `test`: the requests of the test that has made it.
+pub fn duration_metric(request_name: &str, test: &ProtocolCounts) -> &'static str {
+    let has_requests = |protocol| test.of(protocol).requests > 0;
+    let method = request_name.split(' ').next().unwrap_or_default();
+    // k6 writes HTTP's methods in capitals, and gRPC's as the service does: `Get`.
+    let may_be_http =
+        has_requests(Protocol::Http) && method.chars().all(|letter| letter.is_ascii_uppercase());
+    let protocol = match method {
         WEBSOCKET_METHOD => Protocol::WebSocket,
         BROWSER => Protocol::Browser,
-        path if path.starts_with('/') => Protocol::Grpc,
+        _ if has_requests(Protocol::Grpc) && !may_be_http => Protocol::Grpc,
         _ => Protocol::Http,
     };
     protocol.duration_metric()
@@ -113,7 +120,7 @@ pub struct ProtocolCounts {
     browser: Attempts,
 }
 
-#[derive(Debug, Clone, Copy, Default, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Attempts {
     pub requests: u64,

@@ -20,6 +20,8 @@ const MAX_INTERVALS: usize = 240;
 const MAX_RECEIVED_INTERVALS: usize = 1000;
 /// An interval length of about 12 days, in seconds. No real test gets intervals this long.
 const IMPOSSIBLE_STEP: usize = 1 << 20;
+/// With longer intervals, which a test gets after 8.5 hours, a number for each second would make the result too large.
+const LONGEST_STEP_WITH_SECONDS: usize = 128;
 
 /// What happened in one interval of a timeline.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -40,6 +42,9 @@ pub struct Interval {
     pub by_name: BTreeMap<String, LatencyHistogram>,
     /// How many of the requests failed.
     pub failed: u64,
+    /// How many of the requests in `by_name` failed. Empty in results up to version 0.8.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub failed_by_name: BTreeMap<String, u64>,
     /// How many VUs were active.
     pub vus: u64,
     /// How many iterations finished.
@@ -77,6 +82,22 @@ impl Interval {
                 .or_default()
                 .count_in(bucket),
         }
+    }
+
+    /// Counts that a request from [`count_name`](Self::count_name) failed.
+    pub fn count_failure_of(&mut self, name: &str) {
+        *self.failed_by_name.entry(name.to_owned()).or_default() += 1;
+    }
+
+    /// Leaves only the numbers of all requests together.
+    pub fn forget_names(&mut self) {
+        self.by_name.clear();
+        self.failed_by_name.clear();
+    }
+
+    /// How many requests got a response that counts as a success.
+    pub fn successes(&self) -> u64 {
+        self.requests.saturating_sub(self.failed)
     }
 
     /// The time in ms within which this percentage of the requests finished. None if there are no requests.
@@ -124,6 +145,12 @@ impl Interval {
                 self.by_name.entry(name.clone()).or_default().add(latency);
             }
         }
+        for (name, failed) in &other.failed_by_name {
+            if self.by_name.contains_key(name) {
+                let sum = self.failed_by_name.entry(name.clone()).or_default();
+                *sum = sum.saturating_add(*failed);
+            }
+        }
         self.failed = self.failed.saturating_add(other.failed);
         self.iterations = self.iterations.saturating_add(other.iterations);
         self.dropped = self.dropped.saturating_add(other.dropped);
@@ -145,11 +172,20 @@ pub struct Timeline {
     /// How much of its beginning is in no total (`--skip-first`).
     #[serde(default, skip_serializing_if = "Duration::is_zero")]
     pub skipped: Duration,
+    /// The [`Interval::successes`] of each second, because longer intervals hide a short stall. Empty if the intervals
+    /// are seconds, or longer than [`LONGEST_STEP_WITH_SECONDS`], and in results up to version 0.8.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub successes_by_second: Vec<u32>,
 }
 
 impl Default for Timeline {
     fn default() -> Self {
-        Self { step: 1, intervals: Vec::new(), skipped: Duration::ZERO }
+        Self {
+            step: 1,
+            intervals: Vec::new(),
+            skipped: Duration::ZERO,
+            successes_by_second: Vec::new(),
+        }
     }
 }
 
@@ -163,6 +199,17 @@ impl Timeline {
         let index = second / self.step;
         self.extend_to(index + 1);
         self.intervals[index].add_same_runner(interval);
+        if has_successes_by_second(self.step) {
+            self.add_successes(second, interval.successes());
+        }
+    }
+
+    fn add_successes(&mut self, second: usize, successes: u64) {
+        if self.successes_by_second.len() <= second {
+            self.successes_by_second.resize(second + 1, 0);
+        }
+        let sum = &mut self.successes_by_second[second];
+        *sum = sum.saturating_add(u32::try_from(successes).unwrap_or(u32::MAX));
     }
 
     /// Returns this timeline with longer intervals. `step` is their length in seconds. It must be a power of two, and
@@ -178,7 +225,20 @@ impl Timeline {
             }
             intervals.push(sum);
         }
-        Self { step, intervals, skipped: self.skipped }
+        let mut longer = Self { step, intervals, skipped: self.skipped, ..Self::default() };
+        if !has_successes_by_second(step) {
+            return longer;
+        }
+        if self.step == 1 {
+            for (second, interval) in self.intervals.iter().enumerate() {
+                longer.add_successes(second, interval.successes());
+            }
+        } else {
+            longer
+                .successes_by_second
+                .clone_from(&self.successes_by_second);
+        }
+        longer
     }
 
     /// Adds up the timelines of several runners.
@@ -189,12 +249,20 @@ impl Timeline {
             all.step = all.step.max(timeline.step);
             all.skipped = all.skipped.max(timeline.skipped);
         }
+        let mut are_all_seconds_known = true;
         for timeline in runners {
-            let intervals = timeline.with_step(all.step).intervals;
+            let Self { intervals, successes_by_second, .. } = timeline.with_step(all.step);
             all.extend_to(intervals.len());
             for (sum, interval) in all.intervals.iter_mut().zip(&intervals) {
                 sum.add_other_runner(interval);
             }
+            are_all_seconds_known &= intervals.is_empty() || !successes_by_second.is_empty();
+            for (second, successes) in successes_by_second.into_iter().enumerate() {
+                all.add_successes(second, successes.into());
+            }
+        }
+        if !are_all_seconds_known {
+            all.successes_by_second.clear();
         }
         all
     }
@@ -234,6 +302,10 @@ impl Timeline {
     }
 }
 
+fn has_successes_by_second(step: usize) -> bool {
+    (2..=LONGEST_STEP_WITH_SECONDS).contains(&step)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -254,6 +326,27 @@ mod tests {
         }
         let with_idle_runner = Timeline::of_all(&[&timeline, &Timeline::default()]);
         assert_eq!(with_idle_runner, timeline);
+    }
+
+    #[test]
+    fn the_successes_of_each_second_are_known_only_if_all_runners_report_them() {
+        let timeline_of = |seconds: usize| {
+            let mut timeline = Timeline::default();
+            for second in 0..seconds {
+                timeline.add(second, &Interval { requests: 3, failed: 1, ..Interval::default() });
+            }
+            timeline
+        };
+        let of_old_agent = Timeline { successes_by_second: Vec::new(), ..timeline_of(300) };
+        for (other, expected) in [
+            (timeline_of(100), [vec![4; 100], vec![2; 500]].concat()),
+            (timeline_of(300), [vec![4; 300], vec![2; 300]].concat()),
+            (of_old_agent, Vec::new()),
+            (timeline_of(9 * 3600), Vec::new()),
+        ] {
+            let all = Timeline::of_all(&[&timeline_of(600), &other]);
+            assert_eq!(all.successes_by_second, expected);
+        }
     }
 
     #[test]

@@ -30,21 +30,26 @@ pub use warm_up_options::WarmUpOptions;
 
 /// Starts all k6 runners of a load test at the same instant, and merges their results
 #[derive(Debug, Parser)]
-#[command(name = "tminus", version, max_term_width = 100, after_help = AFTER_HELP)]
+#[command(name = "tminus", version, max_term_width = 80, after_help = AFTER_HELP)]
 pub struct Cli {
     #[command(subcommand)]
     pub command: Command,
 }
 
 const AFTER_HELP: &str = "\
-Each option can also be set by an environment variable: --max-wait by TMINUS_MAX_WAIT.
+Each option can also be set by a variable: --max-wait by TMINUS_MAX_WAIT.
 
 Exit codes:
-   0 success                         78 runners missing, lost or late
-  64 invalid usage                   99 a threshold, --min-load or --baseline-fail failed
-  69 no access to the cluster       126 tminus-agent or k6 cannot be run
-  75 not enough runners were ready  127 tminus-agent or k6 was not found
-  76 aborted                      other the worst exit code of a runner";
+    0  success
+   64  invalid usage
+   69  no access to the cluster
+   75  not enough runners were ready
+   76  aborted
+   78  runners missing, lost or late
+   99  a threshold, --min-load or --baseline-fail failed
+  126  tminus-agent or k6 cannot be run
+  127  tminus-agent or k6 was not found
+Any other is the worst exit code of a runner.";
 
 /// Options from version 0.1 that no longer have an effect. They are still accepted, with a warning.
 pub const OPTIONS_WITHOUT_EFFECT: [&str; 4] =

@@ -101,7 +101,7 @@ fn interval() -> Value {
     let latency = json!({"-8": 2, "0": 3});
     json!({
         "requests": 5, "took": latency, "by_name": {"GET /": latency, "GET /a": latency},
-        "failed": 1, "vus": 2, "iterations": 4, "dropped": 0, "stalled": 500,
+        "failed": 1, "failed_by_name": {"GET /": 1}, "vus": 2, "iterations": 4, "dropped": 0, "stalled": 500,
     })
 }
 
@@ -116,6 +116,7 @@ fn result() -> Value {
     json!({
         "breakdown": {
             "protocols": {"http": sums},
+            "late_names": [HARMFUL_TEXT],
             "scenarios": {HARMFUL_TEXT: sums},
             "groups": {HARMFUL_TEXT: {"first_at": 0.5, "durations": trend}, "a::b::c": {"requests": sums}},
         },
@@ -143,7 +144,7 @@ fn result() -> Value {
         "aborting_thresholds": {"http_req_duration": ["p(95)<3"]},
         "unjudged": [HARMFUL_TEXT],
         "live": {
-            "timeline": {"step": 1, "moments": [interval(), interval()]},
+            "timeline": {"step": 2, "successes_by_second": [2, 2, 0, 4], "moments": [interval(), interval()]},
             "requests": {"GET /": interval(), HARMFUL_TEXT: interval()},
             "failures": {"GET /: status 503": 1},
             "first_failures": {"GET /: status 503": 1.5},

@@ -3,8 +3,35 @@
 //! A runner measures a submetric, such as `http_req_duration{name:login}`, only if a threshold in the test's options
 //! uses it. That is why the user's thresholds are added to those options.
 
-use protocol::AddedThreshold;
+use std::io;
+
+use program::K6Command;
+use protocol::{AddedThreshold, SCRIPT_EXCEPTIONS};
 use serde_json::{Value, json};
+
+use super::archive::Archive;
+use super::known_metrics::{command_for_kinds, kinds_in_log};
+
+/// Leaves out the thresholds on [`SCRIPT_EXCEPTIONS`], which `tminus` evaluates without a metric, unless the script has
+/// one of that name.
+pub fn thresholds_on_metrics(
+    added: &[AddedThreshold],
+    k6: &K6Command,
+    archive: Option<&Archive>,
+) -> Vec<AddedThreshold> {
+    let mut on_metrics = added.to_vec();
+    on_metrics.retain(|threshold| threshold.metric != SCRIPT_EXCEPTIONS);
+    // If k6 cannot tell, the script's metric still wins as soon as it has a sample.
+    let has_own_metric = on_metrics.len() < added.len()
+        && archive
+            .is_some_and(|archive| has_metric(SCRIPT_EXCEPTIONS, k6, archive).unwrap_or(false));
+    if has_own_metric { added.to_vec() } else { on_metrics }
+}
+
+fn has_metric(name: &str, k6: &K6Command, archive: &Archive) -> io::Result<bool> {
+    let output = command_for_kinds(&[name.to_owned()], k6, archive)?.output()?;
+    Ok(kinds_in_log(&output.stderr)?[name].is_object())
+}
 
 /// Adds thresholds to k6's options, which list them by metric: `{"thresholds": {"checks": ["rate>0.9"]}}`.
 pub fn add_thresholds(options: &mut Value, added: &[AddedThreshold]) {

@@ -21,8 +21,9 @@ use serde_json::Value;
 use tar::Entry;
 use tracing::warn;
 
-use super::added_thresholds::add_thresholds;
+use super::added_thresholds::{add_thresholds, thresholds_on_metrics};
 use super::archive::{Archive, MAIN_MODULE, METADATA};
+use super::arguments::with_variables;
 use super::log_entry::logged_message;
 use crate::agent_options::Variables;
 
@@ -139,7 +140,12 @@ pub fn read(
                 // The user wants k6 to ignore the script's thresholds.
                 script.options["thresholds"] = Value::Null;
             }
-            add_thresholds(&mut script.options, added);
+            let on_metrics = thresholds_on_metrics(
+                added,
+                &with_variables(k6, variables),
+                script.archive.as_ref(),
+            );
+            add_thresholds(&mut script.options, &on_metrics);
             // Since v2.1, the option `vus` can override `scenarios`.
             if !is_older_than(&script.k6_version, 2, 1) {
                 let_vus_replace_scenarios(&mut script.options);

@@ -43,20 +43,21 @@ impl Default for Groups {
 }
 
 impl Groups {
-    /// Adds the group with this path, such as `::shop::pay`, if it is new and there is room. Returns whether it is known.
-    pub fn add_group(&mut self, path: &str) -> bool {
+    /// Adds the group of this tag, such as `::shop::pay`, if it is new and there is room. Returns whether it is known.
+    pub fn add_group(&mut self, tag: &str) -> bool {
+        let path = path_of_tag(tag);
         let has_room = self.groups.len() <= MOST_GROUPS;
-        if has_room && self.known_groups.insert(path.to_owned()) {
-            self.groups.push(path.to_owned());
+        if has_room && self.known_groups.insert(path.clone()) {
+            self.groups.push(path.clone());
         }
-        self.known_groups.contains(path)
+        self.known_groups.contains(&path)
     }
 
     /// Adds a check unless it is already known, and returns its position for [`Self::count_check`]. That saves looking
     /// up the check's path for each of its results.
     pub fn find_or_add_check(&mut self, group: &str, name: &str) -> usize {
         let kept_group = if self.add_group(group) {
-            group.to_owned()
+            path_of_tag(group)
         } else {
             format!("::{OTHERS}")
         };
@@ -132,6 +133,15 @@ impl Groups {
             paths.push(format!("{}::{}", check.group, check.name));
         }
         paths
+    }
+}
+
+/// A script that sets the tag `group` itself may leave out the `::` with which k6 begins each path.
+fn path_of_tag(tag: &str) -> String {
+    if tag.is_empty() || tag.starts_with("::") {
+        tag.to_owned()
+    } else {
+        format!("::{tag}")
     }
 }
 

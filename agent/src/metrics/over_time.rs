@@ -118,7 +118,7 @@ impl OverTime {
                 interval.add_same_runner(part);
             }
             // Only the HTML report needs the numbers for each request name, and gets them from the result.
-            interval.by_name.clear();
+            interval.forget_names();
             known.insert(second, interval);
         }
         known

@@ -85,6 +85,9 @@ impl Requests {
             // With more names, the runner's status reports would get too large.
             if self.by_name.all().len() <= FEW_NAMES {
                 second.count_name(&tags.name, bucket);
+                if request.has_failed {
+                    second.count_failure_of(&tags.name);
+                }
             }
         }
     }
@@ -180,6 +183,7 @@ impl Requests {
                 .groups
                 .insert(group.clone(), totals.reported(time));
         }
+        breakdown.late_names = &self.by_name.late_names | &self.by_group.late_names;
         breakdown
     }
 }
@@ -218,6 +222,10 @@ impl Sums for Totals {
 
     fn slowness(&self) -> f64 {
         self.durations.average()
+    }
+
+    fn has_mostly_failed(&self) -> bool {
+        2 * self.failed > self.count()
     }
 }
 
@@ -260,6 +268,10 @@ impl Sums for NameTotals {
     fn slowness(&self) -> f64 {
         self.counts.percentile(95.0).unwrap_or_default()
     }
+
+    fn has_mostly_failed(&self) -> bool {
+        2 * self.counts.failed > self.count()
+    }
 }
 
 impl GroupTotals {
@@ -299,5 +311,9 @@ impl Sums for GroupTotals {
 
     fn slowness(&self) -> f64 {
         self.durations.average().max(self.requests.slowness())
+    }
+
+    fn has_mostly_failed(&self) -> bool {
+        self.requests.has_mostly_failed()
     }
 }

@@ -35,7 +35,6 @@ pub enum Meaning {
     Iterations,
     DroppedIterations(Part),
     StreamOpened(Part),
-    WebSocketClosed(Part),
     Vus,
     InitializedVus,
 }
@@ -76,7 +75,6 @@ impl Meaning {
             },
             "dropped_iterations" => Self::DroppedIterations(part),
             "grpc_streams" => Self::StreamOpened(part),
-            "ws_session_duration" => Self::WebSocketClosed(part),
             _ => Self::OnlyValue,
         }
     }
@@ -88,13 +86,8 @@ impl Meaning {
     /// None if it depends on the tags.
     fn without_tags(metric: &str) -> Option<Self> {
         match metric {
-            "checks"
-            | "group_duration"
-            | "data_sent"
-            | "iteration_duration"
-            | "dropped_iterations"
-            | "grpc_streams"
-            | "ws_session_duration" => None,
+            "checks" | "group_duration" | "data_sent" | "iteration_duration"
+            | "dropped_iterations" | "grpc_streams" => None,
             "data_received" => Some(Self::DataReceived),
             "iterations" => Some(Self::Iterations),
             "vus" => Some(Self::Vus),

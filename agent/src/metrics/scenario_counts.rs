@@ -4,6 +4,7 @@ use protocol::error_message::shortened;
 use protocol::measurements::{ALL_SCENARIOS, PlannedScenario, Scenario, Scenarios};
 
 use super::selection::Tags;
+use super::stuck_iterations::Progress;
 
 /// How many characters of a script's own tag `scenario` are kept.
 const LONGEST_NAME: usize = 100;
@@ -21,16 +22,14 @@ pub struct ScenarioCounts {
     initialized_vus: f64,
 }
 
-#[derive(Debug, Clone, Copy, Default)]
+#[derive(Debug, Default)]
 struct Counts {
     /// Iterations that ended in any way.
     ended: u64,
     completed: u64,
     dropped: u64,
     requests: u64,
-    /// WebSockets and gRPC streams that were opened, less those that were closed.
-    open_connections: i64,
-    longest_iteration_ms: f64,
+    progress: Progress,
     last_sample_at: i64,
 }
 
@@ -54,8 +53,9 @@ pub enum Event {
     },
     IterationsDropped(u64),
     Request,
-    ConnectionOpened,
-    ConnectionClosed,
+    /// A session is a WebSocket or a gRPC stream.
+    SessionOpened,
+    SessionRefused,
 }
 
 /// When a runner's test ran.
@@ -84,16 +84,18 @@ impl ScenarioCounts {
 
     pub fn part_of(&self, tags: &impl Tags) -> Part {
         let name = tags.get("scenario");
-        if let Some(position) = self
-            .named
-            .iter()
-            .position(|(plan, _)| plan.load.name == name)
+        let mut plans = self.named.iter().map(|(plan, _)| plan);
+        let named_position = plans.position(|plan| plan.load.name == name);
+        // A scenario may have a group `setup` of its own, so its name decides, unless all samples have that.
+        if let Some(position) = named_position
+            && !self.named[position].0.load.is_named_by_test_tag
         {
             return Part::Scenario(position);
         }
-        match tags.get("group").split("::").nth(1) {
-            Some("setup") => Part::Setup,
-            Some("teardown") => Part::Teardown,
+        match (tags.get("group").split("::").nth(1), named_position) {
+            (Some("setup"), _) => Part::Setup,
+            (Some("teardown"), _) => Part::Teardown,
+            (_, Some(position)) => Part::Scenario(position),
             // The script's own tag has replaced the name of its only scenario.
             _ if self.named.len() == 1 && !name.is_empty() => Part::Scenario(0),
             _ => Part::UnnamedScenario,
@@ -136,7 +138,7 @@ impl ScenarioCounts {
         for (plan, counts) in &self.named {
             let mut scenario = plan.scenario;
             scenario.start += setup_seconds;
-            counts.add_to(&mut scenario, plan.patience_seconds, time);
+            counts.add_to(&mut scenario, time);
             plan.count_new_vus(&mut scenario, self.initialized_vus);
             scenarios.insert(plan.load.name.clone(), scenario);
         }
@@ -148,15 +150,14 @@ impl ScenarioCounts {
         let mut parts = scenarios.into_values();
         let mut all = parts.next().unwrap_or_default();
         parts.for_each(|scenario| all.add(&scenario));
-        let patiences = self.named.iter().map(|(plan, _)| plan.patience_seconds);
-        let patience_seconds = patiences.reduce(f64::min).unwrap_or_default();
-        self.unnamed.add_to(&mut all, patience_seconds, time);
+        self.unnamed.add_to(&mut all, time);
         if let [(plan, _)] = &self.named[..] {
             plan.count_new_vus(&mut all, self.initialized_vus);
         }
         if !has_tag("group") {
             // setup() and teardown() then look like interrupted iterations.
             all.interrupted = all.interrupted.saturating_sub(2);
+            all.stuck = Some(all.stuck_iterations());
         }
         Scenarios::from([(ALL_SCENARIOS.to_owned(), all)])
     }
@@ -188,20 +189,17 @@ impl ScenarioCounts {
 impl Counts {
     fn add(&mut self, event: Event, time: i64) {
         self.last_sample_at = self.last_sample_at.max(time);
+        self.progress.add(event, time);
         match event {
             Event::Ended => self.ended += 1,
-            Event::IterationCompleted { milliseconds } => {
-                self.completed += 1;
-                self.longest_iteration_ms = self.longest_iteration_ms.max(milliseconds);
-            }
+            Event::IterationCompleted { .. } => self.completed += 1,
             Event::IterationsDropped(count) => self.dropped += count,
             Event::Request => self.requests += 1,
-            Event::ConnectionOpened => self.open_connections += 1,
-            Event::ConnectionClosed => self.open_connections -= 1,
+            Event::SessionOpened | Event::SessionRefused => {}
         }
     }
 
-    fn add_to(&self, scenario: &mut Scenario, patience_seconds: f64, time: TestTime) {
+    fn add_to(&self, scenario: &mut Scenario, time: TestTime) {
         scenario.start = scenario.start.min(time.seen_over_after);
         // A scenario lasts as long as planned even if its last iteration ends sooner, unless the test is stopped.
         let planned_end = scenario.planned_end().unwrap_or(scenario.start);
@@ -211,10 +209,12 @@ impl Counts {
         scenario.requests += self.requests;
         scenario.completed += self.completed;
         scenario.dropped += self.dropped;
-        let interrupted = self.ended.saturating_sub(self.completed);
-        scenario.interrupted += interrupted;
-        let have_all_held_connections = (1..=self.open_connections).contains(&(interrupted as i64));
-        scenario.has_long_iterations |= have_all_held_connections;
-        scenario.has_long_iterations |= self.longest_iteration_ms >= 1e3 * patience_seconds;
+        let started_at = time
+            .resumed_at
+            .saturating_add((1e9 * scenario.start) as i64);
+        let stuck = scenario.stuck_iterations() + self.progress.count_stuck(started_at);
+        scenario.interrupted += self.ended.saturating_sub(self.completed);
+        scenario.stuck = Some(stuck.min(scenario.interrupted));
+        scenario.has_long_iterations = scenario.interrupted > 0 && stuck == 0;
     }
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use protocol::measurements::{Scenarios, ScriptLoad};
+use protocol::measurements::{Breakdown, Scenarios, ScriptLoad};
 use protocol::{OTHERS, Protocol};
 use serde_json::{Value, json};
 
@@ -128,7 +128,8 @@ fn what_is_slow_keeps_its_name_among_any_number_of_requests_and_groups() {
     assert_eq!(live.first_failures["checkout: status 500"], 2.5);
     assert_eq!(metrics.requests.durations_by_name()[OTHERS].get("count"), Some(4900.0));
 
-    let groups = metrics.requests.breakdown(TIME).groups;
+    let Breakdown { groups, late_names, .. } = metrics.requests.breakdown(TIME);
+    assert!(late_names.contains("checkout") && late_names.contains("a::checkout"));
     assert_eq!(groups.len(), MOST_NAMES + 1);
     assert_eq!(groups["a::checkout"].first_at, 2.1);
     let durations = groups.values().flat_map(|group| &group.durations);
@@ -142,6 +143,17 @@ fn what_is_slow_keeps_its_name_among_any_number_of_requests_and_groups() {
     let checks = protocol::checks(&metrics.groups.tree());
     assert_eq!(checks.len(), 1001);
     assert_eq!(checks.iter().map(|check| check.passes).sum::<u64>(), 5000);
+}
+
+#[test]
+fn a_request_that_fails_keeps_its_name() {
+    let mut metrics = metrics_of(json!({"a": users()}));
+    for number in 0..150 {
+        let samples = [("http_req_duration", 1.0), ("http_req_failed", f64::from(number == 149))];
+        add(&mut metrics, number, &format!("scenario=a,name=step {number:03}"), &samples);
+    }
+    end_iteration(&mut metrics, "scenario=a");
+    assert_eq!(metrics.take_requests_and_timeline().requests["step 149"].failed, 1);
 }
 
 #[test]
@@ -161,17 +173,43 @@ fn only_the_end_of_an_iteration_that_did_not_complete_is_an_interruption() {
     add(&mut metrics, 8000, "scenario=a", &[("iteration_duration", 1.0)]);
     assert_eq!(scenarios(&metrics)["a"].interrupted, 0);
     end_iteration(&mut metrics, "scenario=a");
-    assert_eq!(scenarios(&metrics)["a"].stuck_iterations(), 1);
+    assert_eq!(scenarios(&metrics)["a"].interrupted, 1);
 }
 
 #[test]
-fn an_iteration_that_holds_a_connection_is_not_stuck() {
+fn setup_is_no_iteration_even_if_the_tag_of_the_test_names_a_scenario() {
+    for (tags, interrupted) in [(json!({"scenario": "a"}), 0), (json!({}), 1)] {
+        let load = ScriptLoad::of_options(&json!({"scenarios": {"a": users()}, "tags": tags}));
+        let mut metrics = Metrics::new([], load.plan(1.0, 1), false);
+        end_iteration(&mut metrics, "scenario=a,group=::setup");
+        assert_eq!(scenarios(&metrics)["a"].interrupted, interrupted, "{tags}");
+    }
+}
+
+#[test]
+fn checks_with_their_own_tag_group_are_all_counted() {
+    let mut metrics = metrics_of(json!({"a": users()}));
+    for group in ["", "cart", "::cart", "home", "shop::pay", "::pay"] {
+        add(&mut metrics, 1, &format!("group={group},check=ok"), &[("checks", 0.0)]);
+    }
+    let mut counts = Vec::new();
+    for check in protocol::checks(&metrics.groups.tree()) {
+        counts.push(format!("{} {}", check.path, check.fails));
+    }
+    counts.sort();
+    assert_eq!(
+        counts,
+        ["::cart::ok 2", "::home::ok 1", "::ok 1", "::pay::ok 1", "::shop::pay::ok 1"]
+    );
+}
+
+#[test]
+fn an_iteration_that_holds_a_session_is_not_stuck() {
     for (tags, samples, stuck) in [
         ("status=101", &[("ws_connecting", 1.0)][..], 0),
-        ("status=101", &[("ws_connecting", 1.0), ("ws_session_duration", 1.0)], 1),
         ("status=503", &[("ws_connecting", 1.0)], 1),
-        ("name=/a", &[("grpc_streams", 1.0)], 0),
-        ("name=/a", &[("grpc_streams", 1.0), ("grpc_req_duration", 1.0)], 1),
+        ("name=/a", &[("grpc_req_duration", 1.0)], 1),
+        ("name=/a", &[("grpc_req_duration", 1.0), ("grpc_streams", 1.0)], 0),
     ] {
         let mut metrics = metrics_of(json!({"a": users()}));
         add(&mut metrics, 1, &format!("scenario=a,{tags}"), samples);

@@ -1,12 +1,12 @@
 //! A runner's requests, added up by protocol, by scenario and by group.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
 use super::{Kind, Metric, RunnerResult};
-use crate::clean::{clean_count, clean_map, clean_number};
-use crate::{Attempts, Protocol};
+use crate::clean::{clean_count, clean_map, clean_number, clean_text};
+use crate::{Attempts, OTHERS, Protocol};
 
 /// What k6 puts before each name in the path of a group.
 const SEPARATOR: &str = "::";
@@ -20,6 +20,9 @@ pub struct Breakdown {
     pub scenarios: BTreeMap<String, RequestSums>,
     /// By [`GroupPath::key`].
     pub groups: BTreeMap<String, GroupSums>,
+    /// The names of requests and the keys of groups whose first samples may be in [`OTHERS`].
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub late_names: BTreeSet<String>,
 }
 
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
@@ -94,6 +97,17 @@ impl RunnerResult {
             .unwrap_or_default()
     }
 
+    /// Whether the runner may have counted samples of a request's name or a group's key as [`OTHERS`].
+    ///
+    /// `rows`: its requests by name, or its groups.
+    pub fn may_lack_samples<V>(&self, rows: &BTreeMap<String, V>, name: &str) -> bool {
+        let is_late = self
+            .breakdown
+            .iter()
+            .any(|breakdown| breakdown.late_names.contains(name));
+        is_late || (rows.contains_key(OTHERS) && !rows.contains_key(name))
+    }
+
     /// The Trend of their durations.
     pub fn durations(&self, protocol: Protocol) -> Option<&Metric> {
         let durations = match &self.breakdown {
@@ -162,6 +176,11 @@ impl Breakdown {
         clean_map(&mut self.protocols, RequestSums::clean);
         clean_map(&mut self.scenarios, RequestSums::clean);
         clean_map(&mut self.groups, GroupSums::clean);
+        self.late_names = self
+            .late_names
+            .iter()
+            .map(|name| clean_text(name))
+            .collect();
     }
 }
 

@@ -81,7 +81,11 @@ fn count_groups(group: &Value) -> usize {
 pub fn in_one_group(checks: &[Check]) -> Value {
     let mut by_path = json!({});
     for check in checks {
-        let Check { path, passes, fails } = check;
+        // Two checks have the same path if both are sums such as `9 more checks`.
+        let path = &check.path;
+        let so_far = |count: &str| by_path[path][count].as_u64().unwrap_or(0);
+        let passes = check.passes.saturating_add(so_far("passes"));
+        let fails = check.fails.saturating_add(so_far("fails"));
         by_path[path] =
             json!({"name": check.name(), "path": path, "passes": passes, "fails": fails});
     }

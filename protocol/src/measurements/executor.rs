@@ -4,7 +4,7 @@ use serde::de::Error;
 use serde::{Deserialize, Deserializer};
 use serde_json::Value;
 
-/// k6's default for `gracefulStop` and `gracefulRampDown`.
+/// k6's default for `gracefulStop`.
 pub(super) const DEFAULT_GRACE: Seconds = Seconds(30.0);
 const DEFAULT_MAX_DURATION: Seconds = Seconds(600.0);
 const DEFAULT_TIME_UNIT: Seconds = Seconds(1.0);
@@ -37,7 +37,6 @@ pub(super) enum Executor {
         #[serde(rename = "startVUs")]
         start_vus: Option<u64>,
         stages: Vec<Stage>,
-        graceful_ramp_down: Option<Seconds>,
     },
     ConstantArrivalRate {
         rate: u64,
@@ -140,16 +139,6 @@ impl Executor {
                 Some(max_duration.unwrap_or(DEFAULT_MAX_DURATION).0)
             }
             _ => self.planned_seconds(),
-        }
-    }
-
-    /// How many seconds a VU that a ramp takes away gets to finish its iteration. None if it takes none away.
-    pub fn ramp_down_seconds(&self) -> Option<f64> {
-        match self {
-            Self::RampingVus { graceful_ramp_down, .. } => {
-                Some(graceful_ramp_down.unwrap_or(DEFAULT_GRACE).0)
-            }
-            _ => None,
         }
     }
 

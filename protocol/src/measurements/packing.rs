@@ -120,7 +120,7 @@ impl RunnerResult {
             left_out.push("the requests by name".to_owned());
             live.requests.clear();
             for interval in &mut live.timeline.intervals {
-                interval.by_name.clear();
+                interval.forget_names();
             }
         }
 

@@ -10,8 +10,6 @@ pub struct PlannedScenario {
     pub load: ScenarioLoad,
     /// Nothing is counted in it yet.
     pub scenario: Scenario,
-    /// How long k6 gives its iterations to finish before it interrupts them.
-    pub patience_seconds: f64,
     /// This runner's share of `load`.
     share: f64,
 }
@@ -95,8 +93,7 @@ impl ScenarioLoad {
         if iterations.is_some_and(|planned| planned.is_last_due_at_end) {
             scenario.due_at_end = 1.0;
         }
-        let patience_seconds = self.patience_seconds();
-        PlannedScenario { load: self.clone(), scenario, patience_seconds, share }
+        PlannedScenario { load: self.clone(), scenario, share }
     }
 }
 

@@ -118,6 +118,8 @@ impl LiveMetrics {
         for interval in &mut self.timeline.intervals {
             interval.clean();
         }
+        let seconds = self.timeline.intervals.len() * self.timeline.step;
+        self.timeline.successes_by_second.truncate(seconds);
         clean_map(&mut self.requests, Interval::clean);
         clean_map(&mut self.failures, |count| *count = clean_count(*count));
         clean_map(&mut self.first_failures, |seconds| *seconds = clean_number(*seconds));
@@ -143,6 +145,7 @@ impl Interval {
         self.latency.clean();
         self.latency_range = self.latency_range.filter(|(min, max)| min <= max);
         clean_map(&mut self.by_name, LatencyHistogram::clean);
+        clean_map(&mut self.failed_by_name, |count| *count = clean_count(*count));
     }
 }
 
@@ -229,7 +232,8 @@ impl RunnerResult {
         if let Some(breakdown) = &self.breakdown {
             sum += map_memory(&breakdown.protocols, RequestSums::memory)
                 + map_memory(&breakdown.scenarios, RequestSums::memory)
-                + map_memory(&breakdown.groups, GroupSums::memory);
+                + map_memory(&breakdown.groups, GroupSums::memory)
+                + texts_memory(&breakdown.late_names);
         }
         if let Some(unknown) = &self.unknown_types {
             sum += texts_memory(&unknown.metrics);
@@ -238,7 +242,8 @@ impl RunnerResult {
             sum += map_memory(&live.requests, Interval::memory)
                 + map_memory(&live.failures, no_heap_memory)
                 + map_memory(&live.first_failures, no_heap_memory)
-                + texts_memory(&live.remarks);
+                + texts_memory(&live.remarks)
+                + size_of_val(&live.timeline.successes_by_second[..]);
             for error in &live.errors.most_frequent {
                 sum += size_of_val(error) + STRING_OVERHEAD + error.message.len();
             }
@@ -273,7 +278,9 @@ impl GroupSums {
 
 impl Interval {
     fn memory(&self) -> usize {
-        self.latency.memory() + map_memory(&self.by_name, LatencyHistogram::memory)
+        self.latency.memory()
+            + map_memory(&self.by_name, LatencyHistogram::memory)
+            + map_memory(&self.failed_by_name, no_heap_memory)
     }
 }
 
@@ -307,7 +314,7 @@ fn nodes_memory(entries: usize, entry_size: usize) -> usize {
 }
 
 /// The memory for a list of texts.
-fn texts_memory(texts: &[String]) -> usize {
+fn texts_memory<'a>(texts: impl IntoIterator<Item = &'a String>) -> usize {
     let mut sum = 0;
     for text in texts {
         sum += size_of::<String>() + STRING_OVERHEAD + text.len();

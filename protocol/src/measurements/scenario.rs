@@ -50,8 +50,11 @@ pub struct Scenario {
     pub interrupted: u64,
     /// Iterations that are in no other count because of `--skip-first`.
     pub skipped: u64,
-    /// Whether some iterations are bound to be interrupted: they take longer than k6 waits for them at the end, or hold
-    /// a connection open.
+    /// Those of `interrupted` that hung. None in results up to version 0.8, so read it with
+    /// [`stuck_iterations`](Self::stuck_iterations).
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub stuck: Option<u64>,
+    /// What versions 0.7 and 0.8 have instead of `stuck`: whether the interruptions are normal.
     pub has_long_iterations: bool,
 }
 
@@ -60,6 +63,10 @@ impl Scenario {
     pub fn add(&mut self, other: &Self) {
         let add_known = |a: Option<f64>, b: Option<f64>| Some(a? + b?);
         let planned_ends = self.planned_end().zip(other.planned_end());
+        self.stuck = Some(
+            self.stuck_iterations()
+                .saturating_add(other.stuck_iterations()),
+        );
         self.start = self.start.min(other.start);
         self.planned_seconds = planned_ends.map(|(a, b)| a.max(b) - self.start);
         self.planned = add_known(self.planned, other.planned);
@@ -115,9 +122,10 @@ impl Scenario {
         self.end - self.overrun() - self.start
     }
 
-    /// How many iterations were interrupted, although they normally finish in time. Each was waiting for a response.
+    /// How many of the interrupted iterations hung.
     pub fn stuck_iterations(&self) -> u64 {
-        if self.has_long_iterations { 0 } else { self.interrupted }
+        let of_old_agent = if self.has_long_iterations { 0 } else { self.interrupted };
+        self.stuck.unwrap_or(of_old_agent).min(self.interrupted)
     }
 
     /// How fast its iterations were worked off: 0.5 if that took twice as long as starting them.

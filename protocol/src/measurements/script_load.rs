@@ -29,6 +29,8 @@ pub struct ScenarioLoad {
     pub name: String,
     /// Its `startTime`.
     pub start_seconds: f64,
+    /// Whether the test's own tag `scenario` has its name. The samples of setup() and teardown() then have it too.
+    pub is_named_by_test_tag: bool,
     graceful_stop_seconds: f64,
     pub(super) executor: Executor,
 }
@@ -55,6 +57,7 @@ struct Timing {
 
 impl ScriptLoad {
     pub fn of_options(options: &Value) -> Self {
+        let test_tag = &options["tags"]["scenario"];
         let Ok(options) = LoadOptions::deserialize(options) else {
             return Self::default();
         };
@@ -67,6 +70,9 @@ impl ScriptLoad {
         if scenarios.is_empty() {
             let executor = options.executor_of_shortcuts();
             scenarios.push(ScenarioLoad::new(DEFAULT_SCENARIO, Timing::default(), executor));
+        }
+        for scenario in &mut scenarios {
+            scenario.is_named_by_test_tag = *test_tag == scenario.name;
         }
         Self {
             scenarios,
@@ -168,7 +174,7 @@ impl LoadOptions {
         } else if let Some(duration) = duration {
             Executor::ConstantVus { vus, duration }
         } else if !stages.is_empty() {
-            Executor::RampingVus { start_vus: vus, stages, graceful_ramp_down: None }
+            Executor::RampingVus { start_vus: vus, stages }
         } else {
             Executor::PerVuIterations { vus: None, iterations: None, max_duration: None }
         }
@@ -180,6 +186,7 @@ impl ScenarioLoad {
         Self {
             name: name.to_owned(),
             start_seconds: timing.start_time.map_or(0.0, |start| start.0),
+            is_named_by_test_tag: false,
             graceful_stop_seconds: timing.graceful_stop.unwrap_or(DEFAULT_GRACE).0,
             executor,
         }
@@ -205,12 +212,6 @@ impl ScenarioLoad {
     /// How many iterations it plans. None if its VUs run as many as they can.
     pub fn iterations(&self) -> Option<f64> {
         Some(self.executor.planned_iterations()?.count)
-    }
-
-    /// How many seconds k6 gives its iterations to finish before it interrupts them.
-    pub(super) fn patience_seconds(&self) -> f64 {
-        let in_ramp = self.executor.ramp_down_seconds().unwrap_or(f64::INFINITY);
-        self.graceful_stop_seconds.min(in_ramp)
     }
 
     /// When it stops starting iterations, in seconds after the start of the test. None if it has no fixed duration.

@@ -12,7 +12,7 @@ const QUESTIONS: &str = "questions";
 #[command(next_help_heading = "The target", group = ArgGroup::new(QUESTIONS).multiple(true))]
 pub struct ObserveOptions {
     /// Show the CPU, memory and restarts of the target's pods in the result. PODS is NAMESPACE[/LABELS], such as shop
-    /// or shop/app=cart. Can be repeated
+    /// or shop/app=cart. Can be repeated. The threshold 'target_restarts: count==0' then fails the test if one restarts
     #[arg(long, value_name = "PODS", group = QUESTIONS)]
     pub observe: Vec<PodSelection>,
     /// The Prometheus server to use for the observed pods' CPU throttling and for each --query. SERVICE is

@@ -235,6 +235,7 @@ impl CommandResult {
             name: self.name.clone(),
             verdict: self.sentence(),
             verdict_kind: self.verdict().into(),
+            events: Vec::new(),
             lines: Vec::new(),
             target: None,
             facts: Vec::new(),

@@ -18,6 +18,9 @@ pub struct Document {
     /// A sentence that says whether the run passed, or which maximum load the search found.
     pub verdict: String,
     pub verdict_kind: VerdictKind,
+    /// What happened during the test: at most five sentences, in the order of time. Those that make the verdict amber
+    /// have a mark.
+    pub events: Vec<Line>,
     /// Remarks on the result. Problems come first, then notes, and then lines without a symbol such as ✗.
     pub lines: Vec<Line>,
     /// `None` without `--observe` and `--query`, or if they found nothing.
@@ -30,11 +33,12 @@ pub struct Document {
 
 /// What was observed of the system under test.
 pub struct Target {
-    /// What changed during the test.
+    /// What changed during the test, except what [`Document::events`] says.
     pub lines: Vec<String>,
     pub workloads: Table,
 }
 
+pub const EVENTS_TITLE: &str = "What happened";
 pub const TARGET_TITLE: &str = "At the same time in the target";
 
 /// The kind of verdict, which determines its colour and its symbol.

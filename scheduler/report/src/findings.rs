@@ -133,9 +133,13 @@ fn line(summary: &Summary, finding: &Finding, names_stage: bool) -> Option<Strin
             let text = format!("completed {} of {} planned iterations", load.made, load.planned);
             with_name(part.name.as_deref(), text)
         }
-        Finding::Interrupted(count) => format!(
-            "k6 interrupted {}: requests that were still waiting for a response are in no metric",
+        Finding::Stuck(count) => format!(
+            "k6 interrupted {} that hung: requests that were still waiting for a response are in no metric",
             counted(*count as usize, "iteration")
+        ),
+        Finding::PartialRows(count) => format!(
+            "{} of requests and groups may be incomplete: a runner keeps 100 names, and adds up the rest as \"others\"",
+            counted(*count, "row")
         ),
         Finding::UnreadableLogs { runners } => format!(
             "{} could not count exceptions and errors: that needs k6's --log-output stderr or stdout, and a \
@@ -168,11 +172,11 @@ fn line(summary: &Summary, finding: &Finding, names_stage: bool) -> Option<Strin
         | Finding::PossibleRegression { .. }
         | Finding::ExcusedRegression(_)
         | Finding::BaselineOfOtherLoad
-        | Finding::Stuck(_)
         | Finding::Exceptions { .. }
         | Finding::FailedChecks { .. }
         | Finding::FailedRequests { .. }
-        | Finding::Outage(_)
+        | Finding::FailedCheck { .. }
+        | Finding::Event(_)
         | Finding::TargetDisrupted => return None,
     })
 }

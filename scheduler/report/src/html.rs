@@ -5,31 +5,44 @@ mod frame;
 pub(crate) mod history_page;
 mod line_chart;
 mod points;
+mod spikes;
 mod target_charts;
 
 use maud::{Markup, html};
 
 pub use frame::{PAGE_RENEWED_EVERY, STYLES, STYLES_FILE, page};
 
-use crate::document::{Document, Part, Row, TARGET_TITLE, Table, VerdictKind};
+use crate::document::{Document, EVENTS_TITLE, Line, Part, Row, TARGET_TITLE, Table, VerdictKind};
 use crate::facts::Fact;
 use crate::key_metrics::KeyMetric;
+use crate::marks::FAILED;
 
 /// A longer cell is a text, which may take several lines.
 const LONGEST_VALUE: usize = 24;
 
 pub fn render(document: &Document) -> String {
-    let Document { name, verdict, verdict_kind, lines, target, facts, parts } = document;
-    // A chart at the beginning stays on the first screen, however much there is to say about the target.
-    let begins_with_chart = matches!(parts.first(), Some(Part::Charts(_)));
-    let (first_chart, other_parts) = parts.split_at(usize::from(begins_with_chart));
+    let Document { name, verdict, verdict_kind, events, lines, target, facts, parts } = document;
+    // The first screen has the verdict, what happened, the key numbers and a chart, however much else there is to say.
+    let (key_numbers, later_parts): (Vec<&Part>, Vec<&Part>) = parts
+        .iter()
+        .partition(|part| matches!(part, Part::Metrics(metrics) if !metrics.is_empty()));
+    let begins_with_chart = matches!(later_parts.first(), Some(Part::Charts(_)));
+    let (first_chart, other_parts) = later_parts.split_at(usize::from(begins_with_chart));
+    let (problems, other_lines): (Vec<&Line>, Vec<&Line>) =
+        lines.iter().partition(|line| line.mark == FAILED);
+    let remarks = html! { (draw_lines(other_lines)) (draw_facts(facts)) };
+    let has_findings_first = !key_numbers.is_empty() || !events.is_empty();
     let body = html! {
         header {
             h1 { (name) " " b class=(verdict_class(*verdict_kind)) { (verdict) } }
-            // report.css chooses the colour by `data-mark`.
-            @for line in lines { p data-mark=(line.mark) { (line.text) } }
-            (draw_facts(facts))
+            (draw_lines(problems))
+            @if !has_findings_first { (remarks) }
         }
+        @if !events.is_empty() {
+            section.events { h2 { (EVENTS_TITLE) } (draw_lines(events)) }
+        }
+        @for part in key_numbers { (draw_part(part)) }
+        @if has_findings_first { aside { (remarks) } }
         @for part in first_chart { (draw_part(part)) }
         @if let Some(target) = target {
             section {
@@ -42,6 +55,11 @@ pub fn render(document: &Document) -> String {
     };
     let reloads_itself = *verdict_kind == VerdictKind::Unfinished;
     page(&format!("{name}: {verdict}"), reloads_itself, &body)
+}
+
+fn draw_lines<'a>(lines: impl IntoIterator<Item = &'a Line>) -> Markup {
+    // report.css chooses the colour by `data-mark`.
+    html! { @for line in lines { p data-mark=(line.mark) { (line.text) } } }
 }
 
 fn draw_part(part: &Part) -> Markup {

@@ -5,6 +5,7 @@ use protocol::{Interval, Kind, Timeline};
 use results::{Group, MergedResult, RequestRow, Summary, TREND_STATISTICS, Threshold};
 use serde_json::{Map, Value, json};
 
+use crate::event_lines::event_sentence;
 use crate::findings::{complete_problems, notes};
 use crate::key_metrics::{KeyMetric, key_metrics};
 use crate::target_json::target_fields;
@@ -108,6 +109,7 @@ fn tminus_fields(summary: &Summary) -> Value {
         "firstFailures": summary.merged.live_metrics.first_failures,
         "protocols": summary.merged.live_metrics.protocols,
     });
+    fields["events"] = events(summary).into();
     if summary.is_old {
         fields["oldResult"] = true.into();
     }
@@ -134,6 +136,21 @@ fn tminus_fields(summary: &Summary) -> Value {
         fields["scripts"] = scripts.into();
     }
     fields
+}
+
+/// What happened during the test, in the order of time.
+fn events(summary: &Summary) -> Vec<Value> {
+    let mut all = Vec::new();
+    for event in summary.events() {
+        all.push(json!({
+            "kind": event.trouble.name(),
+            "from": event.time.start,
+            "to": event.time.end,
+            "request": event.request,
+            "text": event_sentence(summary, event),
+        }));
+    }
+    all
 }
 
 /// What the runners of a cluster or a script measured. `name_key`: "cluster" or "script".
@@ -164,6 +181,9 @@ fn request_fields(row: &RequestRow) -> Value {
     let mut fields = row.latency.map_or(json!({}), |latency| json!(latency));
     fields["requests"] = row.requests.into();
     fields["failed"] = row.failed.into();
+    if row.is_partial {
+        fields["partial"] = true.into();
+    }
     fields
 }
 

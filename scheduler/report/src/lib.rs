@@ -22,6 +22,7 @@ mod search_document;
 // The building blocks of that content.
 mod axes;
 mod errors;
+mod event_lines;
 mod facts;
 pub mod findings;
 mod key_metrics;

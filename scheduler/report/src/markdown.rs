@@ -2,7 +2,7 @@
 
 use protocol::error_message::without_body;
 
-use crate::document::{Document, Line, Part, Row, TARGET_TITLE, Table, shown_count};
+use crate::document::{Document, EVENTS_TITLE, Line, Part, Row, TARGET_TITLE, Table, shown_count};
 use crate::facts::Fact;
 use crate::key_metrics::KeyMetric;
 
@@ -12,10 +12,16 @@ const MOST_ROWS: usize = 12;
 const MOST_LINES: usize = 3;
 
 pub fn render(document: &Document) -> String {
-    let Document { name, verdict, verdict_kind, lines, target, facts, parts } = document;
+    let Document { name, verdict, verdict_kind, events, lines, target, facts, parts } = document;
     // The verdict and the problems may quote an exception, and with it a response that contains a token.
     let verdict = escape(&without_body(verdict));
     let mut text = format!("### {} {}: {verdict}\n", verdict_kind.symbol(), escape(name));
+    let marked = |line: &Line| {
+        format!("{} {}", line.mark, line.text)
+            .trim_start()
+            .to_owned()
+    };
+    text += &list(EVENTS_TITLE, &Vec::from_iter(events.iter().map(marked)));
     for part in parts {
         match part {
             Part::Metrics(key_metrics) => text += &metrics_table(key_metrics),
@@ -24,7 +30,7 @@ pub fn render(document: &Document) -> String {
         }
     }
     if let Some(target) = target {
-        text += &target_list(&target.lines);
+        text += &list(TARGET_TITLE, &target.lines);
         text += &short_table(&target.workloads);
     }
     text += &short_lines(lines);
@@ -82,24 +88,30 @@ fn row_text(row: &Row) -> String {
     text + "\n"
 }
 
-/// What was observed of the system under test, as a list.
-fn target_list(lines: &[String]) -> String {
+/// Empty without lines.
+fn list(title: &str, lines: &[String]) -> String {
     if lines.is_empty() {
         return String::new();
     }
-    let mut text = format!("\n{TARGET_TITLE}:\n");
+    let mut text = format!("\n{title}:\n");
     for line in lines {
         let mut item = escape(line);
-        // A line can begin with the user's `--query`, whose first character could start a list, a heading or a quote,
+        // A line can begin with a name or a `--query`, whose first character could start a list, a heading or a quote,
         // as `-` or `1.` do. `escape` keeps these, so replace that character with its HTML entity.
         if let Some(first) = item.chars().next()
-            && (first.is_ascii_digit() || "-+#> ".contains(first))
+            && (starts_numbered_list(line) || "-+#> ".contains(first))
         {
             item.replace_range(..1, &format!("&#{};", u32::from(first)));
         }
         text += &format!("- {item}\n");
     }
     text
+}
+
+/// Whether a line begins like `1.` or `12)`.
+fn starts_numbered_list(line: &str) -> bool {
+    let after_digits = line.trim_start_matches(|char: char| char.is_ascii_digit());
+    after_digits.len() < line.len() && after_digits.starts_with(['.', ')'])
 }
 
 /// The first few problems and notes. Lines of the same kind are adjacent, and have the same mark, such as ✗.

@@ -34,6 +34,7 @@ pub fn not_evaluated_text(demand: &Demand, obstacle: &Obstacle) -> String {
             "--observe has not watched the target's pods for the whole test"
         }
         Obstacle::NoSuchWorkload => "--observe found no such workload",
+        Obstacle::ExceptionsNotCounted => "not all runners could count the exceptions in k6's log",
         Obstacle::AgentCountsNoPlan => "it needs tminus-agent 0.4 or later",
         Obstacle::NoPlan => "no scenario plans its iterations",
         Obstacle::CutNotApplied => {

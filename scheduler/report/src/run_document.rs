@@ -3,6 +3,7 @@
 use results::{State, Summary};
 
 use crate::document::{Document, Line, Part, Target, VerdictKind};
+use crate::event_lines::event_lines;
 use crate::facts::{Fact, facts};
 use crate::findings::{notes, problems};
 use crate::html::charts::all_charts;
@@ -28,20 +29,27 @@ pub fn document(summary: &Summary) -> Document {
     for table in tables::all_others(summary) {
         parts.push(Part::Table(table));
     }
+    let events = event_lines(summary);
     Document {
         name: summary.test_name.clone(),
         verdict: verdict(summary),
         verdict_kind: verdict_kind(summary),
         lines: lines(summary),
-        target: target(summary),
+        target: target(summary, &events),
+        events,
         facts: facts_with_start(summary),
         parts,
     }
 }
 
-fn target(summary: &Summary) -> Option<Target> {
+fn target(summary: &Summary, events: &[Line]) -> Option<Target> {
     let workloads = target_table(summary.target.as_ref()?);
-    let lines = target_lines(summary);
+    let mut lines = target_lines(summary);
+    lines.retain(|line| {
+        !events
+            .iter()
+            .any(|event| event.text.starts_with(&format!("{line}.")))
+    });
     let is_empty = lines.is_empty() && workloads.rows.is_empty();
     (!is_empty).then_some(Target { lines, workloads })
 }

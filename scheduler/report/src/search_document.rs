@@ -39,6 +39,7 @@ pub fn document(search: &Search, directory: &Path) -> Document {
         name: search.test_name.clone(),
         verdict: answer_text(search),
         verdict_kind: verdict_kind(search),
+        events: Vec::new(),
         lines: lines(search),
         // There are no separate lines about the target, because each trial's row says what the target lacked.
         target: None,

@@ -123,7 +123,7 @@ pub fn thresholds(summary: &Summary) -> Table {
     for threshold in &summary.thresholds {
         let timeline = &summary.merged_for(threshold).live_metrics.timeline;
         let missed = match threshold_limits::limit(threshold) {
-            Some(limit) => limit.misses(timeline),
+            Some(limit) => limit.misses(timeline, summary),
             // Only the latency and the failures of requests can be checked over time.
             None => Vec::new(),
         };

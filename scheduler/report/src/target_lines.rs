@@ -17,11 +17,27 @@ const MOST_CHANGES: usize = 12;
 const THROUGHOUT: i64 = i64::MAX - 1;
 const BEFORE_TEST: i64 = i64::MAX;
 
-struct Change {
-    second: i64,
-    text: String,
+pub struct Change {
+    pub second: i64,
+    pub text: String,
     /// Whether the verdict mentions it, because the target did not stay up, or did not stay the same.
-    is_warning: bool,
+    pub is_warning: bool,
+}
+
+/// The changes that have a time within the test. Empty without `--observe`.
+pub fn timed_changes(summary: &Summary) -> Vec<Change> {
+    let mut changes = changes_and_miss(summary);
+    changes.retain(|change| change.second < THROUGHOUT);
+    changes
+}
+
+/// The target's changes, and when a threshold was first missed, to compare their times with.
+fn changes_and_miss(summary: &Summary) -> Vec<Change> {
+    let mut changes = summary.target.as_ref().map(changes).unwrap_or_default();
+    if changes.iter().any(|change| change.second != BEFORE_TEST) {
+        changes.extend(first_missed_threshold(summary));
+    }
+    changes
 }
 
 /// Empty without `--observe` and `--query`.
@@ -29,10 +45,7 @@ pub fn target_lines(summary: &Summary) -> Vec<String> {
     let Some(target) = &summary.target else {
         return Vec::new();
     };
-    let mut changes = changes(target);
-    if changes.iter().any(|change| change.second != BEFORE_TEST) {
-        changes.extend(first_missed_threshold(summary));
-    }
+    let mut changes = changes_and_miss(summary);
     let all = changes.len();
     // If there are too many, keep the warnings.
     changes.sort_by_key(|change| (!change.is_warning, change.second));
@@ -215,12 +228,12 @@ fn limit_change(series: &Series, resource: &str, amount_text: fn(f64) -> String)
     })
 }
 
-/// `p(95) exceeded 200ms at 0:25`, to compare the other times with.
+/// `p(95) exceeded 200ms at 0:25`
 fn first_missed_threshold(summary: &Summary) -> Option<Change> {
     let mut misses = Vec::new();
     for limit in summary.thresholds.iter().filter_map(limit) {
         let timeline = &summary.merged_for(limit.threshold).live_metrics.timeline;
-        if let Some(first) = limit.misses(timeline).first() {
+        if let Some(first) = limit.misses(timeline, summary).first() {
             let text = format!("{} at {}", limit.exceeded_text(), clock_text(first.start));
             misses.push(Change::new(first.start, text));
         }

@@ -12,7 +12,9 @@ use program::units::{counted, duration_text, short_duration_text};
 use results::Summary;
 use screen::{Line, Tone, Window, sentence};
 
-use crate::document::{Document, TARGET_TITLE, Table, Target, VerdictKind, shown_count};
+use crate::document::{
+    Document, EVENTS_TITLE, TARGET_TITLE, Table, Target, VerdictKind, shown_count,
+};
 use crate::errors;
 use crate::marks::{mark_prefix, tone_of_mark};
 use crate::run_document::document;
@@ -175,6 +177,16 @@ fn outcome(summary: &Summary, document: &Document, window: Window) -> Vec<Line> 
             let more = format!("and {} more (--output json shows all)", same_mark.len() - shown);
             lines.extend(marked_sentence(mark, &more, window));
         }
+    }
+    if !document.events.is_empty() {
+        if !lines.is_empty() {
+            lines.push(Line::default());
+        }
+        lines.push(Line::new(Tone::Strong, EVENTS_TITLE.to_uppercase()));
+        for event in &document.events {
+            lines.extend(marked_sentence(event.mark, &event.text, window));
+        }
+        lines.push(Line::default());
     }
     let mut verdict = document.verdict.clone();
     if summary.kind != model::StageKind::Main {

@@ -4,7 +4,7 @@ use std::ops::Range;
 
 use program::units::{duration_text, number_text};
 use protocol::{Condition, Interval, LatencyHistogram, Timeline};
-use results::{Threshold, stretches};
+use results::{Summary, Threshold};
 
 /// A threshold on the latency or on the failures of requests.
 pub struct Limit<'a> {
@@ -57,14 +57,18 @@ impl Limit<'_> {
     }
 
     /// The times at which the threshold was missed, in seconds after the start.
-    pub fn misses(&self, timeline: &Timeline) -> Vec<Range<i64>> {
+    pub fn misses(&self, timeline: &Timeline, summary: &Summary) -> Vec<Range<i64>> {
         // If a threshold passes for the whole test, an occasional slow second does not count.
         if !self.threshold.has_failed() {
             return Vec::new();
         }
-        stretches(&timeline.judged_part(), |interval| {
+        let mut misses = stretches(&timeline.judged_part(), |interval| {
             Some(!self.condition.holds(self.metric.measured(interval)?))
-        })
+        });
+        for stall in summary.events().filter(|event| event.is_stall()) {
+            move_into_stall(&mut misses, &stall.time, timeline.step as i64);
+        }
+        misses
     }
 
     /// `p(95) exceeded 200ms`, `checkout: p(95) of /orders exceeded 1s`, or `failed requests exceeded 1%`
@@ -83,6 +87,49 @@ impl Limit<'_> {
             }
         })
     }
+}
+
+/// The uninterrupted times for which a condition held, in seconds after the start.
+///
+/// `condition`: returns `None` for an interval without requests, which does not interrupt a time.
+fn stretches(
+    timeline: &Timeline,
+    condition: impl Fn(&Interval) -> Option<bool>,
+) -> Vec<Range<i64>> {
+    let mut stretches = Vec::new();
+    let mut current: Option<Range<i64>> = None;
+    for (index, interval) in timeline.intervals.iter().enumerate() {
+        let start = (index * timeline.step) as i64;
+        let end = start + timeline.step as i64;
+        match condition(interval) {
+            Some(true) => current.get_or_insert(start..end).end = end,
+            Some(false) => stretches.extend(current.take()),
+            None => {}
+        }
+    }
+    stretches.extend(current);
+    stretches
+}
+
+/// The requests that a stall holds are measured when it is over. So a miss that begins then gets the stall's time.
+///
+/// `step`: the length of an interval in seconds.
+fn move_into_stall(misses: &mut Vec<Range<i64>>, stall: &Range<i64>, step: i64) {
+    // They end within two seconds, which may be in two intervals.
+    let after_release = (stall.end + 1) / step * step + step;
+    let first_interval = stall.start / step * step;
+    for miss in misses.iter_mut() {
+        if (first_interval..after_release).contains(&miss.start) {
+            miss.start = stall.start;
+        }
+        if miss.start <= stall.start && (stall.start + 1..=after_release).contains(&miss.end) {
+            miss.end = stall.end;
+        }
+    }
+    // Of two misses with the same start, keep the later one, which is longer.
+    misses.reverse();
+    misses.dedup_by_key(|miss| miss.start);
+    misses.reverse();
 }
 
 impl LimitedMetric<'_> {
@@ -173,7 +220,24 @@ mod tests {
         runner.report = Some(report.into());
         let summary = samples::summary(&samples::outcome(vec![runner]));
         let limit = limit(&summary.thresholds[0]).expect("it is about latency");
-        assert_eq!(limit.misses(&summary.merged.live_metrics.timeline), []);
+        assert_eq!(limit.misses(&summary.merged.live_metrics.timeline, &summary), []);
+    }
+
+    #[test]
+    fn a_miss_right_after_a_stall_gets_the_time_of_the_stall() {
+        for (step, missed, expected) in [
+            (1, &[(25, 26)][..], &[(20, 25)][..]),
+            (1, &[(21, 22), (25, 40)], &[(20, 40)]),
+            (1, &[(10, 26)], &[(10, 25)]),
+            (1, &[(10, 20), (28, 30)], &[(10, 20), (28, 30)]),
+            (16, &[(16, 32)], &[(20, 25)]),
+        ] {
+            let ranges =
+                |ends: &[(i64, i64)]| Vec::from_iter(ends.iter().map(|(from, to)| *from..*to));
+            let mut misses = ranges(missed);
+            move_into_stall(&mut misses, &(20..25), step);
+            assert_eq!(misses, ranges(expected), "{missed:?}");
+        }
     }
 
     #[test]
@@ -193,7 +257,7 @@ mod tests {
         let summary = samples::summary(&samples::outcome(vec![runner]));
         let mut missed = Vec::new();
         for threshold in &summary.thresholds {
-            let misses = limit(threshold).map(|limit| limit.misses(&timeline()));
+            let misses = limit(threshold).map(|limit| limit.misses(&timeline(), &summary));
             let text = stretches_text(&misses.unwrap_or_default(), &timeline());
             missed.push((threshold.expression.as_str(), text.unwrap_or_default()));
         }

@@ -4,9 +4,9 @@ use chrono::{DateTime, Utc};
 use program::units::{counted, number_text};
 use results::{Finding, PartOfLoad, RunnerFinding, Severity, Summary};
 
+use crate::event_lines::event_warning;
 use crate::findings::options_not_applied_text;
 use crate::obstacle_text::ruled_out_text;
-use crate::stretches::outage_text;
 use crate::target_lines::target_warning;
 use crate::values::date_text;
 use crate::verdict::regression_text;
@@ -50,7 +50,7 @@ pub fn warning_text(summary: &Summary, finding: &Finding) -> Option<String> {
         }
         Finding::HistoryRuledOut(mismatches) => ruled_out_text(mismatches),
         Finding::LoadIncomplete(part) if !part.iterations.is_too_small() => load_text(part),
-        // A run that was stopped always interrupts iterations.
+        // A line above says it too, and a failed verdict is about its reason.
         Finding::Stuck(count) if !summary.verdict().has_failed() => {
             format!("{} did not finish", counted(*count as usize, "iteration"))
         }
@@ -63,11 +63,12 @@ pub fn warning_text(summary: &Summary, finding: &Finding) -> Option<String> {
             "exceptions could not be counted".to_owned()
         }
         Finding::FailedChecks { failed, all } => format!("{failed} of {all} checks failed"),
-        Finding::FailedRequests { script, protocol, failed, all } => {
+        Finding::FailedRequests { part, protocol, failed, all } => {
             let requests = protocol.requests_noun();
-            with_name(script.as_deref(), format!("{failed} of {all} {requests} failed"))
+            with_name(part.as_deref(), format!("{failed} of {all} {requests} failed"))
         }
-        Finding::Outage(outage) => outage_text(outage, &summary.merged.live_metrics.timeline)?,
+        Finding::FailedCheck { .. } => failed_check_text(summary)?,
+        Finding::Event(_) => event_warning(summary)?,
         Finding::Runner(_, RunnerFinding::Overloaded { .. }) => {
             "a runner was overloaded".to_owned()
         }
@@ -82,6 +83,30 @@ pub fn warning_text(summary: &Summary, finding: &Finding) -> Option<String> {
         Finding::TargetDisrupted => target_warning(summary)?,
         _ => return None,
     })
+}
+
+/// `the check "paid" failed 3 of 3 times`, about the first of the checks that failed often.
+fn failed_check_text(summary: &Summary) -> Option<String> {
+    let mut texts = Vec::new();
+    for finding in &summary.findings {
+        if let Finding::FailedCheck { script, name, failed, all } = finding {
+            let text = format!(
+                "the check \"{name}\" failed {failed} of {}",
+                counted(*all as usize, "time")
+            );
+            texts.push(with_name(script.as_deref(), text));
+        }
+    }
+    first_and_count(&texts, "more failing check")
+}
+
+/// The first text, and how many follow it: `… (2 more events)`. None if there are none.
+pub fn first_and_count(texts: &[String], noun: &str) -> Option<String> {
+    let (first, others) = texts.split_first()?;
+    if others.is_empty() {
+        return Some(first.clone());
+    }
+    Some(format!("{first} ({})", counted(others.len(), noun)))
 }
 
 pub fn old_result_text(start_at: DateTime<Utc>) -> String {

@@ -11,7 +11,7 @@ use crate::difference::{ComparedMetric, Difference, EarlierValues, Worse};
 use crate::history::Baselines;
 use crate::history::same_plan::is_same_plan;
 use crate::unit::Unit;
-use crate::{Baseline, Demand, Finding, Group, MergedResult, Obstacle, RequestRow, Summary};
+use crate::{Baseline, Demand, Finding, Group, MergedResult, Obstacle, Summary};
 use throughput::{Rates, rates_while_sending};
 
 /// If the latency changed by more than this share, but there are only few earlier runs, a note warns that the change
@@ -99,7 +99,7 @@ pub(super) fn compare(
             }
         }
     }
-    differences.extend(compare_requests(&summary.merged.requests, &runs));
+    differences.extend(compare_requests(&summary.merged, &runs));
 
     if !has_baseline_fail {
         findings.extend(doubt(&differences, runs.len()));
@@ -281,8 +281,9 @@ fn is_detail(metric: &str) -> bool {
 }
 
 /// Compares the 95th percentile of the slowest requests, by name. This never fails the run.
-fn compare_requests(slowest_first: &[RequestRow], baselines: &[&Baseline]) -> Vec<Difference> {
+fn compare_requests(merged: &MergedResult, baselines: &[&Baseline]) -> Vec<Difference> {
     const STATISTIC: &str = "p(95)";
+    let slowest_first = &merged.requests;
     if slowest_first.len() < 2 {
         // With a single request name, this would only repeat the comparison of all requests.
         return Vec::new();
@@ -293,7 +294,8 @@ fn compare_requests(slowest_first: &[RequestRow], baselines: &[&Baseline]) -> Ve
         let value_in = |run: &&Baseline| run.value_of_request(name, STATISTIC);
         let before = Vec::from_iter(baselines.iter().filter_map(value_in));
         if let Some(p95) = row.p95().filter(|_| !before.is_empty()) {
-            let metric = format!("{}{{name:{name}}}", duration_metric(name));
+            let metric =
+                format!("{}{{name:{name}}}", duration_metric(name, &merged.live_metrics.protocols));
             let compared = ComparedMetric { metric, statistic: STATISTIC, worse: Worse::Neither };
             let request = Some(name.clone());
             differences

@@ -2,6 +2,7 @@
 //! that says why it was not evaluated.
 
 mod cut_checks;
+mod exceptions_threshold;
 
 use protocol::measurements::ALL_SCENARIOS;
 use protocol::{AddedThreshold, Feature, RunnerResult, tags_of_metric};
@@ -14,6 +15,7 @@ use crate::{
     CompletedIterations, Context, Demand, Finding, Obstacle, Summary, Threshold, ThresholdVerdict,
     is_about_target,
 };
+use exceptions_threshold::judge_exceptions_threshold;
 
 /// Evaluates `--threshold`, `--min-load`, `--skip-first` and `--baseline-fail`, and adds a finding for each threshold
 /// that has failed.
@@ -69,7 +71,17 @@ impl Summary {
 
     fn check_added_thresholds(&mut self, results: &[&RunnerResult], context: &Context) {
         for added in context.thresholds {
-            if !is_about_target(&added.metric) {
+            if self.means_exceptions(&added.metric) {
+                let counting_runners = results
+                    .iter()
+                    .filter(|result| result.exceptions.is_some())
+                    .count();
+                let exceptions = self
+                    .iterations_that_threw
+                    .filter(|_| counting_runners >= self.complete_results());
+                let (threshold, obstacle) = judge_exceptions_threshold(exceptions, added);
+                self.record_added_threshold(added, threshold, obstacle);
+            } else if !is_about_target(&added.metric) {
                 let selects_nothing = self.names_absent_part(&added.metric);
                 let (threshold, obstacle) = judge_added_threshold(results, added, selects_nothing);
                 self.record_added_threshold(added, threshold, obstacle);

@@ -9,7 +9,7 @@ use protocol::{Protocol, RunnerName, StageName};
 
 use crate::history::Mismatch;
 use crate::{
-    Difference, ExitReason, Outage, PartOfLoad, RunnerFinding, Summary, TargetNote, Threshold,
+    Difference, ExitReason, PartOfLoad, RunnerFinding, Summary, TargetNote, TestEvent, Threshold,
     Verdict,
 };
 
@@ -97,9 +97,7 @@ pub enum Finding {
 
     // What was measured.
     LoadIncomplete(PartOfLoad),
-    /// k6 cut off this many iterations.
-    Interrupted(u64),
-    /// k6 cut off this many iterations that normally finish in time.
+    /// This many iterations hung until k6 cut them off.
     Stuck(u64),
     Exceptions {
         count: u64,
@@ -113,14 +111,23 @@ pub enum Finding {
         failed: u64,
         all: u64,
     },
-    /// `script`: None for all runners together.
-    FailedRequests {
+    /// One check failed often, although all checks together did not.
+    FailedCheck {
         script: Option<String>,
+        name: String,
+        failed: u64,
+        all: u64,
+    },
+    /// `part`: the name of a script or a scenario. None for all runners together.
+    FailedRequests {
+        part: Option<String>,
         protocol: Protocol,
         failed: u64,
         all: u64,
     },
-    Outage(Outage),
+    Event(TestEvent),
+    /// This many rows of requests and groups may lack samples, which are in the row `others`.
+    PartialRows(usize),
     /// All requests to this address failed, which in a cluster is the runner's own pod.
     UnreachableLocalhost(String),
     /// These scenarios did not run in a warm-up.
@@ -173,6 +180,7 @@ pub enum Obstacle {
     NotObserved,
     NotObservedThroughout,
     NoSuchWorkload,
+    ExceptionsNotCounted,
     AgentCountsNoPlan,
     NoPlan,
     CutNotApplied,
@@ -202,6 +210,9 @@ impl Finding {
             | Self::Regression(_)
             | Self::NotEvaluated(..) => Severity::Failure(ExitReason::ThresholdFailed),
 
+            Self::Event(event) if event.is_warning() => Severity::Warning,
+            Self::Event(_) => Severity::Note,
+
             Self::OptionsNotApplied { kind, .. } if kind.is_warm_up() => Severity::Note,
 
             Self::OptionsNotApplied { .. }
@@ -216,8 +227,8 @@ impl Finding {
             | Self::Exceptions { .. }
             | Self::UnreadableLogs { .. }
             | Self::FailedChecks { .. }
+            | Self::FailedCheck { .. }
             | Self::FailedRequests { .. }
-            | Self::Outage(_)
             | Self::SkippedScenarios(_)
             | Self::TargetDisrupted => Severity::Warning,
 
@@ -230,7 +241,7 @@ impl Finding {
             | Self::OtherInterleaving
             | Self::TooFewRuns { .. }
             | Self::NoisyBaselines(_)
-            | Self::Interrupted(_)
+            | Self::PartialRows(_)
             | Self::UnreachableLocalhost(_)
             | Self::IdleScenarios(_)
             | Self::MixedTypes(_)

@@ -38,7 +38,7 @@ pub struct ResultOptions {
     #[arg(long, value_name = "PERCENT", requires = EARLIER_RUNS, value_parser = parse_percent)]
     pub baseline_fail: Option<f64>,
     /// A threshold in addition to the script's own, such as 'http_req_duration: p(95)<500'. It applies to all runners
-    /// together, and can be repeated. With --observe, 'target_restarts: count==0' fails the test if the target restarts
+    /// together, and can be repeated. 'script_exceptions: count==0' fails the test if the script throws
     #[arg(long = "threshold", value_name = "METRIC: CONDITION", value_delimiter = '\n', value_parser = parse_workable_threshold)]
     pub thresholds: Vec<AddedThreshold>,
     /// Exit with 99 if a script's runners together complete less than this percentage of its planned iterations

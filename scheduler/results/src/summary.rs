@@ -22,7 +22,7 @@ use crate::verdict::deciding_finding;
 use crate::{
     Assessment, CompletedIterations, Difference, ExitReason, Finding, Group, MeasuredByRunner,
     MergedResult, Pipeline, RunMetadata, RunnerRow, ScenarioRow, StageProblem, TargetActivity,
-    Threshold, Verdict,
+    TestEvent, Threshold, Verdict,
 };
 
 #[derive(Debug)]
@@ -89,6 +89,14 @@ impl Summary {
     /// For a run's last stage, this is the verdict of the whole run.
     pub fn verdict(&self) -> Verdict {
         Verdict::of_findings(&self.findings)
+    }
+
+    /// What happened during the test, in the order of time.
+    pub fn events(&self) -> impl Iterator<Item = &TestEvent> {
+        self.findings.iter().filter_map(|finding| match finding {
+            Finding::Event(event) => Some(event),
+            _ => None,
+        })
     }
 
     /// The finding that is the reason for the exit code. None if that is 0.

@@ -12,6 +12,7 @@ use std::os::unix::fs::FileExt;
 use std::path::Path;
 use std::{env, mem};
 
+use program::k6_log::without_stop_by_agent;
 use program::terminal_text::{is_progress, plain_text};
 use serde::Deserialize;
 use serde_json::Value;
@@ -83,7 +84,7 @@ impl RunnerOutput {
         }
         // If the disk is full, the test continues without its log.
         let _ = self.log.write_all(&text_to_log);
-        NewLines { stdout, logged_by_k6 }
+        NewLines { stdout, logged_by_k6: without_stop_by_agent(&logged_by_k6) }
     }
 
     /// Logs and returns the text after the last line break in k6's standard output. Call this after k6 exits.

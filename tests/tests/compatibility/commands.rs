@@ -14,7 +14,7 @@ use tempfile::{NamedTempFile, TempDir};
 use tminus_tests::project;
 use tminus_tests::target::read_request;
 
-use crate::Version::{self, Today, V0_2, V0_3, V0_4, V0_5, V0_6, V0_7};
+use crate::Version::{self, Today, V0_2, V0_3, V0_4, V0_5, V0_6, V0_7, V0_8};
 use crate::words;
 
 /// What the server answers to a command that asks for the Job `load-test` in the namespace `load-test`.
@@ -138,6 +138,20 @@ const COMMAND_LINES: [(Version, &str, i32, &str); 38] = [
         LOAD_TEST,
     ),
     (V0_7, "setup -n load-test", 0, "{"),
+    // From the documentation of 0.8.0.
+    (
+        V0_8,
+        "run examples/checkout.js --runners 6 -n load-test -e TARGET=http://target --split --observe shop",
+        69,
+        "forbidden",
+    ),
+    (
+        V0_8,
+        "run -f job.yaml -n load-test --history history/ --baseline-fail 10%",
+        69,
+        LOAD_TEST,
+    ),
+    (V0_8, "setup -n load-test", 0, "{"),
     // Mistakes that are refused without asking the cluster.
     (V0_2, "run -f typo.yaml -n load-test", 64, "typo.yaml"),
     (V0_2, "run -f examples/target.yaml -n load-test", 64, "one Job"),

@@ -201,6 +201,7 @@ fn valid_values(option: &ReleasedOption) -> &'static [&'static str] {
         ("--baseline", _) => {
             &["tests/released/0.2.0/summary.json", "tests/released/0.4.0/summary.json"]
         }
+        ("--command-runs", _) => &["once", "per-runner"],
         ("--late", _) => &["refuse", "join", "skip"],
         ("--log-format" | "--output", _) => &["text", "json"],
         ("--ntp", _) => &["auto", "none", "ntp1.example.com,ntp2.example.com:123"],

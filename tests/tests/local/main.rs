@@ -43,4 +43,5 @@ mod unlike_scripts;
 mod verdict;
 mod warm_up;
 mod warnings;
+mod what_happened;
 mod wrong_clocks;

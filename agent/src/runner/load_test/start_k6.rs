@@ -36,9 +36,8 @@ impl LoadTest {
         };
         if options.settings.stop_after.is_some() {
             for plan in &mut scenarios {
-                // They are stopped before they are done, and without a wait for their iterations.
+                // They are stopped before they are done.
                 plan.scenario.planned = None;
-                plan.patience_seconds = 0.0;
             }
         }
         let new_metrics = || {

@@ -6,9 +6,11 @@
 use maud::{Markup, html};
 use program::units::{duration_text, number_text};
 use protocol::{FEW_NAMES, Interval, Timeline};
-use results::{MergedResult, State, Summary, TargetActivity};
+use results::{MergedResult, State, Summary, TargetActivity, TestEvent};
 
-use super::line_chart::{BLUE, COLOURS, Chart, GREY, LimitLine, Line, Mark, RED, VIOLET, YELLOW};
+use super::line_chart::{
+    BLUE, COLOURS, Chart, GREY, LimitLine, Line, Mark, RED, Shade, VIOLET, YELLOW,
+};
 use super::target_charts::{marks, target_charts};
 use crate::threshold_limits::{LimitedMetric, is_named, limit};
 use crate::values::whole_number_text;
@@ -60,7 +62,15 @@ fn charts_over_time(summary: &Summary, timeline: &Timeline) -> Vec<Chart> {
     charts.push(vus(timeline));
     charts.extend(iterations(timeline));
     charts.push(waits_for_cpu(summary, timeline));
+    for chart in &mut charts {
+        chart.shades = summary.events().map(shade).collect();
+    }
     charts
+}
+
+fn shade(event: &TestEvent) -> Shade {
+    let class = if event.is_warning() { "unsure" } else { "other" };
+    Shade { seconds: event.time.clone(), name: event.trouble.name(), class }
 }
 
 /// The timeline of `merged`, without its last interval if the test ended partway through it. That interval has fewer
@@ -113,7 +123,11 @@ fn latency_chart(summary: &Summary, timeline: &Timeline, marks: Vec<Mark>) -> Ch
         Placement::WithoutLine
     });
     let title = "Latency over time";
-    Chart { limits, marks, ..Chart::new(title, timeline, lines, duration_text) }
+    Chart {
+        limits,
+        marks,
+        ..Chart::of_requests(title, timeline, lines, duration_text)
+    }
 }
 
 /// Shows each script's latency and requests, if there are several scripts.
@@ -143,10 +157,10 @@ fn charts_by_script(summary: &Summary, whole_test: &Timeline) -> [Chart; 2] {
     let title = "95th percentile by script";
     let latency = Chart {
         limits: limits_of_scripts,
-        ..Chart::new(title, whole_test, latency_lines, duration_text)
+        ..Chart::of_requests(title, whole_test, latency_lines, duration_text)
     };
     let title = "Finished requests per second by script";
-    let requests = Chart::new(title, whole_test, request_lines, number_text);
+    let requests = Chart::of_requests(title, whole_test, request_lines, number_text);
     [latency, requests]
 }
 
@@ -176,7 +190,7 @@ fn latency_by_request(summary: &Summary, timeline: &Timeline) -> Option<Chart> {
         }
     });
     let title = "95th percentile by request";
-    Some(Chart { limits, ..Chart::new(title, timeline, lines, duration_text) })
+    Some(Chart { limits, ..Chart::of_requests(title, timeline, lines, duration_text) })
 }
 
 /// The horizontal lines for the thresholds that belong in a chart.
@@ -205,7 +219,7 @@ fn limit_lines(
             colour,
             value: limit.value(),
             // The chart shades the intervals in which the threshold was missed.
-            missed: limit.misses(timeline),
+            missed: limit.misses(timeline, summary),
         });
     }
     lines
@@ -218,7 +232,7 @@ fn requests(timeline: &Timeline, marks: Vec<Mark>) -> Chart {
         line("all", BLUE, timeline, |interval| Some(interval.requests as f64 / seconds)),
     ];
     let title = "Finished requests per second";
-    Chart { marks, ..Chart::new(title, timeline, lines, number_text) }
+    Chart { marks, ..Chart::of_requests(title, timeline, lines, number_text) }
 }
 
 fn vus(timeline: &Timeline) -> Chart {

@@ -91,6 +91,7 @@ fn runs_by_test(runs: &[PastRun]) -> Vec<Vec<&PastRun>> {
         // bursts or another `--skip-first`, because their latencies say nothing about a change in the target.
         let group_of_same_test = groups.iter_mut().find(|group| {
             group[0].is_of(&run.test_name, &run.stage)
+                && !group[0].has_other_scripts(&run.scripts())
                 && group[0].is_interleaved() == run.is_interleaved()
                 && group[0].skipped_seconds() == run.skipped_seconds()
         });

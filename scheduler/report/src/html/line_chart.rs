@@ -8,6 +8,7 @@ use maud::{Markup, html};
 use program::units::clock_text;
 use protocol::Timeline;
 
+use super::spikes::{highest_to_scale, spikes};
 use crate::axes::{Axes, percent, ticks, time_ticks};
 
 const AXES: Axes = Axes { top: 18.0, bottom: 140.0 };
@@ -38,6 +39,9 @@ pub struct Chart {
     /// The lines for thresholds.
     pub limits: Vec<LimitLine>,
     pub marks: Vec<Mark>,
+    pub shades: Vec<Shade>,
+    /// Whether a few values that would flatten the others are drawn at the top, with a label.
+    pub clips_spikes: bool,
     /// Formats a value for the axis. If the text is empty, the axis has no grid line there.
     pub label: fn(f64) -> String,
 }
@@ -75,11 +79,20 @@ pub struct Mark {
     pub text: String,
 }
 
+/// The time of an event, such as a stall.
+pub struct Shade {
+    /// In seconds after the start time.
+    pub seconds: Range<i64>,
+    pub name: &'static str,
+    /// The class in report.css that sets the colour.
+    pub class: &'static str,
+}
+
 /// Turns times and values into positions in the drawing.
 struct Scale {
     /// The time at the right end.
     seconds: f64,
-    /// The highest value, which is at the top.
+    /// The value at the top.
     peak: f64,
     start_at: Option<DateTime<Utc>>,
 }
@@ -100,18 +113,41 @@ impl Chart {
             lines,
             limits: Vec::new(),
             marks: Vec::new(),
+            shades: Vec::new(),
+            clips_spikes: false,
             label,
         }
     }
 
-    /// None if all values are 0 or there are none. `start_at`: the time of day at which the time axis begins.
-    pub fn draw(&self, start_at: Option<DateTime<Utc>>) -> Option<Markup> {
-        let mut peak: f64 = 0.0;
+    /// A chart of latencies or rates, in which the end of a stall is a spike.
+    pub fn of_requests(
+        title: &str,
+        timeline: &Timeline,
+        lines: Vec<Line>,
+        label: fn(f64) -> String,
+    ) -> Self {
+        Self { clips_spikes: true, ..Self::new(title, timeline, lines, label) }
+    }
+
+    /// The highest value of any line in each interval, and at least 0.
+    fn highest_values(&self) -> Vec<f64> {
+        let mut highest_values = vec![0.0; self.number_of_values];
         for line in &self.lines {
-            for value in line.values.iter().take(self.number_of_values).flatten() {
-                peak = peak.max(*value);
+            for (highest, value) in highest_values.iter_mut().zip(&line.values) {
+                *highest = value.unwrap_or(0.0).max(*highest);
             }
         }
+        highest_values
+    }
+
+    /// None if all values are 0 or there are none. `start_at`: the time of day at which the time axis begins.
+    pub fn draw(&self, start_at: Option<DateTime<Utc>>) -> Option<Markup> {
+        let highest_values = self.highest_values();
+        let mut peak = if self.clips_spikes {
+            highest_to_scale(&highest_values)
+        } else {
+            highest_values.iter().copied().fold(0.0, f64::max)
+        };
         // The scale divides by the peak, so it must not be 0, or so small that the result is infinite.
         if peak <= f64::MIN_POSITIVE {
             return None;
@@ -137,6 +173,7 @@ impl Chart {
                 (scale.column("skipped", 0.0..self.skipped_seconds, html! {}))
                 text x="4" y=(AXES.top - 3.0) { "not judged" }
             }
+            @for shade in &self.shades { (draw_shade(shade, &scale)) }
             @for missed in self.limits.iter().flat_map(|limit| &limit.missed) {
                 (scale.column("missed", missed.start as f64..missed.end as f64, html! {}))
             }
@@ -155,6 +192,7 @@ impl Chart {
                 @for line in self.lines.iter().rev() { path.{ "c" (line.colour) } d=(self.path(line, &scale)) {} }
             }
             @for limit in drawn_limits { (draw_limit(limit, &scale)) }
+            @for (index, value) in spikes(&highest_values, peak) { (self.draw_spike(index, value, &scale)) }
             (self.values_on_hover(&scale))
             @for mark in &self.marks { (draw_mark(mark, &scale)) }
         };
@@ -169,6 +207,18 @@ impl Chart {
                 (AXES.svg(2.0, content))
             }
         })
+    }
+
+    /// The real value of a clipped spike, on the side that has more room.
+    fn draw_spike(&self, index: usize, value: f64, scale: &Scale) -> Markup {
+        let is_in_left_half = 2 * index < self.number_of_values;
+        let (edge, anchor, gap) = if is_in_left_half {
+            (index + 1, "start", 4)
+        } else {
+            (index, "end", -4)
+        };
+        let x = scale.x((edge * self.seconds_per_value) as f64);
+        html! { text x=(x) dx=(gap) y=(AXES.top + 12.0) text-anchor=(anchor) { "↑ " ((self.label)(value)) } }
     }
 
     fn legend_of_lines(&self) -> Markup {
@@ -242,6 +292,19 @@ fn draw_limit(limit: &LimitLine, scale: &Scale) -> Markup {
     }
 }
 
+/// A column with its name above it. Nothing if it is in the last, incomplete interval, which the axis leaves out.
+fn draw_shade(Shade { seconds, name, class }: &Shade, scale: &Scale) -> Markup {
+    let start = seconds.start as f64;
+    html! {
+        @if start < scale.seconds {
+            g.event.(class) {
+                (scale.column("time", start..seconds.end as f64, html! {}))
+                text x=(scale.x(start)) y=(AXES.top - 3.0) { (name) }
+            }
+        }
+    }
+}
+
 fn draw_mark(mark: &Mark, scale: &Scale) -> Markup {
     // The axis leaves out the last, incomplete interval of a test. An event in it is drawn at the end of the axis.
     let x = scale.x(mark.second.min(scale.seconds));
@@ -280,7 +343,7 @@ impl Scale {
 
     fn y(&self, value: f64) -> f64 {
         // Draw negative values at 0, where the axis begins. A metric of the target from `--query` can have them.
-        AXES.y(value.max(0.0), self.peak)
+        AXES.y(value.max(0.0).min(self.peak), self.peak)
     }
 
     /// A rectangle of the chart's full height that covers these seconds. `class`: its class in report.css.

@@ -18,7 +18,7 @@ pub struct GroupRow {
     pub count: u64,
     /// How long that took. None if the group is only a tag of requests.
     pub duration: Option<Latency>,
-    /// Without those of its inner groups.
+    /// Without those of its inner groups. Its `is_partial` applies to the whole row.
     pub requests: RequestRow,
 }
 
@@ -36,12 +36,18 @@ pub fn group_rows(runners: &[&RunnerResult]) -> Vec<GroupRow> {
         let path = GroupPath::of_key(key);
         let durations = Vec::from_iter(groups[key].iter().flat_map(|group| &group.durations));
         let requests = Vec::from_iter(groups[key].iter().flat_map(|group| &group.requests));
+        let is_partial = runners.iter().any(|runner| {
+            runner
+                .breakdown
+                .iter()
+                .any(|breakdown| runner.may_lack_samples(&breakdown.groups, key))
+        });
         rows.push(GroupRow {
             scenario: path.scenario.to_owned(),
             names: path.names.to_owned(),
             count: count_samples(&durations),
             duration: Latency::of_trends(&durations),
-            requests: RequestRow::of_sums("", &requests),
+            requests: RequestRow { is_partial, ..RequestRow::of_sums("", &requests) },
         });
     }
     rows
@@ -106,6 +112,12 @@ mod tests {
             ["shop", "shop::search", "shop::pay", "shop::complain", "logout", "admin", OTHERS]
         );
         assert_eq!(rows[0].count, 2);
+        // The first runner may have counted these as `others`.
+        let partial = rows.iter().filter(|row| row.requests.is_partial);
+        assert_eq!(
+            Vec::from_iter(partial.map(|row| &row.names)),
+            ["shop::search", "shop::complain"]
+        );
     }
 
     #[test]

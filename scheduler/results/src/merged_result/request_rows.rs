@@ -26,6 +26,8 @@ pub struct RequestRow {
     pub failed: u64,
     /// None without requests.
     pub latency: Option<Latency>,
+    /// Whether a runner with too many names may have counted some of these as [`OTHERS`].
+    pub is_partial: bool,
 }
 
 /// In ms.
@@ -88,7 +90,7 @@ impl RequestRow {
     }
 
     fn new(name: &str, Attempts { requests, failed }: Attempts, latency: Option<Latency>) -> Self {
-        Self { name: name.to_owned(), requests, failed, latency }
+        Self { name: name.to_owned(), requests, failed, latency, is_partial: false }
     }
 
     pub fn attempts(&self) -> Attempts {
@@ -152,11 +154,14 @@ pub fn rows_by_name(
         } else {
             Latency::new(|percent| totals.percentile(percent))
         };
-        rows.push(RequestRow::new(
-            name,
-            Attempts { requests: totals.requests, failed: totals.failed },
-            latency,
-        ));
+        let attempts = Attempts { requests: totals.requests, failed: totals.failed };
+        let is_partial = runners.iter().any(|runner| {
+            runner
+                .live
+                .iter()
+                .any(|live| runner.may_lack_samples(&live.requests, name))
+        });
+        rows.push(RequestRow { is_partial, ..RequestRow::new(name, attempts, latency) });
     }
     rows.sort_by(|one, other| {
         other

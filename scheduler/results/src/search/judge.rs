@@ -7,11 +7,11 @@ use super::bounds::lightest_that_holds;
 use super::failures::usual_failures;
 use super::{FailedShares, Failure, Measurements, Trial, Verdict, Weakness};
 
-/// k6 may drop or interrupt this share of the iterations.
+/// This share of the iterations may be dropped, or hang.
 const MAX_DROPPED_SHARE: f64 = 0.001;
 /// While k6 adds a VU, further iterations may find none. It may drop this share of all iterations for that.
 const MAX_SHARE_LOST_TO_NEW_VUS: f64 = 0.1;
-/// If iterations are so long that some are always interrupted, their share may rise by this much.
+/// k6 also interrupts iterations that do not hang. Their share may rise by this much.
 const MAX_RISE_OF_INTERRUPTIONS: f64 = 0.1;
 /// Waiting counts as a backlog from this share of the trial's planned time on, and from one second on.
 const LONG_WAIT_SHARE: f64 = 0.25;
@@ -119,12 +119,9 @@ fn judge(
 
 /// Finds waits that no threshold on `http_req_duration` notices, because they leave no sample, or are in another metric.
 fn unfinished_work(measured: &Measurements, light: &Measurements) -> Option<Failure> {
-    let tolerated_share = if light.has_long_iterations {
-        light.interrupted_share + MAX_RISE_OF_INTERRUPTIONS
-    } else {
-        MAX_DROPPED_SHARE
-    };
-    if measured.interrupted_share > tolerated_share {
+    let have_interruptions_risen =
+        measured.interrupted_share > light.interrupted_share + MAX_RISE_OF_INTERRUPTIONS;
+    if measured.stuck_share > MAX_DROPPED_SHARE || have_interruptions_risen {
         return Some(Failure::Interrupted(measured.interrupted_share));
     }
     let long_wait = f64::max(LONG_WAIT_SHARE * measured.planned_seconds, 1.0);
@@ -259,9 +256,9 @@ mod tests {
             median_iteration: Some(100.0),
             ..Measurements::default()
         };
-        let long =
-            Measurements { has_long_iterations: true, interrupted_share: 0.3, ..quick.clone() };
+        let long = Measurements { interrupted_share: 0.3, ..quick.clone() };
         let cut = |interrupted_share| Measurements { interrupted_share, ..quick.clone() };
+        let stuck = |stuck_share| Measurements { stuck_share, ..cut(stuck_share) };
         let late = |overrun, median| Measurements {
             overrun,
             median_iteration: Some(median),
@@ -269,8 +266,9 @@ mod tests {
         };
         let blocked = |connection_wait| Measurements { connection_wait, ..quick.clone() };
         for (measured, light, expected) in [
-            (cut(0.0005), &quick, None),
-            (cut(0.2), &cut(0.2), Some(Interrupted(0.2))),
+            (stuck(0.0005), &quick, None),
+            (cut(0.01), &quick, None),
+            (stuck(0.2), &stuck(0.2), Some(Interrupted(0.2))),
             (cut(0.35), &long, None),
             (cut(0.5), &long, Some(Interrupted(0.5))),
             (late(6.0, 3000.0), &quick, Some(Backlog(6.0))),

@@ -51,8 +51,8 @@ pub struct Measurements {
     pub share_lost_to_new_vus: f64,
     /// The share of the started iterations that k6 cut off.
     pub interrupted_share: f64,
-    /// Whether iterations take so long that k6 is bound to cut some off.
-    pub has_long_iterations: bool,
+    /// The share that hung until then. 0 if no iteration finished, because they may all be longer than the trial.
+    pub stuck_share: f64,
     /// For how many seconds the longest scenario should start iterations. 0 if none has a duration.
     pub planned_seconds: f64,
     /// For how many seconds iterations went on after their scenario's time.
@@ -133,6 +133,7 @@ impl Measurements {
         let active_vus = value("vus", "max").filter(|vus| *vus > 0.0);
         let lacks_samples = |threshold: &Threshold| {
             !is_about_target(&threshold.metric)
+                && !summary.means_exceptions(&threshold.metric)
                 && !summary.merged_for(threshold).has_samples(&threshold.metric)
         };
         let is_unchecked = |threshold: &Threshold| threshold.verdict == ThresholdVerdict::NoSamples;
@@ -162,8 +163,11 @@ impl Measurements {
             left_out_share: (dropped - dropped_for_new_vus) / due,
             share_lost_to_new_vus: (dropped_for_new_vus - sum(|it| it.added_vus)) / due,
             interrupted_share: interrupted / (iterations + interrupted).max(1.0),
-            has_long_iterations: iterations == 0.0
-                || scenarios.iter().any(|it| it.has_long_iterations),
+            stuck_share: if iterations > 0.0 {
+                sum(Scenario::stuck_iterations) / (iterations + interrupted)
+            } else {
+                0.0
+            },
             planned_seconds: highest(|scenario| scenario.planned_seconds.unwrap_or(0.0)),
             overrun: highest(Scenario::overrun),
             median_iteration: value("iteration_duration", "med"),

@@ -8,7 +8,7 @@ use model::{Error, Outcome, Runner, Status, check};
 use protocol::{ExitMeaning, Feature, LoadPart, Report};
 use report::findings::{line_of, problems};
 use results::search::RecoveryGoal;
-use results::{ExitReason, Finding, RunnerFinding, Summary, ThresholdVerdict, is_about_target};
+use results::{ExitReason, Finding, Obstacle, RunnerFinding, Summary};
 
 /// Supervises the run: rejects runners that would generate a different load, and may end the run early.
 ///
@@ -124,8 +124,8 @@ fn why_not_scalable(report: &Report) -> String {
     "cannot scale its load: leave out --execution-segment, because --find-limit sets it".to_owned()
 }
 
-/// Why a run's result cannot be used: the run could not start, was not followed to its end, has unknown
-/// thresholds, or k6 failed. `None` if the result can be used, even if some runners were lost.
+/// Why a run's result cannot be used: the run could not start, was not followed to its end, could not
+/// evaluate something, or k6 failed. `None` if the result can be used, even if some runners were lost.
 pub fn failure_of_run(summary: &Summary) -> Option<String> {
     for finding in &summary.findings {
         if let Finding::NotStarted { .. } = finding {
@@ -147,14 +147,34 @@ pub fn failure_of_run(summary: &Summary) -> Option<String> {
         }
         return Some(problem.error.clone());
     }
-    let are_restarts_unknown = summary.thresholds.iter().any(|threshold| {
-        is_about_target(&threshold.metric) && threshold.verdict == ThresholdVerdict::NotEvaluated
-    });
-    if is_result_usable(summary.verdict().reason()) && !are_restarts_unknown {
+    if let Some(unevaluated) = summary
+        .findings
+        .iter()
+        .find(|finding| is_unevaluated_at_any_load(finding))
+    {
+        return Some(line_of(summary, unevaluated, None).unwrap_or(report::verdict(summary)));
+    }
+    if is_result_usable(summary.verdict().reason()) {
         return None;
     }
     // Describe the problem that determined the run's exit code, with the names of all runners that had it.
     Some(line_of(summary, summary.deciding_finding()?, None).unwrap_or(report::verdict(summary)))
+}
+
+/// Whether something that was asked for was not checked, and the trial's load is not the reason.
+fn is_unevaluated_at_any_load(finding: &Finding) -> bool {
+    let Finding::NotEvaluated(_demand, obstacle) = finding else {
+        return false;
+    };
+    // A light load may reach no sample of a metric, and a heavy one may end early. The search judges both itself.
+    let depends_on_load = matches!(
+        obstacle,
+        Obstacle::NoSamples
+            | Obstacle::AllSamplesSkipped
+            | Obstacle::NoLoadAfterCut
+            | Obstacle::FailedBeforeCut(_)
+    );
+    !depends_on_load
 }
 
 /// Whether the search can learn something from a run that ended for this reason.
@@ -216,6 +236,25 @@ mod tests {
             let outcome = samples::outcome(vec![samples::finished("a", code, metrics)]);
             let failure = failure_of_run(&samples::summary(&outcome));
             assert_eq!(failure.is_none(), is_useful, "{code}: {failure:?}");
+        }
+    }
+
+    #[test]
+    fn a_search_ends_if_no_load_would_let_it_evaluate_a_threshold() {
+        for (obstacle, goes_on) in [
+            (Obstacle::NoSamples, true),
+            (Obstacle::NoSuchStatistic, false),
+            (Obstacle::TagsNotMeasured, false),
+            (Obstacle::NotObservedThroughout, false),
+            (Obstacle::ExceptionsNotCounted, false),
+        ] {
+            let mut summary =
+                samples::summary(&samples::outcome(vec![samples::finished("a", 0, json!({}))]));
+            let threshold = results::Demand::AddedThreshold("orders: avg<1".to_owned());
+            summary
+                .findings
+                .push(Finding::NotEvaluated(threshold, obstacle.clone()));
+            assert_eq!(failure_of_run(&summary).is_none(), goes_on, "{obstacle:?}");
         }
     }
 

@@ -1,0 +1,140 @@
+//! Finds what happened during a test that its totals hide: stalls, bursts of failures, and slow times.
+//!
+//! Silence is better than a false alarm. So each rule compares a time with the rest of the same test, request name by
+//! request name, because a script's own rhythm and its mix of requests can look like any of these events.
+
+#[cfg(test)]
+mod event_tests;
+mod failure_bursts;
+mod load_growth;
+mod request_series;
+mod scored_stretches;
+#[cfg(test)]
+mod simulated_test;
+mod slow_times;
+mod stalls;
+
+use std::ops::Range;
+
+use protocol::measurements::Scenario;
+use protocol::{Attempts, LiveMetrics, Timeline};
+
+use crate::median;
+use failure_bursts::find_failure_bursts;
+use request_series::Requests;
+use slow_times::find_slow_times;
+use stalls::find_stalls;
+
+/// If the runners waited for a CPU for this share of an event's time, they may have caused it themselves.
+const LONG_CPU_WAIT_SHARE: f64 = 0.25;
+
+/// Something that happened during a test.
+#[derive(Debug, Clone, PartialEq)]
+pub struct TestEvent {
+    pub trouble: Trouble,
+    /// In seconds after the start.
+    pub time: Range<i64>,
+    /// A name such as `GET /orders`. None for all requests.
+    pub request: Option<String>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq)]
+pub enum Trouble {
+    /// Responses stopped while requests were waiting.
+    Stall {
+        /// Whether a few requests still succeeded.
+        has_successes: bool,
+        /// Whether requests failed meanwhile, for instance by a timeout.
+        has_failures: bool,
+    },
+    /// Far more requests failed than in the rest of the test.
+    Failures(Attempts),
+    /// Latencies rose, and came back down.
+    Slow(Medians),
+    /// Latencies rose and stayed high, although the load did not grow. Its start may be seconds late.
+    Slowing(Medians),
+}
+
+/// The median latency without and with a trouble, in ms.
+#[derive(Debug, Clone, Copy, PartialEq)]
+pub struct Medians {
+    pub usual: f64,
+    pub raised: f64,
+}
+
+impl Trouble {
+    /// Its name in JSON and in charts.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Stall { .. } => "stall",
+            Self::Failures(_) => "failures",
+            Self::Slow(_) => "slow",
+            Self::Slowing(_) => "slowing",
+        }
+    }
+}
+
+impl TestEvent {
+    /// Whether it makes the verdict amber.
+    pub fn is_warning(&self) -> bool {
+        matches!(self.trouble, Trouble::Stall { .. } | Trouble::Failures(_))
+    }
+
+    pub fn is_stall(&self) -> bool {
+        matches!(self.trouble, Trouble::Stall { .. })
+    }
+}
+
+/// The events in the order of time, except those that ended within `--skip-first`.
+///
+/// `runners`: how many runners `live` adds up.
+pub fn find_events(live: &LiveMetrics, scenarios: &[Scenario], runners: usize) -> Vec<TestEvent> {
+    let timeline = &live.timeline;
+    let had_cpu = |event: &TestEvent| !was_short_of_cpu(timeline, &event.time, runners);
+    let mut requests = Requests::new(live);
+
+    // Each rule ignores the times that the rules before it explain.
+    let mut events = find_stalls(&requests, scenarios);
+    events.retain(had_cpu);
+    requests.leave_out(&events);
+
+    let bursts = find_failure_bursts(&requests);
+    requests.leave_out(&bursts);
+    events.extend(bursts);
+
+    let slow_times = find_slow_times(&requests, scenarios);
+    events.extend(slow_times.into_iter().filter(had_cpu));
+
+    events.retain(|event| event.time.end as f64 > timeline.skipped.as_secs_f64());
+    events.sort_by_key(|event| event.time.start);
+    events
+}
+
+/// A paused k6 looks like a stall, and a busy one like a slow target.
+fn was_short_of_cpu(timeline: &Timeline, time: &Range<i64>, runners: usize) -> bool {
+    let mut waits = Vec::new();
+    for interval in &timeline.intervals {
+        waits.push(interval.milliseconds_without_cpu as f64 / 1e3);
+    }
+    // A runner books a pause in the second before it.
+    let covering = intervals_of(timeline, &(time.start - 1..time.end));
+    let seconds = (time.end - time.start + 1) as f64;
+    let waited: f64 = waits[covering.clone()].iter().sum();
+    // Long intervals reach beyond the event, and the runners waited as much as usual there.
+    let intervals_beyond = covering.len() as f64 - seconds / timeline.step as f64;
+    let waited_beyond = intervals_beyond.max(0.0) * median(&waits);
+    waited - waited_beyond >= LONG_CPU_WAIT_SHARE * seconds * runners as f64
+}
+
+/// The indexes of the intervals that overlap these seconds.
+fn intervals_of(timeline: &Timeline, time: &Range<i64>) -> Range<usize> {
+    let count = timeline.intervals.len();
+    let first = time.start.max(0) as usize / timeline.step;
+    let after_last = (time.end.max(0) as usize).div_ceil(timeline.step);
+    first.min(count)..after_last.min(count)
+}
+
+/// The seconds that these intervals cover.
+fn seconds_of(intervals: &Range<usize>, step: usize) -> Range<i64> {
+    (intervals.start * step) as i64..(intervals.end * step) as i64
+}

@@ -1,0 +1,186 @@
+//! Runs the rules on simulated tests.
+
+use std::time::Duration;
+
+use rand::rngs::StdRng;
+use rand::seq::IndexedRandom;
+use rand::{Rng, SeedableRng};
+
+use super::simulated_test::Effect::{AddedMs, AddedMsPerSecond, FailedShare, Freeze};
+use super::simulated_test::{Effect, Endpoint, Fault, Load, SimulatedTest};
+use super::*;
+
+const QUICK: Endpoint = Endpoint { milliseconds: 25.0, sigma: 0.3, hits: 0.0, failed_share: 0.0 };
+
+/// 40 s with 21 requests/s to three endpoints.
+fn shop(faults: &[(i32, i32, Option<usize>, Effect)]) -> SimulatedTest {
+    let mut planted = Vec::new();
+    for (from, to, endpoint, effect) in faults.iter().copied() {
+        planted.push(Fault { seconds: from.into()..to.into(), endpoint, effect });
+    }
+    SimulatedTest {
+        seconds: 40.0,
+        load: Load::IterationsPerSecond(7.0),
+        ramp_share: 0.0,
+        is_journey: true,
+        think: (0.0, 0.0),
+        endpoints: vec![QUICK; 3],
+        faults: planted,
+    }
+}
+
+/// Such as `stall 10-15, slow GET /1 20-30`, with times rounded to 5 s.
+fn events_text(live: &LiveMetrics, scenario: Scenario) -> String {
+    let rounded = |second: i64| (second + 2) / 5 * 5;
+    let mut texts = Vec::new();
+    for TestEvent { trouble, time, request } in find_events(live, &[scenario], 1) {
+        let kind = trouble.name();
+        let name = request.map(|name| format!(" {name}")).unwrap_or_default();
+        texts.push(format!("{kind}{name} {}-{}", rounded(time.start), rounded(time.end)));
+    }
+    texts.join(", ")
+}
+
+#[test]
+fn planted_troubles_are_found() {
+    let long =
+        |test| SimulatedTest { seconds: 1800.0, load: Load::IterationsPerSecond(2.0), ..test };
+    let looping = |test| SimulatedTest { load: Load::Vus(12), think: (0.3, 0.7), ..test };
+    let ramping = |test| SimulatedTest { ramp_share: 1.0, ..test };
+    let many_names = |test| SimulatedTest {
+        endpoints: vec![QUICK; 30],
+        load: Load::IterationsPerSecond(1.0),
+        ..test
+    };
+    let leak = (10, 99, Some(1), AddedMsPerSecond(20.0));
+    for (test, expected) in [
+        (shop(&[(10, 15, None, Freeze)]), "stall 10-15"),
+        (
+            looping(shop(&[(10, 15, None, Freeze), (25, 30, None, Freeze)])),
+            "stall 10-15, stall 25-30",
+        ),
+        (long(shop(&[(1000, 1005, None, Freeze)])), "stall 1000-1005"),
+        (many_names(shop(&[(10, 15, None, Freeze)])), "stall 10-15"),
+        (shop(&[(10, 12, None, Freeze)]), ""),
+        (shop(&[(10, 99, None, FailedShare(0.5))]), "failures 10-40"),
+        (
+            shop(&[(5, 10, Some(0), FailedShare(1.0)), (15, 20, Some(2), FailedShare(1.0))]),
+            "failures GET /0 5-10, failures GET /2 15-20",
+        ),
+        (many_names(shop(&[(10, 15, None, FailedShare(1.0))])), "failures 10-15"),
+        (shop(&[(0, 99, None, FailedShare(1.0))]), ""),
+        (looping(shop(&[(15, 25, None, AddedMs(900.0))])), "slow 15-25"),
+        (shop(&[(0, 10, Some(2), AddedMs(500.0))]), "slow GET /2 0-10"),
+        (ramping(shop(&[(20, 30, None, AddedMs(500.0))])), "slow 20-30"),
+        (shop(&[(10, 20, None, AddedMs(50.0))]), ""),
+        (looping(shop(&[(20, 99, None, AddedMs(300.0))])), "slowing 20-45"),
+        (shop(&[leak, (20, 25, None, Freeze)]), "slowing GET /1 10-40, stall 20-25"),
+        (
+            shop(&[leak, (25, 30, None, AddedMs(900.0))]),
+            "slowing GET /1 10-40, slow 25-30",
+        ),
+        // More load explains these.
+        (ramping(shop(&[leak])), ""),
+        (ramping(looping(shop(&[leak]))), ""),
+    ] {
+        assert_eq!(events_text(&test.run(1), test.scenario()), expected, "{test:?}");
+    }
+}
+
+#[test]
+fn only_failures_are_reported_while_the_runners_wait_for_a_cpu() {
+    for (effect, expected) in
+        [(Freeze, ""), (AddedMs(500.0), ""), (FailedShare(1.0), "failures 10-15")]
+    {
+        let test = shop(&[(10, 15, None, effect)]);
+        let mut live = test.run(1);
+        live.timeline.intervals[9].milliseconds_without_cpu = 5000;
+        live.timeline.intervals[10].milliseconds_without_cpu = 2000;
+        assert_eq!(events_text(&live, test.scenario()), expected, "{effect:?}");
+    }
+}
+
+#[test]
+fn what_ended_within_the_skipped_beginning_is_no_event() {
+    let test = shop(&[(0, 5, None, FailedShare(1.0)), (20, 25, None, Freeze)]);
+    let mut live = test.run(1);
+    live.timeline.skipped = Duration::from_secs(10);
+    assert_eq!(events_text(&live, test.scenario()), "stall 20-25");
+}
+
+#[test]
+fn responses_that_never_resume_are_a_stall_only_if_the_plan_went_on_and_iterations_hung() {
+    let test = SimulatedTest { seconds: 20.0, ..shop(&[]) };
+    let mut live = test.run(1);
+    live.timeline.intervals.resize(40, Default::default());
+    for (planned_seconds, completed, stuck, expected) in [
+        (35.0, 140, 9, "stall 20-40"),
+        (20.0, 140, 9, ""),
+        (35.0, 140, 0, ""),
+        (35.0, 0, 9, ""),
+    ] {
+        let planned_seconds = Some(planned_seconds);
+        let scenario = Scenario {
+            planned_seconds,
+            completed,
+            interrupted: 9,
+            stuck: Some(stuck),
+            ..test.scenario()
+        };
+        assert_eq!(events_text(&live, scenario), expected, "{scenario:?}");
+    }
+}
+
+/// A test whose target never changes, however odd it or the script is. It has a few thousand requests at most.
+fn healthy_test(random: &mut StdRng) -> SimulatedTest {
+    let mut one_of = |values: &[f64]| *values.choose(random).expect("there are some");
+    let seconds =
+        one_of(&[20.0, 30.0, 30.0, 40.0, 60.0, 60.0, 120.0, 200.0, 600.0, 3600.0, 14_400.0]);
+    let mut endpoints = Vec::new();
+    for _ in 0..one_of(&[1.0, 2.0, 3.0, 4.0, 6.0, 25.0]) as usize {
+        endpoints.push(Endpoint {
+            milliseconds: one_of(&[2.0, 15.0, 15.0, 40.0, 40.0, 120.0, 300.0, 3000.0, 8000.0]),
+            sigma: one_of(&[0.02, 0.3, 0.3, 0.6, 1.2]),
+            hits: one_of(&[0.0, 0.0, 0.0, 0.55, 0.85, 0.95]),
+            failed_share: one_of(&[0.0, 0.0, 0.0, 0.0, 0.01, 0.05, 0.5, 1.0]),
+        });
+    }
+    let is_journey = one_of(&[0.0, 1.0]) > 0.0;
+    let requests_per_second = one_of(&[200.0, 600.0, 2000.0]) / seconds;
+    let vus = one_of(&[1.0, 3.0, 8.0, 20.0, 40.0]);
+    let think = vus / requests_per_second;
+    let spread = one_of(&[0.0, 0.0, 0.5]);
+    let ramp_share = one_of(&[0.0, 0.0, 0.3, 1.0]);
+    let requests_per_iteration = if is_journey { endpoints.len() as f64 } else { 1.0 };
+    let load = if random.random() {
+        Load::Vus(vus as u32)
+    } else {
+        Load::IterationsPerSecond(requests_per_second / requests_per_iteration)
+    };
+    let think = match load {
+        Load::Vus(_) => ((1.0 - spread) * think, (1.0 + spread) * think),
+        Load::IterationsPerSecond(_) => (0.0, spread),
+    };
+    SimulatedTest {
+        seconds,
+        load,
+        ramp_share,
+        is_journey,
+        think,
+        endpoints,
+        faults: Vec::new(),
+    }
+}
+
+#[test]
+fn a_thousand_healthy_tests_have_no_event() {
+    let mut false_alarms = Vec::new();
+    for seed in 0..1000 {
+        let test = healthy_test(&mut StdRng::seed_from_u64(seed));
+        let events = events_text(&test.run(seed), test.scenario());
+        if !events.is_empty() {
+            false_alarms.push(format!("seed {seed}: {events} in {test:?}"));
+        }
+    }
+    assert!(false_alarms.is_empty(), "{}", false_alarms.join("\n"));
+}

@@ -1,0 +1,177 @@
+//! The requests of a test by name and interval, and how long each name usually takes.
+
+use std::collections::BTreeSet;
+use std::ops::Range;
+
+use protocol::{FEW_NAMES, Interval, LatencyHistogram, LiveMetrics, OTHERS, Timeline};
+
+use super::{TestEvent, intervals_of};
+
+/// The names are used if they cover this share of the requests, or of the failures. A lost runner reports none.
+const NAMED_SHARE: f64 = 0.99;
+/// To find its usual latency, a name's requests are divided into this many consecutive parts.
+const PARTS: u64 = 5;
+const FEWEST_REQUESTS_OF_PART: u64 = 10;
+/// If this share of an interval's requests failed, its latencies say little, because failures are often quick.
+const MANY_FAILURES: f64 = 0.2;
+
+pub struct Requests<'a> {
+    pub timeline: &'a Timeline,
+    /// The totals of the whole test by name, which are known even if `by_name` is empty.
+    totals: Vec<&'a Interval>,
+    pub all: RequestSeries<'a>,
+    /// Empty if the test has too many names.
+    pub by_name: Vec<RequestSeries<'a>>,
+    /// Whether `by_name` has the failures too. Agents up to version 0.8 do not report them.
+    pub has_named_failures: bool,
+    /// For each interval, whether an event has explained it.
+    pub is_explained: Vec<bool>,
+}
+
+/// The requests of one name, or all together, by the interval in which they ended.
+pub struct RequestSeries<'a> {
+    /// None for all requests together.
+    pub name: Option<&'a str>,
+    pub requests: Vec<f64>,
+    pub failed: Vec<f64>,
+    pub latencies: Vec<LatencyHistogram>,
+}
+
+impl<'a> Requests<'a> {
+    pub fn new(live: &'a LiveMetrics) -> Self {
+        let timeline = &live.timeline;
+        let mut names = BTreeSet::new();
+        for interval in &timeline.intervals {
+            names.extend(interval.by_name.keys());
+        }
+        let mut by_name = Vec::new();
+        if names.len() <= FEW_NAMES {
+            by_name.extend(
+                names
+                    .into_iter()
+                    .map(|name| RequestSeries::of_name(name, timeline)),
+            );
+        }
+        let all = RequestSeries::of_all(timeline);
+        let named_requests: f64 = by_name.iter().flat_map(|series| &series.requests).sum();
+        let named_failures: f64 = by_name.iter().flat_map(|series| &series.failed).sum();
+        if named_requests < NAMED_SHARE * all.requests.iter().sum::<f64>() {
+            by_name.clear();
+        }
+        let are_failures_named = named_failures >= NAMED_SHARE * all.failed.iter().sum::<f64>();
+        let single_names = live.requests.iter().filter(|(name, _)| *name != OTHERS);
+        Self {
+            timeline,
+            totals: single_names.map(|(_name, totals)| totals).collect(),
+            all,
+            has_named_failures: are_failures_named && !by_name.is_empty(),
+            by_name,
+            is_explained: vec![false; timeline.intervals.len()],
+        }
+    }
+
+    /// Marks the times of these events as explained, with the seconds in which they began and ended.
+    pub fn leave_out(&mut self, events: &[TestEvent]) {
+        for TestEvent { time, .. } in events {
+            let intervals = intervals_of(self.timeline, &(time.start - 1..time.end + 1));
+            self.is_explained[intervals].fill(true);
+        }
+    }
+
+    /// The whole test's totals of each name that has enough requests to show what is normal for it.
+    pub fn totals_of_frequent_names(&self) -> impl Iterator<Item = &Interval> {
+        let enough = 3;
+        self.totals
+            .iter()
+            .copied()
+            .filter(move |totals| totals.requests >= enough)
+    }
+
+    /// The latencies of a series, without the intervals in which many requests failed.
+    pub fn latencies_of_successes(&self, series: &RequestSeries) -> Vec<LatencyHistogram> {
+        let counted = if self.has_named_failures { series } else { &self.all };
+        let mut latencies = series.latencies.clone();
+        for (index, latency) in latencies.iter_mut().enumerate() {
+            if counted.failed[index] > MANY_FAILURES * counted.requests[index] {
+                *latency = LatencyHistogram::default();
+            }
+        }
+        latencies
+    }
+}
+
+impl<'a> RequestSeries<'a> {
+    fn of_all(timeline: &Timeline) -> Self {
+        let intervals = || timeline.intervals.iter();
+        Self {
+            name: None,
+            requests: intervals()
+                .map(|interval| interval.requests as f64)
+                .collect(),
+            failed: intervals().map(|interval| interval.failed as f64).collect(),
+            latencies: intervals()
+                .map(|interval| interval.latency.clone())
+                .collect(),
+        }
+    }
+
+    fn of_name(name: &'a str, timeline: &Timeline) -> Self {
+        let mut requests = Vec::new();
+        let mut failed = Vec::new();
+        let mut latencies = Vec::new();
+        for interval in &timeline.intervals {
+            let latency = interval.by_name.get(name).cloned().unwrap_or_default();
+            requests.push(latency.count() as f64);
+            failed.push(
+                interval
+                    .failed_by_name
+                    .get(name)
+                    .map_or(0.0, |count| *count as f64),
+            );
+            latencies.push(latency);
+        }
+        Self { name: Some(name), requests, failed, latencies }
+    }
+
+    pub fn requests_in(&self, intervals: &Range<usize>) -> f64 {
+        self.requests[intervals.clone()].iter().sum()
+    }
+
+    pub fn failed_in(&self, intervals: &Range<usize>) -> f64 {
+        self.failed[intervals.clone()].iter().sum()
+    }
+}
+
+/// The latency in ms that three quarters of the requests kept in the best part of the test. None without requests.
+pub fn usual_latency(latencies: &[LatencyHistogram]) -> Option<f64> {
+    lowest_percentile(latencies, 75.0)
+}
+
+/// The lowest value that a percentile has in any of the consecutive [`PARTS`] of the requests.
+pub fn lowest_percentile(latencies: &[LatencyHistogram], percent: f64) -> Option<f64> {
+    let all = sum_of(latencies);
+    let part_size = (all.count() / PARTS).max(FEWEST_REQUESTS_OF_PART);
+    let mut lowest = all.percentile(percent)?;
+    // Parts end with an interval, so the last one is too small. Going backwards too gives the end a part of its own.
+    let forwards = Vec::from_iter(latencies);
+    let backwards = Vec::from_iter(latencies.iter().rev());
+    for intervals in [forwards, backwards] {
+        let mut part = LatencyHistogram::default();
+        for latency in intervals {
+            part.add(latency);
+            if part.count() >= part_size {
+                lowest = lowest.min(part.percentile(percent)?);
+                part = LatencyHistogram::default();
+            }
+        }
+    }
+    Some(lowest)
+}
+
+pub fn sum_of<'a>(latencies: impl IntoIterator<Item = &'a LatencyHistogram>) -> LatencyHistogram {
+    let mut sum = LatencyHistogram::default();
+    for latency in latencies {
+        sum.add(latency);
+    }
+    sum
+}
