@@ -48,7 +48,7 @@ dist: build ## Packs both programs and the examples for any Linux: tminus-VERSIO
 
 .PHONY: test
 test: ## Runs the unit tests, and both programs with the real k6 and chronyd; with another k6: K6=/path/to/k6
-	@tools/get.sh chronyd >/dev/null
+	@tools/get.sh chronyd tmux >/dev/null
 	@k6=$$(tools/get.sh k6) && "$$k6" version
 	cargo build $(LOCKED) --workspace --bins --tests
 	$(CARGO_TEST) --tests -- --test-threads $(TEST_THREADS) --skip alone::

@@ -2,7 +2,7 @@
 # Puts the programs that the demo, the tests and the checks need below .tools/, and prints their paths.
 # It gets each program once: what is already there stays as it is.
 #
-# usage: tools/get.sh k6|list-releases|released-VERSION|last-release-optimized|chronyd|kubernetes|
+# usage: tools/get.sh k6|list-releases|released-VERSION|last-release-optimized|chronyd|tmux|kubernetes|
 #                     metrics-server|prometheus|etcd|containerd|node|arm64|linting-cargo|linters|cargo-deny|cargo-bolero
 #
 # K6=/path/to/k6 replaces k6, and KUBERNETES=1.29.4 chooses another of conda-forge's versions of Kubernetes.
@@ -112,6 +112,7 @@ containerd() {
 }
 
 chronyd() { unpack "$1" chrony; }
+terminal() { unpack "$1" tmux; }
 metrics_server() { build metrics-server "$1/" -ldflags '-s -w' tool; }
 prometheus() { unpack "$1" prometheus; }
 etcd() { unpack "$1" etcd-server; }
@@ -258,6 +259,7 @@ for tool in "$@"; do
             get "optimized-${last%=*}" released "${last%=*}" "${last#*=}" release && echo ".tools/optimized-${last%=*}"
             ;;
         chronyd) get chrony chronyd && echo .tools/chrony/usr/sbin/chronyd ;;
+        tmux) get tmux terminal && echo .tools/tmux/usr/bin/tmux ;;
         kubernetes) get "kubernetes-$KUBERNETES" kubernetes && echo ".tools/kubernetes-$KUBERNETES/bin" ;;
         metrics-server) get "metrics-server-$METRICS_SERVER" metrics_server && echo ".tools/metrics-server-$METRICS_SERVER/metrics-server" ;;
         prometheus) get prometheus prometheus && echo .tools/prometheus/usr/bin/prometheus ;;

@@ -16,7 +16,7 @@ use protocol::{LatePolicy, Plan, RunnerName, StageName, StageSettings};
 // `args_conflicts_with_subcommands` keeps the subcommand `clock` from accepting a runner's options.
 #[derive(Debug, Parser)]
 #[command(name = "tminus-agent", version, args_conflicts_with_subcommands = true)]
-#[command(max_term_width = 100, after_help = AFTER_HELP)]
+#[command(max_term_width = 80, after_help = AFTER_HELP)]
 pub struct Cli {
     #[command(subcommand)]
     pub command: Option<Command>,
@@ -26,13 +26,13 @@ pub struct Cli {
 }
 
 const AFTER_HELP: &str = "\
-Each option can also be set by an environment variable: --max-run by TMINUS_MAX_RUN.
+Each option can also be set by a variable: --max-run by TMINUS_MAX_RUN.
 
-Exits with k6's own code (0 instead of 99 if tminus evaluates the thresholds), or with:
-  64 invalid usage               72 overloaded         76 aborted
-  69 no access to the cluster    73 k6 not ready       77 already started
-  70 k6 hung                     74 too late           124 ran for longer than --max-run
-  71 clock not accurate enough   75 no start time      126, 127 k6 cannot be run";
+Exits with k6's code (0 instead of 99 if tminus evaluates thresholds), or with:
+  64 invalid usage              72 overloaded      76 aborted
+  69 no access to the cluster   73 k6 not ready    77 already started
+  70 k6 hung                    74 too late       124 ran longer than --max-run
+  71 clock not accurate enough  75 no start time  126, 127 k6 cannot be run";
 
 /// Options from version 0.1 that no longer have an effect. They are still accepted, because old manifests set them.
 pub const OPTIONS_WITHOUT_EFFECT: [&str; 4] = ["name", "container", "node", "setup-max-age"];

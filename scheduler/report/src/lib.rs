@@ -31,6 +31,8 @@ mod obstacle_text;
 pub mod request_names;
 mod runner_text;
 mod runners_line;
+#[cfg(test)]
+mod sample_shop;
 mod stretches;
 mod tables;
 mod target_json;

@@ -20,6 +20,7 @@ mod home_directory;
 mod interleaving;
 mod journeys;
 mod killed_runner;
+mod live_screen;
 mod long_tests;
 mod manual;
 mod merged_result;

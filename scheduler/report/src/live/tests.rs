@@ -1,1 +1,77 @@
+//! Whole screens of a running test.
 
+use std::path::Path;
+
+use screen::{Line, Window, plain_text};
+
+use super::*;
+use crate::sample_shop::Shop;
+
+/// Looks at the shop when the runners have reported this many seconds, the last of which ended `age_ms` ago.
+fn look<T>(shop: Shop, seconds: u32, age_ms: i64, at: impl FnOnce(&LiveView) -> T) -> T {
+    let outcome = shop.after(seconds);
+    let since_start = TimeDelta::seconds(seconds.into()) + TimeDelta::milliseconds(age_ms);
+    at(&LiveTest::default().update(&outcome, None, since_start, true))
+}
+
+fn block(shop: Shop, seconds: u32, age_ms: i64, columns: usize, rows: usize) -> Vec<Line> {
+    let report = Some(Path::new("results/report.html"));
+    look(shop, seconds, age_ms, |view| {
+        block_lines(view, report, Window::terminal(columns, rows))
+    })
+}
+
+#[test]
+fn a_stall_on_terminals_of_three_widths() {
+    for columns in [60, 80, 120] {
+        let text = plain_text(&block(Shop::Troubled, 23, 500, columns, 24));
+        insta::assert_snapshot!(format!("stall_at_{columns}"), text);
+    }
+}
+
+#[test]
+fn a_healthy_test_in_eight_rows() {
+    insta::assert_snapshot!(plain_text(&block(Shop::Healthy, 23, 500, 80, 8)));
+}
+
+#[test]
+fn the_block_fits_any_window() {
+    for columns in 20..=200 {
+        for rows in [1, 3, 4, 8, 24] {
+            let lines = block(Shop::Troubled, 23, 500, columns, rows);
+            let fits = lines.len() <= rows && lines.iter().all(|line| line.width() <= columns);
+            assert!(fits, "{columns} by {rows}:\n{}", plain_text(&lines));
+        }
+    }
+}
+
+#[test]
+fn only_current_numbers_are_called_now() {
+    for (shop, age_ms, expected) in [
+        (Shop::Healthy, 1900, "now 24/s with p(95) 70ms"),
+        (Shop::Healthy, 7000, "7 s ago 24/s with p(95) 70ms"),
+        (Shop::Troubled, 500, "now no response"),
+    ] {
+        let line = look(shop, 23, age_ms, log_line);
+        assert!(line.contains(expected), "{line}");
+    }
+}
+
+#[test]
+fn a_stall_is_told_while_it_lasts() {
+    let is_told = |shop, seconds| !look(shop, seconds, 500, alerts).is_empty();
+    let told = Vec::from_iter((1..45).filter(|seconds| is_told(Shop::Troubled, *seconds)));
+    assert_eq!(told, [21, 22, 23, 24, 25]);
+    assert!(!(1..45).any(|seconds| is_told(Shop::Healthy, seconds)));
+}
+
+#[test]
+fn a_kind_of_failure_is_news_once_for_all_runners() {
+    let mut desk = NewsDesk::default();
+    let mut told = Vec::new();
+    for seconds in 1..45 {
+        let news = desk.new_problems(&Shop::Troubled.after(seconds));
+        told.extend(news.iter().map(|news| (seconds, news.text())));
+    }
+    assert_eq!(told, [(13, "0:12 POST /checkout: status 500".to_owned())]);
+}

@@ -1,1 +1,109 @@
+//! Whole results, as people see them.
 
+use model::{Error, StageKind};
+use results::{Baseline, Context, Finding, samples};
+use screen::plain_text;
+use serde_json::json;
+
+use super::*;
+use crate::sample_shop::Shop;
+
+fn screen(summary: &Summary, window: Window) -> String {
+    plain_text(&render(summary, MetricForm::Table, window).lines())
+}
+
+fn last_lines(summary: &Summary) -> Vec<String> {
+    let outcome = render(summary, MetricForm::Table, Window::LOG).outcome;
+    plain_text(&outcome).lines().map(str::to_owned).collect()
+}
+
+/// The troubled shop, held against three runs of the healthy one.
+fn regression() -> Summary {
+    let healthy = crate::json::render(&samples::summary(&Shop::Healthy.finished()));
+    let baselines = Vec::from([0; 3].map(|_| Baseline::from_history(healthy.clone()))).into();
+    let context = Context { baselines, allowed_change: Some(0.1), ..Context::default() };
+    samples::summary_in(&context, &Shop::Troubled.finished())
+}
+
+#[test]
+fn a_result_on_terminals_of_three_widths() {
+    let summary = samples::summary(&Shop::Troubled.finished());
+    for columns in [60, 80, 120] {
+        let text = screen(&summary, Window::terminal(columns, 24));
+        insta::assert_snapshot!(format!("troubled_at_{columns}"), text);
+    }
+}
+
+#[test]
+fn a_healthy_result_in_a_log() {
+    insta::assert_snapshot!(screen(&samples::summary(&Shop::Healthy.finished()), Window::LOG));
+}
+
+#[test]
+fn a_comparison_begins_with_its_worst_regression() {
+    insta::assert_snapshot!(screen(&regression(), Window::terminal(80, 24)));
+}
+
+#[test]
+fn a_warm_up_is_short_and_labelled() {
+    let mut outcome = Shop::Healthy.finished();
+    (outcome.kind, outcome.stage) = (StageKind::AddedWarmUp, "warm-up".into());
+    insta::assert_snapshot!(screen(&samples::summary(&outcome), Window::terminal(80, 24)));
+}
+
+#[test]
+fn at_any_width_each_line_fits_and_the_numbers_are_whole() {
+    let summary = regression();
+    for columns in 60..=200 {
+        let lines = render(&summary, MetricForm::Table, Window::terminal(columns, 24)).lines();
+        let text = plain_text(&lines);
+        assert!(lines.iter().all(|line| line.width() <= columns), "{columns}:\n{text}");
+        let row = text
+            .lines()
+            .find(|line| line.starts_with("✗ POST /checkout  "));
+        let cells = Vec::from_iter(row.unwrap_or_default().split_whitespace());
+        assert!(cells.contains(&"255") && cells.contains(&"5.07s"), "{columns}:\n{text}");
+    }
+}
+
+#[test]
+fn the_verdict_says_why_a_test_was_aborted() {
+    let orders = json!({"orders": {"count": 9, "rate": 3}});
+    let mut outcome = samples::outcome(vec![samples::finished("a", 0, orders)]);
+    outcome.error = Some(Error::Aborted("enough".to_owned()));
+    let lines = last_lines(&samples::summary(&outcome));
+    assert!(
+        matches!(&lines[..], [verdict] if verdict.contains("aborted: enough")),
+        "{lines:?}"
+    );
+}
+
+#[test]
+fn why_a_stage_did_not_start_is_said_once() {
+    let failed = samples::not_started("a", 107, "no such file");
+    for (runners, cause) in
+        [(vec![failed], "no such file"), (vec![], "not enough runners are left")]
+    {
+        let mut outcome = samples::outcome(runners);
+        outcome.plan = None;
+        outcome.error = Some(Error::Impossible);
+        let lines = last_lines(&samples::summary(&outcome));
+        assert_eq!(lines.concat().matches(cause).count(), 1, "{lines:?}");
+        assert!(lines.last().is_some_and(|verdict| verdict.contains(cause)), "{lines:?}");
+    }
+}
+
+#[test]
+fn lines_that_are_left_out_are_counted() {
+    let mut summary = samples::summary(&samples::outcome(Vec::new()));
+    for number in 0..13 {
+        summary
+            .findings
+            .push(Finding::MixedTypes(format!("metric {number}")));
+    }
+    let lines = last_lines(&summary);
+    assert!(
+        lines.contains(&"! and 3 more (--output json shows all)".to_owned()),
+        "{lines:?}"
+    );
+}
