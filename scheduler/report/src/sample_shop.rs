@@ -107,6 +107,7 @@ impl Shop {
             count(&request, &mut interval);
             interval.count_name(request.name, LatencyHistogram::bucket_of(request.milliseconds));
         }
+        interval.iterations = interval.requests / 4;
         interval
     }
 
