@@ -159,3 +159,18 @@ pub fn k6_has(feature: &str, since: [u32; 2]) -> bool {
 pub fn script(name: &str) -> PathBuf {
     project().join("tests/scripts").join(name)
 }
+
+/// A result's text with the verdict that it has on an idle machine. Tests share their cores, so any runner can be short
+/// of CPU.
+pub fn as_with_enough_cpu(text: &str) -> String {
+    const REASON: &str = ", but a runner was short of CPU";
+    let mut lines = String::new();
+    for line in text.split_inclusive('\n') {
+        if line.contains(REASON) {
+            lines += &line.replace(REASON, "").replacen("! ", "✓ ", 1);
+        } else {
+            lines += line;
+        }
+    }
+    lines
+}

@@ -1,8 +1,8 @@
 //! Lists what went wrong in a test stage, and what else the user should know.
 
 use program::units::counted;
-use protocol::RunnerName;
-use results::{ENOUGH_RUNS, Finding, RunnerFinding, Summary};
+use protocol::{RunnerName, exit};
+use results::{ENOUGH_RUNS, ExitReason, Finding, RunnerFinding, Summary};
 
 use crate::obstacle_text::{not_evaluated_text, ruled_out_text, target_note_text};
 use crate::runner_text::{line_of_finding, runner_lines};
@@ -12,7 +12,11 @@ use crate::warnings::with_name;
 /// The problems, as lines for people to read. An error of the whole stage is omitted if the runners' problems already
 /// explain it.
 pub fn problems(summary: &Summary) -> Vec<String> {
+    let is_abort = |finding: &Finding| matches!(finding, Finding::StageFailed(problem) if problem.reason == ExitReason::Aborted);
+    let was_aborted = summary.findings.iter().any(is_abort);
     let is_shown = |finding: &Finding| match finding {
+        // The stage's own error says why.
+        Finding::Runner(_, RunnerFinding::Failed(end)) if was_aborted => end.code != exit::ABORTED,
         Finding::StageFailed(problem) => !problem.is_explained_by_runners,
         _ => finding.is_failure(),
     };

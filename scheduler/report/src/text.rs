@@ -117,7 +117,7 @@ fn warm_up_sections(summary: &Summary, window: Window) -> Vec<Vec<Line>> {
         tables.push(tables::thresholds(summary));
     }
     let label = Line::new(Tone::Strong, format!("{}: ", summary.stage));
-    let mut sections = vec![sentence(&label, Tone::Plain, &text, window.columns)];
+    let mut sections = vec![sentence(&label, Tone::Plain, &text, window.sentence_columns())];
     sections.extend(
         tables
             .iter()
@@ -145,8 +145,8 @@ fn heading(summary: &Summary, window: Window) -> Vec<Line> {
     } else {
         runners_line(summary)
     };
-    let mut lines = sentence(&Line::default(), Tone::Strong, &title, window.columns);
-    lines.extend(sentence(&Line::default(), Tone::Plain, &runners, window.columns));
+    let mut lines = sentence(&Line::default(), Tone::Strong, &title, window.sentence_columns());
+    lines.extend(sentence(&Line::default(), Tone::Plain, &runners, window.sentence_columns()));
     lines
 }
 
@@ -154,7 +154,7 @@ fn heading(summary: &Summary, window: Window) -> Vec<Line> {
 fn target_section(target: &Target, window: Window) -> Vec<Line> {
     let mut lines = vec![Line::new(Tone::Strong, TARGET_TITLE.to_uppercase())];
     for text in &target.lines {
-        lines.extend(sentence(&mark_prefix(""), Tone::Plain, text, window.columns));
+        lines.extend(sentence(&mark_prefix(""), Tone::Plain, text, window.sentence_columns()));
     }
     lines.extend(table_lines(&target.workloads, window.columns));
     lines
@@ -197,12 +197,10 @@ fn outcome(summary: &Summary, document: &Document, window: Window) -> Vec<Line> 
 }
 
 pub(crate) fn marked_sentence(mark: &str, text: &str, window: Window) -> Vec<Line> {
-    sentence(&mark_prefix(mark), Tone::Plain, text, window.columns)
+    sentence(&mark_prefix(mark), Tone::Plain, text, window.sentence_columns())
 }
 
-/// In a log, a verdict is a single line, which programs read with `tail -n 1`.
 pub(crate) fn verdict_lines(kind: VerdictKind, text: &str, window: Window) -> Vec<Line> {
-    let columns = if window.is_terminal { window.columns } else { usize::MAX };
     let mark = kind.symbol();
-    sentence(&mark_prefix(mark), tone_of_mark(mark), text, columns)
+    sentence(&mark_prefix(mark), tone_of_mark(mark), text, window.sentence_columns())
 }

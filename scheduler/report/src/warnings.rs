@@ -11,6 +11,8 @@ use crate::target_lines::target_warning;
 use crate::values::date_text;
 use crate::verdict::regression_text;
 
+const SHORT_OF_CPU: &str = "a runner was short of CPU";
+
 /// Such as `6 of 6 checks failed, and refused has no samples`. None if there is nothing to say.
 pub fn warnings_text(summary: &Summary) -> Option<String> {
     let mut texts = Vec::new();
@@ -22,6 +24,10 @@ pub fn warnings_text(summary: &Summary) -> Option<String> {
         {
             texts.push(text);
         }
+    }
+    // A line above says it too, so it is only needed if nothing else explains why the verdict is not green.
+    if texts.len() > 1 || summary.verdict().has_failed() {
+        texts.retain(|text| text != SHORT_OF_CPU);
     }
     (!texts.is_empty()).then(|| texts.join(", and "))
 }
@@ -73,7 +79,7 @@ pub fn warning_text(summary: &Summary, finding: &Finding) -> Option<String> {
             "a runner was overloaded".to_owned()
         }
         Finding::Runner(_, RunnerFinding::Shortage(shortage)) if shortage.is_of_cpu() => {
-            "a runner was short of CPU".to_owned()
+            SHORT_OF_CPU.to_owned()
         }
         Finding::Runner(_, RunnerFinding::Shortage(shortage)) => format!("a runner {shortage}"),
         Finding::Runner(_, RunnerFinding::ClockSet(_)) => "a runner's clock was set".to_owned(),

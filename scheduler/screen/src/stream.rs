@@ -23,6 +23,11 @@ impl Window {
     pub fn terminal(columns: usize, rows: usize) -> Self {
         Self { columns, rows, is_terminal: true }
     }
+
+    /// Where a sentence wraps. In a log, it stays a single line, which `grep` finds and `tail -n 1` reads whole.
+    pub fn sentence_columns(self) -> usize {
+        if self.is_terminal { self.columns } else { usize::MAX }
+    }
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -101,7 +101,7 @@ impl Row {
         let [warm_up, main] = ["/warm-up", "/main"].map(|path| target.requests(path));
         assert!(!warm_up.is_empty(), "{context}");
         assert_eq!(!main.is_empty(), self.runs_main_test, "{context}");
-        assert_eq!(output.contains("the main test does not run"), main.is_empty(), "{context}");
+        assert_eq!(output.contains(" did not run"), main.is_empty(), "{context}");
         assert!(main.iter().all(|time| Some(time) > warm_up.iter().max()), "{context}");
         for ((directory, code), requests) in directories.iter().zip(self.codes).zip([warm_up, main])
         {

@@ -70,7 +70,11 @@ fn no_name_ends_the_scheduler_or_forges_a_line() {
             assert!(!line.trim_start().starts_with("::"), "{printed}");
         }
     }
-    let verdicts = output.matches("\n  ✓ passed").count();
+    let is_verdict = |line: &&str| {
+        line.trim_start_matches(['✓', '!', ' '])
+            .starts_with("passed")
+    };
+    let verdicts = output.lines().filter(is_verdict).count();
     assert_eq!(verdicts, 1, "{output}");
     assert!(output.contains("p(95)"), "{output}");
 }

@@ -82,6 +82,6 @@ fn the_failures_of_a_killed_runner_stay_in_the_result() {
     assert!(junit.contains(r#"<skipped message="100.00% (without runner-2)"/>"#), "{junit}");
     for file in ["report.html", "summary.md"] {
         let text = read(file).expect("it is written");
-        assert!(text.contains("(without the last samples of runner-2)"), "{text}");
+        assert!(text.contains("without the last samples of runner-2"), "{text}");
     }
 }

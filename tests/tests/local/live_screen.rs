@@ -84,7 +84,13 @@ fn the_block_follows_a_resize_and_leaves_only_the_news_and_the_result() {
     terminal.ask("send-keys C-c");
 
     let screen = terminal.shows(&["ended with 76"]);
-    for (text, count) in [("earlier line", 1), ("SO FAR", 0), (" of 2:00", 0), ("REQUESTS", 1)] {
+    for (text, count) in [
+        ("earlier line", 1),
+        ("SO FAR", 0),
+        (" of 2:00", 0),
+        ("TOTAL RESULTS", 1),
+        ("aborted", 1),
+    ] {
         assert_eq!(screen.matches(text).count(), count, "{text}:\n{screen}");
     }
     let is_news = |line: &&str| line.starts_with("0:0") && line.contains(news);

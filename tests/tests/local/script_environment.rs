@@ -331,7 +331,7 @@ fn a_program_that_cannot_start_k6_says_why() {
     let script = script("script_environment/without-default.js");
     let Measured { code, output, .. } = run_measured(&broken_k6, &script, &[], directory.path());
     assert_eq!(code, 3, "{output}");
-    assert!(output.contains("exit code 3: this machine has no licence"), "{output}");
+    assert!(output.contains("did not start: this machine has no licence"), "{output}");
 }
 
 #[test]

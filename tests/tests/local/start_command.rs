@@ -6,7 +6,7 @@ use std::thread;
 
 use nix::sys::signal::Signal;
 use tminus_tests::run::summary;
-use tminus_tests::{Process, Run, k6, program, script, until};
+use tminus_tests::{Process, Run, as_with_enough_cpu, k6, program, script, until};
 
 const JSON: [&str; 2] = ["--output", "json"];
 
@@ -170,7 +170,7 @@ fn the_files_of_the_last_stage_have_the_verdict_of_the_run() {
         let output = scheduler.ends_with(code);
         assert!(output.contains("--threshold was not applied"), "{output}");
         let read = |file| fs::read_to_string(results.join("main").join(file)).expect("it is there");
-        assert!(read("summary.md").contains(says), "{}", read("summary.md"));
+        assert!(as_with_enough_cpu(&read("summary.md")).contains(says), "{}", read("summary.md"));
         assert_eq!(summary(&read("summary.json").replace('\n', ""))["tminus"]["exitCode"], code);
         assert_eq!(read("junit.xml").contains("<failure"), code != 0, "{}", read("junit.xml"));
     }

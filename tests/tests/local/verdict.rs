@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use serde_json::Value;
 use tempfile::TempDir;
-use tminus_tests::{Process, Target, k6, program, script};
+use tminus_tests::{Process, Target, as_with_enough_cpu, k6, program, script};
 
 struct Case {
     script: &'static str,
@@ -30,7 +30,7 @@ const CASES: &[Case] = &[
         options: TWO_RUNNERS,
         variables: &[("EXECUTOR", "rate")],
         code: 0,
-        says: &["% of 400", " of 400 planned iterations", "✓ passed, but completed "],
+        says: &["% of 400", " of 400 planned iterations", "! passed, but completed "],
     },
     Case {
         script: "asks-for-too-much",
@@ -44,7 +44,7 @@ const CASES: &[Case] = &[
         options: &["--runners=2", "--min-load=1%"],
         variables: &[("EXECUTOR", "shared")],
         code: 0,
-        says: &[" of 400 planned iterations", "✓ passed, but completed "],
+        says: &[" of 400 planned iterations", "! passed, but completed "],
     },
     Case {
         script: "asks-for-too-much",
@@ -58,7 +58,7 @@ const CASES: &[Case] = &[
         options: &["--runners=2", "--min-load=100%"],
         variables: &[],
         code: 0,
-        says: &["completed...: 100% of 6\n", "✓ passed, but 6 of 6 checks failed\n"],
+        says: &["completed...: 100% of 6\n", "! passed, but 6 of 6 checks failed\n"],
     },
     // The script itself says how many checks may fail.
     Case {
@@ -143,14 +143,14 @@ const CASES: &[Case] = &[
         options: TWO_RUNNERS,
         variables: &[],
         code: 0,
-        says: &["✓ passed, but 6 of 8 iterations threw an exception\n"],
+        says: &["! passed, but 6 of 8 iterations threw an exception\n"],
     },
     Case {
         script: "throws",
         options: TWO_RUNNERS,
         variables: &[("K6_LOG_FORMAT", "json")],
         code: 0,
-        says: &["✓ passed, but 6 of 8 iterations threw an exception\n"],
+        says: &["! passed, but 6 of 8 iterations threw an exception\n"],
     },
     Case {
         script: "throws",
@@ -159,7 +159,7 @@ const CASES: &[Case] = &[
         code: 0,
         says: &[
             "! 2 runners could not count ",
-            "✓ passed, but exceptions could not be counted\n",
+            "! passed, but exceptions could not be counted\n",
         ],
     },
     // 20 orders in 2 s of setup(), and some 10 in 2 s of load.
@@ -214,7 +214,7 @@ fn the_last_lines_say_what_the_result_is_worth() {
         }
         for (case, mut run, _directory) in started {
             let code = run.code();
-            let output = run.output();
+            let output = as_with_enough_cpu(&run.output());
             let says_all = case.says.iter().all(|text| output.contains(text));
             if code != case.code || !says_all {
                 let Case { script, variables, says, .. } = case;

@@ -80,7 +80,7 @@ fn an_archive_brings_modules_and_files_to_pods_without_internet() {
     let output =
         run(&[&archive, "-n", "archive", "--runners", "2", "--pod", &pod, "--", out]).ends_with(0);
     assert_eq!(summary(&output)["metrics"]["iterations"]["count"], 2, "{output}");
-    assert!(output.contains("2 for ann") && !output.contains("WARN"), "{output}");
+    assert!(output.contains("2 for ann") && !output.contains("warning: "), "{output}");
     assert_eq!(fs::read_dir(&samples).expect("it is there").count(), 2);
     kubectl(&["delete", "namespace", "archive", "--wait=false"]);
 }

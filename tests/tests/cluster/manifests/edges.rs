@@ -113,7 +113,7 @@ const EDGES: [Edge; 15] = [
         manifest: "steps-after-k6",
         options: &["--warm-up=100%"],
         code: 0,
-        says: "WARN /tmp/s.json is deleted with the pod",
+        says: "warning: /tmp/s.json is deleted with the pod",
         shows: (&["logs", "job/steps-after-k6", "-c", "warm-up"], "X is set"),
     },
     Edge {
@@ -152,7 +152,7 @@ impl Edge {
         let name = format!("{namespace} {:?}", self.options);
         let output = run_edge(self.manifest, namespace, self.options).ends_with(self.code);
         assert!(output.contains(self.says), "{name}: {output}");
-        let warnings = |text: &str| text.matches("WARN").count();
+        let warnings = |text: &str| text.matches("warning: ").count();
         assert_eq!(warnings(&output), warnings(self.says), "{name}: {output}");
 
         let (arguments, expected) = self.shows;

@@ -10,7 +10,7 @@ use serde_json::Value;
 use tempfile::{NamedTempFile, TempDir};
 use tminus_tests::job::{apply, kubeconfig, kubectl};
 use tminus_tests::monitoring::Monitoring;
-use tminus_tests::{Process, program, project, script};
+use tminus_tests::{Process, as_with_enough_cpu, program, project, script};
 
 /// Where pods reach this machine's NTP server.
 const NODE: &str = "10.89.0.1";
@@ -62,7 +62,7 @@ fn what_is_missing_is_only_a_note(pipeline: &NamedTempFile) {
             .trim_end()
             .lines()
             .last()
-            .is_some_and(|last| last.contains("✓ passed")),
+            .is_some_and(|last| as_with_enough_cpu(last).contains("✓ passed")),
         "{output}"
     );
 }

@@ -99,11 +99,12 @@ impl Execution {
     pub fn check_agreement(&self) {
         let Self { code, markdown, page, junit, .. } = self;
         let verdict = self.verdict();
-        let (mark, beginning, colours) = match code {
-            0 if verdict.contains(", but ") => ("✓", "passed".to_owned(), &["doubtful"][..]),
-            // A runner that lacked CPU time also makes it amber.
-            0 => ("✓", "passed".to_owned(), &["passed", "doubtful"][..]),
-            _ => ("✗", format!("failed with exit code {code}"), &["failed"][..]),
+        let is_amber = self.summary["tminus"]["amber"] == true;
+        assert!(is_amber || *code != 0 || !verdict.contains(", but "), "{verdict}");
+        let (mark, beginning, colour) = match code {
+            0 if is_amber => ("!", "passed".to_owned(), "doubtful"),
+            0 => ("✓", "passed".to_owned(), "passed"),
+            _ => ("✗", format!("failed with exit code {code}"), "failed"),
         };
         assert!(verdict.starts_with(&beginning), "{code}: {verdict}");
         assert_eq!(self.summary["tminus"]["exitCode"], *code);
@@ -118,9 +119,8 @@ impl Execution {
         assert!(last_line.starts_with(mark) && last_line.ends_with(verdict), "{last_line}");
         let heading = markdown.lines().next().unwrap_or_default();
         assert!(heading.contains(mark) && heading.ends_with(verdict), "{heading}");
-        let has_colour =
-            |colour: &&str| page.contains(&format!(r#"<b class="{colour}">{verdict}</b>"#));
-        assert!(colours.iter().any(has_colour), "the page is not {colours:?}: {verdict}");
+        let coloured = format!(r#"<b class="{colour}">{verdict}</b>"#);
+        assert!(page.contains(&coloured), "the page is not {colour}: {verdict}");
         assert!(junit.contains(&format!(r#"name="verdict" value="{verdict}""#)), "{junit}");
         assert_eq!(junit.contains("<failure"), *code != 0, "{junit}");
     }
