@@ -128,7 +128,8 @@ buildah=(buildah --root /run/images --storage-driver overlay)
 build_images() {
     local name programs archive=oci:archive:docker.io/library
     programs=$(cd "$root" && realpath "${TMINUS_PROGRAMS:?the directory of static programs}")
-    cp -r "$node/etc/containers" /etc
+    # A machine that has buildah has its settings too, and tools/get.sh unpacks neither.
+    [[ ! -d $node/etc/containers ]] || cp -r "$node/etc/containers" /etc
     mkdir -p /run/build/{busybox/bin,source/target/release}
     cd /run/build
 
