@@ -24,7 +24,7 @@ const LOAD_TEST_IN_DEFAULT: &str = "/namespaces/default/jobs/load-test is forbid
 
 /// The columns are the version that a command line is for, the command line, its exit code, and words that are in the first
 /// line of its output.
-const COMMAND_LINES: [(Version, &str, i32, &str); 38] = [
+const COMMAND_LINES: [(Version, &str, i32, &str); 41] = [
     // From the documentation of 0.2.0.
     (V0_2, "run -f examples/job.yaml -n load-test", 69, LOAD_TEST),
     (V0_2, "run -f job.yaml -n load-test --results results/", 69, LOAD_TEST),
