@@ -19,10 +19,21 @@ pub fn is_about_k6(line: &str) -> bool {
 
 /// Removes the error that k6 logs when its agent ends it, which a user would take for the cause.
 pub fn without_stop_by_agent(log: &[u8]) -> Vec<u8> {
+    without_lines(log, |line| is_about_k6(line) && line.contains("test run stopped from REST API"))
+}
+
+/// Removes k6's own errors, such as a syntax error in the script, which the result tells. Those with a stack trace stay,
+/// because the result has only their first line.
+pub fn without_errors_of_k6(log: &[u8]) -> Vec<u8> {
+    let is_error =
+        |line: &str| line.contains("\" level=error ") || line.contains(r#""level":"error""#);
+    without_lines(log, |line| is_about_k6(line) && is_error(line) && !line.contains(r"\n\tat "))
+}
+
+fn without_lines(log: &[u8], is_unwanted: impl Fn(&str) -> bool) -> Vec<u8> {
     let mut kept = Vec::new();
     for line in log.split_inclusive(|byte| *byte == b'\n') {
-        let text = String::from_utf8_lossy(line);
-        if !(is_about_k6(&text) && text.contains("test run stopped from REST API")) {
+        if !is_unwanted(&String::from_utf8_lossy(line)) {
             kept.extend(line);
         }
     }

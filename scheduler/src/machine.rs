@@ -28,6 +28,7 @@ pub use start_agents::{check_before_start, create_shared_directory, print_log_di
 
 use coordinator::{Backend, Messages, Publishing, STOPPED_WITHIN, Snapshot};
 use model::{Error, Outcome, Runner, RunnerEnd, Script, Stage, Status, Waiting, check};
+use program::k6_log::without_errors_of_k6;
 use program::signs_of_life::with_signs_of_life;
 use program::terminal_text::{is_progress, without_wrapping};
 use program::{Output, Signals, terminal};
@@ -178,7 +179,7 @@ impl Machine {
                 agent.log_has_unshown_text |= !new.logged_by_k6.is_empty();
             } else if is_first_runner_of_script {
                 // Before the test, all runners of a script log the same warnings, so one runner's are enough.
-                terminal::write_error_text(&new.logged_by_k6);
+                terminal::write_error_text(&without_errors_of_k6(&new.logged_by_k6));
             }
         }
     }

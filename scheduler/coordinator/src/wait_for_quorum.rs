@@ -143,7 +143,12 @@ impl<P: Backend> Run<P> {
         let mut line = progress::line_before_plan(runners, self.quorum.wanted);
         // Ask as if the wait for the last runners had just begun, so that `Wait` means that more may become ready.
         let minimum_ready_for = Duration::ZERO;
-        let may_become_ready = self.quorum.verdict(runners, minimum_ready_for) == Verdict::Wait;
+        let verdict = self.quorum.verdict(runners, minimum_ready_for);
+        // Without a Job, nothing replaces a runner, so the result follows and says why.
+        if verdict == Verdict::Impossible && !self.outcome.is_in_cluster {
+            return;
+        }
+        let may_become_ready = verdict == Verdict::Wait;
         // A log gets a new line only if the text has changed, so add a time that changes every minute. Some build
         // servers end a job that prints nothing for ten minutes.
         if gathering.waited > SHOW_TIME_LEFT_AFTER && may_become_ready {

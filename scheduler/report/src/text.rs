@@ -104,8 +104,9 @@ fn additions_to_k6(summary: &Summary, window: Window) -> Vec<Vec<Line>> {
 fn warm_up_sections(summary: &Summary, window: Window) -> Vec<Vec<Line>> {
     let all = &summary.merged.all_requests;
     let mut text = format!(
-        "{} for {}, {}",
-        counted(summary.started, "runner"),
+        "{} of {} for {}, {}",
+        summary.started,
+        counted(summary.wanted, "runner"),
         duration_text(1e3 * summary.merged.load_seconds),
         counted(all.requests as usize, "request")
     );

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use serde_json::Value;
 use tempfile::TempDir;
-use tminus_tests::{Process, Target, as_with_enough_cpu, k6, program, script};
+use tminus_tests::{Local, Process, Target, as_with_enough_cpu, k6, program, script};
 
 struct Case {
     script: &'static str,
@@ -223,6 +223,31 @@ fn the_last_lines_say_what_the_result_is_worth() {
         }
     }
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+}
+
+#[test]
+fn an_error_before_the_start_is_told_once_and_by_the_verdict() {
+    for (source, error) in [
+        ("export default function () { let x = ; }", "a.js:1:"),
+        (
+            "export function setup() { throw new Error('login refused'); }\nexport default function () {}",
+            "login refused",
+        ),
+    ] {
+        let local = Local::default();
+        fs::write(local.directory.path().join("a.js"), source).expect("there is room");
+        let mut run = local.start(&[Path::new("a.js")], "--runners 3");
+        let code = run.code();
+        let output = run.output();
+        // The code of a syntax error depends on k6's version.
+        assert!([107, 255].contains(&code), "{code}: {output}");
+        let verdict = output.lines().last().unwrap_or_default();
+        assert!(verdict.contains(error) && !output.contains("REST API"), "{output}");
+        let copies = output
+            .lines()
+            .filter(|line| line.contains(error) && !line.contains(r"\n\tat "));
+        assert_eq!(copies.count(), 1, "{output}");
+    }
 }
 
 /// The rate of a Counter of `ends-itself`. `runner`: the command that comes before k6.

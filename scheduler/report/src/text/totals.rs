@@ -54,7 +54,7 @@ pub fn lines(summary: &Summary, form: MetricForm, window: Window) -> Vec<Line> {
         }
     }
     if form == MetricForm::Table {
-        lines.extend(trends::lines(summary, window.columns));
+        lines.extend(trends::lines(summary, window));
     }
     lines
 }

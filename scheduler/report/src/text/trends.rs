@@ -8,7 +8,7 @@
 use protocol::Kind;
 use results::Summary;
 use screen::fit::width;
-use screen::{Line, Tone};
+use screen::{Line, Tone, Window};
 
 use super::totals::{INDENT, NAME_WIDTH, name_line, with_dots};
 use crate::values::{GOOD_REQUESTS, failed_share};
@@ -24,10 +24,14 @@ struct Column<'a> {
 }
 
 /// The user has chosen the statistics. So those that do not fit are not dropped, but continue in another table.
-pub fn lines(summary: &Summary, columns: usize) -> Vec<Line> {
+pub fn lines(summary: &Summary, window: Window) -> Vec<Line> {
+    let columns = window.columns;
     let mut trends = Vec::new();
     for (name, kind) in summary.merged.metrics() {
-        if kind == Kind::Trend && is_in_table(summary, name) {
+        // A terminal has few rows, and its table of requests shows which have failed.
+        let is_spare =
+            window.is_terminal && name == GOOD_REQUESTS && !summary.has_threshold_on(name);
+        if kind == Kind::Trend && is_in_table(summary, name) && !is_spare {
             trends.push(name);
         }
     }

@@ -55,6 +55,7 @@ fn planted_troubles_are_found() {
     let leak = (10, 99, Some(1), AddedMsPerSecond(20.0));
     for (test, expected) in [
         (shop(&[(10, 15, None, Freeze)]), "stall 10-15"),
+        (SimulatedTest { seconds: 12.0, ..shop(&[(3, 8, None, Freeze)]) }, "stall 5-10"),
         (
             looping(shop(&[(10, 15, None, Freeze), (25, 30, None, Freeze)])),
             "stall 10-15, stall 25-30",

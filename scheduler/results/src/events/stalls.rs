@@ -14,7 +14,7 @@ use crate::median;
 const SHORTEST_GAP_SECONDS: usize = 3;
 /// In a gap, successes stay below this share of a typical second's.
 const QUIET_SHARE: f64 = 0.1;
-/// Responses must have flowed for this long right before or after a gap.
+/// Responses must have flowed for this long around a gap, before and after it together.
 const NORMAL_SECONDS: usize = 5;
 /// A request was *held* if it took half of the gap or this long, and [`HELD_FACTOR`] times as long as usual.
 const CERTAINLY_HELD_MS: f64 = 20_000.0;
@@ -176,7 +176,7 @@ impl Successes {
         }
         let quiet_below = QUIET_SHARE * median(&positive);
         let is_quiet = |count: &f64| *count < quiet_below;
-        let lasts = |run: &[f64], seconds| run.len() * self.seconds_per_count >= seconds;
+        let lasts = |counts: usize, seconds| counts * self.seconds_per_count >= seconds;
         // Quiet runs and normal ones alternate.
         let runs = Vec::from_iter(
             self.counts
@@ -185,12 +185,13 @@ impl Successes {
         let mut gaps = Vec::new();
         let mut start = 0;
         for (position, run) in runs.iter().enumerate() {
-            let mut neighbours = runs[..position]
+            let neighbours = runs[..position]
                 .last()
                 .into_iter()
                 .chain(runs.get(position + 1));
-            let is_next_to_flow = neighbours.any(|neighbour| lasts(neighbour, NORMAL_SECONDS));
-            if is_quiet(&run[0]) && lasts(run, SHORTEST_GAP_SECONDS) && is_next_to_flow {
+            let normal_counts: usize = neighbours.map(|neighbour| neighbour.len()).sum();
+            let is_next_to_flow = lasts(normal_counts, NORMAL_SECONDS);
+            if is_quiet(&run[0]) && lasts(run.len(), SHORTEST_GAP_SECONDS) && is_next_to_flow {
                 gaps.push(Gap {
                     time: seconds_of(&(start..start + run.len()), self.seconds_per_count),
                     has_successes: run.iter().any(|count| *count > 0.0),

@@ -89,7 +89,7 @@ const EDGES: [Edge; 15] = [
         manifest: "completions",
         options: &[],
         code: 0,
-        says: "runs one test with 1 runner",
+        says: "warning: the Job has `completions: 3`, but runs one test with 1 runner",
         shows: (
             &["get", "pods", "-o", "jsonpath=pods: {.items[*].status.phase}."],
             "pods: Succeeded.",
