@@ -144,4 +144,24 @@ mod tests {
             assert_eq!(has_failed(expression, &metric), fails, "{expression}");
         }
     }
+
+    #[test]
+    fn each_operator_decides_at_its_limit() {
+        // Whether it holds just below the limit, at it, and just above it.
+        for (expression, expected) in [
+            ("avg<1000", [true, false, false]),
+            ("avg<=1000", [true, true, false]),
+            ("avg>1000", [false, false, true]),
+            ("avg>=1000", [false, true, true]),
+            ("avg==1000", [false, true, false]),
+            ("avg===1000", [false, true, false]),
+            ("avg!=1000", [true, false, true]),
+            (" avg <= 1_000 ", [true, true, false]),
+        ] {
+            let condition = Condition::parse(expression).expect("it has an operator");
+            assert_eq!(condition.statistic, "avg", "{expression}");
+            let values = [1000_f64.next_down(), 1000.0, 1000_f64.next_up()];
+            assert_eq!(values.map(|value| condition.holds(value)), expected, "{expression}");
+        }
+    }
 }

@@ -113,7 +113,13 @@ mod tests {
     fn a_minimum_that_makes_no_sense_is_refused() {
         for (minimum, wanted, mistake) in [
             (None, 3, None),
-            (Some("2"), 3, None),
+            (Some("1"), 3, None),
+            (Some("3"), 3, None),
+            (
+                Some("0"),
+                3,
+                Some("--min-runners must be between 1 and 3, the number of runners"),
+            ),
             (
                 Some("4"),
                 3,
@@ -138,6 +144,14 @@ mod tests {
             (vec![], 99, Verdict::Wait),
             (vec![ready(), ready(), ready()], 0, Verdict::Start),
             (vec![ready(), Status::Waiting(Waiting::Setup), ready()], 0, Verdict::Start),
+            // One runner, or one second, too few.
+            (vec![ready(), ready()], 29, Verdict::Wait),
+            (vec![ready(), ready()], 30, Verdict::Start),
+            (vec![ready()], 99, Verdict::Wait),
+            (vec![ready(), Status::Unexpected], 99, Verdict::Wait),
+            (vec![ready(), Status::Unexpected, ended()], 0, Verdict::Impossible),
+            (vec![ready(), stuck()], 99, Verdict::Wait),
+            (vec![ready(), stuck(), stuck()], 0, Verdict::Stuck),
             (vec![ready(), Status::Armed], 29, Verdict::Wait),
             (vec![ready(), ready(), ended()], 30, Verdict::Start),
             (vec![ready(), ended()], 99, Verdict::Wait),

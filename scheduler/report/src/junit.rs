@@ -228,4 +228,23 @@ mod tests {
         summary.merged.root_group = json!({"checks": {"it": check}});
         insta::assert_snapshot!(render(&summary).expect("it can be written"));
     }
+
+    #[test]
+    fn a_threshold_that_fails_the_run_is_a_failed_test() {
+        let metrics = json!({"orders": {"count": 9, "rate": 3, "thresholds": {"count>1": false}}});
+        let outcome = samples::outcome(vec![samples::finished("a", 0, metrics)]);
+        let mut summary = samples::summary(&outcome);
+        for (verdict, failures, skipped) in [
+            (ThresholdVerdict::Passed, 0, 0),
+            (ThresholdVerdict::Failed, 1, 0),
+            (ThresholdVerdict::NotEvaluated, 1, 0),
+            (ThresholdVerdict::NoSamples, 0, 1),
+        ] {
+            summary.thresholds[0].verdict = verdict;
+            let file = render(&summary).expect("it can be written");
+            assert!(file.contains("orders count&gt;1"), "{verdict:?}: {file}");
+            assert_eq!(file.matches("<failure").count(), failures, "{verdict:?}: {file}");
+            assert_eq!(file.matches("<skipped").count(), skipped, "{verdict:?}: {file}");
+        }
+    }
 }

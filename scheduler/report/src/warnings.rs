@@ -27,6 +27,8 @@ pub fn warnings_text(summary: &Summary) -> Option<String> {
 }
 
 /// None if a line below the verdict says it, or another part of the sentence.
+// Without a wildcard, a new finding does not compile until it has words here, or is listed as no warning.
+#[deny(clippy::wildcard_enum_match_arm)]
 pub fn warning_text(summary: &Summary, finding: &Finding) -> Option<String> {
     Some(match finding {
         Finding::EarlierStage(earlier) => match warnings_text(earlier) {
@@ -69,19 +71,69 @@ pub fn warning_text(summary: &Summary, finding: &Finding) -> Option<String> {
         }
         Finding::FailedCheck { .. } => failed_check_text(summary)?,
         Finding::Event(_) => event_warning(summary)?,
-        Finding::Runner(_, RunnerFinding::Overloaded { .. }) => {
-            "a runner was overloaded".to_owned()
-        }
-        Finding::Runner(_, RunnerFinding::Shortage(shortage)) if shortage.is_of_cpu() => {
-            "a runner was short of CPU".to_owned()
-        }
-        Finding::Runner(_, RunnerFinding::Shortage(shortage)) => format!("a runner {shortage}"),
-        Finding::Runner(_, RunnerFinding::ClockSet(_)) => "a runner's clock was set".to_owned(),
+        Finding::Runner(_, finding) => runner_warning(finding)?,
         Finding::SkippedScenarios(names) => {
             format!("--skip-first left out all of {}", names.join(", "))
         }
         Finding::TargetDisrupted => target_warning(summary)?,
-        _ => return None,
+        // The sentence already has what the conditions above leave out.
+        Finding::LoadIncomplete(_) | Finding::Stuck(_) | Finding::UnreadableLogs { .. } => {
+            return None;
+        }
+        // These are failures or notes.
+        Finding::NotStarted { .. }
+        | Finding::StageFailed(_)
+        | Finding::SecondTest { .. }
+        | Finding::Progress(_)
+        | Finding::NeverAppeared { .. }
+        | Finding::SetupFailedInSome { .. }
+        | Finding::AbortedFor(_)
+        | Finding::ThresholdFailed(_)
+        | Finding::LoadTooSmall(_)
+        | Finding::ScriptWithoutPlan(_)
+        | Finding::NotEvaluated(..)
+        | Finding::NeedsWait(_)
+        | Finding::Regression(_)
+        | Finding::EmptyHistory
+        | Finding::SomeBaselinesIgnored
+        | Finding::OtherInterleaving
+        | Finding::TooFewRuns { .. }
+        | Finding::NoisyBaselines(_)
+        | Finding::PartialRows(_)
+        | Finding::UnreachableLocalhost(_)
+        | Finding::IdleScenarios(_)
+        | Finding::MixedTypes(_)
+        | Finding::TargetNotObserved(_) => return None,
+    })
+}
+
+/// None for a failure or a note.
+#[deny(clippy::wildcard_enum_match_arm)]
+fn runner_warning(finding: &RunnerFinding) -> Option<String> {
+    Some(match finding {
+        RunnerFinding::Overloaded { .. } => "a runner was overloaded".to_owned(),
+        RunnerFinding::Shortage(shortage) if shortage.is_of_cpu() => {
+            "a runner was short of CPU".to_owned()
+        }
+        RunnerFinding::Shortage(shortage) => format!("a runner {shortage}"),
+        RunnerFinding::ClockSet(_) => "a runner's clock was set".to_owned(),
+        RunnerFinding::Unexpected
+        | RunnerFinding::DidNotStart { .. }
+        | RunnerFinding::Lost(_)
+        | RunnerFinding::EndedByThreshold { .. }
+        | RunnerFinding::Failed(_)
+        | RunnerFinding::CommandFailed(_)
+        | RunnerFinding::Late { .. }
+        | RunnerFinding::NoResult(_)
+        | RunnerFinding::Unfinished { .. }
+        | RunnerFinding::ThresholdsUnknown(_)
+        | RunnerFinding::InfiniteValues(_)
+        | RunnerFinding::TypeOfThresholdUnknown { .. }
+        | RunnerFinding::TypesUnknown { .. }
+        | RunnerFinding::MistakenForTrend(_)
+        | RunnerFinding::LoggedError(_)
+        | RunnerFinding::WrongClock { .. }
+        | RunnerFinding::Remark(_) => return None,
     })
 }
 
@@ -126,5 +178,24 @@ pub fn with_name(name: Option<&str>, text: String) -> String {
     match name {
         Some(name) => format!("{name}: {text}"),
         None => text,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use results::samples;
+
+    use super::*;
+
+    #[test]
+    fn each_warning_has_words() {
+        let mut summary = samples::summary(&samples::outcome(Vec::new()));
+        for (finding, _severity) in samples::findings() {
+            // The words about the target come from its recording, which this summary lacks.
+            let needs_recording = matches!(finding, Finding::TargetDisrupted);
+            let has_words = finding.severity() == Severity::Warning && !needs_recording;
+            summary.findings = vec![finding];
+            assert_eq!(warnings_text(&summary).is_some(), has_words, "{:?}", summary.findings);
+        }
     }
 }

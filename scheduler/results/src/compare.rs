@@ -1,6 +1,8 @@
 //! Compares a stage's result with earlier runs (`--baseline`). With `--baseline-fail`, a metric that got too much worse
 //! fails the run.
 
+#[cfg(test)]
+mod direction_tests;
 mod throughput;
 
 use protocol::clean::clean_text;

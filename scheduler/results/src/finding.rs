@@ -271,3 +271,15 @@ fn severity_of_earlier_stage(stage: &Summary) -> Severity {
         Verdict::Doubtful | Verdict::Passed => Severity::Note,
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use crate::samples;
+
+    #[test]
+    fn each_finding_has_its_severity() {
+        for (finding, severity) in samples::findings() {
+            assert_eq!(finding.severity(), severity, "{finding:?}");
+        }
+    }
+}

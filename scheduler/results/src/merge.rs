@@ -307,4 +307,65 @@ mod tests {
         }
         assert_eq!(counts, [(4, 2)]);
     }
+
+    /// A busy runner, one with few and slow samples, and one with none.
+    fn unlike_runners() -> [RunnerResult; 3] {
+        let busy = json!({
+            "took": {"count": 99, "avg": 10, "min": 5, "med": 10, "max": 20},
+            "sold": {"count": 90, "rate": 9},
+            "good": {"passes": 90, "fails": 0, "value": 1},
+            "stock": {"value": 7, "min": 3, "max": 50, SET_AT: 2},
+            "vus_max": {"value": 30, "min": 30, "max": 30},
+        });
+        let slow = json!({
+            "took": {"count": 1, "avg": 1000, "min": 1000, "med": 1000, "max": 1000},
+            "sold": {"count": 10, "rate": 0.5},
+            "good": {"passes": 2, "fails": 8, "value": 0.2},
+            "stock": {"value": 4, "min": 4, "max": 60, SET_AT: 9},
+            "vus_max": {"value": 2, "min": 2, "max": 2},
+        });
+        let idle = json!({
+            "took": {"count": 0, "avg": 0, "min": 0, "med": 0, "max": 0},
+            "sold": {"count": 0, "rate": 0},
+            "good": {"passes": 0, "fails": 0, "value": 0},
+            "stock": {"count": 0, "value": 0, "min": 0, "max": 0},
+        });
+        [(busy, 10.0), (slow, 20.0), (idle, 1.0)].map(|(metrics, seconds)| RunnerResult {
+            metrics: serde_json::from_value(metrics).expect("they are metrics"),
+            load_seconds: Some(seconds),
+            ..RunnerResult::default()
+        })
+    }
+
+    #[test]
+    fn each_statistic_is_that_of_all_samples_however_unlike_the_runners_are() {
+        let [busy, slow, idle] = &unlike_runners();
+        for (metric, statistic, expected) in [
+            ("took", "count", Some(100.0)),
+            ("took", "avg", Some(19.9)),
+            ("took", "min", Some(5.0)),
+            ("took", "max", Some(1000.0)),
+            ("took", "rate", None),
+            ("sold", "count", Some(100.0)),
+            ("sold", "rate", Some(5.0)),
+            ("sold", "avg", None),
+            ("good", "rate", Some(0.92)),
+            ("good", "value", Some(0.92)),
+            ("good", "passes", Some(92.0)),
+            ("good", "fails", Some(8.0)),
+            ("good", "count", Some(100.0)),
+            ("good", "max", None),
+            ("stock", "value", Some(4.0)),
+            ("stock", "min", Some(3.0)),
+            ("stock", "max", Some(60.0)),
+            ("stock", "avg", None),
+            ("vus_max", "max", Some(32.0)),
+            ("unknown", "count", None),
+        ] {
+            for runners in [[busy, slow, idle], [idle, slow, busy]] {
+                let merged = merged_value(&runners, metric, statistic);
+                assert_eq!(merged.map(|merged| merged.value), expected, "{metric} {statistic}");
+            }
+        }
+    }
 }

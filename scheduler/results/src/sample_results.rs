@@ -1,7 +1,10 @@
 //! Examples for tests: results, and the runners that they come from.
 
+mod sample_findings;
+
 pub use model::samples::*;
 use model::{Outcome, Runner, Script};
+pub use sample_findings::findings;
 
 use crate::{Context, Summary, assess_runners, judge};
 

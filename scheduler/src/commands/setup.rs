@@ -315,4 +315,34 @@ mod tests {
         let quota = quota_of_pods("a", 100, &limits);
         assert_eq!(quota["spec"]["hard"], json!({"pods": "200", "limits.memory": "400Gi"}));
     }
+
+    /// A line for each rule of a Role, and for each account that is given one.
+    fn permission_lines(object: &Value) -> Vec<String> {
+        let metadata = &object["metadata"];
+        let mut lines = Vec::new();
+        for field in ["rules", "subjects"] {
+            for item in object[field].as_array().into_iter().flatten() {
+                lines.push(format!("  {item}"));
+            }
+        }
+        if let Some(role) = object.get("roleRef") {
+            lines.push(format!("  gets {} {}", role["kind"], role["name"]));
+        }
+        if !lines.is_empty() {
+            let title =
+                format!("{} {} in {}", object["kind"], metadata["name"], metadata["namespace"]);
+            lines.insert(0, title);
+        }
+        lines
+    }
+
+    #[test]
+    fn nobody_gets_more_permissions_than_these() {
+        let words = "setup -n a --observe shop --prometheus monitoring/prometheus:9090";
+        let options = Options::parse_from(words.split(' ')).setup;
+        let mut objects = namespace_with_rbac("a", AGENT_ACCOUNT);
+        objects.extend(observe_rbac(&options));
+        let lines = Vec::from_iter(objects.iter().flat_map(permission_lines));
+        insta::assert_snapshot!(lines.join("\n").replace('"', ""));
+    }
 }
