@@ -24,6 +24,8 @@ mod runners_time;
 mod settings_check;
 mod setup_time;
 mod setup_turns;
+#[cfg(test)]
+mod simulation;
 mod stage_options;
 mod start_time;
 mod wait_for_quorum;
@@ -37,11 +39,14 @@ use model::{Error, Outcome, ReportedMetrics, Runner, Stage};
 use program::terminal::erase_block;
 use program::{Signals, warn_once};
 use protocol::{Message, Published, RunMessage};
+#[cfg(not(test))]
 use screen::Progress;
 use tokio::time::{Instant, timeout};
 
 use runner_slots::RunnerSlots;
 use runners_time::RunnersTime;
+#[cfg(test)]
+use simulation::SilentProgress as Progress;
 
 pub use backend::{Backend, Messages, Publishing, Snapshot};
 pub use machine_time::machine_now;

@@ -12,5 +12,7 @@ pub fn machine_now() -> DateTime<Utc> {
     static FIRST_CALL: LazyLock<(DateTime<Utc>, Instant)> =
         LazyLock::new(|| (Utc::now(), Instant::now()));
     let (time_of_first_call, instant_of_first_call) = *FIRST_CALL;
-    time_of_first_call + instant_of_first_call.elapsed()
+    // Tests can simulate tokio's clock. Otherwise it is the same monotonic clock.
+    let now = tokio::time::Instant::now().into_std();
+    time_of_first_call + now.duration_since(instant_of_first_call)
 }

@@ -265,19 +265,6 @@ fn another_scheduler_goes_on_after_any_write_of_one_that_is_killed() {
 }
 
 #[test]
-fn another_scheduler_ends_if_all_runners_are_silent_since_before() {
-    let run = Run::default();
-    let options = ["--runners", "1", "--lead", "1s", "--wait"];
-    let killed = run.start(&options);
-    let agent = run.agent("a", &["DURATION=60s"]);
-    run.wait_for("a", "running");
-    killed.signal(Signal::SIGKILL);
-    agent.signal(Signal::SIGSTOP);
-    let output = run.start(&options).ends_with(78);
-    assert!(output.contains("stopped reporting"), "{output}");
-}
-
-#[test]
 fn a_shell_completes_the_name_by_which_the_program_was_asked() {
     for name in ["tminus", "tminus-scheduler"] {
         let mut command = Command::new(program(name));

@@ -1,0 +1,171 @@
+//! Chosen histories with their endings, and random ones. TMINUS_ROUNDS=5000 plays more of those, and TMINUS_SEED
+//! chooses the first.
+
+use std::collections::BTreeSet;
+use std::env;
+use std::time::Duration;
+
+use chrono::TimeDelta;
+use model::Status;
+use protocol::{LatePolicy, RunnerName, exit};
+
+use super::history::{Fault, History, Life, Scheduler};
+use super::{Simulation, simulate};
+
+const HEALTHY: Life = Life::HEALTHY;
+const USUAL_ROUNDS: u64 = 300;
+
+fn seconds(count: u64) -> Duration {
+    Duration::from_secs(count)
+}
+
+fn ready_at(second: u64) -> Life {
+    Life { ready_at: seconds(second), ..HEALTHY }
+}
+
+fn with_fault(fault: Fault, second: u64) -> Life {
+    Life { fault: Some((fault, seconds(second))), ..HEALTHY }
+}
+
+fn count_loads(simulation: &Simulation) -> usize {
+    let agents = simulation.cluster.agents.iter();
+    agents.filter(|agent| agent.load_began_at.is_some()).count()
+}
+
+#[test]
+fn random_histories_keep_the_invariants() {
+    let number = |name| Some(env::var(name).ok()?.parse().expect("it is a number"));
+    let first = number("TMINUS_SEED").unwrap_or(0);
+    let rounds = number("TMINUS_ROUNDS").unwrap_or(USUAL_ROUNDS);
+    let mut codes = BTreeSet::new();
+    for seed in first..first + rounds {
+        let simulation = simulate(&History::random(seed));
+        codes.extend(simulation.endings.iter().map(|ending| ending.exit_code));
+    }
+    if rounds >= USUAL_ROUNDS {
+        let all = [0, exit::NO_PLAN, exit::ABORTED, exit::INCOMPLETE, exit::SIGKILLED];
+        assert_eq!(codes, BTreeSet::from(all), "the histories must reach each ending");
+    }
+}
+
+#[test]
+fn each_wait_ends_when_it_should() {
+    use Fault::{Killed, LosesResult, Restarted, Silent};
+    let long = Life { load_takes: seconds(100), ..HEALTHY };
+    // What happens beside a healthy runner, the exit code, how many make load, and in which second tminus ends. Without
+    // a delay, the load lasts from the 6th second to the 10th.
+    for (options, other, code, loads, ends_in) in [
+        ("", HEALTHY, 0, 2, 10..=11),
+        ("--lead 20s", HEALTHY, 0, 2, 25..=26),
+        ("", ready_at(100), 0, 2, 109..=110),
+        ("--max-wait 60s", ready_at(100), exit::NO_PLAN, 0, 60..=60),
+        ("--min-runners 1", ready_at(30), 0, 2, 39..=40),
+        ("--min-runners 1", ready_at(100), exit::INCOMPLETE, 1, 40..=43),
+        ("--min-runners 1 --max-wait 9s", ready_at(100), exit::INCOMPLETE, 1, 18..=21),
+        ("", with_fault(Killed, 0), exit::NO_PLAN, 0, 2..=2),
+        ("", with_fault(Killed, 8), exit::SIGKILLED, 2, 12..=13),
+        ("", with_fault(Silent, 1), exit::NO_PLAN, 0, 32..=33),
+        ("", with_fault(Silent, 8), exit::INCOMPLETE, 2, 38..=39),
+        ("", with_fault(Restarted, 2), 0, 2, 10..=11),
+        ("", with_fault(Restarted, 8), exit::INCOMPLETE, 2, 10..=11),
+        ("", with_fault(LosesResult, 0), exit::INCOMPLETE, 2, 10..=11),
+        ("", long, 0, 2, 106..=107),
+    ] {
+        let simulation = simulate(&History::of(options, &[HEALTHY, other]));
+        let ending = &simulation.endings[0];
+        let case = format!("{options} {other:?}");
+        assert_eq!((ending.exit_code, count_loads(&simulation)), (code, loads), "{case}");
+        assert!(ends_in.contains(&ending.at.as_secs()), "{case}: {:?}", ending.at);
+    }
+}
+
+#[test]
+fn a_late_runner_makes_load_only_if_it_may_join() {
+    let long = Life { load_takes: seconds(30), ..HEALTHY };
+    for (late, is_warm_up, policy, loads) in [
+        ("", false, LatePolicy::Refuse, 1),
+        ("", true, LatePolicy::Skip, 1),
+        ("--late refuse", true, LatePolicy::Refuse, 1),
+        ("--late skip", false, LatePolicy::Skip, 1),
+        ("--late join", false, LatePolicy::Join, 2),
+    ] {
+        let options = format!("--min-runners 1 --wait-for-others 0s {late}");
+        let history = History { is_warm_up, ..History::of(&options, &[long, ready_at(15)]) };
+        let simulation = simulate(&history);
+        let plan = simulation.cluster.published.plan.as_ref();
+        assert_eq!(plan.map(|plan| plan.late), Some(policy), "{late} {is_warm_up}");
+        assert_eq!(count_loads(&simulation), loads, "{late} {is_warm_up}");
+        assert_eq!(simulation.endings[0].exit_code, exit::INCOMPLETE, "{late} {is_warm_up}");
+    }
+}
+
+#[test]
+fn a_runner_with_a_wrong_clock_is_named_in_the_plan_and_makes_no_load() {
+    for seconds_ahead in [-3600, -3, 3, 3600] {
+        let wrong = Life { clock_ahead: TimeDelta::seconds(seconds_ahead), ..HEALTHY };
+        let options = "--min-runners 2 --wait-for-others 2s --late join";
+        let simulation = simulate(&History::of(options, &[wrong, HEALTHY, HEALTHY]));
+        let plan = simulation.cluster.published.plan.as_ref();
+        let plan = plan.expect("two runners are enough");
+        assert_eq!(plan.wrong_clocks, [RunnerName::new("runner-0")], "{seconds_ahead}");
+        assert_eq!((plan.runners, count_loads(&simulation)), (2, 2), "{seconds_ahead}");
+        assert_eq!(simulation.endings[0].exit_code, exit::INCOMPLETE, "{seconds_ahead}");
+
+        let simulation = simulate(&History::of("", &[wrong, HEALTHY, HEALTHY]));
+        assert_eq!(simulation.cluster.published.plan, None, "{seconds_ahead}");
+        assert_eq!(simulation.endings[0].exit_code, exit::NO_PLAN, "{seconds_ahead}");
+    }
+}
+
+#[test]
+fn a_lost_runner_ends_the_others_only_if_the_user_wants_that() {
+    let long = Life { load_takes: seconds(60), ..HEALTHY };
+    for fault in [Fault::Killed, Fault::Silent] {
+        for (options, goes_on) in [("", true), ("--on-lost abort", false)] {
+            let simulation = simulate(&History::of(options, &[long, with_fault(fault, 8)]));
+            let other = &simulation.cluster.agents[0];
+            assert_eq!(other.has_made_whole_load, goes_on, "{fault:?} {options}");
+        }
+    }
+}
+
+#[test]
+fn no_runner_is_lost_while_the_store_is_away() {
+    // It goes away before the runners are ready, before the start time, or during the load.
+    for (from, until, code) in [(0, 100, 0), (3, 100, 0), (8, 100, 0), (8, 5000, exit::NO_ACCESS)] {
+        let store_is_away = seconds(from)..seconds(until);
+        let simulation = simulate(&History { store_is_away, ..History::of("", &[HEALTHY; 2]) });
+        assert_eq!(simulation.endings[0].exit_code, code, "{from} to {until}");
+    }
+}
+
+#[test]
+fn a_second_scheduler_can_replace_the_first_at_any_time() {
+    let with_setup = Life { has_setup: true, ..HEALTHY };
+    for tenths in (0..60).step_by(3) {
+        let killed_at = Duration::from_millis(100 * tenths);
+        let schedulers = vec![
+            Scheduler { begins_at: Duration::ZERO, killed_at: Some(killed_at) },
+            Scheduler { begins_at: killed_at + seconds(1), killed_at: None },
+        ];
+        let history = History { schedulers, ..History::of("--lead 1s", &[with_setup; 2]) };
+        let simulation = simulate(&history);
+        assert_eq!(simulation.endings.len(), 1, "{killed_at:?}");
+        assert_eq!(simulation.endings[0].exit_code, 0, "{killed_at:?}");
+    }
+}
+
+#[test]
+fn a_second_scheduler_ends_if_all_runners_are_silent_since_before() {
+    let schedulers = vec![
+        Scheduler { begins_at: Duration::ZERO, killed_at: Some(seconds(8)) },
+        Scheduler { begins_at: seconds(20), killed_at: None },
+    ];
+    let history = History { schedulers, ..History::of("", &[with_fault(Fault::Silent, 8); 2]) };
+    let ending = &simulate(&history).endings[0];
+    assert_eq!(ending.exit_code, exit::INCOMPLETE);
+    for runner in &ending.outcome.runners {
+        assert!(matches!(runner.status, Status::Lost(_)), "{:?}", runner.status);
+    }
+    assert!((50..55).contains(&ending.at.as_secs()), "{:?}", ending.at);
+}

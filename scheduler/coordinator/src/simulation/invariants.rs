@@ -1,0 +1,122 @@
+//! What must be true of every history. Each rule goes by what the agents really did.
+
+use std::time::Duration;
+
+use protocol::{LatePolicy, Phase};
+
+use super::history::History;
+use super::modelled_agent::{Agent, true_time};
+use super::modelled_cluster::{Proposal, STEP};
+use super::{Ending, Simulation};
+
+/// Returns the first rule that is broken.
+pub fn check(history: &History, simulation: &Simulation) -> Result<(), &'static str> {
+    let cluster = &simulation.cluster;
+    for proposal in &cluster.proposals {
+        require(has_quorum(history, proposal), "a plan has no quorum")?;
+        require(has_waited_for_others(history, proposal), "the others were not waited for")?;
+    }
+    require(
+        is_start_ahead(history, simulation),
+        "the plan arrived too late for its start time",
+    )?;
+    require(is_late_load_wanted(history, simulation), "a late runner made load")?;
+    require(is_teardown_last(simulation), "teardown() ran during the load")?;
+    for ending in &simulation.endings {
+        let plan = &ending.outcome.plan;
+        require(plan.is_none() || *plan == cluster.published.plan, "there are two start times")?;
+        let has_passed = ending.exit_code == 0;
+        require(!has_passed || is_complete(history, simulation, ending), "a lost runner passed")?;
+        require(has_passed || !is_harmless(history), "a healthy test failed")?;
+    }
+    Ok(())
+}
+
+fn require(is_true: bool, otherwise: &'static str) -> Result<(), &'static str> {
+    if is_true { Ok(()) } else { Err(otherwise) }
+}
+
+fn has_quorum(history: &History, proposal: &Proposal) -> bool {
+    let minimum = history.stage_options().min_runners;
+    let may_start =
+        |agent: &&Agent| agent.was_ready && !proposal.plan.wrong_clocks.contains(&agent.name);
+    let ready = proposal.agents.iter().filter(may_start).count();
+    let enough = minimum.unwrap_or(history.wanted)..=ready;
+    enough.contains(&proposal.plan.runners)
+}
+
+fn has_waited_for_others(history: &History, proposal: &Proposal) -> bool {
+    let options = history.stage_options();
+    let mut ready_times = Vec::from_iter(history.agents.iter().map(|life| life.ready_at));
+    ready_times.sort();
+    let minimum_ready_at = ready_times[options.min_runners.unwrap_or(history.wanted) - 1];
+    let wait_ends_at = options
+        .max_wait
+        .min(minimum_ready_at + options.wait_for_others);
+    proposal.plan.runners == history.wanted || proposal.at >= wait_ends_at
+}
+
+/// Half of the lead is left when the plan is stored, unless a wrong clock has set the time.
+fn is_start_ahead(history: &History, simulation: &Simulation) -> bool {
+    let cluster = &simulation.cluster;
+    let (Some(plan), Some(stored_at)) = (&cluster.published.plan, cluster.plan_stored_at) else {
+        return true;
+    };
+    let has_wrong_clock = history.agents.iter().any(|life| !life.has_right_clock());
+    has_wrong_clock || plan.start_at >= true_time(stored_at + history.stage_options().lead / 2)
+}
+
+fn is_late_load_wanted(history: &History, simulation: &Simulation) -> bool {
+    let mut agents = simulation.cluster.agents.iter();
+    history.stage_options().late == Some(LatePolicy::Join)
+        || !agents.any(|agent| agent.life.has_right_clock() && is_late(history, simulation, agent))
+}
+
+fn is_late(history: &History, simulation: &Simulation, agent: &Agent) -> bool {
+    let (Some(plan), Some(began_at)) = (&simulation.cluster.published.plan, agent.load_began_at)
+    else {
+        return false;
+    };
+    true_time(began_at) > plan.start_at + history.stage_options().late_tolerance
+}
+
+/// A runner that joins late may begin while the message is on its way, so only those that were on time count.
+fn is_teardown_last(simulation: &Simulation) -> bool {
+    let cluster = &simulation.cluster;
+    let (Some(plan), Some(stored_at)) = (&cluster.published.plan, cluster.teardown_stored_at)
+    else {
+        return true;
+    };
+    cluster.agents.iter().all(|agent| {
+        let began_at = agent.load_began_at.map(true_time);
+        let was_on_time = began_at.is_some_and(|at| at <= plan.start_at + STEP);
+        let has_ended = agent.load_ended_at.is_some_and(|at| at <= stored_at);
+        has_ended || !was_on_time || !agent.life.has_right_clock()
+    })
+}
+
+/// Whether all runners began together, made their whole load, and reported a result before the scheduler ended.
+fn is_complete(history: &History, simulation: &Simulation, ending: &Ending) -> bool {
+    let mut beginnings = Vec::new();
+    for agent in &simulation.cluster.agents {
+        let last_report = agent.stored.as_ref();
+        let has_result =
+            last_report.is_some_and(|it| it.phase == Phase::Finished && it.result.is_some());
+        let has_ended = agent.load_ended_at.is_some_and(|at| at <= ending.at);
+        if agent.has_made_whole_load && has_result && has_ended {
+            beginnings.extend(agent.load_began_at);
+        }
+    }
+    beginnings.sort();
+    let tolerance = history.stage_options().late_tolerance;
+    beginnings.len() == history.wanted
+        && beginnings[history.wanted - 1] - beginnings[0] <= tolerance
+}
+
+/// Whether nothing happens but what must not fail a test, such as a second scheduler.
+fn is_harmless(history: &History) -> bool {
+    let are_agents_healthy = history.agents.iter().all(|life| {
+        life.fault.is_none() && life.has_right_clock() && life.ready_at <= Duration::from_secs(2)
+    });
+    are_agents_healthy && history.store_is_away.is_empty() && history.aborted_at.is_none()
+}
