@@ -117,13 +117,17 @@ impl Run {
     /// Waits until a runner has reported a phase, such as `armed`, or a later one.
     #[track_caller]
     pub fn wait_for(&self, runner: &str, phase: &str) {
-        let reports = self.directory.path().join(NAME).join("reports");
-        let path = reports.join(format!("main.{runner}"));
         let awaited: Phase = serde_json::from_value(phase.into()).expect("it is a phase");
         until(&format!("{runner} to be {phase}"), || {
-            let report: Report = serde_json::from_slice(&fs::read(&path).ok()?).ok()?;
-            (report.phase >= awaited).then_some(())
+            (self.report_of(runner)?.phase >= awaited).then_some(())
         });
+    }
+
+    /// A runner's last report. None if there is none yet.
+    pub fn report_of(&self, runner: &str) -> Option<Report> {
+        let reports = self.directory.path().join(NAME).join("reports");
+        let json = fs::read(reports.join(format!("main.{runner}"))).ok()?;
+        serde_json::from_slice(&json).ok()
     }
 
     /// How many requests a runner has made, without those of setup() and teardown().

@@ -89,10 +89,9 @@ fn write_response(directory: &Path) {
     fs::write(jobs.join("load"), response).expect("there is room");
 }
 
+/// Even a command that gets through has no access, because the server answers it with an error.
 fn output_of(command: &mut Command) -> String {
-    let mut process = Process::start(command);
-    process.code();
-    process.output()
+    Process::start(command).ends_with(69)
 }
 
 #[test]

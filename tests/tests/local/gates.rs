@@ -94,7 +94,7 @@ fn a_run_that_cannot_begin_leaves_no_earlier_result() {
             .args(line.split(' '))
             .env("KUBECONFIG", "missing")
             .current_dir(&local.directory);
-        assert_ne!(Process::start(&mut tminus).code(), 0, "{line}");
+        Process::start(&mut tminus).ends_with(64);
         assert!(!files.iter().any(|file| file.exists()), "{line}");
     }
 }

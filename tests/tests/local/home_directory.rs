@@ -152,24 +152,27 @@ fn a_k6_that_the_agent_cannot_reach_makes_no_load() {
     let pinned = home.programs.path().join("k6");
     // The agent looks for Docker on the `PATH`, but never runs it.
     symlink("/bin/false", home.programs.path().join("docker")).expect("there is room");
-    for (command, says) in [
-        ("true".to_owned(), "ended without starting `k6`"),
-        (format!("sh -c '{} run shop.js'", pinned.display()), "without a path"),
+    for (command, code, says) in [
+        ("true".to_owned(), 64, "ended without starting `k6`"),
+        (format!("sh -c '{} run shop.js'", pinned.display()), 104, "without a path"),
         (
             format!("sh -c 'PATH={} k6 run shop.js'", home.programs.path().display()),
+            104,
             "at the end of the PATH",
         ),
-        ("docker run grafana/k6 run /shop.js".to_owned(), "install k6 on this machine"),
+        (
+            "docker run grafana/k6 run /shop.js".to_owned(),
+            64,
+            "install k6 on this machine",
+        ),
         (
             "sh -c 'docker run grafana/k6 run /shop.js'".to_owned(),
+            64,
             "install k6 on this machine",
         ),
     ] {
         let line = format!("tminus local --dir out -- {command}");
-        let mut run = home.run(&line);
-        assert_ne!(run.code(), 0, "{command}");
-        let log = home.orders("out/runner-1.log");
-        let output = run.output() + &log;
+        let output = home.run(&line).ends_with(code) + &home.orders("out/runner-1.log");
         assert!(output.contains(says), "{command}: {output}");
         assert_eq!(home.orders("orders.txt"), "", "{command}: {output}");
     }

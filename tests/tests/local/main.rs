@@ -28,6 +28,7 @@ mod metric_types;
 mod once_per_test;
 mod over_time;
 mod plain_k6_answers;
+mod published_time;
 mod random_scripts;
 mod script_environment;
 mod script_output;

@@ -3,7 +3,7 @@
 
 use std::fs;
 use std::path::Path;
-use std::process::{Command, Stdio};
+use std::process::Command;
 use std::thread;
 
 use serde_json::{Value, json};
@@ -81,7 +81,8 @@ fn is_same(seed: u64) -> bool {
     let directory = tempfile::tempdir().expect("there is room");
     let options = options(&mut random);
     let ending = random.one_of(&SUMMARIES);
-    let script = SCRIPT.replace("OPTIONS", &options.to_string()) + ending;
+    let measured = SCRIPT.replace("OPTIONS", &options.to_string());
+    let script = format!("{measured}{ending}");
     fs::write(directory.path().join("script.js"), &script).expect("there is room");
     let flags = random.one_of(&[
         &[][..],
@@ -91,23 +92,7 @@ fn is_same(seed: u64) -> bool {
         &["--no-teardown=true"],
     ]);
 
-    let mut plain = Command::new(k6());
-    plain.arg("run").args(flags).args([
-        "script.js",
-        "--address",
-        "",
-        "--summary-export",
-        "plain.json",
-    ]);
-    plain
-        .current_dir(&directory)
-        .stdout(Stdio::null())
-        .stderr(Stdio::null());
-    let code = plain
-        .status()
-        .expect("it is there")
-        .code()
-        .expect("nobody kills it");
+    let code = run_plain(directory.path(), flags, "script.js");
     let mut ours = Command::new(program("tminus"));
     ours.args(["local", "--runners", "1", "--lead", "1s", "--output", "json", "--"])
         .arg(k6())
@@ -115,12 +100,14 @@ fn is_same(seed: u64) -> bool {
     let mut ours = Process::start(ours.args(flags).arg("script.js").current_dir(&directory));
     let (our_code, output) = (ours.code(), ours.output());
 
-    // Without a handleSummary(), k6 exports what it has measured.
-    let difference = if ending.is_empty() {
-        difference(directory.path(), &output)
-    } else {
-        None
-    };
+    if !ending.is_empty() {
+        // Only without a handleSummary() does k6 export what it has measured.
+        fs::write(directory.path().join("measured.js"), &measured).expect("there is room");
+        run_plain(directory.path(), flags, "measured.js");
+    }
+    // Only thresholds make tminus add up a metric by its tags.
+    let has_submetrics = !flags.contains(&"--no-thresholds");
+    let difference = difference(directory.path(), &output, has_submetrics);
     let is_same = code == our_code && difference.is_none();
     if !is_same {
         eprintln!(
@@ -130,26 +117,40 @@ fn is_same(seed: u64) -> bool {
     is_same
 }
 
+/// Returns k6's exit code. Its summary is in `plain.json`.
+fn run_plain(directory: &Path, flags: &[&str], script: &str) -> i32 {
+    let mut plain = Command::new(k6());
+    plain.arg("run").args(flags).arg(script);
+    plain.args(["--address", "", "--summary-export", "plain.json"]);
+    let mut plain = Process::start(plain.current_dir(directory));
+    let code = plain.code();
+    assert!([0, 99].contains(&code), "only a threshold may fail: {}", plain.output());
+    code
+}
+
 /// The first metric that is not the same.
-fn difference(directory: &Path, output: &str) -> Option<String> {
+fn difference(directory: &Path, output: &str, has_submetrics: bool) -> Option<String> {
     let plain = fs::read(directory.join("plain.json")).expect("k6 has written it");
     let plain: Value = serde_json::from_slice(&plain).expect("it is JSON");
     let ours = &summary(output)["metrics"];
     let deterministic = ["sold", "good", "took", "stock", "checks", "iterations"];
+    for name in deterministic {
+        assert!(plain["metrics"][name].is_object(), "k6 has not measured {name}: {plain}");
+    }
     let metrics = plain["metrics"].as_object().expect("there are some").iter();
-    let mut metrics =
-        metrics.filter(|(name, _)| deterministic.iter().any(|it| name.starts_with(it)));
+    let mut metrics = metrics
+        .filter(|(name, _)| deterministic.iter().any(|it| name.starts_with(it)))
+        .filter(|(name, _)| has_submetrics || !name.contains('{'));
     metrics.find_map(|(name, metric)| {
         let is_same = |(field, value): (&String, &Value)| match (
             value.as_f64(),
             ours[name][field].as_f64(),
         ) {
             // The time that a run takes is not the same.
-            _ if field == "rate" => true,
+            (Some(_), Some(_)) if field == "rate" => true,
             (Some(value), Some(ours)) => (value - ours).abs() <= 1e-3 * value.abs(),
             (None, _) => *value == ours[name][field],
-            // A column that the script has asked for stands on the terminal.
-            (Some(_), None) => true,
+            (Some(_), None) => false,
         };
         let is_same = metric.as_object().into_iter().flatten().all(is_same);
         (!is_same).then(|| format!("{name}: {metric}, and {} with tminus", ours[name]))

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use serde_json::Value;
 use tempfile::TempDir;
-use tminus_tests::{Process, Target, k6, program, script};
+use tminus_tests::{Process, Target, k6, k6_has, program, script};
 
 struct Case {
     script: &'static str,
@@ -226,7 +226,7 @@ fn the_last_lines_say_what_the_result_is_worth() {
 }
 
 /// The rate of a Counter of `ends-itself`. `runner`: the command that comes before k6.
-fn rate_of_orders(runner: &[&str], end: &str) -> f64 {
+fn rate_of_orders(runner: &[&str], end: &str, code: i32) -> f64 {
     let directory = TempDir::new().expect("there is room");
     let file = if runner.is_empty() { "summary.json" } else { "out/summary.json" };
     let mut command = Command::new(k6());
@@ -242,7 +242,7 @@ fn rate_of_orders(runner: &[&str], end: &str) -> f64 {
         .arg(script("verdict/ends-itself.js"))
         .env("END", end)
         .current_dir(&directory);
-    Process::start(&mut command).code();
+    Process::start(&mut command).ends_with(code);
     let summary = fs::read(directory.path().join(file)).expect("it is written");
     let summary: Value = serde_json::from_slice(&summary).expect("it is JSON");
     let rate = &summary["metrics"]["orders"]["rate"];
@@ -252,10 +252,14 @@ fn rate_of_orders(runner: &[&str], end: &str) -> f64 {
 /// k6 divides by the time of setup(), the load and teardown(). How long it waits after that does not count.
 #[test]
 fn rates_are_those_of_k6_however_the_load_ends() {
-    for end in ["abort", "fail", "in time"] {
-        let expected = rate_of_orders(&[], end);
+    let mut endings = vec![("abort", 108), ("in time", 0)];
+    if k6_has("exec.test.fail()", [1, 0]) {
+        endings.push(("fail", 110));
+    }
+    for (end, code) in endings {
+        let expected = rate_of_orders(&[], end, code);
         for setup in ["--setup=early", "--setup=once"] {
-            let rate = rate_of_orders(&["local", "--runners=1", setup], end);
+            let rate = rate_of_orders(&["local", "--runners=1", setup], end, code);
             let difference = (rate / expected - 1.0).abs();
             assert!(difference < 0.2, "{end}, {setup}: {rate}, with k6 alone {expected}");
         }

@@ -175,7 +175,9 @@ fn the_wrong_clock_of_a_late_runner_is_named() {
         let clock = SkewedClock::ahead_by(ahead);
         let mut late_agent =
             run.agent_with_clock(&clock, &script("three-requests.js"), "late", &[]);
-        late_agent.code();
+        // It may find that it is late before it learns that its clock is wrong.
+        let allowed_codes: &[i32] = if may_start { &[0] } else { &[71, 74] };
+        assert!(allowed_codes.contains(&late_agent.code()), "{}", late_agent.output());
         run.target.end_load();
 
         // A later `tminus start` cannot compare the clocks, but gives the same result.
