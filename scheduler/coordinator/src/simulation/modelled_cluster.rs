@@ -105,7 +105,7 @@ impl Connection {
     pub fn to_new_cluster(history: &History) -> Self {
         let mut agents = Vec::new();
         for (number, life) in history.agents.iter().enumerate() {
-            agents.push(Agent::new(RunnerName::new(&format!("runner-{number}")), *life));
+            agents.push(Agent::new(RunnerName::new(format!("runner-{number}")), *life));
         }
         let cluster = Cluster {
             agents,
