@@ -144,8 +144,10 @@ impl<P: Backend> Run<P> {
         // Ask as if the wait for the last runners had just begun, so that `Wait` means that more may become ready.
         let minimum_ready_for = Duration::ZERO;
         let verdict = self.quorum.verdict(runners, minimum_ready_for);
-        // Without a Job, nothing replaces a runner, so the result follows and says why.
-        if verdict == Verdict::Impossible && !self.outcome.is_in_cluster {
+        // The result then says why.
+        let gives_up_soon =
+            verdict == Verdict::Impossible && self.give_up_ended_after() <= GIVE_UP_ENDED_AFTER;
+        if gives_up_soon && !self.outcome.is_in_cluster {
             return;
         }
         let may_become_ready = verdict == Verdict::Wait;
