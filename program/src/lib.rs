@@ -11,6 +11,7 @@ pub mod k6_log;
 mod log_commands;
 mod logging;
 pub mod posing;
+pub mod secret_names;
 pub mod signals;
 pub mod signs_of_life;
 mod standard_input;

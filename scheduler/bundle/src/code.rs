@@ -14,9 +14,10 @@ use program::K6Command;
 use crate::code_path::PathFinder;
 use crate::directory_of;
 use crate::env_names::variables_of;
-use crate::module::{Module, is_proto};
+use crate::module::{Module, is_proto, is_url};
 use crate::paths_in_code::{CodePath, matching_files};
 use crate::project::Project;
+use crate::value::Value;
 
 /// A script whose code is searched for files.
 pub struct ScriptCode<'a> {
@@ -33,8 +34,9 @@ pub struct CodeFacts {
     /// The k6 extensions that the script imports, such as `k6/x/faker`.
     pub extensions: BTreeSet<String>,
     pub imports_urls: bool,
-    /// Whether the code computes a path in a way that leaves no clue to its file, as in `open(settings.file)`.
-    pub opens_unknown_files: bool,
+    /// Whether searching the code may miss a file: it computes a path that leaves no clue, as in `open(settings.file)`,
+    /// or it hands `open` or a path to code that cannot be followed.
+    pub may_open_other_files: bool,
     /// The environment variables that the script may read.
     pub variables: BTreeSet<String>,
     /// Why k6 will probably not be able to load the script.
@@ -98,7 +100,10 @@ impl<'a> ScriptCode<'a> {
         let modules = self.read_modules(files)?;
         let env_names = Vec::from_iter(modules.iter().map(|module| &module.env_names));
         let mut facts = CodeFacts { variables: variables_of(&env_names), ..CodeFacts::default() };
-        facts.opens_unknown_files = self.opens_unknown_files(&modules);
+        facts.imports_urls = self.imports_urls(&modules);
+        facts.may_open_other_files = self.opens_unknown_files(&modules)
+            || self.hands_on_other_files(&modules, files)
+            || modules.iter().any(Module::hands_on_open);
         for module in &modules {
             if module.has_syntax_error {
                 facts.mistake = Some("its code has a syntax error".to_owned());
@@ -107,13 +112,43 @@ impl<'a> ScriptCode<'a> {
                 if import.starts_with("k6/x/") {
                     facts.extensions.insert(import.clone());
                 }
-                facts.imports_urls |= import.starts_with("https://");
                 if import.starts_with('.') && !module.directory.join(import).is_file() {
                     facts.mistake = Some(format!("it imports {import:?}, which does not exist"));
                 }
             }
         }
         Ok(facts)
+    }
+
+    fn imports_urls(&self, modules: &[Module]) -> bool {
+        let paths = self.paths_in(modules, |module| &module.used_paths);
+        paths.iter().any(|path| is_url(path.known_start()))
+    }
+
+    /// Whether a module from a URL gets the path of a file that is not among `files`.
+    fn hands_on_other_files(&self, modules: &[Module], files: &BTreeSet<PathBuf>) -> bool {
+        let no_proto_directories = BTreeSet::new();
+        let paths = self.paths_in(modules, |module| &module.arguments_for_urls);
+        let mut handed_on = paths
+            .iter()
+            .flat_map(|path| self.existing_files_for(path, &no_proto_directories));
+        handed_on.any(|file| !files.contains(&file))
+    }
+
+    /// All paths that these values of the modules can be.
+    fn paths_in<'m>(
+        &'m self,
+        modules: &'m [Module],
+        values_of: fn(&Module) -> &[Value],
+    ) -> BTreeSet<CodePath<'m>> {
+        let mut finder = PathFinder::new(modules, &self.variables, directory_of(self.script));
+        let mut paths = BTreeSet::new();
+        for module in modules {
+            for value in values_of(module) {
+                paths.extend(finder.paths(value, &module.directory));
+            }
+        }
+        paths
     }
 
     fn opens_unknown_files(&self, modules: &[Module]) -> bool {
@@ -125,7 +160,8 @@ impl<'a> ScriptCode<'a> {
             for expression in &module.used_paths {
                 let paths = finder.paths(expression, &module.directory);
                 let is_computed = paths.is_empty() || paths.iter().any(CodePath::has_unknown_part);
-                if is_computed && !paths.iter().any(has_file) {
+                let has_url = paths.iter().any(|path| is_url(path.known_start()));
+                if is_computed && !has_url && !paths.iter().any(has_file) {
                     return true;
                 }
             }
@@ -359,6 +395,35 @@ mod tests {
             let facts = ScriptCode::new(&script, &project, &k6).facts(&[script.clone()].into());
             let variables = facts.expect("it can be read").variables;
             assert_eq!(Vec::from_iter(variables).join(" "), expected, "{code}");
+        }
+    }
+
+    #[test]
+    fn a_module_from_a_url_opens_other_files_only_if_it_is_told_to() {
+        let directory = create_files();
+        let script = directory.path().join("shop/load/main.js");
+        for (code, expected) in [
+            (
+                "import { id } from 'https://a/b.js'; id('order', `${a}`); log('users.csv')",
+                false,
+            ),
+            ("import csv from 'https://a/b.js'; csv.parse(open('users.csv'))", false),
+            ("const ids = require('https://a/b.js'); ids.next()", false),
+            ("const LIB = 'https://a'; require(`${LIB}/${version}/b.js`)", false),
+            ("import 'https://a/b.js'; open(JSON.parse(text).file)", true),
+            ("import { read } from 'https://a/b.js'; read(open)", true),
+            ("import { read } from 'https://a/b.js'; read({ file: 'users.csv' })", true),
+            ("var lib = wrap(require('https://a/b.js')); (0, lib.read)('users.csv')", true),
+            ("import { Rows } from 'https://a/b.js'; new Rows(`data/${country}.json`)", true),
+        ] {
+            let mut files = opened_files(&directory, code);
+            files.insert(script.clone());
+            let k6 = read_command(vec!["k6".into()]);
+            let project = Project::of_script(&script, &[]);
+            let facts = ScriptCode::new(&script, &project, &k6).facts(&files);
+            let facts = facts.expect("it can be read");
+            assert!(facts.imports_urls, "{code}");
+            assert_eq!(facts.may_open_other_files, expected, "{code}");
         }
     }
 

@@ -1,5 +1,6 @@
 //! Finds the files that a script needs, and decides which of them may leave this machine.
 
+mod advised_command;
 mod code;
 mod code_path;
 mod env_names;

@@ -4,7 +4,7 @@
 //! When in doubt, a value is recorded: an extra one does little harm, but a missing one means a missing file in the
 //! pods.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::path::{Path, PathBuf};
 
 use oxc_allocator::Allocator;
@@ -25,8 +25,14 @@ pub struct Module {
     pub directory: PathBuf,
     /// The paths of the files that the code imports or opens.
     pub used_paths: Vec<Value>,
-    /// The modules that the code always imports, as it names them: `k6/http` or `./shop.js`.
+    /// The modules that the code always imports, as it names them: `k6/http` or `./shop.js`. Also the URLs and
+    /// extensions that it requires.
     pub imports: Vec<String>,
+    /// What the code passes to functions of modules that it gets by URL.
+    pub arguments_for_urls: Vec<Value>,
+    /// How often the code names k6's `open`, and how often it calls it.
+    mentions_of_open: usize,
+    calls_of_open: usize,
     /// The environment variables that the code may read.
     pub env_names: EnvNames,
     /// Whether the code cannot be parsed.
@@ -61,9 +67,14 @@ impl Module {
             has_syntax_error: parsed.panicked,
             ..Self::default()
         };
-        let mut reader = ModuleReader { names, module };
+        let mut reader = ModuleReader { names, module, names_from_urls: HashSet::new() };
         reader.visit_program(&program);
         reader.module
+    }
+
+    /// Whether the code uses `open` other than by calling it, as in `files.map(open)`.
+    pub fn hands_on_open(&self) -> bool {
+        self.mentions_of_open > self.calls_of_open
     }
 
     /// Reads a `.proto` file, which may import others.
@@ -90,6 +101,10 @@ pub fn is_proto(file: &Path) -> bool {
     file.extension().unwrap_or_default() == "proto"
 }
 
+pub fn is_url(module: &str) -> bool {
+    module.starts_with("https://")
+}
+
 /// Whether a module is part of k6. It is then never a file, even if there is one of that name, such as the binary `k6`.
 fn is_built_in(module: &str) -> bool {
     module == "k6" || module.starts_with("k6/")
@@ -108,6 +123,8 @@ struct ModuleReader<'n> {
     /// Gives local variables unique names, and finds the possible values of expressions.
     names: Names<'n>,
     module: Module,
+    /// The variables that hold a module from a URL, or a part of one.
+    names_from_urls: HashSet<String>,
 }
 
 impl ModuleReader<'_> {
@@ -184,6 +201,25 @@ impl ModuleReader<'_> {
         self.module.imports.push(text);
     }
 
+    /// Records `require('https://…')` and `require('k6/x/…')`, which bundlers write for such imports.
+    fn add_required_download(&mut self, call: &CallExpression) {
+        if let Some(module) = call.common_js_require()
+            && (is_url(&module.value) || module.value.starts_with("k6/x/"))
+        {
+            self.module.imports.push(module.value.to_string());
+        }
+    }
+
+    fn add_arguments_for_url(&mut self, called: &Expression, arguments: &[Value]) {
+        if variable_behind(called).is_some_and(|name| self.names_from_urls.contains(name)) {
+            self.module.arguments_for_urls.extend_from_slice(arguments);
+        }
+    }
+
+    fn is_open_of_k6(&self, variable: &IdentifierReference) -> bool {
+        variable.name == "open" && !self.names.scoping.has_binding(variable.reference_id())
+    }
+
     fn values_of(&self, arguments: &[Argument]) -> Vec<Value> {
         let mut values = Vec::new();
         for argument in arguments {
@@ -245,6 +281,9 @@ impl<'a> Visit<'a> for ModuleReader<'_> {
                 _ => "default".into(),
             };
             let local_name = specifier.name();
+            if is_url(&import.source.value) {
+                self.names_from_urls.insert(local_name.to_string());
+            }
             if local_name != exported_name {
                 // After `import { read as readFile }`, `readFile` has the values of `read`.
                 self.add_value(&local_name, Value::Named(exported_name.to_string()));
@@ -286,6 +325,7 @@ impl<'a> Visit<'a> for ModuleReader<'_> {
     /// `new Users('users.csv')`. This counts as a call of every method named `constructor`, whatever its class.
     fn visit_new_expression(&mut self, call: &NewExpression<'a>) {
         let arguments = self.values_of(&call.arguments);
+        self.add_arguments_for_url(&call.callee, &arguments);
         self.add_value(&arguments_of("constructor"), Value::OneOf(arguments));
         walk::walk_new_expression(self, call);
     }
@@ -300,8 +340,21 @@ impl<'a> Visit<'a> for ModuleReader<'_> {
             let function = self.names.of_called(call, name_in_code);
             self.add_value(&arguments_of(&function), Value::OneOf(arguments.clone()));
         }
+        if matches!(&call.callee, Expression::Identifier(function) if self.is_open_of_k6(function))
+        {
+            self.module.calls_of_open += 1;
+        }
+        self.add_required_download(call);
+        self.add_arguments_for_url(&call.callee, &arguments);
         self.add_parameters_of_callbacks(call, &arguments);
         walk::walk_call_expression(self, call);
+    }
+
+    /// `open`
+    fn visit_identifier_reference(&mut self, variable: &IdentifierReference<'a>) {
+        if self.is_open_of_k6(variable) {
+            self.module.mentions_of_open += 1;
+        }
     }
 
     /// `const path = 'users.csv'`
@@ -309,7 +362,16 @@ impl<'a> Visit<'a> for ModuleReader<'_> {
         if let Some(value) = &variable.init {
             self.add_variables(&variable.id, value);
         }
+        let imports_before = self.module.imports.len();
         walk::walk_variable_declarator(self, variable);
+        let requires_url = self.module.imports[imports_before..]
+            .iter()
+            .any(|module| is_url(module));
+        if requires_url {
+            let declared = variable.id.get_binding_identifiers();
+            self.names_from_urls
+                .extend(declared.iter().map(|variable| variable.name.to_string()));
+        }
     }
 
     /// In `for (const file of files)`, the variable `file` can be anything in `files`.
@@ -389,5 +451,14 @@ fn parameters_of<'b, 'a>(expression: &'b Expression<'a>) -> Option<&'b FormalPar
         Expression::ArrowFunctionExpression(function) => Some(&function.params),
         Expression::FunctionExpression(function) => Some(&function.params),
         _ => None,
+    }
+}
+
+/// `files` for `files`, `files.read` and `(0, files.read)`, as bundlers write it.
+fn variable_behind<'b>(called: &'b Expression) -> Option<&'b str> {
+    match called.without_parentheses() {
+        Expression::Identifier(variable) => Some(variable.name.as_str()),
+        Expression::SequenceExpression(list) => variable_behind(list.expressions.last()?),
+        other => variable_behind(other.as_member_expression()?.object()),
     }
 }

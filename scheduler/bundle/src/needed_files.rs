@@ -11,9 +11,10 @@ use model::{Error, check};
 use program::{K6Command, warn_once};
 use tracing::info;
 
+use crate::advised_command::{archive_command, inspect_command};
 use crate::code::ScriptCode;
 use crate::flag_files::paths_of_flags;
-use crate::packed_by_k6::NotListed;
+use crate::packed_by_k6::{NotListed, variables_of_first_runner};
 use crate::project::{Project, real_path};
 use crate::{absolute_without_dots, packed_by_k6};
 
@@ -40,7 +41,7 @@ pub struct Bundle {
     pub files: BTreeSet<PathBuf>,
     /// The environment variables that the script may read.
     pub variables: BTreeSet<String>,
-    /// Why the runners will probably not be able to load the script.
+    /// Why the runners will probably not be able to load the script, and the command that shows more.
     pub load_problem: Option<String>,
 }
 
@@ -117,13 +118,17 @@ pub async fn find_files(
     }
     // On this machine, k6 may not download anything, so it rejects such a script even if it is right.
     let needs_downloads = facts.imports_urls || !facts.extensions.is_empty();
-    if !is_accepted_by_k6 && (facts.imports_urls || facts.opens_unknown_files) {
-        warn_of_guessed_files(&script, facts.imports_urls);
+    if !is_accepted_by_k6 && facts.may_open_other_files {
+        warn_of_guessed_files(k6, facts.imports_urls);
     }
     let mut load_problem = facts.mistake.filter(|_| !is_accepted_by_k6);
     if load_problem.is_none() && is_rejected_by_k6 && !needs_downloads {
         load_problem = Some("k6 rejects it here, with only the variables of -e".to_owned());
     }
+    let mut set_by_runner = variables_of_first_runner(runners).to_vec();
+    set_by_runner.retain(|(name, _value)| facts.variables.contains(*name));
+    let load_problem = load_problem
+        .map(|problem| format!("{problem}: try `{}`", inspect_command(k6, &set_by_runner)));
     files.extend(files_named_by_user);
     check_files(&files, &project)?;
     Ok(Bundle { files, variables: facts.variables, load_problem })
@@ -140,18 +145,16 @@ fn is_archive(script: &Path) -> bool {
 }
 
 /// Warns that k6 did not list the script's files, and that searching the code may have missed some.
-fn warn_of_guessed_files(script: &Path, imports_urls: bool) {
+fn warn_of_guessed_files(k6: &K6Command, imports_urls: bool) {
     let why = if imports_urls {
-        "imports a module by URL, which k6 may not download here"
+        "k6 may not download its modules here"
     } else {
-        "computes a path, and no k6 on this machine has loaded it"
+        "no k6 on this machine has loaded it"
     };
-    let working_directory = env::current_dir().unwrap_or_default();
-    let script = script.strip_prefix(working_directory).unwrap_or(script);
     warn_once(format!(
-        "the list of files to send may be incomplete (--verbose shows it), because {script} {why}. To send all files and \
-         modules: `k6 archive {script}`, then `tminus run archive.tar`",
-        script = script.display()
+        "the list of files to send may be incomplete (--verbose shows it), because the script computes a path or hands \
+         one on, and {why}. To send all files and modules: `{}`, then run archive.tar instead of the script",
+        archive_command(k6)
     ));
 }
 

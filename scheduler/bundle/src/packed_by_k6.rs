@@ -100,19 +100,22 @@ fn restore_user_name(path: &Path) -> PathBuf {
     }
 }
 
+/// The variables that the script will have in the first runner.
+pub fn variables_of_first_runner(runners: usize) -> [(&'static str, String); 3] {
+    [
+        ("TMINUS_INDEX", "0".to_owned()),
+        ("TMINUS_STAGE", "main".to_owned()),
+        ("TMINUS_RUNNERS", runners.to_string()),
+    ]
+}
+
 /// The command that writes all files of the script into an archive.
 fn archive_command(k6: &K6Command, script: &Path, runners: usize, archive: &Path) -> Command {
     let archive = archive.to_string_lossy();
-    let runners_flag = format!("--env=TMINUS_RUNNERS={runners}");
-    // The script gets the variables that it will have in the first runner.
-    let added_words = [
-        "--env=TMINUS_INDEX=0",
-        "--env=TMINUS_STAGE=main",
-        &runners_flag,
-        "--exclude-env-vars",
-        "--archive-out",
-        &archive,
-    ];
+    let variables =
+        variables_of_first_runner(runners).map(|(name, value)| format!("--env={name}={value}"));
+    let mut added_words = Vec::from_iter(variables.iter().map(String::as_str));
+    added_words.extend(["--exclude-env-vars", "--archive-out", &archive]);
     let prefixed_script = format!("{ROOT}{}", script.display());
     // This is called for the value of each flag, and for the script's path, which has no flag name. `None` keeps the
     // old value.

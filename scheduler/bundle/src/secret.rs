@@ -4,6 +4,7 @@
 use std::fs;
 use std::path::Path;
 
+use program::secret_names::is_name_of_secret;
 use serde_json::Value;
 
 use crate::module::has_code;
@@ -17,19 +18,6 @@ const SIGNS_OF_CREDENTIALS: [&str; 5] = [
     // In a git configuration, with a token in an HTTP header
     "extraheader",
     "aws_secret_access_key",
-];
-/// The name of a password, key or token ends with one of these words, as in `DB_PASSWORD` and `apiToken`.
-const SECRET_NAME_ENDINGS: [&str; 10] = [
-    "auth",
-    "credentials",
-    "key",
-    "pass",
-    "passphrase",
-    "passwd",
-    "password",
-    "pwd",
-    "secret",
-    "token",
 ];
 /// A file that contains only one word counts as a token if the word is at least this long.
 const SHORTEST_TOKEN: usize = 20;
@@ -100,7 +88,7 @@ fn secret_in_line(line: &str) -> Option<String> {
         let is_set = value.contains(char::is_alphanumeric);
         // A line such as `/cart?token=…` is test data: a URL that the test requests.
         let is_url = name.contains('?');
-        if is_set && !is_url && is_name_of_secret(name) {
+        if is_set && !is_url && is_name_of_secret(without_quotes(name)) {
             return Some(without_quotes(name).to_owned());
         }
     }
@@ -109,13 +97,6 @@ fn secret_in_line(line: &str) -> Option<String> {
 
 fn without_quotes(name: &str) -> &str {
     name.trim_matches(['"', '\''])
-}
-
-fn is_name_of_secret(name: &str) -> bool {
-    let name = without_quotes(name).to_lowercase();
-    SECRET_NAME_ENDINGS
-        .iter()
-        .any(|ending| name.ends_with(ending))
 }
 
 #[cfg(test)]

@@ -58,7 +58,7 @@ fn a_dry_run_says_what_the_runners_will_lack() {
         ("const = 1", "", "syntax error", "rejects"),
         ("throw Error(__ENV.ORDERS)", "", "not be able to load", "syntax error"),
         (
-            "import 'https://module.invalid/a.js'",
+            "import read from 'https://module.invalid/a.js'; read('prices.js')",
             "",
             "`k6 archive main.js`",
             "not be able to load",
@@ -67,7 +67,7 @@ fn a_dry_run_says_what_the_runners_will_lack() {
             "import 'k6/x/faker'; open(JSON.parse('1').file)",
             "",
             "may be incomplete",
-            "by URL",
+            "download its modules",
         ),
         ("import 'k6/x/faker'; open('prices.js')", "", "k6/x/faker", "may be incomplete"),
         (

@@ -74,7 +74,7 @@ async fn make_manifest(
     {
         let script = script.display();
         warn_once(format!(
-            "the runners will probably not be able to load {script}, because {problem}: try `k6 inspect {script}`"
+            "the runners will probably not be able to load {script}, because {problem}"
         ));
     }
     let script_files = place_in_one_directory(&absolute_without_dots(script)?, files);
