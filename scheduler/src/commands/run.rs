@@ -11,7 +11,6 @@ use kubernetes::manifest::{Manifest, Package, ScriptFile};
 use kubernetes::{ClusterOptions, JobAddress};
 use model::{Error, check};
 use program::Signals;
-use program::signs_of_life::with_signs_of_life;
 use program::terminal::{print, print_error_line};
 use program::units::{bytes_text, counted};
 use results::ExitReason;
@@ -236,13 +235,10 @@ impl LoadTest {
         let mut position = 0;
         while position < self.jobs.len() {
             let JobInCluster { cluster_options, client, manifest, .. } = &self.jobs[position];
-            let name = manifest.name();
-            let deletion = manifest.delete_old_job(client, cluster_options, replace);
-            let progress_line =
-                || format!("still waiting for the pods of the old Job {name} to finish");
-            // `with_signs_of_life` awaits the deletion, and prints the line now and then if that takes long.
-            let deleted = with_signs_of_life(deletion, progress_line).await;
-            match deleted {
+            match manifest
+                .delete_old_job(client, cluster_options, replace)
+                .await
+            {
                 Ok(()) => position += 1,
                 // This removes the Job from the list, so `position` then points to the next one.
                 Err(error) => self.leave_out_cluster(position, error)?,

@@ -5,7 +5,7 @@ use std::{fs, io};
 
 use model::{Error, on_file};
 use program::decode_text;
-use serde_json::Value;
+use serde_json::{Deserializer, Value};
 use serde_saphyr::DuplicateKeyPolicy;
 
 use super::lists::items;
@@ -37,7 +37,7 @@ pub fn read_objects(path: &Path) -> Result<Vec<Value>, Error> {
         return Err(Error::Usage(format!("{}: save it as UTF-8", path.display())));
     };
 
-    let documents = parse_yaml(&text).map_err(|error| syntax_error(path, &text, &error))?;
+    let documents = parse_documents(path, &text)?;
     let mut objects = Vec::new();
     for document in documents {
         if document["kind"] == "List" {
@@ -47,6 +47,23 @@ pub fn read_objects(path: &Path) -> Result<Vec<Value>, Error> {
         }
     }
     Ok(objects)
+}
+
+/// Reads YAML documents, or JSON objects in a row, as `jq` prints them.
+fn parse_documents(path: &Path, text: &str) -> Result<Vec<Value>, Error> {
+    // Each of several joined files may have begun with a byte order mark.
+    let text = text.replace("\n\u{feff}", "\n").replace("}\u{feff}{", "}{");
+    if !has_json_objects_in_row(&text) {
+        return parse_yaml(&text).map_err(|error| syntax_error(path, &text, &error));
+    }
+    let objects: Result<_, _> = Deserializer::from_str(&text).into_iter().collect();
+    objects.map_err(|error| Error::Usage(format!("{}: {error}", path.display())))
+}
+
+fn has_json_objects_in_row(text: &str) -> bool {
+    let mut values = Deserializer::from_str(text).into_iter();
+    let begins_with_object = matches!(values.next(), Some(Ok(Value::Object(_))));
+    begins_with_object && text[values.byte_offset()..].trim_start().starts_with('{')
 }
 
 /// Reads YAML as kubectl does. The text may contain several documents.
@@ -138,9 +155,24 @@ mod tests {
     }
 
     #[test]
+    fn joined_files_are_read() {
+        for content in [
+            "\u{feff}a: 1\r\n---\r\n\u{feff}b: 2\r\n",
+            "a: 1\n\u{feff}---\nb: 2\n",
+            "{\"a\": 1}\n{\n  \"b\": 2\n}\n",
+            "\u{feff}{\"a\": 1}\u{feff}{\"kind\": \"List\", \"items\": [{\"b\": 2}]}",
+            "{\"a\": 1}\n---\n{b: 2}\n",
+        ] {
+            let objects = read(content).expect("kubectl reads it");
+            assert_eq!(objects, [json!({"a": 1}), json!({"b": 2})], "{content}");
+        }
+    }
+
+    #[test]
     fn an_error_names_the_line_and_no_secret() {
         for (content, expected) in [
             ("user: hunter1\npassword: @hunter2\nkey: hunter3\n", "line 2"),
+            ("{\"a\": 1}\n{\"password\": hunter2}", "line 2"),
             ("name: a\nimage: {{IMAGE}}:1\n", "Fill in the placeholder {{IMAGE}} first"),
         ] {
             let error = read(content).expect_err("it is no YAML").to_string();

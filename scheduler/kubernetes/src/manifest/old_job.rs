@@ -6,6 +6,7 @@ use k8s_openapi::api::batch::v1::Job;
 use kube::api::{DeleteParams, Preconditions};
 use kube::{Api, Client, ResourceExt};
 use model::Error;
+use program::signs_of_life::with_signs_of_life;
 use protocol::store::retry::retry_while_busy;
 use tokio::time::{Instant, sleep};
 
@@ -32,7 +33,27 @@ impl Manifest {
     ) -> Result<(), Error> {
         let name = self.name();
         let jobs = Api::<Job>::default_namespaced(client.clone());
-        let mut old_job = retry_while_busy(|| jobs.get_opt(name)).await?;
+        let search = retry_while_busy(|| jobs.get_opt(name));
+        let waiting_for_cluster = || "still waiting for the cluster to respond".to_owned();
+        let Some(job) = with_signs_of_life(search, waiting_for_cluster).await? else {
+            return Ok(());
+        };
+        let deletion = self.delete_when_over(job, client, cluster, replace);
+        let waiting_for_pods =
+            || format!("still waiting for the pods of the old Job {name} to finish");
+        with_signs_of_life(deletion, waiting_for_pods).await
+    }
+
+    async fn delete_when_over(
+        &self,
+        found_job: Job,
+        client: &Client,
+        cluster: &ClusterOptions,
+        replace: bool,
+    ) -> Result<(), Error> {
+        let name = self.name();
+        let jobs = Api::<Job>::default_namespaced(client.clone());
+        let mut old_job = Some(found_job);
         let found_at = Instant::now();
         while let Some(job) = old_job {
             let is_being_deleted = job.metadata.deletion_timestamp.is_some();
