@@ -1,14 +1,20 @@
 //! Takes out of URLs what differs from request to request: IDs, and the values in query strings, which may be secrets.
 //! The rules look at one URL at a time, so that all runners give a request the same name.
 
+use std::ops::RangeInclusive;
+
+use program::secret_names::may_be_name_of_secret;
+
 /// Replaces an ID in a path.
 const ID: &str = "{id}";
 /// Replaces a value in a query string.
 const VALUE: &str = "…";
 /// A word with this many digits is an ID. Fewer occur in names, such as `oauth2` or `base64`.
 const DIGITS_OF_ID: usize = 3;
-/// A word of this length is an ID if it has any digit, unless it is a version.
+/// A word of this length is an ID if it has any digit, unless it is a version or a numbered word.
 const LENGTH_OF_ID: usize = 8;
+/// How many letters a word beside a small number has, as in `service1`. Random IDs have shorter ones by chance.
+const LETTERS_OF_WORD: RangeInclusive<usize> = 4..=24;
 /// More words around an ID are a title, as in `red-wool-shirt-1234`, unless they name a file.
 const MOST_WORDS_AROUND_ID: usize = 2;
 /// A small number after these words is no ID.
@@ -19,10 +25,14 @@ const OPERATION_PARAMETERS: &str = "_method act action ajax cmd command controll
 const LONGEST_OPERATION: usize = 60;
 
 /// `https://shop/products/{id}?key=…` for `https://shop/products/12?key=abc`. A name that is not a URL was chosen by
-/// the script, and keeps its numbers.
+/// the script, and loses only what may be a secret.
 pub fn without_ids(name: &str) -> String {
-    let Some((scheme, address)) = name.split_once("://") else {
-        return without_url_secrets(name);
+    let is_scheme = |text: &str| text.chars().all(char::is_alphanumeric);
+    let Some((scheme, address)) = name
+        .split_once("://")
+        .filter(|(scheme, _)| is_scheme(scheme))
+    else {
+        return without_secrets(name, is_part_of_name);
     };
     let without_fragment = address.split('#').next().unwrap_or_default();
     let (host_and_path, query) = without_fragment
@@ -37,7 +47,7 @@ pub fn without_ids(name: &str) -> String {
     }
     if !query.is_empty() {
         url.push('?');
-        url += &without_values(query);
+        url += &without_values(query, names_operation);
     }
     url
 }
@@ -46,7 +56,11 @@ pub fn without_ids(name: &str) -> String {
 fn segment_without_id(segment: &str) -> String {
     // Java servers put the session after a semicolon: `cart;jsessionid=abc`.
     if let Some((name, parameters)) = segment.split_once(';') {
-        return format!("{};{}", segment_without_id(name), without_values(parameters));
+        return format!(
+            "{};{}",
+            segment_without_id(name),
+            without_values(parameters, names_operation)
+        );
     }
     if !has_id(segment) {
         return segment.to_owned();
@@ -134,7 +148,25 @@ fn is_numbered_step(segment: &str) -> bool {
 fn is_word_id(word: &str) -> bool {
     let digits = word.bytes().filter(u8::is_ascii_digit).count();
     let is_number = digits == word.len();
-    digits > 0 && (is_number || digits >= DIGITS_OF_ID || word.len() >= LENGTH_OF_ID)
+    let is_long = word.len() >= LENGTH_OF_ID;
+    digits > 0 && (is_number || digits >= DIGITS_OF_ID || (is_long && !is_numbered_word(word)))
+}
+
+/// Whether a word is such as `service1` or `oauth2callback`.
+fn is_numbered_word(word: &str) -> bool {
+    let is_digit = |char: char| char.is_ascii_digit();
+    let Some((before, rest)) = word.split_once(is_digit) else {
+        return false;
+    };
+    let after = rest.trim_start_matches(is_digit);
+    let is_word = |letters: &str| {
+        LETTERS_OF_WORD.contains(&letters.len())
+            && letters.contains(['a', 'e', 'i', 'o', 'u'])
+            && !letters.contains(is_digit)
+            && is_plain(letters)
+    };
+    let is_hex = word.bytes().all(|byte| byte.is_ascii_hexdigit());
+    !is_hex && is_word(before) && (after.is_empty() || is_word(after))
 }
 
 /// Whether a segment is such as `v1`, `v2.1`, `v1alpha1` or `2.0`.
@@ -155,29 +187,36 @@ fn is_version(segment: &str) -> bool {
 
 /// A text with single spaces between its words, and without the logins and the values of query strings in its URLs.
 pub fn without_url_secrets(text: &str) -> String {
+    without_secrets(text, names_operation)
+}
+
+/// Decides by its name and its value whether a query parameter keeps that value.
+type IsKept = fn(&str, &str) -> bool;
+
+fn without_secrets(text: &str, is_kept: IsKept) -> String {
     let mut words = Vec::new();
     for word in text.split_whitespace() {
         // A quote ends a URL too, as in `Get "https://shop/?key=abc": EOF`.
         let mut parts = Vec::new();
         for part in word.split('"') {
-            parts.push(without_login(&without_query_values(part)));
+            parts.push(without_login(&without_query_values(part, is_kept)));
         }
         words.push(parts.join("\""));
     }
     words.join(" ")
 }
 
-fn without_query_values(word: &str) -> String {
+fn without_query_values(word: &str, is_kept: IsKept) -> String {
     if let Some((address, query)) = word.split_once('?')
         && (address.contains('/') || query.contains('='))
     {
-        return format!("{address}?{}", without_values(query));
+        return format!("{address}?{}", without_values(query, is_kept));
     }
     // After a value with a space, the query goes on in another word: `?q=red shoes&key=abc`.
     if let Some((before, query)) = word.split_once('&')
         && query.contains('=')
     {
-        return format!("{before}&{}", without_values(query));
+        return format!("{before}&{}", without_values(query, is_kept));
     }
     word.to_owned()
 }
@@ -203,9 +242,20 @@ fn address_without_login(address: &str) -> &str {
 fn names_operation(name: &str, value: &str) -> bool {
     let mut known_names = OPERATION_PARAMETERS.split(' ');
     known_names.any(|known| known.eq_ignore_ascii_case(name))
-        && value.len() <= LONGEST_OPERATION
+        && has_only_words(value, |word| is_plain(word) || is_in_capitals(word))
+}
+
+/// Whether a query parameter in a name that the script has set is such as `size=1000` or `sort=price`.
+fn is_part_of_name(name: &str, value: &str) -> bool {
+    let is_short = |word: &str| word.len() < LENGTH_OF_ID;
+    !may_be_name_of_secret(name)
+        && has_only_words(value, |word| is_short(word) || is_plain(word) || is_in_capitals(word))
+}
+
+fn has_only_words(value: &str, is_word: impl Fn(&str) -> bool) -> bool {
+    value.len() <= LONGEST_OPERATION
         && !value.contains(['@', '=', '?', ':'])
-        && words(&value.replace("%2F", "/")).all(|word| is_plain(word) || is_in_capitals(word))
+        && words(&value.replace("%2F", "/")).all(is_word)
 }
 
 fn is_in_capitals(word: &str) -> bool {
@@ -213,11 +263,11 @@ fn is_in_capitals(word: &str) -> bool {
 }
 
 /// `do=pay&id=…&key=…` for `do=pay&id=1&id=2&key=abc`.
-fn without_values(query: &str) -> String {
+fn without_values(query: &str, is_kept: IsKept) -> String {
     let mut parameters = Vec::new();
     for parameter in query.split('&').filter(|parameter| !parameter.is_empty()) {
         let without_value = match parameter.split_once('=') {
-            Some((name, value)) if names_operation(name, value) => parameter.to_owned(),
+            Some((name, value)) if is_kept(name, value) => parameter.to_owned(),
             // Base64 ends with `=`, so such a parameter may be a value too.
             Some((name, value)) if !value.trim_matches('=').is_empty() => format!("{name}={VALUE}"),
             _ => VALUE.to_owned(),
@@ -273,6 +323,17 @@ mod tests {
             ("http://a/?secret&c2VjcmV0==&next=http://b/1", "http://a/?…&next=…"),
             ("http://a/cart;jsessionid=secret?a=b", "http://a/cart;jsessionid=…?a=…"),
             ("/search?key=secret", "/search?key=…"),
+            (
+                "GET /items?size=1000&sort=price&id={id}",
+                "GET /items?size=1000&sort=price&id={id}",
+            ),
+            ("GET http://me:secret@a/12?size=10", "GET http://a/12?size=10"),
+            ("/a?pin=1234&t=xKq7PzRw9&to=ann@mail.org", "/a?pin=…&t=…&to=…"),
+            (
+                "http://a/service1/tenant12/oauth2callback",
+                "http://a/service1/tenant12/oauth2callback",
+            ),
+            ("http://a/deadbee1/kqzmwpx7/abc4defg", "http://a/{id}/{id}/{id}"),
             ("step 12/500 ok?", "step 12/500 ok?"),
         ] {
             assert_eq!(without_ids(name), expected);
