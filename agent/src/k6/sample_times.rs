@@ -14,6 +14,8 @@ use protocol::ClockSteps;
 const SMALLEST_STEP: u64 = 10_000_000;
 /// How far the time of a sample is at most from that of the samples that arrive with it.
 const USUAL_DISORDER: u64 = 500_000_000;
+/// A gap between two batches adds at most this to the lasting lag. A longer one may be a pause of the whole runner.
+const LONGEST_COUNTED_GAP: i64 = 500_000_000;
 /// Only this many periods are kept, in case the clock is set again and again.
 const MOST_PERIODS: usize = 32;
 
@@ -27,6 +29,9 @@ pub struct SampleTimes {
     latest_before_batch: i64,
     /// How old the newest sample was when it arrived.
     lag: i64,
+    /// The part of `lag` that has built up while samples kept arriving, and the most that it can be after this batch.
+    lasting_lag: i64,
+    lasting_lag_limit: i64,
     /// The start time of the test. Until it is known, all samples are before it.
     start: i64,
     longest_lag: i64,
@@ -60,6 +65,8 @@ impl SampleTimes {
             latest: 0,
             latest_before_batch: 0,
             lag: 0,
+            lasting_lag: 0,
+            lasting_lag_limit: 0,
             start: i64::MAX,
             longest_lag: 0,
             steps: 0,
@@ -85,6 +92,7 @@ impl SampleTimes {
         if self.periods.len() > MOST_PERIODS {
             self.periods.remove(0);
         }
+        self.lasting_lag_limit += (now - self.now).clamp(0, LONGEST_COUNTED_GAP);
         self.now = now;
         self.latest_before_batch = self.latest;
     }
@@ -161,8 +169,10 @@ impl SampleTimes {
             return;
         }
         self.lag = self.now.saturating_sub(self.latest).max(0);
+        self.lasting_lag = self.lag.min(self.lasting_lag_limit);
+        self.lasting_lag_limit = self.lasting_lag;
         if self.latest >= self.start {
-            self.longest_lag = self.longest_lag.max(self.lag);
+            self.longest_lag = self.longest_lag.max(self.lasting_lag);
         }
     }
 
@@ -176,6 +186,12 @@ impl SampleTimes {
         Duration::from_nanos(self.lag.unsigned_abs())
     }
 
+    /// The lag that shows an overload. After a pause, the first samples are old too, but k6 catches up at once.
+    pub fn lasting_lag(&self) -> Duration {
+        Duration::from_nanos(self.lasting_lag.unsigned_abs())
+    }
+
+    /// The longest lasting lag since the start time.
     pub fn longest_lag(&self) -> Duration {
         Duration::from_nanos(self.longest_lag.unsigned_abs())
     }
@@ -251,6 +267,21 @@ mod tests {
                 assert_eq!((seen.count, seen.unplaced_samples), (steps.len() as u64, 0));
                 assert_eq!(times.longest_lag().as_secs(), 60 * falls_behind as u64 / 100);
             }
+        }
+    }
+
+    #[test]
+    fn only_a_lag_that_lasts_counts() {
+        // For how many ms the samples are 4 s late after a pause, and the longest lag in seconds.
+        for (late_for, expected) in [(50, 0), (300, 0), (5_000, 4)] {
+            let mut times = at_start();
+            for measured in (0..late_for).step_by(50) {
+                deliver(&mut times, measured, measured + 4_000, &[]);
+                assert_eq!(times.lag(), Duration::from_secs(4));
+            }
+            deliver(&mut times, late_for + 4_000, late_for + 4_050, &[]);
+            assert_eq!(times.lasting_lag(), Duration::from_millis(50));
+            assert_eq!(times.longest_lag().as_secs(), expected, "{late_for} ms");
         }
     }
 

@@ -26,7 +26,7 @@ pub fn add_live_numbers(
     live_reports: Option<LiveReports>,
     reported_seconds: u32,
 ) {
-    report.lag = samples.times().lag();
+    report.lag = samples.times().lasting_lag();
     let newest_sample = samples.times().latest() / 1_000_000;
     let metrics = samples.metrics();
     let complete = complete_seconds(

@@ -24,7 +24,7 @@ impl Runner<'_> {
         };
         loop {
             sleep(CHECK_EVERY).await;
-            let lag = self.samples.times().lag();
+            let lag = self.samples.times().lasting_lag();
             if lag >= SHORTEST_BACKLOG
                 && let Some(free) = free_memory()
                 && must_end(lag, free as f64 / usable_memory as f64)
