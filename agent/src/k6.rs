@@ -12,6 +12,7 @@ pub mod known_metrics;
 mod log;
 mod log_entry;
 pub mod named_files;
+mod number_uses;
 pub mod own_metrics;
 pub mod results;
 mod sample_rows;

@@ -14,6 +14,7 @@ mod request_sums;
 mod sample_meaning;
 mod scenario_counts;
 mod selection;
+mod series_count;
 mod stuck_iterations;
 #[cfg(test)]
 mod tests;
@@ -34,6 +35,7 @@ use sample_meaning::Meaning;
 use scenario_counts::{Event, ScenarioCounts};
 pub use scenario_counts::{Part, TestTime};
 pub use selection::{Selection, Tags};
+use series_count::SeriesCount;
 
 /// The one submetric that k6's summary shows even if no threshold uses it.
 const EXPECTED_RESPONSES: &str = "http_req_duration{expected_response:true}";
@@ -61,6 +63,7 @@ pub struct Metrics {
     pub first_load: FirstLoad,
     /// How many iterations have finished.
     pub iterations: u64,
+    pub series_count: SeriesCount,
     /// Whether k6 stays alive after the test, for example to run teardown() once all runners have finished. It reports
     /// 0 VUs while it waits, and those samples are not part of the test.
     waits_after_load: bool,
@@ -125,6 +128,7 @@ impl Metrics {
             over_time: OverTime::default(),
             first_load: FirstLoad::default(),
             iterations: 0,
+            series_count: SeriesCount::default(),
             waits_after_load,
         }
     }

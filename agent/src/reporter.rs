@@ -247,6 +247,7 @@ impl Reporter {
             report.written_at = Some(now.best_guess());
         }
         report.longest_lag = self.samples.times().longest_lag();
+        report.has_many_series = self.samples.metrics().series_count.has_many();
         report.clock_steps = self.samples.times().clock_steps();
         if report.phase == Phase::Running {
             let live_reports = plan.and_then(|plan| plan.live_reports);

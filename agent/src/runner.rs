@@ -142,6 +142,7 @@ async fn run_k6(
         report.arrivals = Some(test.arrivals(options));
         report.samples_may_not_fit = test.samples_may_not_fit;
         report.repeated_number = test.script.repeated_number(options.split);
+        report.uneven_split = test.uneven_split(options);
         report.has_no_summary = test.has_no_summary;
         report.max_duration = test.script.load.longest_duration().map(format_like_k6);
         report.planned_duration = test.planned_duration(options);

@@ -57,8 +57,8 @@ pub use plan::{LatePolicy, LiveReports, MAX_OFFSET, Offsets, Plan, SharedSetup, 
 pub use protocol_counts::{Attempts, Protocol, ProtocolCounts, WEBSOCKET_METHOD, duration_metric};
 pub use repeated_number::RepeatedNumber;
 pub use report::{
-    MOST_RUNNERS_FOR_EACH_SECOND, OVERLOADED_FROM_LAG, Phase, RENEW_EVERY, Report, ScaledLoad,
-    Start, report_interval_during_load,
+    MANY_TIME_SERIES, MOST_RUNNERS_FOR_EACH_SECOND, OVERLOADED_FROM_LAG, Phase, RENEW_EVERY,
+    Report, ScaledLoad, Start, report_interval_during_load,
 };
 pub use script_summary::{Content, ScriptSummary};
 pub use shortage::Shortage;

@@ -17,6 +17,7 @@ mod scenario;
 mod script_load;
 mod segment;
 mod trend_stats;
+mod uneven_split;
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -35,6 +36,7 @@ pub use ramp_foot::RampFoot;
 pub use scenario::{ALL_SCENARIOS, Scenario, Scenarios, peak_rate};
 pub use script_load::{ScenarioLoad, ScriptLoad, vus_in_part};
 pub use trend_stats::{FEW_SAMPLES, USUAL_STATS, percent_of, percentiles, quantiles};
+pub use uneven_split::{ScenarioVus, UnevenSplit, VuShare};
 
 /// Stands for setup() among the names of scenarios.
 pub const SETUP: &str = "setup()";

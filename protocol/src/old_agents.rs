@@ -23,6 +23,7 @@
 //! | | the script's name, a scenario's `average_of_peak` | they rule out no comparison |
 //! | | a scenario's `stuck` | all interrupted iterations, unless `has_long_iterations` |
 //! | | `failed_by_name`, `successes_by_second` | events name no failing request; a stall must fill an interval |
+//! | | `uneven_split`, `has_many_series` | no warning |
 //! | | `late_names` | only a row that a runner lacks counts as partial |
 
 use std::mem;

@@ -27,15 +27,20 @@ impl RepeatedNumber {
         Self::IterationInTest,
     ];
 
-    /// As scripts write it, without the object that has it.
+    /// As scripts write it, with its object only where another has a number of the same name.
     pub fn name(self) -> &'static str {
         match self {
             Self::Vu => "__VU",
             Self::IdInInstance => "idInInstance",
-            Self::IterationInInstance => "iterationInInstance",
+            Self::IterationInInstance => "scenario.iterationInInstance",
             Self::IdInTest => "idInTest",
             Self::IterationInTest => "iterationInTest",
         }
+    }
+
+    /// Whether it counts iterations, and not VUs.
+    pub fn is_of_iterations(self) -> bool {
+        matches!(self, Self::IterationInInstance | Self::IterationInTest)
     }
 
     /// Whether k6 counts it over all runners that split the load.

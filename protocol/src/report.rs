@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::clean::{clean_count, clean_texts, first_clean_line};
 use crate::load_part::LARGEST_DENOMINATOR;
-use crate::measurements::{Arrivals, RampFoot, deflate, inflate};
+use crate::measurements::{Arrivals, RampFoot, UnevenSplit, deflate, inflate};
 use crate::store::{MOST_PARTS, decode};
 use crate::{
     ClockSteps, Highlights, Interval, LoadPart, MAX_OFFSET, Plan, RepeatedNumber, RunnerName,
@@ -31,6 +31,9 @@ pub const RENEW_EVERY: Duration = Duration::from_secs(10);
 
 /// A runner is overloaded if k6's samples reach its agent this late. Normally, they take a twentieth of a second.
 pub const OVERLOADED_FROM_LAG: Duration = Duration::from_secs(3);
+
+/// From this many time series on, a runner reports that they fill its memory. k6 warns from the same number.
+pub const MANY_TIME_SERIES: usize = 100_000;
 
 /// Up to this many runners report each second. They then write less often than 100 runners do without that.
 pub const MOST_RUNNERS_FOR_EACH_SECOND: usize = 20;
@@ -69,7 +72,7 @@ pub struct Report {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub iterations: Option<u64>,
     /// How far k6 is behind with writing its samples, and so how old this report's metrics are. Zero unless the test is
-    /// running.
+    /// running. The moment after a pause does not count.
     #[serde(default, skip_serializing_if = "Duration::is_zero")]
     pub lag: Duration,
     /// The longest such lag since the start time.
@@ -84,6 +87,9 @@ pub struct Report {
     /// Whether k6 keeps no samples, and so writes no summary of its own.
     #[serde(default, skip_serializing_if = "is_false")]
     pub has_no_summary: bool,
+    /// Whether k6 has [`MANY_TIME_SERIES`], typically because each request has another URL.
+    #[serde(default, skip_serializing_if = "is_false")]
+    pub has_many_series: bool,
     /// The longest time that the test can take, as k6 writes it: `10m30s`.
     pub max_duration: Option<String>,
     /// For how long k6 starts iterations. None if the test ends after a number of them.
@@ -126,9 +132,12 @@ pub struct Report {
     /// Whether this runner ended because setup() failed in it.
     #[serde(default, skip_serializing_if = "is_false")]
     pub has_setup_failed: bool,
-    /// A number that the script reads, and that has the same values in the script's other runners.
+    /// A number by which the script picks data, and that has the same values in the script's other runners.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub repeated_number: Option<RepeatedNumber>,
+    /// Set if `--split` cannot divide the script's VUs evenly, and that does harm.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub uneven_split: Option<UnevenSplit>,
     /// Whether this runner's load is over, and it will run teardown() as soon as that of all others is.
     #[serde(default, skip_serializing_if = "is_false")]
     pub awaits_teardown: bool,
@@ -322,6 +331,9 @@ impl Report {
         self.note_on_teardown = self.note_on_teardown.as_deref().map(first_clean_line);
         if let Some(arrivals) = &mut self.arrivals {
             arrivals.clean();
+        }
+        if let Some(split) = &mut self.uneven_split {
+            split.clean();
         }
         if let Some(load) = &mut self.scaled_load {
             load.most_vus = load

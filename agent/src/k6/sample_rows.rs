@@ -61,6 +61,7 @@ impl RowReader {
         let nanoseconds_since_1970 = times.place(row.time.nanoseconds_since_1970);
         let time = SampleTime { nanoseconds_since_1970, ..row.time };
         let value = times.without_steps(row.metric, nanoseconds_since_1970, row.value);
+        metrics.series_count.add(row.metric, row.tags);
 
         match self.untagged_series.get(row.metric) {
             Some(Some(series)) => return metrics.add(series, time, value),

@@ -15,7 +15,7 @@ use nix::sys::signal::Signal;
 use program::comments::{Comments, has_name, without_comments};
 use program::k6_command::FLAGS_NOT_FOR_ARCHIVE;
 use program::{K6Command, StandardInput, signals, unnamed_file};
-use protocol::measurements::ScriptLoad;
+use protocol::measurements::{ScriptLoad, UnevenSplit};
 use protocol::{AddedThreshold, RepeatedNumber};
 use serde_json::Value;
 use tar::Entry;
@@ -25,6 +25,7 @@ use super::added_thresholds::{add_thresholds, thresholds_on_metrics};
 use super::archive::{Archive, MAIN_MODULE, METADATA};
 use super::arguments::with_variables;
 use super::log_entry::logged_message;
+use super::number_uses::picks_by;
 use crate::agent_options::Variables;
 
 /// The variable that decides whether a script can read k6's environment variables. By default, it can in `k6 run`, and
@@ -41,10 +42,6 @@ const WORDS_OF_INSTANCE: [&str; 6] = [
     "vusActive",
     "vusInitialized",
 ];
-
-/// These only ask whether k6 is running the code outside a VU, and so pick nothing.
-const CHECKS_FOR_INIT_CODE: [&str; 5] =
-    ["__VU > 0", "__VU == 0", "__VU === 0", "__VU != 0", "__VU !== 0"];
 
 /// What is known about a test.
 #[derive(Debug, Default)]
@@ -69,8 +66,10 @@ pub struct Script {
     pub uses_abort: bool,
     /// The name of the script's file, without its directory. None if it is unknown, as with `k6 run -`.
     pub file_name: Option<String>,
-    /// The numbers such as `__VU` that the user's own code reads.
-    numbers: Vec<RepeatedNumber>,
+    /// The numbers such as `__VU` by which the user's own code picks data.
+    picking_numbers: Vec<RepeatedNumber>,
+    /// The numbers that this code counts over all runners.
+    numbers_over_runners: Vec<RepeatedNumber>,
     /// Whether that code reads `TMINUS_INDEX`.
     uses_runner_index: bool,
     /// The script with its files and options, as `k6 archive` packed them. None if that failed, or if there is no disk
@@ -86,24 +85,36 @@ impl Script {
         self.has_setup && self.options["noSetup"] != true
     }
 
-    /// A number that the script reads, and that repeats in each runner. None if the script tells the runners apart.
+    /// A number by which the script picks data, and that repeats in each runner. None if the script tells the runners
+    /// apart.
     pub fn repeated_number(&self, is_split: bool) -> Option<RepeatedNumber> {
         let repeats = |number: &RepeatedNumber| !(is_split && number.is_unique_with_split());
-        let repeated = self.numbers.iter().copied().find(repeats);
+        let repeated = self.picking_numbers.iter().copied().find(repeats);
         repeated.filter(|_| !self.uses_runner_index)
     }
 
+    /// What goes wrong if this many runners split the load. None if nothing does.
+    pub fn uneven_split(&self, runners: u32) -> Option<UnevenSplit> {
+        UnevenSplit::of_load(&self.load, runners.into(), &self.numbers_over_runners)
+    }
+
+    /// `code`: all of the user's own modules, without comments.
     fn find_numbers(&mut self, code: &str) {
-        let mut code = without_comments(code, Comments::Slashes);
-        for check in CHECKS_FOR_INIT_CODE {
-            code = code.replace(check, "");
-        }
+        self.uses_runner_index = has_name(code, "TMINUS_INDEX");
         for number in RepeatedNumber::ALL {
-            if has_name(&code, number.name()) {
-                self.numbers.push(number);
+            let is_picking = picks_by(code, number.name());
+            if is_picking {
+                self.picking_numbers.push(number);
+            }
+            let is_over_runners = if number.is_unique_with_split() {
+                has_name(code, number.name())
+            } else {
+                is_picking && self.uses_runner_index
+            };
+            if is_over_runners {
+                self.numbers_over_runners.push(number);
             }
         }
-        self.uses_runner_index |= has_name(&code, "TMINUS_INDEX");
     }
 
     /// The archive, or why there is none.
@@ -244,6 +255,7 @@ fn run_archive_command(
 fn read_archive(archive: &mut ChildStdout, directory: &Path) -> io::Result<Script> {
     let mut script = Script::default();
     let mut script_url = String::new();
+    let mut own_code = String::new();
     let mut reader = CopyingReader { from: archive, copy: unnamed_file(directory).ok() };
     for entry in tar::Archive::new(&mut reader).entries()? {
         let entry = entry?;
@@ -266,10 +278,12 @@ fn read_archive(archive: &mut ChildStdout, directory: &Path) -> io::Result<Scrip
             script.uses_abort |= contains(&code, b"abort");
             let is_from_internet = name.starts_with("https");
             if !is_from_internet {
-                script.find_numbers(&String::from_utf8_lossy(&code));
+                own_code += &without_comments(&String::from_utf8_lossy(&code), Comments::Slashes);
+                own_code += ";\n";
             }
         }
     }
+    script.find_numbers(&own_code);
     // Read to the very end, so that the copy also gets the empty blocks that end a tar file.
     io::copy(&mut reader, &mut io::sink())?;
     if let Some(copy) = reader.copy {
@@ -376,12 +390,14 @@ mod tests {
             ("users[vu.idInTest] // not __VU", true, None),
             ("users[vu.idInTest]", false, Some(IdInTest)),
             ("rows[scenario.iterationInInstance]", true, Some(IterationInInstance)),
+            ("rows[exec.vu.iterationInInstance]", false, None),
+            ("console.log(__VU, vu.idInTest)", false, None),
             ("users[__ENV.TMINUS_INDEX][__VU]", false, None),
             ("__ENV.MAX__VUS", false, None),
             ("if (__VU === 0) prepare()", false, None),
         ] {
             let mut script = Script::default();
-            script.find_numbers(code);
+            script.find_numbers(&without_comments(code, Comments::Slashes));
             assert_eq!(script.repeated_number(is_split), expected, "{code}");
         }
     }

@@ -13,7 +13,8 @@ use protocol::{ExitMeaning, Message, Phase, RunMessage, RunnerName};
 
 use crate::interleave::line_about_offsets;
 use crate::{
-    Activity, Backend, ConditionTimer, Others, Run, WaitFor, machine_now, progress, setup_turns,
+    Activity, Backend, ConditionTimer, Others, Run, WaitFor, machine_now, memory_notes, progress,
+    setup_turns,
 };
 
 /// How often to print a new progress line if the output goes to a log instead of a terminal.
@@ -86,6 +87,9 @@ impl<P: Backend> Run<P> {
 
             if runners.iter().any(Runner::is_overloaded) && !self.is_trial() {
                 warn_once(progress::OVERLOAD_WARNING);
+            }
+            if let Some(warning) = memory_notes::warning_of_many_series(runners) {
+                warn_once(warning);
             }
             self.show_activity(since_start);
             self.abort_if_search_has_seen_enough();

@@ -12,6 +12,8 @@ use program::units::duration_text;
 use protocol::measurements::Arrivals;
 use protocol::{MAX_OFFSET, Offsets, RunnerName};
 
+/// Fewer iterations at once are common in any real traffic.
+const SMALLEST_BURST: usize = 3;
 /// How many steps are tried for each runner. It is a prime, so that the steps do not repeat in the beat of a rate that
 /// is a round multiple of another.
 const STEPS_PER_RUNNER: u64 = 307;
@@ -130,18 +132,23 @@ fn is_like_one_k6(offsets: &Offsets, runners: &[Runner]) -> bool {
 
 /// Tells the user if runners start the iterations of a rate all at once, because their script has other scenarios too.
 pub fn note_on_bursts(runners: &[Runner]) -> Option<String> {
-    let mut scripts_and_segments = BTreeSet::new();
+    let mut burst_sizes = BTreeMap::new();
     for runner in ready(runners) {
         if let Some(arrivals) = arrivals_of(runner)
             && arrivals.has_bursts == Some(true)
-            && !scripts_and_segments.insert((&runner.script, &arrivals.segment))
         {
-            let note = "the scenarios without a rate start together in all runners, so a rate under 100/s per runner \
-                arrives in bursts: use --split, or move it to a separate script";
-            return Some(note.to_owned());
+            *burst_sizes
+                .entry((&runner.script, &arrivals.segment))
+                .or_insert(0) += 1;
         }
     }
-    None
+    let size = burst_sizes.into_values().max()?;
+    (size >= SMALLEST_BURST).then(|| {
+        format!(
+            "the scenarios without a rate start together in all runners, so a rate under 100/s per runner arrives in \
+             bursts of {size}: use --split, or move it to a separate script"
+        )
+    })
 }
 
 /// Returns lines for the user about the runners whose agent is too old to start at the right offset.
@@ -339,7 +346,7 @@ mod tests {
             let line = line.expect("they take turns");
             assert_eq!(line.contains("as from one big k6"), is_even, "{arrivals:?}");
             assert_eq!(note_on_bursts(&runners).is_some(), has_bursts, "{arrivals:?}");
-            assert_eq!(note_on_bursts(&runners[..1]), None);
+            assert_eq!(note_on_bursts(&runners[..2]), None);
         }
     }
 

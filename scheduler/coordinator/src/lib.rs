@@ -24,6 +24,7 @@ mod runners_time;
 mod settings_check;
 mod setup_time;
 mod setup_turns;
+mod split_warnings;
 mod stage_options;
 mod start_time;
 mod wait_for_quorum;

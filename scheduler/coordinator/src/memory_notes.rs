@@ -1,4 +1,4 @@
-//! What users must know before the start about the samples that k6 keeps in memory for a summary of its own.
+//! What users must know about what k6 keeps in memory: samples for a summary of its own, and time series.
 
 use model::{GroupedRunners, Runner};
 
@@ -24,5 +24,14 @@ pub fn note_on_missing_summaries(runners: &[Runner]) -> Option<&'static str> {
     let is_any_missing = reports.any(|report| report.samples_may_not_fit && report.has_no_summary);
     is_any_missing.then_some(
         "the runners keep no samples and write no summary of their own, to save memory; the result is complete",
+    )
+}
+
+/// Says so during the test, because a runner whose memory runs out may take the result with it.
+pub fn warning_of_many_series(runners: &[Runner]) -> Option<&'static str> {
+    let mut reports = runners.iter().filter_map(|runner| runner.report.as_ref());
+    reports.any(|report| report.has_many_series).then_some(
+        "a runner's memory grows with each new URL or tag value, and k6 already keeps 100,000 time series: give \
+         requests with an ID in their URL the tag `name`, and keep IDs out of tags",
     )
 }

@@ -3,7 +3,7 @@
 use model::Outcome;
 use protocol::RepeatedNumber;
 
-/// One line for each script that has several runners, and reads a number such as `__VU`.
+/// One line for each script that has several runners, and picks data by a number such as `__VU`.
 pub fn warnings(outcome: &Outcome) -> Vec<String> {
     let mut warnings = Vec::new();
     for script in outcome.script_names() {

@@ -12,7 +12,7 @@ use tracing::info;
 use crate::quorum::{Verdict, count_awaiting_setup, count_ready};
 use crate::{
     Backend, ConditionTimer, Others, Publishing, Run, WaitFor, interleave, machine_now,
-    memory_notes, progress, repeated_numbers, settings_check, setup_turns,
+    memory_notes, progress, repeated_numbers, settings_check, setup_turns, split_warnings,
 };
 
 /// The progress line appears only after this time, because it is not needed if all runners are ready at once.
@@ -104,6 +104,7 @@ impl<P: Backend> Run<P> {
                 }
                 repeated_numbers::warnings(&self.outcome)
                     .into_iter()
+                    .chain(split_warnings::warnings(&self.outcome))
                     .for_each(warn_once);
             }
             let needs_setup = !self.have_run_setup(&gathering);

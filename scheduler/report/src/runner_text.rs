@@ -75,6 +75,11 @@ fn text(finding: &RunnerFinding, known_code: Option<u8>) -> Option<String> {
             early_end_text(*seconds, thresholds)
         }
         RunnerFinding::Failed(end) | RunnerFinding::CommandFailed(end) => end_text(end, known_code)?,
+        RunnerFinding::CutShort => {
+            "cut short by exec.test.abort() in another runner. If that only ends its test data, use \
+             `--on-failure continue`"
+                .to_owned()
+        }
         RunnerFinding::Late { seconds } => format!("started {seconds:.1} s late"),
         RunnerFinding::NoResult(why) => format!("no result: {why}"),
         RunnerFinding::Unfinished { has_partial_result: true } => {
@@ -108,6 +113,11 @@ fn text(finding: &RunnerFinding, known_code: Option<u8>) -> Option<String> {
         RunnerFinding::Overloaded { lag_seconds } => format!(
             "was overloaded, and its samples came up to {lag_seconds} s late: use more runners, with less load on each"
         ),
+        RunnerFinding::ManySeries => {
+            "k6 kept over 100,000 time series in memory: give requests with an ID in their URL the tag `name`, and \
+             keep IDs out of tags"
+                .to_owned()
+        }
         RunnerFinding::ClockSet(steps) => clock_steps_text(steps),
         RunnerFinding::WrongClock { seconds_ahead } => format!(
             "its clock is {}, compared with the others, so its load is missing from the charts: set NTP servers with \
@@ -122,8 +132,8 @@ fn text(finding: &RunnerFinding, known_code: Option<u8>) -> Option<String> {
 fn advice(status: &Status) -> &'static str {
     match status {
         Status::Ended(end) if lacks_remote_module(end) => {
-            ". If the runners cannot reach this module, pack it with `k6 archive SCRIPT`, and run archive.tar instead of \
-             the script"
+            ". If the runners cannot reach this module, pack it with `k6 archive SCRIPT` and your -e and k6 flags, and \
+             run archive.tar instead of the script"
         }
         _ => "",
     }

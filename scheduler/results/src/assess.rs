@@ -65,7 +65,8 @@ pub fn assess_runners(
             Some(RunnerFinding::Unexpected)
         } else if was_aborted_because_of_another(runner, outcome) {
             // Only the runner that caused the abort has a problem.
-            None
+            let has_script_aborted = outcome.runners.iter().any(Runner::ended_by_script_abort);
+            (has_started && has_script_aborted).then_some(RunnerFinding::CutShort)
         } else if !has_started && have_enough_started {
             // The test did not need this runner, for instance because Kubernetes replaced its pod with another one.
             None

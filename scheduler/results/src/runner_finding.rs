@@ -21,6 +21,8 @@ pub enum RunnerFinding {
         thresholds: Vec<AbortingThreshold>,
     },
     Failed(RunnerEnd),
+    /// It was stopped because the script called `exec.test.abort()` in another runner.
+    CutShort,
     /// k6 passed, but the user's command around it did not.
     CommandFailed(RunnerEnd),
     Late {
@@ -55,6 +57,8 @@ pub enum RunnerFinding {
     Overloaded {
         lag_seconds: u64,
     },
+    /// Its k6 kept very many time series in memory.
+    ManySeries,
     /// Its machine's clock was set while k6 ran.
     ClockSet(ClockSteps),
     /// It started by a clock that is this far ahead of the others'.
@@ -111,6 +115,8 @@ impl RunnerFinding {
             Self::Unfinished { .. }
             | Self::TypesUnknown { .. }
             | Self::LoggedError(_)
+            | Self::ManySeries
+            | Self::CutShort
             | Self::Remark(_) => Severity::Note,
         }
     }

@@ -1,4 +1,4 @@
-//! Whether a runner's samples were in time, and have the right times.
+//! Whether a runner's samples were in time, have the right times, and fit into its memory.
 
 use chrono::TimeDelta;
 use model::Runner;
@@ -6,7 +6,7 @@ use protocol::RunnerResult;
 
 use crate::RunnerFinding;
 
-/// What there is to say about the clock and the lag of a runner that has started.
+/// What there is to say about the clock, the lag and the time series of a runner that has started.
 pub fn findings_about_timing(runner: &Runner) -> Vec<RunnerFinding> {
     let mut findings = Vec::new();
     if let Some(ahead) = runner.clock_ahead {
@@ -19,6 +19,9 @@ pub fn findings_about_timing(runner: &Runner) -> Vec<RunnerFinding> {
     // If the overload ended the test, the runner's end says so.
     if report.was_overloaded() && !report.ended_by_overload() {
         findings.push(RunnerFinding::Overloaded { lag_seconds: report.longest_lag.as_secs() });
+    }
+    if report.has_many_series {
+        findings.push(RunnerFinding::ManySeries);
     }
     findings
 }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use protocol::measurements::{Arrivals, RampFoot};
+use protocol::measurements::{Arrivals, RampFoot, UnevenSplit};
 use protocol::{LoadPart, ScaledLoad};
 
 use super::LoadTest;
@@ -58,6 +58,12 @@ impl LoadTest {
         }
         let share = Part::of_runner(options).map_or(1.0, Part::share);
         Some((share * self.script.load.most_iterations()?).round() as u64)
+    }
+
+    /// What goes wrong with `--split`. None if nothing does, or if the runners generate only a part of the load.
+    pub fn uneven_split(&self, options: &RunOptions) -> Option<UnevenSplit> {
+        let part = Part::of_runner(options).filter(|part| part.load == LoadPart::WHOLE)?;
+        self.script.uneven_split(part.runners)
     }
 
     /// How far a warm-up with a time gets on the script's ramps. None if that is far enough.
