@@ -15,6 +15,7 @@ mod forged_reports;
 mod gates;
 mod generated_loads;
 mod handle_summary;
+mod healthy_scripts;
 mod history;
 mod home_directory;
 mod interleaving;
