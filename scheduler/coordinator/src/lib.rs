@@ -26,6 +26,7 @@ mod setup_time;
 mod setup_turns;
 #[cfg(test)]
 mod simulation;
+mod split_warnings;
 mod stage_options;
 mod start_time;
 mod wait_for_quorum;

@@ -79,7 +79,7 @@ pub struct Table {
     pub columns: Vec<&'static str>,
     pub rows: Vec<Row>,
     /// Follows the rows, and adds up all of them.
-    pub total: Option<Row>,
+    pub total: Option<Box<Row>>,
     /// How many rows the log and the Markdown summary show. The HTML report shows all.
     pub rows_in_log: usize,
     /// What the minor rows have in common, as in `and 4 that passed`.

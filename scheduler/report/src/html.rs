@@ -129,7 +129,7 @@ fn draw_rows(table: &Table) -> Markup {
                 th colspan="2" {}
                 @for column in &table.columns { th { (column) } }
             }
-            @for row in table.rows.iter().chain(&table.total) { (draw_row(row)) }
+            @for row in table.rows.iter().chain(table.total.as_deref()) { (draw_row(row)) }
         }
     }
 }

@@ -75,7 +75,7 @@ fn short_table(table: &Table) -> String {
     if let Some(rest) = table.rest_text(&rows) {
         text += &format!("| | {rest} |\n");
     }
-    text.extend(table.total.iter().map(row_text));
+    text.extend(table.total.as_deref().map(row_text));
     text
 }
 

@@ -85,7 +85,7 @@ pub fn requests(summary: &Summary) -> Table {
     }
     let all = &summary.merged.all_requests;
     let total = (rows.len() > 1 && all.requests > 0)
-        .then(|| Row { mark: "", ..request_row("all".to_owned(), all) });
+        .then(|| Box::new(Row { mark: "", ..request_row("all".to_owned(), all) }));
     let columns = ["count", "failed", "median", "p(95)", "p(99)", "max"];
     let table = Table {
         total,

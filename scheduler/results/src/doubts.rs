@@ -6,7 +6,7 @@ use model::StageKind;
 
 use crate::events::find_events;
 use crate::scenario_rows::incomplete_parts;
-use crate::{Finding, Summary, ThresholdVerdict, Workload};
+use crate::{Finding, RunnerFinding, Summary, ThresholdVerdict, Workload};
 pub use many_failures::MANY_FAILED_REQUESTS;
 use many_failures::{failed_checks, failed_requests};
 
@@ -44,9 +44,8 @@ fn missing_load(summary: &Summary) -> Vec<Finding> {
     let mut findings = Vec::from_iter(parts.into_iter().map(Finding::LoadIncomplete));
     let mut stuck: u64 = 0;
     for row in &summary.scenarios {
-        // tminus itself ends a warm-up, often in the middle of the first iteration.
-        let is_too_short_to_tell =
-            summary.kind == StageKind::AddedWarmUp && row.load.completed == 0;
+        // That often happens in the middle of the first iteration.
+        let is_too_short_to_tell = was_ended_early(summary) && row.load.completed == 0;
         if !is_too_short_to_tell {
             stuck = stuck.saturating_add(row.load.stuck_iterations());
         }
@@ -55,6 +54,19 @@ fn missing_load(summary: &Summary) -> Vec<Finding> {
         findings.push(Finding::Stuck(stuck));
     }
     findings
+}
+
+/// Whether tminus, the user or a runner ended the load before its time.
+fn was_ended_early(summary: &Summary) -> bool {
+    let is_abort = |finding: &Finding| {
+        matches!(
+            finding,
+            Finding::StageFailed(_)
+                | Finding::AbortedFor(_)
+                | Finding::Runner(_, RunnerFinding::Failed(_))
+        )
+    };
+    summary.kind == StageKind::AddedWarmUp || summary.findings.iter().any(is_abort)
 }
 
 fn exceptions(summary: &Summary) -> Vec<Finding> {
