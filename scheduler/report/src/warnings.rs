@@ -137,6 +137,8 @@ fn runner_warning(finding: &RunnerFinding) -> Option<String> {
         | RunnerFinding::MistakenForTrend(_)
         | RunnerFinding::LoggedError(_)
         | RunnerFinding::WrongClock { .. }
+        | RunnerFinding::CutShort
+        | RunnerFinding::ManySeries
         | RunnerFinding::Remark(_) => return None,
     })
 }

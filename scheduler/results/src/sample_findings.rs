@@ -126,6 +126,8 @@ fn of_runner() -> Vec<(RunnerFinding, Severity)> {
         (RunnerFinding::Unfinished { has_partial_result: true }, Note),
         (RunnerFinding::TypesUnknown { metrics: vec![text()], reason: text() }, Note),
         (RunnerFinding::LoggedError(text()), Note),
+        (RunnerFinding::CutShort, Note),
+        (RunnerFinding::ManySeries, Note),
         (RunnerFinding::Remark(text()), Note),
     ]
 }
