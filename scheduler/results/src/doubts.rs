@@ -44,20 +44,22 @@ fn missing_load(summary: &Summary) -> Vec<Finding> {
     let mut findings = Vec::from_iter(parts.into_iter().map(Finding::LoadIncomplete));
     let mut stuck: u64 = 0;
     for row in &summary.scenarios {
-        // That often happens in the middle of the first iteration.
-        let is_too_short_to_tell = was_ended_early(summary) && row.load.completed == 0;
+        // tminus itself ends a warm-up, often in the middle of the first iteration.
+        let is_too_short_to_tell =
+            summary.kind == StageKind::AddedWarmUp && row.load.completed == 0;
         if !is_too_short_to_tell {
             stuck = stuck.saturating_add(row.load.stuck_iterations());
         }
     }
-    if stuck > 0 {
+    // An abort cuts off all iterations, however young they are.
+    if stuck > 0 && !was_aborted(summary) {
         findings.push(Finding::Stuck(stuck));
     }
     findings
 }
 
-/// Whether tminus, the user or a runner ended the load before its time.
-fn was_ended_early(summary: &Summary) -> bool {
+/// Whether the user or a runner ended the load before its time.
+fn was_aborted(summary: &Summary) -> bool {
     let is_abort = |finding: &Finding| {
         matches!(
             finding,
@@ -66,7 +68,7 @@ fn was_ended_early(summary: &Summary) -> bool {
                 | Finding::Runner(_, RunnerFinding::Failed(_))
         )
     };
-    summary.kind == StageKind::AddedWarmUp || summary.findings.iter().any(is_abort)
+    summary.findings.iter().any(is_abort)
 }
 
 fn exceptions(summary: &Summary) -> Vec<Finding> {

@@ -31,7 +31,7 @@ const CASES: [Case; 48] = [
         "handlesummary-hides-threshold",
         &["-eREPORT=as-it-is"],
         99,
-        "max<500          900",
+        "max of took is 900, not <500",
     ),
     case(
         "handlesummary-hides-threshold",

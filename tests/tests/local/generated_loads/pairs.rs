@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use serde_json::Value;
+use tminus_tests::as_with_enough_cpu;
 
 use super::execution::Execution;
 use super::load_plan::LoadPlan;
@@ -62,7 +63,7 @@ fn with_first_names(text: &str) -> String {
 
 /// The parts of the verdict's sentence. Only a second `start` has to say that its result is old.
 fn statements(run: &Execution) -> Vec<String> {
-    let mut verdict = with_first_names(run.verdict());
+    let mut verdict = with_first_names(&as_with_enough_cpu(run.verdict()));
     for separator in [", but ", ", and ", "; "] {
         verdict = verdict.replace(separator, "\n");
     }
