@@ -150,7 +150,7 @@ const CASES: [Case; 48] = [
         "reason-in-a-json-log",
         &["--log-format=json"],
         107,
-        "exit code 107: Error: no such shop at",
+        "did not start: Error: no such shop at",
     ),
     case("message-with-a-colour", &[], 0, "Error: no stock left  "),
     case(
@@ -212,10 +212,12 @@ fn the_answer_is_that_of_plain_k6() {
             let (ended, output) = (run.code(), run.output());
             let file = directory.path().join(says);
             let is_written = fs::metadata(&file).is_ok_and(|file| file.len() > 0);
-            let is_right = ended == *code && (is_written || output.contains(says));
-            let log = |runner: &str| {
-                fs::read_to_string(directory.path().join("out").join(runner)).unwrap_or_default()
+            let log = |name: &str| {
+                fs::read_to_string(directory.path().join("out").join(name)).unwrap_or_default()
             };
+            // A table wraps a long message, and summary.json has it whole.
+            let is_said = output.contains(says) || log("summary.json").contains(says);
+            let is_right = ended == *code && (is_written || is_said);
             if !is_right
                 || ["runner-1.log", "runner-2.log"]
                     .into_iter()
