@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 use std::pin::pin;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
-use futures_util::StreamExt;
+use futures_util::{Stream, StreamExt, stream};
 use k8s_openapi::api::batch::v1::Job;
 use k8s_openapi::api::coordination::v1::Lease;
 use k8s_openapi::api::core::v1::ConfigMap;
@@ -22,13 +22,13 @@ use kube::runtime::{WatchStreamExt, watcher};
 use kube::{Api, Client, Error, Resource, ResourceExt};
 use program::warn_if_it_lasts;
 use serde_json::json;
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout};
 
 use super::retry::{Patience, RETRY_AFTER, retry_while_away, with_jitter};
 use super::{DataKey, Entries, MessageReader, StoreError};
 use crate::{Report, RunnerName, StageName};
 pub use connection::{client, in_short, pause_after_watch_error, watch_config};
-use poll_timing::next_poll;
+use poll_timing::PollHistory;
 
 /// The label on every Lease with a report. Its value is the run, which is the Job's UID.
 pub const RUN_LABEL: &str = "tminus/run";
@@ -80,39 +80,26 @@ impl Store {
     /// Keeps passing the current messages to `reader`, by both watching and polling them. Returns only after an error
     /// that is not worth another retry.
     pub(super) async fn follow(&self, reader: &MessageReader<'_>) -> StoreError {
-        let name = self.config_map_name();
-        let only_this_map = watch_config().fields(&format!("metadata.name={name}"));
-        let mut watch = pin!(watcher(self.config_maps.clone(), only_this_map).applied_objects());
+        let mut watch = pin!(self.watch_messages());
+        let mut polls = pin!(self.poll_messages(reader));
         // This tolerates rejections for some seconds, because an API server that is starting up may reject everything.
         let mut patience = Patience::default();
-        let mut timed_out_polls = 0;
         loop {
-            let next = next_poll(reader.has_plan(), timed_out_polls);
-            let poll = async {
-                sleep(next.after).await;
-                // This works even if the watch's connection is dead, because kube uses HTTP/1.1, where no other request
-                // can share a connection with a watch.
-                timeout(next.time_limit, self.config_maps.get_opt(&name)).await
-            };
-            let result = tokio::select! {
-                Some(event) = watch.next() => match event {
-                    Ok(map) => self.read_messages(map, reader),
-                    Err(error) => match pause_after_watch_error(error).await {
-                        Some(refusal) => Err(refusal),
-                        // The watch was interrupted, and restarts.
-                        None => Ok(()),
-                    },
-                },
-                poll_result = poll => match poll_result {
-                    Ok(Ok(Some(map))) => self.read_messages(map, reader),
-                    // Nothing has been published yet.
-                    Ok(Ok(None)) => Ok(()),
-                    Ok(Err(error)) => Err(error.into()),
-                    Err(_too_slow) => {
-                        timed_out_polls += 1;
-                        Ok(())
+            // Each stream keeps its place when the other one wins, so a failing watch never holds up a poll.
+            let received = tokio::select! {
+                Some(event) = watch.next() => {
+                    if event.is_ok() {
+                        // The response to a poll that is under way could be older than this.
+                        polls.set(self.poll_messages(reader));
                     }
-                },
+                    event.map(Some)
+                }
+                Some(response) = polls.next() => response,
+            };
+            let result = match received {
+                Ok(Some(map)) => self.read_messages(map, reader),
+                Ok(None) => Ok(()),
+                Err(error) => Err(error),
             };
             match result {
                 // A success resets the time after which repeated errors become final.
@@ -125,6 +112,51 @@ impl Store {
                 }
             }
         }
+    }
+
+    /// Each version of the ConfigMap, and each error that prevents the watch.
+    fn watch_messages(&self) -> impl Stream<Item = Result<ConfigMap, StoreError>> {
+        let name = self.config_map_name();
+        let only_this_map = watch_config().fields(&format!("metadata.name={name}"));
+        let events = watcher(self.config_maps.clone(), only_this_map).applied_objects();
+        events.filter_map(|event| async move {
+            match event {
+                Ok(map) => Some(Ok(map)),
+                // This is `None` if the watch was only interrupted, and restarts.
+                Err(error) => pause_after_watch_error(error).await.map(Err),
+            }
+        })
+    }
+
+    /// The result of each poll. It is `Ok(None)` if nothing has been published yet, or if the poll timed out.
+    fn poll_messages(
+        &self,
+        reader: &MessageReader<'_>,
+    ) -> impl Stream<Item = Result<Option<ConfigMap>, StoreError>> {
+        stream::unfold(PollHistory::default(), move |mut history| async move {
+            let result = self.poll_once(&mut history, reader.has_plan()).await;
+            Some((result, history))
+        })
+    }
+
+    async fn poll_once(
+        &self,
+        history: &mut PollHistory,
+        has_plan: bool,
+    ) -> Result<Option<ConfigMap>, StoreError> {
+        let next = history.next_poll(has_plan);
+        sleep(next.after).await;
+        let began = Instant::now();
+        let name = self.config_map_name();
+        // This works even if the watch's connection is dead, because kube uses HTTP/1.1, where no other request can
+        // share a connection with a watch.
+        let result = timeout(next.time_limit, self.config_maps.get_opt(&name)).await;
+        if let Ok(Ok(_) | Err(Error::Api(_))) = result {
+            history.record_response(began.elapsed());
+        } else {
+            history.record_no_response();
+        }
+        Ok(result.unwrap_or(Ok(None))?)
     }
 
     fn read_messages(&self, map: ConfigMap, reader: &MessageReader<'_>) -> Result<(), StoreError> {
