@@ -20,7 +20,7 @@ use cgroup::LimitsReached;
 pub use connections::{MissingConnections, shortage_of_error};
 use cpu_supply::{CpuMeter, CpuSupply};
 pub use cpu_use::{available_cpus, cpu_use_of_k6};
-pub use memory::{free_memory, usable_memory};
+pub use memory::{MemoryLimit, free_memory, memory_limit, usable_memory};
 
 /// How long the thread of a [`ResourceWatch`] sleeps at a time.
 const TICK: Duration = Duration::from_millis(20);

@@ -1,7 +1,7 @@
 //! Reads this container's CPU and memory limits from its cgroup files, and how often it reached them.
 
 use std::fs;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 /// A memory limit of a pebibyte or more means "no limit", because no machine has that much.
@@ -50,29 +50,69 @@ impl Cgroup {
         Some((quota, period))
     }
 
+    /// The directory with the files about memory.
+    fn of_memory(&self) -> Self {
+        let directory_v1 = self.directory.join("memory");
+        if directory_v1.join("memory.limit_in_bytes").exists() {
+            Self { directory: directory_v1 }
+        } else {
+            Self { directory: self.directory.clone() }
+        }
+    }
+
     /// The memory limit in bytes. None if there is no limit: the file then contains `max`, or in cgroups v1 a number
     /// that is larger than any memory.
     pub fn memory_limit(&self) -> Option<u64> {
-        let limit_v2 = self.read_number("memory.max");
-        let limit_v1 = self.read_number("memory/memory.limit_in_bytes");
+        let memory = self.of_memory();
+        let limit_v2 = memory.read_number("memory.max");
+        let limit_v1 = memory.read_number("memory.limit_in_bytes");
         limit_v2
             .or(limit_v1)
             .filter(|limit| *limit < UNLIMITED_MEMORY)
     }
 
+    /// The smallest memory limit of this cgroup and, in cgroups v1, of those above it, which a container cannot see.
+    pub fn inherited_memory_limit(&self) -> Option<u64> {
+        let limit_v1 = self
+            .of_memory()
+            .read_field("memory.stat", "hierarchical_memory_limit");
+        let limits = [limit_v1.filter(|limit| *limit < UNLIMITED_MEMORY), self.memory_limit()];
+        limits.into_iter().flatten().min()
+    }
+
     /// How many bytes are left below the memory limit. Cached files count as free, because the kernel drops them when
     /// it needs the room. None if there is no limit.
     pub fn free_memory(&self) -> Option<u64> {
-        let used_v2 = self.read_number("memory.current");
-        let used = used_v2.or_else(|| self.read_number("memory/memory.usage_in_bytes"))?;
+        let limit = self.inherited_memory_limit()?;
+        let memory = self.of_memory();
+        let used_v2 = memory.read_number("memory.current");
+        let used = used_v2.or_else(|| memory.read_number("memory.usage_in_bytes"))?;
         let mut cached = 0;
         for name in ["active_file", "inactive_file"] {
-            let cached_v2 = self.read_field("memory.stat", name);
-            let cached_v1 = self.read_field("memory/memory.stat", &format!("total_{name}"));
-            cached += cached_v2.or(cached_v1).unwrap_or(0);
+            // Cgroups v1 has both fields, and only this one includes the cgroups below.
+            let cached_v1 = memory.read_field("memory.stat", &format!("total_{name}"));
+            let cached_v2 = memory.read_field("memory.stat", name);
+            cached += cached_v1.or(cached_v2).unwrap_or(0);
         }
         let needed = used.saturating_sub(cached);
-        Some(self.memory_limit()?.saturating_sub(needed))
+        Some(limit.saturating_sub(needed))
+    }
+
+    /// A process's memory cgroup and all above it, up to this one.
+    ///
+    /// `memberships`: the content of its file `/proc/PID/cgroup`.
+    pub fn memory_cgroups_of(&self, memberships: &str) -> Vec<Self> {
+        let top = self.of_memory().directory;
+        let path = memory_path(memberships).unwrap_or_default();
+        let mut cgroups = Vec::new();
+        for ancestor in Path::new(path.trim_start_matches('/')).ancestors() {
+            let directory = top.join(ancestor);
+            // A container may be told its path on the node, although it sees only its own directory.
+            if directory.is_dir() {
+                cgroups.push(Self { directory });
+            }
+        }
+        cgroups
     }
 
     /// How much CPU time the container has used since it was created. Zero if the kernel does not report it.
@@ -130,6 +170,25 @@ impl Cgroup {
     }
 }
 
+/// The path in a line such as `4:memory:/a/b` (cgroups v1), or else in `0::/a/b` (v2).
+fn memory_path(memberships: &str) -> Option<&str> {
+    let mut path_v2 = None;
+    for line in memberships.lines() {
+        let (_number, rest) = line.split_once(':')?;
+        let (controllers, path) = rest.split_once(':')?;
+        if controllers
+            .split(',')
+            .any(|controller| controller == "memory")
+        {
+            return Some(path);
+        }
+        if controllers.is_empty() {
+            path_v2 = Some(path);
+        }
+    }
+    path_v2
+}
+
 #[cfg(test)]
 mod tests {
     use std::{env, process, thread};
@@ -141,7 +200,7 @@ mod tests {
         // Tests run in parallel, each on its own thread.
         let name = format!("tminus-cgroup-{}-{:?}", process::id(), thread::current().id());
         let directory = env::temp_dir().join(name);
-        for subdirectory in ["cpu", "memory"] {
+        for subdirectory in ["cpu", "memory/a/b", "a/b"] {
             fs::create_dir_all(directory.join(subdirectory)).expect("there is room");
         }
         fs::write(directory.join(file), content).expect("there is room");
@@ -160,6 +219,30 @@ mod tests {
             let limit = cgroup.memory_limit();
             fs::remove_dir_all(cgroup.directory).expect("it was created above");
             assert_eq!(limit, expected, "{file}: {content}");
+        }
+    }
+
+    #[test]
+    fn the_limit_of_a_cgroup_above_the_process_is_found() {
+        let no_limit = ("memory/memory.limit_in_bytes", "9223372036854771712");
+        let version_2 = [("a/b/memory.max", "max"), ("a/memory.max", "1000")];
+        let version_1 = [no_limit, ("memory/a/memory.limit_in_bytes", "1000")];
+        let hidden = [no_limit, ("memory/memory.stat", "hierarchical_memory_limit 1000\n")];
+        for (files, memberships, expected) in [
+            (version_2, "0::/a/b\n", Some(1000)),
+            (version_2, "0::/other\n", None),
+            (version_1, "5:cpu:/\n4:hugetlb,memory:/a/b\n0::/\n", Some(1000)),
+            (hidden, "4:memory:/kubepods/pod1/k6\n", Some(1000)),
+            (hidden, "", Some(1000)),
+        ] {
+            let [.., top] = files.map(|(file, content)| cgroup_with(file, content));
+            let cgroups = top.memory_cgroups_of(memberships);
+            let limit = cgroups
+                .iter()
+                .filter_map(Cgroup::inherited_memory_limit)
+                .min();
+            fs::remove_dir_all(top.directory).expect("it was created above");
+            assert_eq!(limit, expected, "{files:?}, {memberships}");
         }
     }
 

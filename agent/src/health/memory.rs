@@ -4,17 +4,47 @@ use std::fs;
 
 use super::Cgroup;
 
-/// In bytes: the container's limit, or else what is free on the machine. Call this before k6 starts. None if the kernel
-/// tells neither.
+/// A cgroup's limit for k6's memory, in bytes.
+#[derive(Debug, Clone, Copy)]
+pub enum MemoryLimit {
+    /// This container has the memory for itself.
+    OfContainer(u64),
+    /// Other programs may need some of it. On a node, this can be the limit of all pods together.
+    Shared(u64),
+}
+
+/// The smallest limit. None if this process can see none.
+pub fn memory_limit() -> Option<MemoryLimit> {
+    let cgroups = memory_cgroups();
+    let smallest = cgroups
+        .iter()
+        .filter_map(Cgroup::inherited_memory_limit)
+        .min()?;
+    if Cgroup::of_this_container().memory_limit() == Some(smallest) {
+        Some(MemoryLimit::OfContainer(smallest))
+    } else {
+        Some(MemoryLimit::Shared(smallest))
+    }
+}
+
+/// In bytes: the container's limit, or else what is free. Call this before k6 starts. None if the kernel tells neither.
 pub fn usable_memory() -> Option<u64> {
-    let limit = Cgroup::of_this_container().memory_limit();
-    limit.or_else(free_on_machine)
+    match memory_limit() {
+        Some(MemoryLimit::OfContainer(bytes)) => Some(bytes),
+        Some(MemoryLimit::Shared(_)) | None => free_memory(),
+    }
 }
 
 /// How many more bytes k6 can get before the kernel kills a process.
 pub fn free_memory() -> Option<u64> {
-    let free_in_container = Cgroup::of_this_container().free_memory();
-    free_in_container.into_iter().chain(free_on_machine()).min()
+    let cgroups = memory_cgroups();
+    let free_in_cgroups = cgroups.iter().filter_map(Cgroup::free_memory);
+    free_in_cgroups.chain(free_on_machine()).min()
+}
+
+fn memory_cgroups() -> Vec<Cgroup> {
+    let memberships = fs::read_to_string("/proc/self/cgroup").unwrap_or_default();
+    Cgroup::of_this_container().memory_cgroups_of(&memberships)
 }
 
 fn free_on_machine() -> Option<u64> {

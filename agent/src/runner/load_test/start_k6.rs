@@ -14,15 +14,11 @@ use crate::k6::script_thresholds::selections;
 use crate::k6::{self, Api, Process, Start, go_runtime};
 use crate::metrics::{JudgedPart, Metrics};
 
-/// With more VUs than this, k6 needs hundreds of megabytes.
-const MANY_VUS: f64 = 100.0;
-
 impl LoadTest {
-    /// Whether this runner's k6 can have more than [`MANY_VUS`]. True if that is unknown.
-    fn has_many_vus(&self, options: &RunOptions) -> bool {
+    /// How many VUs this runner's k6 can have. None if that is unknown.
+    fn most_vus(&self, options: &RunOptions) -> Option<f64> {
         let share_of_load = Part::of_runner(options).map_or(1.0, Part::share);
-        let vus = self.script.load.most_vus();
-        vus.is_none_or(|vus| vus as f64 * share_of_load > MANY_VUS)
+        Some(self.script.load.most_vus()? as f64 * share_of_load)
     }
 
     /// Creates the pipe for k6's samples, and begins to read from it.
@@ -104,7 +100,7 @@ impl LoadTest {
     fn k6_environment(&self, options: &RunOptions) -> Vec<(String, String)> {
         // These limit k6's memory and CPUs, which the runners on one machine share.
         let runtime_variables =
-            go_runtime::variables(options.runners_here(), self.has_many_vus(options));
+            go_runtime::variables(options.runners_here(), self.most_vus(options));
         let mut variables = Vec::new();
         for (name, value) in self.variables.iter().cloned().chain(runtime_variables) {
             variables.push((name.to_owned(), value));
