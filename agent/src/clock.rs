@@ -46,6 +46,11 @@ impl ResumedAt {
 const MEASURE_EVERY: Duration = Duration::from_secs(16);
 /// The largest clock error with which a runner may start, unless the user sets another one.
 const DEFAULT_MAX_ERROR: Duration = Duration::from_millis(50);
+/// The scheduler does not notice a smaller difference between two runners' clocks.
+const SMALLEST_STEP: TimeDelta = TimeDelta::milliseconds(500);
+const LOOK_FOR_STEP_EVERY: Duration = Duration::from_millis(250);
+/// How long after the last runner is ready the start plan usually arrives, at the latest.
+const PLAN_ARRIVES_WITHIN: Duration = Duration::from_secs(1);
 
 /// A clock that is measured regularly. Clones share their measurements.
 #[derive(Debug, Clone)]
@@ -180,6 +185,15 @@ impl Clock {
         if is_unchecked {
             *measurement = self.unchecked_clock();
         }
+    }
+
+    /// Waits until this machine's clock has been set since the last call of [`follow_steps`](Self::follow_steps), and
+    /// then for a start time that the scheduler may just have chosen by the old clock.
+    pub async fn wait_for_step(&self) {
+        while (sum_of_steps() - *lock(&self.followed_steps)).abs() < SMALLEST_STEP {
+            tokio::time::sleep(LOOK_FOR_STEP_EVERY).await;
+        }
+        tokio::time::sleep(PLAN_ARRIVES_WITHIN).await;
     }
 
     /// The measurement in use.

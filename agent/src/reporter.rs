@@ -127,6 +127,8 @@ impl Reporter {
                 }
             };
             tokio::select! {
+                // Until this runner reports the step, its clock contradicts those that became ready after it.
+                () = self.clock.wait_for_step(), if phase <= Phase::Ready && plan.is_none() => {}
                 _ = report_changes.changed() => {}
                 // A new message may come from a scheduler that has just started. It needs a fresh report from each
                 // runner, because it derives the current time from the reports' timestamps.
@@ -245,6 +247,8 @@ impl Reporter {
         }
         if let Ok(now) = self.clock.now() {
             report.written_at = Some(now.best_guess());
+            let moved = now.best_guess() - now.steady_time;
+            report.clock_moved_milliseconds = Some(moved.num_milliseconds());
         }
         report.longest_lag = self.samples.times().longest_lag();
         report.has_many_series = self.samples.metrics().series_count.has_many();

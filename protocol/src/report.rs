@@ -55,6 +55,10 @@ pub struct Report {
     pub phase: Phase,
     /// When the report was written, by the runner's clock. None until that clock is measured.
     pub written_at: Option<DateTime<Utc>>,
+    /// How far the runner has moved its clock since it started, because the machine's clock was set or measured.
+    /// Negative if it moved it back.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub clock_moved_milliseconds: Option<i64>,
     /// None until the test starts.
     pub start: Option<Start>,
     /// The runner's exit code: k6's, or one of the agent's in [`exit`]. None until it ends, unless it is

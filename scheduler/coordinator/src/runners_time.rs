@@ -26,6 +26,8 @@ pub const LONGEST_WRITE: TimeDelta = TimeDelta::milliseconds(10);
 /// If two polls are further apart than this, this process was suspended. Normally they are a fifth of a second apart,
 /// or a few seconds if the API server is slow.
 const SUSPENDED_AFTER: TimeDelta = TimeDelta::seconds(5);
+/// If a runner moves its clock by more than this, its earlier reports no longer show its time.
+const LARGEST_CORRECTION_MILLISECONDS: u64 = 100;
 
 /// What is known about the runners' clocks.
 #[derive(Debug, Default)]
@@ -52,6 +54,17 @@ struct LastReport {
     written_at: DateTime<Utc>,
     /// When a poll of the runners first found it, by this machine's clock.
     found_at: DateTime<Utc>,
+    /// Zero for an agent that does not report this.
+    clock_moved_milliseconds: i64,
+}
+
+impl LastReport {
+    fn has_same_clock_as(&self, other: &Self) -> bool {
+        let moved = self
+            .clock_moved_milliseconds
+            .abs_diff(other.clock_moved_milliseconds);
+        moved <= LARGEST_CORRECTION_MILLISECONDS
+    }
 }
 
 /// How far a runner's clock is ahead of this machine's. Negative if it is behind.
@@ -100,7 +113,12 @@ impl RunnersTime {
             if is_already_known {
                 continue;
             }
-            let new_report = LastReport { written_at, found_at: now };
+            let clock_moved_milliseconds = report.clock_moved_milliseconds.unwrap_or(0);
+            let new_report = LastReport { written_at, found_at: now, clock_moved_milliseconds };
+            if last_report.is_some_and(|last| !last.has_same_clock_as(&new_report)) {
+                // Otherwise, a clock that was set back would look like a delayed report, and be ignored.
+                self.clocks.remove(&runner.name);
+            }
             self.last_reports.insert(runner.name.clone(), new_report);
             // Skip the very first poll, and the first one after a suspension, because the report may be of any age.
             if let Some(last_poll_at) = last_poll_at
@@ -325,6 +343,20 @@ mod tests {
 
         let contradiction = time.contradiction(&"c".into());
         assert_eq!(contradiction, Some(TimeDelta::milliseconds(419_900)));
+    }
+
+    #[test]
+    fn a_clock_that_was_set_back_is_no_delayed_report() {
+        for (moved, expected) in [(Some(-20_000), 80_400), (Some(-3), 100_400), (None, 100_400)] {
+            let mut time = RunnersTime::default();
+            time.observe(&[], at(99_800));
+            time.observe(&[runner("a", 100_000)], at(100_000));
+            let mut later = runner("a", 80_200);
+            let report = later.report.as_mut().expect("it has reported");
+            Arc::make_mut(report).clock_moved_milliseconds = moved;
+            time.observe(&[later], at(100_200));
+            assert_eq!(time.runners_now(at(100_200)), Some(at(expected)), "{moved:?}");
+        }
     }
 
     #[test]

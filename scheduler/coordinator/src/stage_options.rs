@@ -22,7 +22,7 @@ pub struct StageOptions {
     /// How long to wait for the runners in total
     #[arg(value_name = "TIME", long, value_parser = humantime::parse_duration, default_value = "15m")]
     pub max_wait: Duration,
-    /// Time between the last runner becoming ready and the start
+    /// Time between the last runner becoming ready and the start, at least 1s
     #[arg(value_name = "TIME", long, value_parser = humantime::parse_duration, default_value = "5s")]
     pub lead: Duration,
     /// Start at a fixed time, such as 2030-01-31T12:00:00Z

@@ -141,6 +141,27 @@ fn a_clock_that_is_set_while_its_runner_waits_does_not_move_the_start() {
 
 #[test]
 #[cfg_attr(not(target_arch = "x86_64"), ignore = "tests/skew.c needs x86-64")]
+fn a_clock_that_is_set_back_during_setup_does_not_delay_the_start() {
+    let run = Run::default();
+    let mut scheduler = run.start(&words("--runners 2 --lead 1s --late-tolerance 1m --wait"));
+    let clock = SkewedClock::ahead_by(0.0);
+    let _agents =
+        [("quick", "SETUP_SECONDS=0"), ("slow", "SETUP_SECONDS=4")].map(|(name, setup)| {
+            run.agent_with_clock(&clock, &script("slow-setup.js"), name, &[setup])
+        });
+    // One runner is ready by the old clock, and the other one by the new.
+    run.wait_for("quick", "ready");
+    clock.set_ahead_by(-HOUR);
+    let output = scheduler.ends_with(0);
+    let setup_ended = run.target.requests("/setup-done/slow")[0];
+    for runner in ["quick", "slow"] {
+        let waited = run.target.requests(&format!("/load/{runner}"))[0] - setup_ended;
+        assert!(waited < Duration::from_secs(5), "{runner} waited {waited:?}: {output}");
+    }
+}
+
+#[test]
+#[cfg_attr(not(target_arch = "x86_64"), ignore = "tests/skew.c needs x86-64")]
 fn a_runner_whose_clock_contradicts_the_others_does_not_start() {
     let run = Run::default();
     let mut scheduler =
