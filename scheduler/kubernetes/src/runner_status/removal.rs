@@ -1,10 +1,10 @@
 //! Explains why Kubernetes removes a pod, and how the user can prevent that.
 
 use k8s_openapi::api::batch::v1::Job;
-use k8s_openapi::api::core::v1::{Pod, PodCondition};
+use k8s_openapi::api::core::v1::{ContainerStatus, Pod, PodCondition};
 use protocol::clean::first_clean_line;
 
-use crate::job_objects::{disruption, failure_reason, is_suspended};
+use crate::job_objects::{disruption, failure_reason, is_suspended, termination};
 
 /// Why a pod is being removed. `None` if it stays.
 pub fn removal_reason(pod: &Pod, job: &Job) -> Option<String> {
@@ -12,7 +12,7 @@ pub fn removal_reason(pod: &Pod, job: &Job) -> Option<String> {
     // Check first for a disruption, such as an eviction. It gives the more specific reason, and a disrupted pod is
     // often being deleted too.
     let reason = if let Some(condition) = disruption(pod) {
-        reason_of_disruption(condition)
+        reason_of_disruption(condition, pod)
     } else if is_being_deleted {
         reason_of_deletion(job)
     } else {
@@ -35,11 +35,17 @@ fn reason_of_deletion(job: &Job) -> String {
 }
 
 /// `disruption`: the pod's condition `DisruptionTarget`.
-fn reason_of_disruption(disruption: &PodCondition) -> String {
+fn reason_of_disruption(disruption: &PodCondition, pod: &Pod) -> String {
     let reason = match disruption.reason.as_deref() {
         Some("EvictionByEvictionAPI") => {
-            "pod evicted from its node, for example by `kubectl drain` or an autoscaler: a PodDisruptionBudget \
-            prevents that"
+            let about_budget = if has_been_running(pod) {
+                "a PodDisruptionBudget prevents that"
+            } else {
+                "no PodDisruptionBudget protects a pod before its main container starts, as in a warm-up"
+            };
+            return format!(
+                "pod evicted from its node, for example by `kubectl drain` or an autoscaler: {about_budget}"
+            );
         }
         Some("PreemptionByScheduler") => {
             "pod preempted by one with a higher priority: a priorityClassName prevents that"
@@ -51,6 +57,23 @@ fn reason_of_disruption(disruption: &PodCondition) -> String {
         _ => disruption.message.as_deref().unwrap_or("pod disrupted"),
     };
     reason.to_owned()
+}
+
+/// Whether the pod got beyond the phase `Pending`, in which Kubernetes ignores a PodDisruptionBudget. A pod is pending
+/// as long as its init containers run.
+fn has_been_running(pod: &Pod) -> bool {
+    let Some(status) = &pod.status else {
+        return false;
+    };
+    let mut containers = status.container_statuses.iter().flatten();
+    containers.any(has_started)
+}
+
+fn has_started(container: &ContainerStatus) -> bool {
+    let state = container.state.as_ref();
+    let is_running = state.is_some_and(|state| state.running.is_some());
+    // When a pod ends, the containers that it never started count as terminated too, but have no start time.
+    is_running || termination(container).is_some_and(|end| end.started_at.is_some())
 }
 
 #[cfg(test)]
@@ -105,6 +128,28 @@ mod tests {
             assert_eq!(reason.is_some(), expected.is_some(), "{reason:?}");
             let reason = reason.unwrap_or_default();
             assert!(reason.contains(expected.unwrap_or_default()), "{reason}");
+        }
+    }
+
+    #[test]
+    fn a_budget_is_advised_only_where_it_would_have_helped() {
+        let time = "2026-01-01T00:00:00Z";
+        for (state, is_advised) in [
+            (json!({"running": {"startedAt": time}}), true),
+            (json!({"terminated": {"exitCode": 105, "startedAt": time}}), true),
+            (json!({"waiting": {"reason": "PodInitializing"}}), false),
+            (
+                json!({"terminated": {"exitCode": 137, "reason": "ContainerStatusUnknown"}}),
+                false,
+            ),
+        ] {
+            let eviction = json!({"type": "DisruptionTarget", "status": "True", "reason": "EvictionByEvictionAPI"});
+            let container = json!({"name": "k6", "image": "k6", "imageID": "", "ready": false, "restartCount": 0, "state": state});
+            let status = json!({"conditions": [eviction], "containerStatuses": [container]});
+            let pod = serde_json::from_value(json!({"status": status})).expect("it is a pod");
+            let reason = removal_reason(&pod, &Job::default()).expect("it was evicted");
+            assert_eq!(reason.ends_with("prevents that"), is_advised, "{reason}");
+            assert_eq!(reason.ends_with("as in a warm-up"), !is_advised, "{reason}");
         }
     }
 }
