@@ -5,8 +5,8 @@
 use std::collections::HashSet;
 use std::time::Duration;
 
-use chrono::{DateTime, SecondsFormat, TimeDelta, Utc};
-use model::{Error, Runner, Status};
+use chrono::{SecondsFormat, TimeDelta};
+use model::{Error, Runner, Status, name_with_node};
 use program::units::counted;
 use program::warn_once;
 use protocol::{ExitMeaning, Message, Phase, RunMessage, RunnerName};
@@ -74,7 +74,7 @@ impl<P: Backend> Run<P> {
 
             // Give up if no runner writes a new report. Compare all timestamps, not only the latest: that one may come
             // from a clock that is ahead, and would stay the same while other runners report.
-            let report_times = Vec::from_iter(runners.iter().filter_map(report_time));
+            let report_times = Vec::from_iter(runners.iter().filter_map(Runner::reported_at));
             let is_silent = report_times == report_times_before;
             report_times_before = report_times;
             let silent_for = silence_timer.update(is_silent);
@@ -213,7 +213,8 @@ impl<P: Backend> Run<P> {
         let mut reason = None;
         for runner in &self.outcome.runners {
             if runners_at_start.contains(&runner.name) && self.must_end_the_others(runner) {
-                reason = Some(format!("{}: {}", runner.name, why_it_ended(runner)));
+                let name = name_with_node(&runner.name, runner.node.as_deref());
+                reason = Some(format!("{name}: {}", why_it_ended(runner)));
                 break;
             }
         }
@@ -287,10 +288,6 @@ fn has_ended_without_abort(runner: &Runner) -> bool {
         Status::Ended(end) => end.meaning() != ExitMeaning::Aborted,
         _ => false,
     }
-}
-
-fn report_time(runner: &Runner) -> Option<DateTime<Utc>> {
-    runner.report.as_ref()?.written_at
 }
 
 /// One line about why a runner ended: in its own words, unless it was lost and could not report its end.

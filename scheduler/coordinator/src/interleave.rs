@@ -166,7 +166,7 @@ pub fn notes_on_old_agents(runners: &[Runner]) -> Vec<String> {
             Some(_) => continue,
         };
         if may_share_a_beat(runner, runners) {
-            old_agents.add(&runner.name, format!("tminus-agent {} {flaw}", report.version));
+            old_agents.add(runner, format!("tminus-agent {} {flaw}", report.version));
         }
     }
     old_agents.lines()

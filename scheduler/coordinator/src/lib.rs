@@ -8,6 +8,7 @@
 //!
 //! A [`Backend`] hides where the runners are.
 
+mod absences;
 mod backend;
 mod follow;
 mod handle_summary;
@@ -44,6 +45,7 @@ use protocol::{Message, Published, RunMessage};
 use screen::Progress;
 use tokio::time::{Instant, timeout};
 
+use absences::Absences;
 use runner_slots::RunnerSlots;
 use runners_time::RunnersTime;
 #[cfg(test)]
@@ -133,6 +135,7 @@ pub struct Run<P> {
     time: RunnersTime,
     /// Limits how many runners are accepted on one machine.
     slots: RunnerSlots,
+    absences: Absences,
 }
 
 impl<P: Backend> Run<P> {
@@ -158,6 +161,7 @@ impl<P: Backend> Run<P> {
             has_forwarded_abort: false,
             time: RunnersTime::default(),
             slots: RunnerSlots::default(),
+            absences: Absences::default(),
         }
     }
 
@@ -178,6 +182,7 @@ impl<P: Backend> Run<P> {
         self.published = Published::default();
         self.time = RunnersTime::default();
         self.slots = RunnerSlots::default();
+        self.absences = Absences::default();
 
         // Wait until enough runners are ready and publish the start plan. Then send it to all other clusters.
         let plan_or_error = match self.wait_for_plan(wait_for).await {

@@ -12,7 +12,7 @@ pub fn warnings_of_kept_samples(runners: &[Runner]) -> Vec<String> {
         {
             let text = "may run out of memory at a high request rate, because k6 keeps every sample for \
                 --summary-export or --summary-mode: use the result of tminus instead, or more memory";
-            grouped.add(&runner.name, text);
+            grouped.add(runner, text);
         }
     }
     grouped.lines()

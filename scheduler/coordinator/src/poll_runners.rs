@@ -45,6 +45,7 @@ impl<P: Backend> Run<P> {
             self.mark_wrong_clock(runner, &snapshot.published);
             self.correct_status(runner);
         }
+        self.absences.update(&mut runners);
         if P::IS_ONE_MACHINE {
             // Mark any runners beyond the wanted number as `Unexpected`. A forged report file could pose as one.
             self.slots.assign(&mut runners, self.quorum.wanted);

@@ -22,7 +22,7 @@ pub fn line_before_plan(runners: &[Runner], wanted: usize) -> String {
             // This runner lacks only setup(). It counts as ready, because setup() does not run until enough runners
             // have got this far.
             Status::Waiting(Waiting::Setup) => ready += 1,
-            _ => others.add(&runner.name, runner.status.to_string()),
+            _ => others.add(runner, runner.status.to_string()),
         }
     }
     let mut parts = vec![format!("{ready} of {} ready", counted(wanted, "runner"))];
@@ -43,7 +43,7 @@ pub fn time_left(left: Duration) -> String {
 pub fn status_of_all(runners: &[Runner]) -> String {
     let mut all = GroupedRunners::default();
     for runner in runners {
-        all.add(&runner.name, runner.status.to_string());
+        all.add(runner, runner.status.to_string());
     }
     all.lines().join("; ")
 }

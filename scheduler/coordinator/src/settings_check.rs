@@ -16,14 +16,14 @@ pub fn warnings_of_warm_up(runners: &[Runner]) -> Vec<String> {
             let text = format!(
                 "tminus-agent {version} does not know --warm-up, so it may run the whole test, with its thresholds"
             );
-            warnings.add(&runner.name, text);
+            warnings.add(runner, text);
         } else if let Some(RampFoot { reached, peak, is_rate }) = report.ramp_foot {
             let unit = if is_rate { "iterations per minute" } else { "VUs" };
             let text = format!(
                 "the warm-up ends early in a ramp, at {reached} of {peak} {unit}: give it more time, or use \
                  --skip-first, which suits ramps"
             );
-            warnings.add(&runner.name, text);
+            warnings.add(runner, text);
         }
     }
     warnings.lines()

@@ -55,10 +55,8 @@ pub fn notes_on_old_agents(runners: &[Runner], published: &Published) -> Vec<Str
             && report.lacks(Feature::SharedSetup)
         {
             let version = &report.version;
-            old_agents.add(
-                &runner.name,
-                format!("has tminus-agent {version}, which cannot share setup()"),
-            );
+            old_agents
+                .add(runner, format!("has tminus-agent {version}, which cannot share setup()"));
         }
     }
     old_agents.lines()

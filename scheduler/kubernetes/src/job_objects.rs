@@ -112,6 +112,17 @@ pub fn is_over(job: &Job) -> bool {
     true_condition(job, ["Complete", "Failed"]).is_some()
 }
 
+/// The label selector for a Job's pods. It leaves out those of an earlier Job with the same name.
+pub(crate) fn pod_selector(job: &Job) -> String {
+    let uid = job.metadata.uid.as_deref().unwrap_or_default();
+    format!("batch.kubernetes.io/controller-uid={uid}")
+}
+
+/// `None` until the pod is scheduled.
+pub(crate) fn node_of(pod: &Pod) -> Option<&str> {
+    pod.spec.as_ref()?.node_name.as_deref()
+}
+
 /// The first condition that is true and has one of these types.
 fn true_condition<'a>(job: &'a Job, types: [&str; 2]) -> Option<&'a JobCondition> {
     let mut conditions = job.status.as_ref()?.conditions.iter().flatten();

@@ -3,7 +3,7 @@
 //! This has two purposes:
 //! - To detect invented status reports, which come from none of these pods. Runners write their reports to Leases, so
 //!   anyone who can write Leases can invent one.
-//! - To show why a pod was removed during the test, even after it is gone.
+//! - To show a pod's node, and why it was removed during the test, even after it is gone.
 
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
@@ -14,7 +14,7 @@ use kube::ResourceExt;
 use model::{Runner, Status};
 use protocol::{Report, RunnerName, StageName};
 
-use crate::job_objects::has_finished;
+use crate::job_objects::{has_finished, node_of};
 use crate::runner_status::removal_reason;
 
 /// A pod annotation from Kubernetes: how many earlier pods with the same completion index failed without being counted
@@ -24,9 +24,15 @@ const IGNORED_FAILURES: &str = "batch.kubernetes.io/job-index-ignored-failure-co
 /// All pods that the Job has had, as far as `tminus` knows.
 #[derive(Debug, Default)]
 pub struct KnownPods {
-    /// Has an entry for each known pod, under its name, which is also its runner's name. The value is why the pod was
-    /// removed, or `None` if no removal was seen.
-    removal_reasons: HashMap<RunnerName, Option<String>>,
+    /// By their names, which are also their runners' names.
+    pods: HashMap<RunnerName, KnownPod>,
+}
+
+#[derive(Debug, Default)]
+struct KnownPod {
+    node: Option<String>,
+    /// `None` if no removal was seen.
+    removal_reason: Option<String>,
 }
 
 impl KnownPods {
@@ -46,7 +52,7 @@ impl KnownPods {
         if can_all_be_real {
             for name in runners_without_pod {
                 // An entry makes the pod known, so its runner's reports are accepted.
-                known.removal_reasons.insert(name, None);
+                known.pods.insert(name, KnownPod::default());
             }
         }
         known
@@ -56,20 +62,25 @@ impl KnownPods {
     pub fn update(&mut self, job: &Job, pods: &[Arc<Pod>]) {
         for pod in pods {
             let name = RunnerName::new(pod.name_any());
-            self.removal_reasons.insert(name, removal_reason(pod, job));
+            let node = node_of(pod).map(str::to_owned);
+            self.pods
+                .insert(name, KnownPod { node, removal_reason: removal_reason(pod, job) });
         }
     }
 
-    /// Why this runner's pod was removed. `None` if it was not.
-    pub fn removal_reason(&self, runner: &RunnerName) -> Option<String> {
-        self.removal_reasons.get(runner).cloned().flatten()
+    /// Adds what is known about its pod to a runner.
+    pub fn describe(&self, runner: &mut Runner) {
+        if let Some(pod) = self.pods.get(&runner.name) {
+            runner.node.clone_from(&pod.node);
+            runner.removal_reason.clone_from(&pod.removal_reason);
+        }
     }
 
     /// Whether a report claims that its runner started the test, although no known pod has that runner's name. Reports
     /// from before the start are not checked, because they contain no results.
     fn claims_start_without_known_pod(&self, report: &Report) -> bool {
         let has_started_test = report.start.is_some();
-        let is_pod_known = self.removal_reasons.contains_key(&report.runner);
+        let is_pod_known = self.pods.contains_key(&report.runner);
         has_started_test && !is_pod_known
     }
 
@@ -173,5 +184,16 @@ mod tests {
             assert_eq!(names, invented);
             assert_eq!(all_reports.len(), 4 - invented.len());
         }
+    }
+
+    #[test]
+    fn the_node_of_a_pod_is_known_after_the_pod_is_gone() {
+        let pod = json!({"metadata": {"name": "a"}, "spec": {"containers": [], "nodeName": "n2"}});
+        let pod = Arc::new(serde_json::from_value(pod).expect("it is a pod"));
+        let mut known = KnownPods::new(&Job::default(), &[pod], &[]);
+        known.update(&Job::default(), &[]);
+        let mut runner = samples::with_status("a", Status::Running);
+        known.describe(&mut runner);
+        assert_eq!(runner.node.as_deref(), Some("n2"));
     }
 }

@@ -112,8 +112,7 @@ impl WatchedJob {
 
         let last_outage = LastOutage::default();
         let jobs_of_name = watch_config().fields(&format!("metadata.name={}", job.name_any()));
-        let pods_of_job =
-            watch_config().labels(&format!("batch.kubernetes.io/controller-uid={uid}"));
+        let pods_of_job = watch_config().labels(&job_objects::pod_selector(&job));
         let mut cluster = Self {
             messages: Messages::new(store(&client, &job)),
             jobs: keep_copy(jobs, jobs_of_name, &last_outage),
@@ -176,7 +175,7 @@ impl WatchedJob {
         let state = ClusterState { job, pods, events, reports, now: machine_now() };
         let mut runners = runner_status::runners(stage, &state);
         for runner in &mut runners {
-            runner.removal_reason = self.known_pods.removal_reason(&runner.name);
+            self.known_pods.describe(runner);
         }
         runners.extend(unknown_senders);
         Ok(Snapshot {

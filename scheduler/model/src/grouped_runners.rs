@@ -1,38 +1,114 @@
 //! Groups runners with the same status text, so that a thousand runners fit on one line.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use protocol::RunnerName;
 
+use crate::Runner;
+
 /// A line shows the number of runners instead of their names if a group is larger than this.
 const MAX_LISTED_NAMES: usize = 2;
+/// A line only counts the nodes beyond these.
+const MAX_LISTED_NODES: usize = 3;
 
 #[derive(Debug, Default)]
 pub struct GroupedRunners {
-    /// The runners' names, grouped by status text.
-    groups: BTreeMap<String, Vec<RunnerName>>,
+    /// The runners, grouped by status text.
+    groups: BTreeMap<String, Vec<PlacedRunner>>,
+}
+
+#[derive(Debug)]
+struct PlacedRunner {
+    name: RunnerName,
+    node: Option<String>,
 }
 
 impl GroupedRunners {
     /// Adds a runner to the group with this status text.
-    pub fn add(&mut self, runner: &RunnerName, status_text: impl Into<String>) {
+    pub fn add(&mut self, runner: &Runner, status_text: impl Into<String>) {
+        self.add_by_name(&runner.name, runner.node.as_deref(), status_text);
+    }
+
+    pub fn add_by_name(
+        &mut self,
+        name: &RunnerName,
+        node: Option<&str>,
+        status_text: impl Into<String>,
+    ) {
+        let runner = PlacedRunner { name: name.clone(), node: node.map(str::to_owned) };
         self.groups
             .entry(status_text.into())
             .or_default()
-            .push(runner.clone());
+            .push(runner);
     }
 
-    /// One line per group: `load-test-3: image k6:typo cannot be pulled`, `12 runners: k6 builds its VUs`
+    /// One line per group: `load-3 on node2: image k6:typo cannot be pulled`, `12 runners: k6 builds its VUs`
     pub fn lines(self) -> Vec<String> {
         let mut lines = Vec::new();
-        for (status_text, names) in self.groups {
-            if names.len() > MAX_LISTED_NAMES {
-                lines.push(format!("{} runners: {status_text}", names.len()));
-            } else {
-                let name_texts: Vec<String> = names.iter().map(RunnerName::to_string).collect();
-                lines.push(format!("{}: {status_text}", name_texts.join(", ")));
-            }
+        for (status_text, runners) in self.groups {
+            lines.push(format!("{}: {status_text}", group_text(&runners)));
         }
         lines
+    }
+}
+
+/// `load-3 on node2`, or only the name if the node is unknown.
+pub fn name_with_node(name: &RunnerName, node: Option<&str>) -> String {
+    match node {
+        Some(node) => format!("{name} on {node}"),
+        None => name.to_string(),
+    }
+}
+
+fn group_text(runners: &[PlacedRunner]) -> String {
+    if runners.len() > MAX_LISTED_NAMES {
+        return format!("{} runners{}", runners.len(), nodes_text(runners));
+    }
+    let mut texts = Vec::new();
+    for runner in runners {
+        texts.push(name_with_node(&runner.name, runner.node.as_deref()));
+    }
+    texts.join(", ")
+}
+
+/// ` on a, b, c and 2 more`. Empty unless the nodes of all runners are known.
+fn nodes_text(runners: &[PlacedRunner]) -> String {
+    let mut nodes = BTreeSet::new();
+    for runner in runners {
+        let Some(node) = &runner.node else {
+            return String::new();
+        };
+        nodes.insert(node.as_str());
+    }
+    let listed = Vec::from_iter(nodes.iter().copied().take(MAX_LISTED_NODES));
+    match nodes.len() - listed.len() {
+        0 => format!(" on {}", listed.join(", ")),
+        others => format!(" on {} and {others} more", listed.join(", ")),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_line_names_the_nodes_of_its_runners() {
+        // An empty name stands for an unknown node.
+        let cases: [(&[&str], &str); 6] = [
+            (&[""], "r0: lost"),
+            (&["a", "b"], "r0 on a, r1 on b: lost"),
+            (&["b", "b", "b"], "3 runners on b: lost"),
+            (&["b", "a", "b"], "3 runners on a, b: lost"),
+            (&["a", "", "b"], "3 runners: lost"),
+            (&["a", "b", "c", "d", "e"], "5 runners on a, b, c and 2 more: lost"),
+        ];
+        for (nodes, expected) in cases {
+            let mut grouped = GroupedRunners::default();
+            for (number, node) in nodes.iter().enumerate() {
+                let known_node = (!node.is_empty()).then_some(*node);
+                grouped.add_by_name(&RunnerName::new(format!("r{number}")), known_node, "lost");
+            }
+            assert_eq!(grouped.lines(), [expected]);
+        }
     }
 }

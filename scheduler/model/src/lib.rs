@@ -13,7 +13,7 @@ mod script_names;
 mod stage;
 
 pub use error::{Error, check, on_file};
-pub use grouped_runners::GroupedRunners;
+pub use grouped_runners::{GroupedRunners, name_with_node};
 pub use outcome::{Outcome, Script};
 pub use reported_metrics::{MetricsOfRunner, ReportedMetrics, Results};
 pub use runner_state::{

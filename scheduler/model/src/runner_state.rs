@@ -4,6 +4,7 @@
 //! report, or from the pod or process if there is no report yet or the agent was killed.
 
 use std::fmt;
+use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -28,6 +29,9 @@ pub struct Runner {
     pub name: RunnerName,
     /// The kubeconfig context of the runner's cluster. `None` if all runners are in the same cluster.
     pub cluster: Option<String>,
+    /// The Kubernetes node of the runner's pod. `None` outside a cluster, before the pod is scheduled, and if the pod
+    /// was gone before `tminus` saw it.
+    pub node: Option<String>,
     /// The name of the runner's script. `None` if all runners have the same one.
     pub script: Option<String>,
     /// The agent's last report. `None` if there is none yet.
@@ -38,6 +42,8 @@ pub struct Runner {
     pub removal_reason: Option<String>,
     /// How far its clock is ahead of the other runners', if it turned out to be wrong after the start time was set.
     pub clock_ahead: Option<TimeDelta>,
+    /// The times in which it was lost while others reported, each from its last report to its next, by its own clock.
+    pub absences: Vec<Range<DateTime<Utc>>>,
 }
 
 /// How a runner ended.
@@ -110,11 +116,13 @@ impl Runner {
         Self {
             name: name.clone(),
             cluster: None,
+            node: None,
             script: None,
             report,
             status,
             removal_reason: None,
             clock_ahead: None,
+            absences: Vec::new(),
         }
     }
 
@@ -127,6 +135,11 @@ impl Runner {
         };
         // The difference is known only roughly, so the finer times and the clock's own error are worthless.
         Some(Start { at: start.at - ahead, ..Start::default() })
+    }
+
+    /// When the runner wrote its last report, by its own clock. `None` if that is unknown.
+    pub fn reported_at(&self) -> Option<DateTime<Utc>> {
+        self.report.as_ref()?.written_at
     }
 
     /// How long after the start time the runner is due to start, so that its arrivals interleave with the others'.

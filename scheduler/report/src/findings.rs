@@ -41,7 +41,8 @@ pub fn notes(summary: &Summary) -> Vec<String> {
 pub fn line_of(summary: &Summary, finding: &Finding, known_code: Option<u8>) -> Option<String> {
     match finding {
         Finding::Runner(_, of_runner) => {
-            line_of_finding(of_runner, about_runners(summary.findings.iter()), known_code)
+            let all = about_runners(summary.findings.iter());
+            line_of_finding(of_runner, all, &summary.runners, known_code)
         }
         _ => line(summary, finding, summary.shows_stage),
     }
@@ -54,7 +55,7 @@ fn lines(
     names_stage: bool,
 ) -> Vec<String> {
     let wanted = summary.findings.iter().filter(|finding| is_wanted(finding));
-    let mut lines = runner_lines(about_runners(wanted.clone()), None);
+    let mut lines = runner_lines(about_runners(wanted.clone()), &summary.runners, None);
     lines.extend(wanted.filter_map(|finding| line(summary, finding, names_stage)));
     lines
 }
@@ -200,9 +201,11 @@ pub(crate) fn options_not_applied_text(options: &[&str]) -> String {
 
 #[cfg(test)]
 mod tests {
+    use chrono::TimeDelta;
     use model::{Error, Status};
     use protocol::exit;
-    use results::samples;
+    use results::{Verdict, samples};
+    use serde_json::json;
 
     use super::*;
 
@@ -238,5 +241,20 @@ mod tests {
         let summary = samples::summary(&outcome);
         assert_eq!(problems(&summary), ["b: did not start: exit code 107: no such file"]);
         assert!(!summary.runners[0].has_problem && summary.runners[1].has_problem);
+    }
+
+    #[test]
+    fn a_runner_that_came_back_is_named_with_its_node_and_the_time() {
+        let at = |second| samples::start_at() + TimeDelta::seconds(second);
+        let mut runner = samples::finished("a", 0, json!({}));
+        runner.node = Some("n2".to_owned());
+        runner.absences = vec![at(-90)..at(-50), at(-3)..at(40), at(70)..at(115)];
+        let summary = samples::summary(&samples::outcome(vec![runner]));
+        let [note] = &notes(&summary)[..] else {
+            panic!("{:?}", summary.findings);
+        };
+        let expected = "a on n2: did not report from 0:00 to 0:40 and from 1:10 to 1:55,";
+        assert!(note.starts_with(expected), "{note}");
+        assert_eq!(summary.verdict(), Verdict::Doubtful);
     }
 }

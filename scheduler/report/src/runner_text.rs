@@ -1,17 +1,26 @@
 //! Puts the findings about single runners into words.
 
+use std::collections::HashMap;
+use std::ops::Range;
+
 use model::{GroupedRunners, RunnerEnd, Status};
 use program::units::{ahead_or_behind, clock_text, counted, duration_text};
 use protocol::{ClockSteps, RunnerName, Shortage, exit};
-use results::{AbortingThreshold, Loss, RunnerFinding};
+use results::{AbortingThreshold, Loss, RunnerFinding, RunnerRow};
 
 /// A line for each text, with the runners that it applies to, such as `runner-1, runner-2: started 2.0 s late`.
 ///
-/// `known_code`: an exit code that the reader has just been told, and that the lines need not repeat.
+/// - `rows`: where the runners' nodes are found.
+/// - `known_code`: an exit code that the reader has just been told, and that the lines need not repeat.
 pub fn runner_lines<'a>(
     findings: impl IntoIterator<Item = (&'a RunnerName, &'a RunnerFinding)>,
+    rows: &[RunnerRow],
     known_code: Option<u8>,
 ) -> Vec<String> {
+    let mut nodes = HashMap::new();
+    for row in rows {
+        nodes.extend(row.node.as_deref().map(|node| (&row.runner, node)));
+    }
     let mut runners = GroupedRunners::default();
     let mut short_of_cpu = Vec::new();
     for (runner, finding) in findings {
@@ -20,13 +29,13 @@ pub fn runner_lines<'a>(
         {
             short_of_cpu.push((runner, remark.as_str()));
         } else if let Some(text) = text(finding, known_code) {
-            runners.add(runner, text);
+            runners.add_by_name(runner, nodes.get(runner).copied(), text);
         }
     }
     let cpu_text =
         worst_cpu_text(&Vec::from_iter(short_of_cpu.iter().map(|(_runner, text)| *text)));
     for (runner, _own_text) in short_of_cpu {
-        runners.add(runner, cpu_text.clone());
+        runners.add_by_name(runner, nodes.get(runner).copied(), cpu_text.clone());
     }
     runners.lines()
 }
@@ -53,11 +62,12 @@ fn worst_cpu_text(sentences: &[&str]) -> String {
 pub fn line_of_finding<'a>(
     finding: &RunnerFinding,
     all: impl Iterator<Item = (&'a RunnerName, &'a RunnerFinding)>,
+    rows: &[RunnerRow],
     known_code: Option<u8>,
 ) -> Option<String> {
     let own_text = text(finding, known_code);
     let alike = all.filter(|(_runner, other)| text(other, known_code) == own_text);
-    runner_lines(alike, known_code).pop()
+    runner_lines(alike, rows, known_code).pop()
 }
 
 fn text(finding: &RunnerFinding, known_code: Option<u8>) -> Option<String> {
@@ -71,6 +81,7 @@ fn text(finding: &RunnerFinding, known_code: Option<u8>) -> Option<String> {
             format!("did not start: {why}{}", advice(status))
         }
         RunnerFinding::Lost(loss) => loss_text(loss, known_code),
+        RunnerFinding::Absent { times } => absence_text(times),
         RunnerFinding::EndedByThreshold { seconds, thresholds } => {
             early_end_text(*seconds, thresholds)
         }
@@ -201,6 +212,18 @@ fn loss_text(loss: &Loss, known_code: Option<u8>) -> String {
             &format!("; teardown() {did_not}, because this runner was supposed to run it for all");
     }
     text
+}
+
+/// `did not report from 0:10 to 0:55, …`
+fn absence_text(times: &[Range<i64>]) -> String {
+    let mut texts = Vec::new();
+    for time in times {
+        texts.push(format!("from {} to {}", clock_text(time.start), clock_text(time.end)));
+    }
+    format!(
+        "did not report {}, while others did: its own node or network may have caused slow, failed or missing requests",
+        texts.join(" and ")
+    )
 }
 
 /// `ended early after 2.5 s by checks rate>0.9, which was 60.00%`

@@ -121,6 +121,7 @@ fn runner_warning(finding: &RunnerFinding) -> Option<String> {
         RunnerFinding::Shortage(shortage) if shortage.is_of_cpu() => SHORT_OF_CPU.to_owned(),
         RunnerFinding::Shortage(shortage) => format!("a runner {shortage}"),
         RunnerFinding::ClockSet(_) => "a runner's clock was set".to_owned(),
+        RunnerFinding::Absent { .. } => "a runner was cut off for a while".to_owned(),
         RunnerFinding::Unexpected
         | RunnerFinding::DidNotStart { .. }
         | RunnerFinding::Lost(_)

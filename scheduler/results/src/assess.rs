@@ -14,7 +14,7 @@ use protocol::{ExitMeaning, RunnerName, RunnerResult};
 use crate::group::results_of;
 use crate::merge::metrics_of_mixed_types;
 use crate::row::{lateness, was_aborted_because_of_another};
-use crate::runner_timing::{correct_times, findings_about_timing};
+use crate::runner_timing::{correct_times, finding_about_absences, findings_about_timing};
 use crate::scenario_rows::{idle_scenarios, scenario_rows};
 use crate::summary::unix_seconds;
 use crate::unfinished::{UnfinishedRunner, add_partial_results};
@@ -139,6 +139,11 @@ impl Assessment {
         }
         if row.has_started {
             for finding in findings_about_timing(runner) {
+                self.add_finding(&runner.name, finding);
+            }
+            if let Some(plan) = &outcome.plan
+                && let Some(finding) = finding_about_absences(runner, plan)
+            {
                 self.add_finding(&runner.name, finding);
             }
         }

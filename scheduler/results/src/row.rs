@@ -15,6 +15,9 @@ pub struct RunnerRow {
     /// None if all runners are in one cluster.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub cluster: Option<String>,
+    /// The Kubernetes node. None outside a cluster, or if it is unknown.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub node: Option<String>,
     /// None if all runners have the same script.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub script: Option<String>,
@@ -113,6 +116,7 @@ impl RunnerRow {
         let mut row = Self {
             runner: runner.name.clone(),
             cluster: runner.cluster.clone(),
+            node: runner.node.clone(),
             script: runner.script.clone(),
             has_started,
             offset: runner.offset().as_secs_f64() * 1e3,

@@ -1,5 +1,7 @@
 //! What the user should know about a single runner.
 
+use std::ops::Range;
+
 use model::{RunnerEnd, Status};
 use protocol::{ClockSteps, ExitMeaning, Shortage};
 
@@ -15,6 +17,10 @@ pub enum RunnerFinding {
         is_alone: bool,
     },
     Lost(Loss),
+    /// It was lost while others reported, and came back. The times are in seconds after the start.
+    Absent {
+        times: Vec<Range<i64>>,
+    },
     /// A threshold with abortOnFail stopped k6. `seconds` and the thresholds' values are None if many runners ended so.
     EndedByThreshold {
         seconds: Option<f64>,
@@ -111,7 +117,10 @@ impl RunnerFinding {
             | Self::TypeOfThresholdUnknown { .. }
             | Self::MistakenForTrend(_) => Severity::Failure(ExitReason::ThresholdFailed),
             Self::ClockSet(steps) if steps.largest_at_second < 0 => Severity::Note,
-            Self::Shortage(_) | Self::Overloaded { .. } | Self::ClockSet(_) => Severity::Warning,
+            Self::Absent { .. }
+            | Self::Shortage(_)
+            | Self::Overloaded { .. }
+            | Self::ClockSet(_) => Severity::Warning,
             Self::Unfinished { .. }
             | Self::TypesUnknown { .. }
             | Self::LoggedError(_)

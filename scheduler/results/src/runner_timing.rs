@@ -2,7 +2,7 @@
 
 use chrono::TimeDelta;
 use model::Runner;
-use protocol::RunnerResult;
+use protocol::{Plan, RunnerResult};
 
 use crate::RunnerFinding;
 
@@ -24,6 +24,20 @@ pub fn findings_about_timing(runner: &Runner) -> Vec<RunnerFinding> {
         findings.push(RunnerFinding::ManySeries);
     }
     findings
+}
+
+/// None unless the runner was lost for a part of the test, and came back.
+pub fn finding_about_absences(runner: &Runner, plan: &Plan) -> Option<RunnerFinding> {
+    let start_by_its_clock = plan.start_at + runner.clock_ahead.unwrap_or_default();
+    let mut times = Vec::new();
+    for absence in &runner.absences {
+        let from = (absence.start - start_by_its_clock).num_seconds();
+        let to = (absence.end - start_by_its_clock).num_seconds();
+        if to > 0 {
+            times.push(from.max(0)..to);
+        }
+    }
+    (!times.is_empty()).then_some(RunnerFinding::Absent { times })
 }
 
 /// Corrects the result of a runner that took another moment for the start time, because its clock is `ahead`.

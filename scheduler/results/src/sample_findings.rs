@@ -121,6 +121,7 @@ fn of_runner() -> Vec<(RunnerFinding, Severity)> {
         (RunnerFinding::Shortage(Shortage::NoCpuLeft), Warning),
         (RunnerFinding::Shortage(Shortage::Memory), Warning),
         (RunnerFinding::Overloaded { lag_seconds: 3 }, Warning),
+        (RunnerFinding::Absent { times: vec![10..55, 70..110] }, Warning),
         (clock_set(0), Warning),
         (clock_set(-1), Note),
         (RunnerFinding::Unfinished { has_partial_result: true }, Note),

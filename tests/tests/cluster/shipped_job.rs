@@ -92,7 +92,9 @@ fn the_job_of_0_1_runs_again() {
     }
     let status = job.scheduler(&["status"]).ends_with(0);
     assert!(
-        status.contains("main: start time") && status.contains("6 runners: finished"),
+        status.contains("main: start time")
+            && status.contains("6 runners on ")
+            && status.contains(": finished"),
         "{status}"
     );
     job.scheduler(&["abort", "--why", "the end"]).ends_with(0);

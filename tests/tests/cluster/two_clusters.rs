@@ -54,7 +54,7 @@ fn two_clusters_make_one_load_with_one_result() {
     assert!(page.contains("of eu, us"), "{page}");
 
     let status = clusters.command(&["status", "--job", "load"]).ends_with(0);
-    assert!(status.contains("3 runners: finished"), "{status}");
+    assert!(status.contains("3 runners on ") && status.contains(": finished"), "{status}");
     // A second call shows the result again.
     let again = ["start", "--wait", "--output", "json", "--job", "load"];
     let again = summary(&clusters.command(&again).ends_with(0));

@@ -2,6 +2,7 @@
 //!
 //! A trial runs the test with part of the script's load. A load *holds* if the target sustains it.
 
+use model::name_with_node;
 use program::units::{duration_text, number_text};
 use results::search::{
     Answer, Bound, Ending, Failing, Failure, LoadUnit, MissingRunner, Search, TargetShortage,
@@ -231,8 +232,8 @@ fn reason_text(verdict: &Verdict) -> String {
         Verdict::Holds | Verdict::NoLoad => String::new(),
         Verdict::Fails(failure) => failure_text(failure),
         Verdict::RunnersTooWeak(Weakness::Shortage(shortage)) => format!("a runner {shortage}"),
-        Verdict::RunnersTooWeak(Weakness::Loss(MissingRunner::Lost { runner, status })) => {
-            format!("a runner was lost ({runner}: {status})")
+        Verdict::RunnersTooWeak(Weakness::Loss(MissingRunner::Lost { runner, node, status })) => {
+            format!("a runner was lost ({}: {status})", name_with_node(runner, node.as_deref()))
         }
         Verdict::RunnersTooWeak(Weakness::Loss(MissingRunner::NotStarted { started, wanted })) => {
             format!("a runner was lost (only {started} of {wanted} runners started)")
@@ -258,7 +259,7 @@ pub(crate) fn failure_text(failure: &Failure) -> String {
             let all = failed.iter().map(|(runner, finding)| (runner, finding));
             let first = failed.first();
             first
-                .and_then(|(_runner, finding)| line_of_finding(finding, all, None))
+                .and_then(|(_runner, finding)| line_of_finding(finding, all, &[], None))
                 .unwrap_or_default()
         }
         Failure::Share { of, share, usual } => {

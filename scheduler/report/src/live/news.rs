@@ -95,7 +95,7 @@ impl NewsDesk {
             // If no runner is left, the result follows at once.
             if is_gone && view.count_running() > 0 && self.runners.insert(runner.name.clone()) {
                 let what = if runner.status.is_lost() { "lost" } else { "failed" };
-                runners.add(&runner.name, format!("{what} ({})", runner.status));
+                runners.add(runner, format!("{what} ({})", runner.status));
             }
         }
         let second = view.elapsed.as_secs() as i64;

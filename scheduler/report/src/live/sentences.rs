@@ -142,7 +142,7 @@ fn delay(view: &LiveView) -> Option<String> {
     let mut behind = GroupedRunners::default();
     for (runner, metrics) in reporting_runners(view.outcome) {
         if Duration::from_secs(metrics.seconds.into()) + USUAL_AGE < view.elapsed {
-            behind.add(&runner.name, format!("no numbers for over {} s.", USUAL_AGE.as_secs()));
+            behind.add(runner, format!("no numbers for over {} s.", USUAL_AGE.as_secs()));
         }
     }
     behind.lines().pop()

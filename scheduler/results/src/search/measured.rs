@@ -6,8 +6,8 @@ use protocol::{Attempts, ExitMeaning, Kind, Protocol, RunnerName, Shortage, exit
 use super::failures::{FailedShares, Failure};
 use crate::scenario_rows::idle_scenarios;
 use crate::{
-    EventKind, Finding, MeasuredByRunner, RunnerRow, Summary, TargetActivity, Threshold,
-    ThresholdVerdict, is_about_target,
+    EventKind, Finding, MeasuredByRunner, RunnerFinding, RunnerRow, Summary, TargetActivity,
+    Threshold, ThresholdVerdict, is_about_target,
 };
 
 /// If k6 uses more than this share of the CPU time, a CPU shortage is blamed on the load, not on other programs.
@@ -93,7 +93,7 @@ pub enum TargetShortage {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum MissingRunner {
     /// The runner was killed or lost. `status`: the status text for the user.
-    Lost { runner: RunnerName, status: String },
+    Lost { runner: RunnerName, node: Option<String>, status: String },
     /// A runner ended its load early, because k6 could not keep up with its own samples.
     Overloaded,
     /// Some runners never started. With `--min-runners`, a trial may begin without them.
@@ -354,7 +354,15 @@ fn first_missing_runner(summary: &Summary) -> Option<MissingRunner> {
     if let Some(lost) = summary.runners.iter().find(|row| is_lost(row)) {
         return Some(MissingRunner::Lost {
             runner: lost.runner.clone(),
+            node: lost.node.clone(),
             status: lost.status.clone(),
+        });
+    }
+    if let Some(absent) = summary.runners.iter().find(|row| was_absent(row, summary)) {
+        return Some(MissingRunner::Lost {
+            runner: absent.runner.clone(),
+            node: absent.node.clone(),
+            status: "did not report for a while".to_owned(),
         });
     }
     let Summary { started, wanted, .. } = *summary;
@@ -363,6 +371,12 @@ fn first_missing_runner(summary: &Summary) -> Option<MissingRunner> {
     } else {
         None
     }
+}
+
+fn was_absent(row: &RunnerRow, summary: &Summary) -> bool {
+    summary.findings.iter().any(|finding| {
+        matches!(finding, Finding::Runner(name, RunnerFinding::Absent { .. }) if *name == row.runner)
+    })
 }
 
 fn is_lost(row: &RunnerRow) -> bool {
