@@ -1,25 +1,16 @@
 //! Starts k6 paused, and waits for it to exit. In between, the agent talks to k6 through its REST API.
 
-mod added_thresholds;
 pub mod api;
-pub mod archive;
 pub mod arguments;
-mod errors_in_log;
 pub mod flags;
 pub mod go_runtime;
-mod k6_terminal;
 pub mod known_metrics;
 mod log;
-mod log_entry;
 pub mod named_files;
-mod number_uses;
 pub mod own_metrics;
 pub mod results;
-mod sample_rows;
-mod sample_times;
 pub mod samples;
-pub mod script_facts;
-pub mod script_thresholds;
+pub mod script;
 pub mod whole_test;
 
 use std::collections::BTreeMap;
@@ -41,8 +32,9 @@ use tokio::task::JoinHandle;
 use tokio::time::timeout;
 
 pub use api::Api;
-use errors_in_log::{ErrorsInLog, NewestErrors};
 use log::StdoutReader;
+use log::errors_in_log::{ErrorsInLog, NewestErrors};
+use log::k6_terminal;
 
 use crate::clock::ResumedAt;
 use named_files::value_with_name;

@@ -5,24 +5,13 @@
 //! publishes messages there, such as the start plan with the start time. The runner publishes its status report, which
 //! shows what it is doing, and finally its result.
 
-mod abort_on_fail;
-mod call_handle_summary;
-mod end_of_load;
-mod follow_load;
-mod get_ready;
-mod hung_k6;
-mod joined_load;
-mod last_report;
+mod after_load;
+mod before_load;
+mod during_load;
 mod load_test;
 mod metric_kinds;
-mod overload;
 mod read_messages;
-mod run_setup;
-mod run_teardown;
-mod single_runner;
 mod stop;
-mod summary_of_setup;
-mod wait_for_start;
 
 use std::cell::{Cell, RefCell};
 use std::convert::Infallible;
@@ -46,10 +35,10 @@ use crate::k6::known_metrics::KnownMetrics;
 use crate::k6::samples::Samples;
 use crate::k6::{Api, Group};
 use crate::reporter::Reporter;
+use after_load::run_teardown::Teardown;
+use before_load::single_runner::wait_for_start_time;
 use load_test::LoadTest;
 use read_messages::{read_messages, wait_for_error};
-use run_teardown::Teardown;
-use single_runner::wait_for_start_time;
 
 /// How often to ask k6 for its status before the test.
 const POLL_INTERVAL_BEFORE_TEST: Duration = Duration::from_millis(100);

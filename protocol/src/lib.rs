@@ -11,60 +11,53 @@
 //! Users' images may contain older agents, which also read and write these documents. So each new field must be
 //! optional, with a default that is correct for documents from those agents. `old_agents.rs` lists what they lack.
 
-mod added_threshold;
-mod built_in_metrics;
-pub mod clean;
-mod clock_steps;
-mod condition;
-pub mod error_message;
 pub mod exit;
-mod highlights;
-mod latency_histogram;
-mod live_metrics;
+mod live;
 mod load_part;
-mod logged_errors;
 pub mod measurements;
 mod names;
-mod old_agents;
 mod plan;
-mod protocol_counts;
-mod repeated_number;
 mod report;
-mod script_summary;
-mod shortage;
+mod script_errors;
 mod stage_settings;
 pub mod store;
-mod timeline;
+mod thresholds;
 
-pub use added_threshold::{AddedThreshold, SCRIPT_EXCEPTIONS, tag_list, tags_of_metric};
-pub use built_in_metrics::{BUILT_IN_METRICS, built_in_kind};
-pub use clock_steps::ClockSteps;
-pub use condition::{Condition, has_failed};
 pub use exit::ExitMeaning;
-pub use highlights::{
+pub use live::highlights::{
     Highlights, MOST_HIGHLIGHTED_REQUESTS, NEWEST_PROBLEMS, Problem, ProblemSource,
 };
-pub use latency_histogram::LatencyHistogram;
-pub use live_metrics::{LiveMetrics, OTHERS, take_unimportant_names};
-pub use load_part::LoadPart;
-pub use logged_errors::{
-    ErrorCounter, ErrorSource, LoggedError, LoggedErrors, MOST_ERRORS_OF_RUNNER,
+pub use live::latency_histogram::LatencyHistogram;
+pub use live::live_metrics::{LiveMetrics, OTHERS, take_unimportant_names};
+pub use live::protocol_counts::{
+    Attempts, Protocol, ProtocolCounts, WEBSOCKET_METHOD, duration_metric,
 };
+pub use live::timeline::{FEW_NAMES, Interval, Timeline};
+pub use load_part::LoadPart;
 pub use measurements::{Check, Kind, Metric, RunnerResult, checks, keep_worst_checks, percent_of};
 pub use names::{RunnerName, StageName};
-pub use old_agents::Feature;
 pub use plan::{LatePolicy, LiveReports, MAX_OFFSET, Offsets, Plan, SharedSetup, WrongClock};
-pub use protocol_counts::{Attempts, Protocol, ProtocolCounts, WEBSOCKET_METHOD, duration_metric};
-pub use repeated_number::RepeatedNumber;
+pub use report::clean;
+pub use report::clock_steps::ClockSteps;
+pub use report::old_agents::Feature;
+pub use report::repeated_number::RepeatedNumber;
+pub use report::script_summary::{Content, ScriptSummary};
+pub use report::shortage::Shortage;
 pub use report::{
     MANY_TIME_SERIES, MOST_RUNNERS_FOR_EACH_SECOND, OVERLOADED_FROM_LAG, Phase, RENEW_EVERY,
     Report, ScaledLoad, Start, report_interval_during_load,
 };
-pub use script_summary::{Content, ScriptSummary};
-pub use shortage::Shortage;
+pub use script_errors::error_message;
+pub use script_errors::logged_errors::{
+    ErrorCounter, ErrorSource, LoggedError, LoggedErrors, MOST_ERRORS_OF_RUNNER,
+};
 pub use stage_settings::{LOAD_VARIABLE, SKIP_VARIABLE, StageSettings, WARM_UP_VARIABLE};
 pub use store::{Message, Published, RunMessage, Store, StoreError};
-pub use timeline::{FEW_NAMES, Interval, Timeline};
+pub use thresholds::added_threshold::{
+    AddedThreshold, SCRIPT_EXCEPTIONS, tag_list, tags_of_metric,
+};
+pub use thresholds::built_in_metrics::{BUILT_IN_METRICS, built_in_kind};
+pub use thresholds::condition::{Condition, has_failed};
 
 use chrono::{DateTime, Datelike, Utc};
 

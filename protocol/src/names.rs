@@ -6,7 +6,7 @@ use std::ops::Deref;
 
 use serde::{Deserialize, Serialize};
 
-use crate::clean::clean_text;
+use crate::report::clean::clean_text;
 
 /// The maximum length of an object's name in Kubernetes.
 const MAX_NAME_LENGTH: usize = 253;

@@ -1,15 +1,22 @@
 //! A runner's status report: whether it is ready, how the test is going, and at the end its result. The agent, which
 //! runs k6 in the runner, writes it to a Lease or a file. The scheduler reads it.
 
+pub mod clean;
+pub mod clock_steps;
+pub mod old_agents;
+pub mod repeated_number;
+pub mod script_summary;
+pub mod shortage;
+
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use chrono::{DateTime, Utc};
 use serde::{Deserialize, Serialize};
 
-use crate::clean::{clean_count, clean_texts, first_clean_line};
 use crate::load_part::LARGEST_DENOMINATOR;
 use crate::measurements::{Arrivals, RampFoot, UnevenSplit, deflate, inflate};
+use crate::report::clean::{clean_count, clean_texts, first_clean_line};
 use crate::store::{MOST_PARTS, decode};
 use crate::{
     ClockSteps, Highlights, Interval, LoadPart, MAX_OFFSET, Plan, RepeatedNumber, RunnerName,

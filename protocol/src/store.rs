@@ -22,8 +22,8 @@ use tokio::sync::watch;
 use kubernetes::connection::certificate_out_of_date;
 pub use messages::{Entries, Message, Published, RunMessage};
 
-use crate::clean::clean_text;
 use crate::measurements::{deflate, inflate};
+use crate::report::clean::clean_text;
 use crate::{Report, RunnerName, StageName, VERSION};
 
 /// How long a runner that knows its start time waits at most after an error before it reads messages again.

@@ -15,8 +15,8 @@ use protocol::{LoadPart, WARM_UP};
 use serde_json::Value;
 
 use super::named_files::value_with_name;
-use super::script_facts::is_older_than;
-use super::script_thresholds::selections;
+use super::script::script_facts::is_older_than;
+use super::script::script_thresholds::selections;
 use crate::agent_options::{RunOptions, Setup, Variables};
 
 /// The part of the script's load that a runner generates, if not all of it.

@@ -17,7 +17,7 @@ use protocol::{BUILT_IN_METRICS, Kind};
 use serde::Deserialize;
 use serde_json::{Deserializer, Value, json};
 
-use super::archive::{Archive, command_for_module};
+use super::script::archive::{Archive, command_for_module};
 
 /// A JavaScript module that imports the script, and finds a metric's type by declaring it again with each type: k6
 /// accepts only the same one. It reports the types by throwing an error that k6 logs.

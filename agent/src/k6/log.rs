@@ -3,10 +3,14 @@
 //! k6's output is copied unchanged, except for the progress that k6 prints while it is paused. Without the agent, k6
 //! would not be paused, and the user would not see that progress.
 
+pub mod errors_in_log;
+pub mod k6_terminal;
+pub mod log_entry;
+
 use program::terminal_text::{begins_progress, is_progress, plain_text, without_going_back};
 use tokio::io::{AsyncBufReadExt, AsyncRead, AsyncWrite, AsyncWriteExt, BufReader, BufWriter};
 
-use super::errors_in_log::ErrorsInLog;
+use super::log::errors_in_log::ErrorsInLog;
 use crate::clock::ResumedAt;
 
 /// What k6 prints while it lingers, without a line break. It waits for the agent, and not for the user.

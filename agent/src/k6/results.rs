@@ -11,7 +11,7 @@ use tracing::warn;
 
 use super::arguments::chosen_trend_stats;
 use super::known_metrics::KnownMetrics;
-use super::script_thresholds::{Threshold, selections};
+use super::script::script_thresholds::{Threshold, selections};
 use crate::metrics::{
     MetricTotals, Metrics, Selection, TestTime, complete_judged_scenarios, order_judged_groups,
 };

@@ -7,6 +7,9 @@
 //! environment variables, which the script could see. k6's outputs for OpenTelemetry and Prometheus need less CPU, but
 //! report latencies only as ranges.
 
+pub mod sample_rows;
+pub mod sample_times;
+
 use std::cell::RefCell;
 use std::fs::{self, File, Permissions};
 use std::io::{self, ErrorKind, Read};
@@ -24,10 +27,10 @@ use nix::unistd::mkfifo;
 use tokio::time::Instant;
 use tracing::warn;
 
-use super::errors_in_log::NewestErrors;
-use super::sample_rows::RowReader;
-use super::sample_times::SampleTimes;
-use super::script_facts::is_older_than;
+use super::log::errors_in_log::NewestErrors;
+use super::samples::sample_rows::RowReader;
+use super::samples::sample_times::SampleTimes;
+use super::script::script_facts::is_older_than;
 use crate::clock::{steady_now, sum_of_steps};
 use crate::lock;
 use crate::metrics::Metrics;

@@ -14,8 +14,8 @@ use serde_json::json;
 use tokio::process::Command;
 use tokio::time::timeout;
 
-use super::archive::{Archive, command_for_module, literal};
-use super::log_entry::logged_message;
+use super::log::log_entry::logged_message;
+use super::script::archive::{Archive, command_for_module, literal};
 use crate::agent_options::Variables;
 
 /// The JavaScript module that k6 runs in place of the script. It calls the script's handleSummary(), and prints the

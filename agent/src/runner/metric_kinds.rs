@@ -11,7 +11,7 @@ use tracing::warn;
 
 use super::{POLL_INTERVAL_DURING_TEST, Runner};
 use crate::k6::known_metrics::{command_for_kinds, kinds_in_log};
-use crate::k6::script_thresholds::selections;
+use crate::k6::script::script_thresholds::selections;
 
 const POLL_INTERVAL_FOR_LAST_SAMPLES: Duration = Duration::from_millis(5);
 

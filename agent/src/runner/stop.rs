@@ -9,7 +9,7 @@ use program::Signals;
 use tokio::time::sleep;
 
 use super::Runner;
-use super::run_teardown::OTHERS_STOP_WITHIN;
+use super::after_load::run_teardown::OTHERS_STOP_WITHIN;
 use crate::agent_options::Setup;
 use crate::end::EndReason;
 use crate::k6::api::is_load_over;

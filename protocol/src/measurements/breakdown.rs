@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 
 use super::{Kind, Metric, RunnerResult};
-use crate::clean::{clean_count, clean_map, clean_number, clean_text};
+use crate::report::clean::{clean_count, clean_map, clean_number, clean_text};
 use crate::{Attempts, OTHERS, Protocol};
 
 /// What k6 puts before each name in the path of a group.

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::clean::{clean_count, clean_texts};
+use crate::report::clean::{clean_count, clean_texts};
 
 /// How many variable names are kept when a result is read. A forged result could contain any number of them.
 const MOST_VARIABLES: usize = 50;

@@ -11,7 +11,7 @@ use anyhow::{Result, ensure};
 use serde_json::{Map, Value};
 
 use super::{Breakdown, GroupSums, Metric, RequestSums, RunnerResult, Scenario};
-use crate::clean::{
+use crate::report::clean::{
     clean_count, clean_map, clean_metric_name, clean_names, clean_number, clean_text, clean_texts,
     is_statistic_of_trend,
 };

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use super::{Kind, RunnerResult, is_zero};
-use crate::clean::{clean_count, clean_number};
+use crate::report::clean::{clean_count, clean_number};
 
 /// Scenarios by name.
 pub type Scenarios = BTreeMap<String, Scenario>;

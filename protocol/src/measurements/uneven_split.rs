@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use super::executor::Executor;
 use super::{ScenarioLoad, ScriptLoad};
 use crate::RepeatedNumber;
-use crate::clean::{clean_count, first_clean_line};
+use crate::report::clean::{clean_count, first_clean_line};
 
 /// How many different shares are reported.
 const MOST_SHARES: usize = 8;

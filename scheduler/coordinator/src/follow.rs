@@ -11,10 +11,10 @@ use program::units::counted;
 use program::warn_once;
 use protocol::{ExitMeaning, Message, Phase, RunMessage, RunnerName};
 
-use crate::interleave::line_about_offsets;
+use crate::early_warnings::memory_notes;
+use crate::start::interleave::line_about_offsets;
 use crate::{
-    Activity, Backend, ConditionTimer, Others, Run, WaitFor, machine_now, memory_notes, progress,
-    setup_turns,
+    Activity, Backend, ConditionTimer, Others, Run, WaitFor, machine_now, progress, setup_turns,
 };
 
 /// How often to print a new progress line if the output goes to a log instead of a terminal.

@@ -1,37 +1,25 @@
 //! Starts one stage of a run: a warm-up or the main test, for which each runner starts k6 once. Stages are unrelated to
 //! k6's option `stages`.
 //!
-//! 1. `wait_for_quorum` polls the runners until `quorum` finds that enough are ready.
-//! 2. `start_time` chooses the start time, by the runners' clocks.
-//! 3. `publish` publishes it in the start plan, once.
-//! 4. `follow` follows the runners until they end.
+//! 1. `start` polls the runners until enough are ready, chooses the start time by their `clocks`, and publishes it in
+//!    the start plan, once. Before that, `early_warnings` says what the user must know.
+//! 2. `follow` follows the runners until they end.
 //!
 //! A [`Backend`] hides where the runners are.
 
 mod absences;
 mod backend;
+mod clocks;
+mod early_warnings;
 mod follow;
 mod handle_summary;
-mod interleave;
-mod machine_time;
-mod memory_notes;
 mod poll_runners;
 pub mod progress;
-mod publish;
-mod quorum;
-mod repeated_numbers;
-mod runner_slots;
-mod runners_time;
-mod settings_check;
-mod setup_time;
 mod setup_turns;
 #[cfg(test)]
 mod simulation;
-mod split_warnings;
 mod stage_options;
-mod start_time;
-mod wait_for_quorum;
-mod wrong_clocks;
+mod start;
 
 use std::rc::Rc;
 use std::time::Duration;
@@ -46,15 +34,15 @@ use screen::Progress;
 use tokio::time::{Instant, timeout};
 
 use absences::Absences;
-use runner_slots::RunnerSlots;
-use runners_time::RunnersTime;
+use clocks::runners_time::RunnersTime;
 #[cfg(test)]
 use simulation::SilentProgress as Progress;
+use start::runner_slots::RunnerSlots;
 
 pub use backend::{Backend, Messages, Publishing, Snapshot};
-pub use machine_time::machine_now;
-pub use quorum::Quorum;
+pub use clocks::machine_time::machine_now;
 pub use stage_options::{Others, StageOptions};
+pub use start::quorum::Quorum;
 
 /// The reason that the runners get when a signal stops this program.
 pub const STOPPED_BY_SIGNAL: &str = "tminus was stopped";

@@ -8,7 +8,7 @@ use protocol::RunMessage;
 use tokio::time::{Instant, sleep};
 use tracing::info;
 
-use crate::runners_time::LONGEST_WRITE;
+use crate::clocks::runners_time::LONGEST_WRITE;
 use crate::{Backend, POLL_EVERY, Run, STOPPED_BY_SIGNAL, STOPPED_WITHIN, machine_now};
 
 /// If waiting for `POLL_EVERY` takes longer than this, this process was suspended, for example on a sleeping laptop.

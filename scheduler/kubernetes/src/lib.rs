@@ -4,28 +4,24 @@
 //! - [`jobs`] watches them, and is the coordinator's backend.
 //! - [`observe`] records what the target's pods do.
 
+mod access;
 mod cluster_options;
-mod context_config;
 pub mod job_objects;
 mod job_options;
 pub mod jobs;
 mod known_pods;
-mod kubeconfig;
-mod login;
 pub mod manifest;
 pub mod observe;
-mod observe_options;
-mod proxy;
 mod quantity;
 mod reports;
 mod runner_status;
 mod running_jobs;
 mod watched_job;
 
+pub use access::login::client;
 pub use cluster_options::{ClusterOptions, ClustersOptions, JobAddress, RunnerCounts};
 pub use job_options::{JobOptions, Resource, parse_resource};
-pub use login::client;
-pub use observe_options::{ObserveOptions, PodSelection, ServicePort, is_kubernetes_name};
+pub use observe::observe_options::{ObserveOptions, PodSelection, ServicePort, is_kubernetes_name};
 pub use quantity::{multiply, parse_quantity};
 pub use running_jobs::running_jobs;
 pub use watched_job::{WatchedJob, abort, end_unstarted_job, stored_rules};

@@ -3,38 +3,12 @@
 //! The user provides a manifest with a Job, or only a script, for which this module creates a Job. Either way, the Job
 //! is then changed so that its pods start tminus-agent, which starts k6.
 
-mod agent_in_pods;
-mod agents;
-mod apply_rbac;
-mod choice;
-mod cloud_output;
-mod create_objects;
-mod duplicates;
-mod exported_job;
-mod field_owners;
-mod for_clusters;
+mod apply;
+mod changes;
+mod input;
+mod k6_outputs;
 mod lists;
-mod mistaken_file;
-mod objects;
-mod old_job;
-mod overrides;
-mod package;
-mod placeholder;
-mod pod_changes;
-mod prepare;
-mod printed;
-mod pull_secrets;
-mod rbac;
-mod read;
-mod resources;
-pub mod script;
-mod stage_containers;
-mod test_run;
-mod token;
-mod upload;
-mod variables;
-mod warm_up_container;
-mod written_files;
+mod shipping;
 
 use std::fs;
 use std::path::PathBuf;
@@ -45,13 +19,16 @@ use protocol::StageName;
 use rand::distr::{Alphanumeric, SampleString};
 use serde_json::{Value, json};
 
-pub use package::Package;
-pub use pod_changes::PodChanges;
-pub use rbac::{AGENT_ACCOUNT, is_rbac, is_role_of_older_version, namespace_with_rbac};
+pub use apply::rbac::{AGENT_ACCOUNT, is_rbac, is_role_of_older_version, namespace_with_rbac};
+pub use changes::pod_changes::PodChanges;
+pub use input::script;
+pub use shipping::package::Package;
 
 use model::{Error, check};
 
 use crate::{JobOptions, job_objects};
+use changes::resources;
+use input::read;
 
 /// The objects to create for a load test.
 #[derive(Clone)]

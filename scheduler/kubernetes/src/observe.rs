@@ -4,6 +4,7 @@
 //! history, so its answers are read after the test. If any of this fails, the result gets a note, and the test goes on.
 
 mod follow_pods;
+pub mod observe_options;
 mod pod_metrics;
 mod pod_record;
 mod prometheus;

@@ -1,6 +1,15 @@
 //! The content of a report on a run or a `--find-limit` search, independent of its format. The HTML report shows all
 //! of it. The log (the text on the terminal) and the Markdown summary show the most important parts.
 
+pub mod errors;
+pub mod facts;
+pub mod key_metrics;
+pub mod run_document;
+pub mod search_document;
+pub mod tables;
+pub mod target_table;
+pub mod threshold_limits;
+
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
@@ -8,9 +17,9 @@ use maud::Markup;
 use results::{RequestRow, Verdict};
 use screen::LongNames;
 
-use crate::facts::Fact;
-use crate::key_metrics::KeyMetric;
-use crate::marks::{FAILED, NOTE, PASSED, UNDECIDED};
+use crate::document::facts::Fact;
+use crate::document::key_metrics::KeyMetric;
+use crate::wording::marks::{FAILED, NOTE, PASSED, UNDECIDED};
 
 pub struct Document {
     /// The name of the test.

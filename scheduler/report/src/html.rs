@@ -1,5 +1,6 @@
 //! The HTML report. It uses no JavaScript and loads only its stylesheet, so that build servers can display it.
 
+pub mod axes;
 pub(crate) mod charts;
 mod frame;
 pub(crate) mod history_page;
@@ -12,10 +13,10 @@ use maud::{Markup, html};
 
 pub use frame::{PAGE_RENEWED_EVERY, STYLES, STYLES_FILE, page};
 
+use crate::document::facts::Fact;
+use crate::document::key_metrics::KeyMetric;
 use crate::document::{Document, EVENTS_TITLE, Line, Part, Row, TARGET_TITLE, Table, VerdictKind};
-use crate::facts::Fact;
-use crate::key_metrics::KeyMetric;
-use crate::marks::FAILED;
+use crate::wording::marks::FAILED;
 
 /// A longer cell is a text, which may take several lines.
 const LONGEST_VALUE: usize = 24;
@@ -158,7 +159,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::run_document::document;
+    use crate::document::run_document::document;
 
     /// The top of a page, with a line for each element.
     fn header(page: &str) -> String {

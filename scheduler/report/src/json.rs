@@ -1,15 +1,17 @@
 //! The result as JSON, in the format of k6's `--summary-export`, so that the same programs can read it. Additional
 //! fields are under the key `tminus`.
 
+pub mod target_json;
+
 use protocol::{Interval, Kind, Timeline};
 use results::{Group, MergedResult, RequestRow, Summary, TREND_STATISTICS, Threshold};
 use serde_json::{Map, Value, json};
 
-use crate::event_lines::event_sentence;
-use crate::findings::{complete_problems, notes};
-use crate::key_metrics::{KeyMetric, key_metrics};
-use crate::target_json::target_fields;
-use crate::verdict::verdict;
+use crate::document::key_metrics::{KeyMetric, key_metrics};
+use crate::json::target_json::target_fields;
+use crate::wording::event_lines::event_sentence;
+use crate::wording::findings::{complete_problems, notes};
+use crate::wording::verdict::verdict;
 
 pub fn render(summary: &Summary) -> Value {
     json!({

@@ -3,24 +3,28 @@
 //!
 //! The names must never change, because build servers track tests by name.
 
+pub mod junit_file;
+
 use std::time::Duration;
 
 use protocol::checks;
 use quick_junit::SerializeError;
 use results::{Finding, Summary, ThresholdVerdict};
 
-use crate::errors;
-use crate::facts::{Fact, facts};
-use crate::findings::complete_problems;
-use crate::junit_file::CaseStatus::{Failed, Passed, Warning};
-use crate::junit_file::{self, Case, Suite};
-use crate::key_metrics::{KeyMetric, key_metrics};
-use crate::obstacle_text::target_note_text;
-use crate::runners_line::runners_line_with_stage;
-use crate::target_lines::target_warning;
-use crate::values::{compared_value_text, comparison_text, measured_text, missing_runners_text};
-use crate::verdict::verdict;
-use crate::warnings::{old_result_text, warning_text};
+use crate::document::errors;
+use crate::document::facts::{Fact, facts};
+use crate::document::key_metrics::{KeyMetric, key_metrics};
+use crate::junit::junit_file::CaseStatus::{Failed, Passed, Warning};
+use crate::junit::junit_file::{Case, Suite};
+use crate::wording::findings::complete_problems;
+use crate::wording::obstacle_text::target_note_text;
+use crate::wording::runners_line::runners_line_with_stage;
+use crate::wording::target_lines::target_warning;
+use crate::wording::values::{
+    compared_value_text, comparison_text, measured_text, missing_runners_text,
+};
+use crate::wording::verdict::verdict;
+use crate::wording::warnings::{old_result_text, warning_text};
 
 pub fn render(summary: &Summary) -> Result<String, SerializeError> {
     junit_file::render(&summary.test_name, &suites(summary))

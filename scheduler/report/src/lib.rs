@@ -8,49 +8,19 @@
 pub mod html;
 pub mod json;
 pub mod junit;
-mod junit_file;
 pub mod limit;
 pub mod live;
 pub mod markdown;
 pub mod text;
 
-// The format-neutral content, and how it is built for a run and for a search.
+// Their content.
 mod document;
-pub mod run_document;
-mod search_document;
+mod wording;
 
-// The building blocks of that content.
-mod axes;
-mod errors;
-mod event_lines;
-mod facts;
-pub mod findings;
-mod key_metrics;
-mod marks;
-mod obstacle_text;
-pub mod request_names;
-mod runner_text;
-mod runners_line;
+mod command;
+mod files;
 #[cfg(test)]
 mod sample_shop;
-mod stretches;
-mod tables;
-mod target_json;
-mod target_lines;
-mod target_table;
-mod threshold_limits;
-mod values;
-mod verdict;
-mod warnings;
-
-// The directory with the files of a result.
-mod earlier_results;
-mod result_files;
-// The result of a command that starts k6, such as `make load`.
-pub mod command_result;
-pub mod test_of_command;
-// What the script's handleSummary() returns.
-mod script_files;
 
 use std::path::{Path, PathBuf};
 
@@ -62,14 +32,18 @@ use screen::Stream;
 use serde_json::Value;
 use tracing::warn;
 
+use files::result_files;
 use text::MetricForm;
 
-pub use earlier_results::remove_earlier_results;
+pub use command::{command_result, test_of_command};
+pub use document::run_document;
+pub use files::earlier_results::remove_earlier_results;
+pub use files::result_files::{HTML_REPORT_FILE, remove_old, write_live, write_trial};
+pub use files::script_files::show_script_summary;
 pub use html::PAGE_RENEWED_EVERY;
-pub use obstacle_text::target_note_text;
-pub use result_files::{HTML_REPORT_FILE, remove_old, write_live, write_trial};
-pub use script_files::show_script_summary;
-pub use verdict::verdict;
+pub use wording::obstacle_text::target_note_text;
+pub use wording::verdict::verdict;
+pub use wording::{findings, request_names};
 
 /// Writes the files of a result, and returns the path of the HTML report. Does nothing without a `directory`.
 pub fn write_result(summary: &Summary, directory: Option<&OutputDirectory>) -> Option<PathBuf> {

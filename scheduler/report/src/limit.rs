@@ -15,8 +15,8 @@ use program::warn_once;
 use results::OutputDirectory;
 use results::search::Search;
 
-use super::result_files;
-use crate::search_document::document;
+use super::files::result_files;
+use crate::document::search_document::document;
 
 /// Writes the result files, which have the same names as those of a normal test. During the search, they contain what
 /// is known so far.

@@ -2,9 +2,9 @@
 
 use protocol::error_message::without_body;
 
+use crate::document::facts::Fact;
+use crate::document::key_metrics::KeyMetric;
 use crate::document::{Document, EVENTS_TITLE, Line, Part, Row, TARGET_TITLE, Table, shown_count};
-use crate::facts::Fact;
-use crate::key_metrics::KeyMetric;
 
 /// The maximum number of table rows.
 const MOST_ROWS: usize = 12;
@@ -199,7 +199,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::run_document::document;
+    use crate::document::run_document::document;
 
     /// As GitHub does it.
     fn html(markdown: &str) -> String {

@@ -12,14 +12,15 @@ use program::units::{counted, duration_text, short_duration_text};
 use results::Summary;
 use screen::{Line, Tone, Window, sentence};
 
+use crate::document::errors;
+use crate::document::run_document::document;
+use crate::document::tables;
+use crate::document::tables::load_parts;
 use crate::document::{
     Document, EVENTS_TITLE, TARGET_TITLE, Table, Target, VerdictKind, shown_count,
 };
-use crate::errors;
-use crate::marks::{mark_prefix, tone_of_mark};
-use crate::run_document::document;
-use crate::runners_line::{runners_line, runners_line_with_stage};
-use crate::tables::{self, load_parts};
+use crate::wording::marks::{mark_prefix, tone_of_mark};
+use crate::wording::runners_line::{runners_line, runners_line_with_stage};
 use table_lines::table_lines;
 
 /// The log shows at most this many problems, and at most this many notes.

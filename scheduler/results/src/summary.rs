@@ -1,6 +1,7 @@
 //! Evaluates a test stage (a warm-up or the main test), and collects everything that the reports show about it.
 
 mod by_script;
+pub mod run_metadata;
 
 use std::ops::Range;
 use std::rc::Rc;
@@ -10,14 +11,14 @@ use chrono::{DateTime, SubsecRound, Utc};
 use model::{Error, Outcome, StageKind};
 use protocol::{AddedThreshold, RunnerResult, StageName};
 
-use crate::demands::check_demands;
-use crate::doubts::doubts;
-use crate::group::{groups_by_cluster, groups_by_script};
+use crate::findings::option_checks::check_demands;
+use crate::findings::quality_checks::doubts;
+use crate::findings::unfinished::UnfinishedRunner;
 use crate::history::Baselines;
-use crate::run_metadata::unreachable_localhost;
-use crate::start_spread::{Spread, spread};
+use crate::merge::group::{groups_by_cluster, groups_by_script};
+use crate::merge::start_spread::{Spread, spread};
+use crate::summary::run_metadata::unreachable_localhost;
 use crate::thresholds::judge_own_thresholds;
-use crate::unfinished::UnfinishedRunner;
 use crate::verdict::deciding_finding;
 use crate::{
     Assessment, CompletedIterations, Difference, ExitReason, Finding, Group, MeasuredByRunner,

@@ -6,9 +6,9 @@ use model::Outcome;
 use protocol::{AddedThreshold, Condition, Kind, RunnerResult};
 use serde::Serialize;
 
-use crate::merge::{merged_value, metric_kind, metrics_with_samples};
-use crate::percentile::Estimate;
-use crate::target_threshold::check_target_threshold;
+use crate::merge::merge_metrics::{merged_value, metric_kind, metrics_with_samples};
+use crate::merge::percentile::Estimate;
+use crate::target::target_threshold::check_target_threshold;
 use crate::{Assessment, Obstacle};
 
 /// The statistics for thresholds in k6, except percentiles.

@@ -1,5 +1,7 @@
 //! The verdict: whether a stage, a run or a command passed. It is a function of the findings, and is never stored.
 
+pub mod exit_reason;
+
 use serde::{Deserialize, Serialize};
 
 use crate::search::Search;

@@ -10,10 +10,10 @@ use tracing::warn;
 use super::LoadTest;
 use crate::agent_options::RunOptions;
 use crate::end::EndReason;
-use crate::k6::archive::Archive;
 use crate::k6::arguments::with_variables;
 use crate::k6::known_metrics::{command_for_kinds, kinds_in_log};
-use crate::k6::script_thresholds::{Threshold, remove_thresholds, thresholds};
+use crate::k6::script::archive::Archive;
+use crate::k6::script::script_thresholds::{Threshold, remove_thresholds, thresholds};
 
 impl LoadTest {
     /// Finds the types of the metrics whose thresholds the agent evaluates. Fails if one of these metrics does not

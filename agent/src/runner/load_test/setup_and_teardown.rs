@@ -2,7 +2,7 @@
 
 use super::LoadTest;
 use crate::agent_options::{RunOptions, Setup};
-use crate::k6::script_facts::Script;
+use crate::k6::script::script_facts::Script;
 
 impl LoadTest {
     /// Whether k6 keeps running after the test until it gets a signal, because the agent still needs its API.

@@ -10,7 +10,7 @@ use crate::end::EndReason;
 use crate::k6::arguments::{AddedArguments, Part, with_variables};
 use crate::k6::named_files::variables_with_name;
 use crate::k6::samples::Samples;
-use crate::k6::script_thresholds::selections;
+use crate::k6::script::script_thresholds::selections;
 use crate::k6::{self, Api, Process, Start, go_runtime};
 use crate::metrics::{JudgedPart, Metrics};
 

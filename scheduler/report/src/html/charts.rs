@@ -12,8 +12,8 @@ use super::line_chart::{
     BLUE, COLOURS, Chart, GREY, LimitLine, Line, Mark, RED, Shade, VIOLET, YELLOW,
 };
 use super::target_charts::{marks, target_charts};
-use crate::threshold_limits::{LimitedMetric, is_named, limit};
-use crate::values::whole_number_text;
+use crate::document::threshold_limits::{LimitedMetric, is_named, limit};
+use crate::wording::values::whole_number_text;
 
 /// The last interval still counts as complete if the test ended at most this share of an interval too early.
 const INTERVAL_TOLERANCE: f64 = 0.1;

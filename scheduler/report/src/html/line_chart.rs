@@ -9,7 +9,7 @@ use program::units::clock_text;
 use protocol::Timeline;
 
 use super::spikes::{highest_to_scale, spikes};
-use crate::axes::{Axes, percent, ticks, time_ticks};
+use crate::html::axes::{Axes, percent, ticks, time_ticks};
 
 const AXES: Axes = Axes { top: 18.0, bottom: 140.0 };
 

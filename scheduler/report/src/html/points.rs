@@ -3,7 +3,7 @@
 use maud::{Markup, html};
 use results::history::{Level, RunStatus};
 
-use crate::axes::{Axes, percent, ticks};
+use crate::html::axes::{Axes, percent, ticks};
 
 const AXES: Axes = Axes { top: 14.0, bottom: 210.0 };
 /// How many dates are shown below the chart at most. More would overlap on a phone.

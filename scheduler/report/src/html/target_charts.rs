@@ -4,9 +4,9 @@ use protocol::Timeline;
 use results::{EventKind, Reading, Series, TargetActivity, Workload};
 
 use super::line_chart::{COLOURS, Chart, GREY, LimitLine, Line, Mark};
-use crate::target_lines::event_text;
-use crate::target_table::most_notable_first;
-use crate::values::{
+use crate::document::target_table::most_notable_first;
+use crate::wording::target_lines::event_text;
+use crate::wording::values::{
     GIBIBYTE, MEBIBYTE, cpu_text, memory_text, short_number_text, whole_number_text,
 };
 

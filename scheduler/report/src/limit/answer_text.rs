@@ -9,8 +9,8 @@ use results::search::{
     Trial, Verdict, Weakness, lightest_that_holds,
 };
 
-use crate::obstacle_text::ruled_out_text;
-use crate::runner_text::line_of_finding;
+use crate::wording::obstacle_text::ruled_out_text;
+use crate::wording::runner_text::line_of_finding;
 
 /// How many of the target's shortages a sentence names.
 const MOST_TARGET_SHORTAGES: usize = 3;

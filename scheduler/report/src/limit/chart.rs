@@ -4,7 +4,7 @@
 use maud::{Markup, html};
 
 use super::answer_text::{Mark, amount_text};
-use crate::axes::{Axes, percent, ticks};
+use crate::html::axes::{Axes, percent, ticks};
 
 const AXES: Axes = Axes { top: 14.0, bottom: 236.0 };
 /// The horizontal axis is this many times as long as needed, to leave some room to the right of the last point.

@@ -6,7 +6,8 @@ use quick_junit::SerializeError;
 use results::search::Search;
 
 use super::answer_text::{Mark, answer_mark, answer_text, load_text};
-use crate::junit_file::{self, Case, CaseStatus, Suite};
+use crate::junit::junit_file;
+use crate::junit::junit_file::{Case, CaseStatus, Suite};
 
 const SUITE: &str = "limit";
 

@@ -7,9 +7,9 @@ use screen::{Line, Tone, Window, sentence};
 use super::answer_text::{
     amount_text, answer_text, note, share_text, target_text, trial_mark, trial_text,
 };
-use crate::marks::{NOTE, mark_prefix};
-use crate::search_document::verdict_kind;
+use crate::document::search_document::verdict_kind;
 use crate::text::{marked_sentence, verdict_lines};
+use crate::wording::marks::{NOTE, mark_prefix};
 
 /// The table row for the latest trial. For the first trial, this includes the table's header.
 pub fn trial_lines(search: &Search, window: Window) -> Vec<Line> {

@@ -22,11 +22,11 @@ use super::sentences::{
     alerts, requests_text, runners_text, share_done, short_parts, shown_age, time_text, title,
 };
 use super::{LiveView, RequestTotals};
-use crate::marks::{FAILED, NOTE, mark_prefix};
-use crate::request_names::{shared_origin, without_origin};
 use crate::text::marked_sentence;
 use crate::text::over_time::{LABEL_WIDTH, p95_point, rate_point, scale_text};
-use crate::values::rounded_text;
+use crate::wording::marks::{FAILED, NOTE, mark_prefix};
+use crate::wording::request_names::{shared_origin, without_origin};
+use crate::wording::values::rounded_text;
 
 /// With less room, there is only one line.
 const FEWEST_ROWS: usize = 4;

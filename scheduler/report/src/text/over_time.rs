@@ -10,8 +10,8 @@ use protocol::{Interval, Timeline};
 use screen::fit::width;
 use screen::{Line, Point, Sparkline, Tone};
 
-use crate::marks::FAILED;
-use crate::values::rounded_text;
+use crate::wording::marks::FAILED;
+use crate::wording::values::rounded_text;
 
 /// The room for a chart's name.
 pub(crate) const LABEL_WIDTH: usize = 12;

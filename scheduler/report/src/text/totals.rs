@@ -11,7 +11,7 @@ use screen::fit::{shorten_middle, width};
 use screen::{Line, Tone, Window};
 
 use super::{MetricForm, like_k6, trends};
-use crate::key_metrics::key_metrics;
+use crate::document::key_metrics::key_metrics;
 
 pub(super) const INDENT: &str = "    ";
 /// The width of the column with the metric names.

@@ -10,9 +10,9 @@ use serde_json::Value;
 
 use super::same_plan::{is_same_plan, is_similar_or_unknown};
 use super::{TestId, saved_summary};
-use crate::run_metadata::script_files;
-use crate::scenario_rows::COMPLETE_SHARE;
+use crate::merge::scenario_rows::COMPLETE_SHARE;
 use crate::search::Search;
+use crate::summary::run_metadata::script_files;
 use crate::{Assessment, CompletedIterations, ScenarioRow};
 
 /// The largest fields in the object `tminus` of a `summary.json`. No comparison needs them.

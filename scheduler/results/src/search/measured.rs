@@ -4,7 +4,7 @@ use protocol::measurements::{Scenario, peak_rate};
 use protocol::{Attempts, ExitMeaning, Kind, Protocol, RunnerName, Shortage, exit};
 
 use super::failures::{FailedShares, Failure};
-use crate::scenario_rows::idle_scenarios;
+use crate::merge::scenario_rows::idle_scenarios;
 use crate::{
     EventKind, Finding, MeasuredByRunner, RunnerFinding, RunnerRow, Summary, TargetActivity,
     Threshold, ThresholdVerdict, is_about_target,

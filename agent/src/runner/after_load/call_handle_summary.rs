@@ -1,0 +1,232 @@
+//! Each k6 process calls the script's handleSummary() with its own metrics only. So when all runners have finished, one
+//! of them calls it again, with the metrics of all. The scheduler chooses that runner.
+//!
+//! In a long test, k6 does not call the function. If no merged metrics come either, the agent calls it with its own.
+
+use std::io::{self, Write};
+use std::time::Duration;
+
+use anyhow::Result;
+use protocol::measurements::inflate;
+use protocol::store::{DataKey, DataOf};
+use protocol::{Published, Report, RunnerResult, ScriptSummary};
+use tokio::time::timeout;
+use tracing::{info, warn};
+
+use crate::k6::arguments::with_variables;
+use crate::k6::named_files::name_in_files;
+use crate::k6::own_metrics::metrics_for_script;
+use crate::k6::whole_test::{self, SummaryOf, WholeTest};
+use crate::runner::Runner;
+
+/// How long to wait for the other runners' work after the test, such as teardown(). Without this timeout, the Job would
+/// never end if the scheduler was killed.
+const OTHERS_FINISH_TIMEOUT: Duration = Duration::from_secs(60);
+/// How long to wait for the merged metrics once the run has ended or was aborted. This leaves enough time for aborted
+/// runners to stop k6 and report their results.
+const METRICS_TIMEOUT: Duration = Duration::from_secs(60);
+/// The maximum size of the metrics of all runners, in bytes. Most are about 10 kB.
+const MAX_METRICS_BYTES: u64 = 10 << 20;
+/// How long to try to report to the scheduler that handleSummary() has finished.
+const REPORT_TIMEOUT: Duration = Duration::from_secs(20);
+
+impl Runner<'_> {
+    /// Whether this runner should call handleSummary() for the whole test: the scheduler chose it, and the script has
+    /// such a function or the user wants `--summary-export`. Call this after k6 exits.
+    pub fn is_chosen_for_summary(&self) -> bool {
+        let is_chosen = match &self.messages.borrow().plan {
+            Some(plan) => plan.is_chosen_for_summary(&self.options.runner),
+            None => false,
+        };
+        let writes_export = self.writes_files_of_whole_test() && self.summary_export().is_some();
+        is_chosen && (self.test.script.has_handle_summary || writes_export)
+    }
+
+    /// Whether to write the summary's files for the whole test at the paths that the user named. These are free if each
+    /// runner adds its name to its own files, unless several scripts compete for them.
+    fn writes_files_of_whole_test(&self) -> bool {
+        name_in_files().is_some() && !self.options.settings.is_warm_up && self.has_one_summary()
+    }
+
+    /// Whether the user wants a summary, and no other script has one.
+    pub fn has_one_summary(&self) -> bool {
+        self.options.script.is_none() && !self.is_summary_off()
+    }
+
+    fn is_summary_off(&self) -> bool {
+        let k6 = &self.test.command;
+        k6.switch("no-summary") == Some(true)
+            || k6.setting("summary-mode").as_deref() == Some("disabled")
+    }
+
+    /// Keeps this runner's metrics if only the agent's care for memory has kept k6 from calling handleSummary().
+    pub fn keep_metrics_for_own_summary(&self, result: &RunnerResult) {
+        // A warm-up and a trial of `--find-limit` have a part of the load, and are not meant to be reported.
+        let is_whole_load = self.options.settings.load.is_none();
+        let is_wanted = self.test.script.has_handle_summary && !self.is_summary_off();
+        if self.test.has_no_summary && is_wanted && is_whole_load {
+            let load_seconds = result.load_seconds() - result.skipped().as_secs_f64();
+            let metrics = metrics_for_script(result, load_seconds + result.setup_seconds);
+            self.own_metrics.set(Some(metrics.to_string()));
+        }
+    }
+
+    /// The path of the user's `--summary-export`.
+    fn summary_export(&self) -> Option<String> {
+        let path = self.test.command.setting("summary-export")?;
+        (!path.is_empty()).then_some(path)
+    }
+
+    /// Makes the call of handleSummary() that is left to this runner, if there is one. Call this after its last report.
+    pub async fn summarize_after_test(&self) {
+        if self.is_chosen_for_summary() {
+            self.summarize_whole_test().await;
+        } else if !self.is_any_chosen_for_summary() {
+            self.summarize_own_metrics().await;
+        }
+    }
+
+    fn is_any_chosen_for_summary(&self) -> bool {
+        let messages = self.messages.borrow();
+        messages.plan.as_ref().is_some_and(|plan| {
+            plan.runner_for_summary.is_some() || !plan.runners_for_script_summaries.is_empty()
+        })
+    }
+
+    /// Calls handleSummary() as this runner's k6 would have, if it has not.
+    async fn summarize_own_metrics(&self) {
+        let Some(metrics) = self.own_metrics.take() else {
+            return;
+        };
+        let writes_files = true;
+        match self
+            .call_handle_summary(SummaryOf::ThisRunner, &metrics, writes_files)
+            .await
+        {
+            Ok(summary) => print_streams(&summary),
+            Err(error) => warn!("handleSummary() failed: {error:#}"),
+        }
+    }
+
+    /// Waits for the metrics of all runners, and makes k6 call handleSummary() with them.
+    async fn summarize_whole_test(&self) {
+        let Some(metrics) = self.wait_for_merged_metrics().await else {
+            warn!(
+                "handleSummary() does not run for the whole test, because tminus did not send the metrics"
+            );
+            self.summarize_own_metrics().await;
+            return;
+        };
+        info!("handleSummary() runs with the metrics of all runners");
+        let summary = match self.summarize_merged(&metrics).await {
+            Ok(summary) => summary,
+            Err(error) => ScriptSummary::Failed(format!("{error:#}")),
+        };
+        if let Err(error) = self.publish_summary(&summary).await {
+            warn!("what handleSummary() returned cannot be sent: {error:#}");
+        }
+    }
+
+    /// Waits for the scheduler to publish the merged metrics, which are compressed. None if they do not arrive in time.
+    async fn wait_for_merged_metrics(&self) -> Option<String> {
+        // First wait for the other runners to finish. The scheduler cannot merge their metrics before that.
+        let run_ended = self.wait_until(|messages| {
+            let has_metrics = self.merged_metrics(messages).is_some();
+            messages.is_over || messages.abort.is_some() || has_metrics
+        });
+        let time_for_others = self
+            .longest_time_left()
+            .saturating_add(OTHERS_FINISH_TIMEOUT);
+        timeout(time_for_others, run_ended).await.ok()?;
+
+        // Then give the scheduler time to merge the metrics. This returns at once if they have already arrived.
+        let metrics = self.wait_for_message(|messages| self.merged_metrics(messages));
+        timeout(METRICS_TIMEOUT, metrics).await.ok()
+    }
+
+    /// Finds the merged metrics in the scheduler's messages. With several scripts, they cover only the runners that
+    /// have the same script as this one.
+    fn merged_metrics(&self, messages: &Published) -> Option<String> {
+        match messages.metrics_by_runner.get(&self.options.runner) {
+            Some(of_this_script) => Some(of_this_script.clone()),
+            None => messages.metrics_of_all.clone(),
+        }
+    }
+
+    async fn summarize_merged(&self, compressed_metrics: &str) -> Result<ScriptSummary> {
+        let metrics_bytes = inflate(compressed_metrics, MAX_METRICS_BYTES)?;
+        let metrics_json = String::from_utf8(metrics_bytes)?;
+        self.call_handle_summary(
+            SummaryOf::AllRunners,
+            &metrics_json,
+            self.writes_files_of_whole_test(),
+        )
+        .await
+    }
+
+    /// Starts k6 again, only to call the script's handleSummary() with these metrics.
+    ///
+    /// `writes_files`: whether k6 writes that function's files and `--summary-export`, at the paths that the user named.
+    pub async fn call_handle_summary(
+        &self,
+        summary_of: SummaryOf,
+        metrics_json: &str,
+        writes_files: bool,
+    ) -> Result<ScriptSummary> {
+        // What setup() returned, as JSON.
+        let setup_data = String::from_utf8(self.setup_data.borrow().clone())?;
+        let input = WholeTest {
+            summary_of,
+            metrics_of_all: metrics_json,
+            // The script's groups and checks, in the order in which it reached them.
+            paths_in_order: self.samples.metrics().groups.paths_in_order(),
+            setup_data: &setup_data,
+            is_on_terminal: self.options.is_on_terminal(),
+            shows_log: self.test.reads_log(),
+            writes_files,
+            summary_export: self.summary_export().filter(|_| writes_files),
+        };
+        let mut variables = self.options.variables();
+        for (name, value) in &mut variables {
+            if *name == "TMINUS_RUNNER" && summary_of == SummaryOf::AllRunners {
+                // This lets the script distinguish this call from the one for a single runner.
+                *value = "all".to_owned();
+            }
+        }
+        let archive = self.test.script.require_archive()?;
+        // This adds the variables as `--env` flags if the user has hidden the environment from the script.
+        let k6 = with_variables(&self.test.command, &variables);
+        let scratch_directory = self.test.directory();
+        let time_limit = self.longest_summary();
+        whole_test::summarize(input, &k6, archive, variables, scratch_directory, time_limit).await
+    }
+
+    async fn publish_summary(&self, summary: &ScriptSummary) -> Result<()> {
+        let json = serde_json::to_vec(summary)?;
+        let options = self.options;
+        let key = DataKey { of: DataOf::Summary, stage: &options.stage, runner: &options.runner };
+        let parts = self.store.write_data(key, &json).await?;
+        // The summary is stored in parts. Repeat the last status report with their number, so the scheduler reads them.
+        let add_part_count = |report: &mut Report| report.summary_parts = Some(parts);
+        self.reporter
+            .publish_end(add_part_count, REPORT_TIMEOUT)
+            .await;
+        Ok(())
+    }
+}
+
+/// Prints what handleSummary() has returned for `stdout` and `stderr`. k6 has logged any exception.
+fn print_streams(summary: &ScriptSummary) {
+    let ScriptSummary::Files(files) = summary else {
+        return;
+    };
+    for (path, content) in files {
+        let bytes = content.bytes().unwrap_or_default();
+        // An error means that nobody reads the stream.
+        let _ = match path.as_str() {
+            "stdout" | "/dev/stdout" => io::stdout().write_all(&bytes),
+            "stderr" | "/dev/stderr" => io::stderr().write_all(&bytes),
+            _ => Ok(()),
+        };
+    }
+}

@@ -1,0 +1,87 @@
+//! Tells the scheduler that this runner's load is over, long before its result may be ready. The other runners must not
+//! go on after an abort, and teardown() waits for the load of all.
+
+use protocol::{ExitMeaning, Published, Report, exit};
+
+use crate::end::EndReason;
+use crate::k6::api::{INTERRUPTED, has_failed};
+use crate::runner::Runner;
+
+impl Runner<'_> {
+    /// Reports that k6 has ended the load by itself with this `status`.
+    pub async fn report_ended_load(&self, status: u64) {
+        if let Some(end) = self.threshold_that_ended_load(status).await {
+            self.report_stopped_load(&end, self.tears_down_after_load());
+            return;
+        }
+        self.report_load(self.tears_down_after_load(), |report| {
+            if has_failed(status) {
+                report.failed_before_teardown = true;
+                report.reason = Some("the script failed the test".to_owned());
+            }
+            // Neither a threshold nor the agent has interrupted k6, so the script has.
+            if status == INTERRUPTED {
+                report.exit_code = Some(exit::SCRIPT_ABORTED);
+                report.reason = Some("the script aborted the test".to_owned());
+            }
+        });
+    }
+
+    /// Reports that this runner generates no more load because of `end`.
+    pub fn report_stopped_load(&self, end: &EndReason, awaits_teardown: bool) {
+        // The exit code of k6 is not known yet, and matters only after a signal.
+        let meaning = ExitMeaning::of(end.exit_code(0));
+        self.report_load(awaits_teardown, |report| {
+            report.failed_before_teardown = meaning.is_failure();
+            report.ended_by_threshold = Some(matches!(end, EndReason::Threshold(_)));
+            report.reason = end.explanation();
+            if matches!(end, EndReason::Overloaded) {
+                report.exit_code = Some(exit::OVERLOADED);
+            }
+        });
+    }
+
+    fn report_load(&self, awaits_teardown: bool, add_reason: impl FnOnce(&mut Report)) {
+        let concerns_anyone = awaits_teardown || self.has_others();
+        if !concerns_anyone {
+            return;
+        }
+        self.reporter.change(|report| {
+            // The load may have ended before, for another reason.
+            if !report.has_ended_load() {
+                report.awaits_teardown = awaits_teardown;
+                add_reason(report);
+            }
+        });
+    }
+
+    /// Finds out why k6 ended its load early by itself, if a threshold with abortOnFail was the reason. k6 says so only
+    /// when it exits.
+    ///
+    /// `status`: k6's status after the load.
+    async fn threshold_that_ended_load(&self, status: u64) -> Option<EndReason> {
+        if status != INTERRUPTED || !self.k6.api.has_failed_threshold().await {
+            return None;
+        }
+        let mut thresholds = self.test.thresholds.iter();
+        let aborting = thresholds.find(|threshold| threshold.aborts_after.is_some())?;
+        // The agent's samples may lag behind k6's, or may already pass again.
+        let best_guess = format!("{} {}", aborting.selection.name, aborting.expression);
+        Some(EndReason::Threshold(self.failed_aborting_thresholds().unwrap_or(best_guess)))
+    }
+
+    /// Why the scheduler wants this runner to stop. None if it does not.
+    ///
+    /// An abort that answers this k6's own failure does not count, because it would cut handleSummary() short.
+    pub fn reason_to_abort(&self, messages: &Published) -> Option<String> {
+        let is_left_alone =
+            self.has_k6_failed.get() && self.k6.is_finishing.get() && !messages.kill;
+        messages.abort.clone().filter(|_| !is_left_alone)
+    }
+
+    /// Whether other runners have started with this one.
+    pub fn has_others(&self) -> bool {
+        let messages = self.messages.borrow();
+        messages.plan.as_ref().is_some_and(|plan| plan.runners > 1)
+    }
+}

@@ -1,0 +1,9 @@
+//! A runner's steps up to the start.
+//!
+//! In: a paused k6, and the scheduler's messages. Out: a k6 that was resumed at the start time.
+
+pub mod get_ready;
+pub mod run_setup;
+pub mod single_runner;
+pub mod summary_of_setup;
+pub mod wait_for_start;

@@ -1,0 +1,68 @@
+//! Gets a runner ready for the start: k6 has its VUs, the clock is accurate enough, and setup() has run.
+
+use std::time::Duration;
+
+use protocol::{Phase, Plan};
+use tokio::time::{Instant, sleep, timeout};
+
+use crate::end::EndReason;
+use crate::k6::api::PAUSED_BEFORE_RUN;
+use crate::runner::Runner;
+
+/// How long to wait for the clock to be accurate enough. A node that has just booted needs a few seconds to set it.
+const CLOCK_TIMEOUT: Duration = Duration::from_secs(30);
+const CLOCK_RETRY_DELAY: Duration = Duration::from_secs(2);
+
+impl Runner<'_> {
+    /// Does everything that must be done before the test, and returns the start plan.
+    pub async fn get_ready_with_others(&self) -> Result<Plan, EndReason> {
+        self.wait_for_clock().await?;
+        self.run_setup().await?;
+        self.reporter.set_phase(Phase::Ready);
+
+        // The scheduler publishes the start plan once enough runners are ready.
+        let plan = self.wait_for_plan().await?;
+        let offset = self.choose_offset(&plan);
+        self.reporter.change(|report| report.offset = offset);
+        // An armed runner knows its start time, and starts even if it can no longer reach the store.
+        self.reporter.set_phase(Phase::Armed);
+        Ok(plan)
+    }
+
+    /// Waits until k6 has created its VUs. k6 then stays paused until the start time.
+    pub async fn wait_until_k6_is_paused(&self) -> Result<(), EndReason> {
+        self.reporter.set_reason("k6 is creating its VUs");
+        let limit = self.options.ready_timeout;
+        let until_paused = self
+            .k6
+            .wait_for_status(|status| status == PAUSED_BEFORE_RUN);
+        if timeout(limit, until_paused).await.is_err() {
+            return Err(EndReason::NotReady(limit));
+        }
+        // k6 has opened the pipe for its samples by now, so the agent no longer needs to hold it open.
+        self.samples.leave_pipe_to_k6();
+        // A paused k6 can already report the types of the metrics whose thresholds it evaluates.
+        self.ask_k6_for_metric_types().await;
+        let are_options_unknown = self.test.script.unknown_because.is_some();
+        if are_options_unknown {
+            // The agent could not read the script's thresholds, so any that k6 has are unknown to it.
+            let has_thresholds = self.k6.api.may_have_thresholds().await;
+            self.has_unknown_thresholds.set(has_thresholds);
+        }
+        Ok(())
+    }
+
+    /// Waits until the clock is accurate enough to start the test.
+    async fn wait_for_clock(&self) -> Result<(), EndReason> {
+        let began = Instant::now();
+        while let Err(error) = self.clock.check() {
+            if began.elapsed() > CLOCK_TIMEOUT {
+                return Err(error.into());
+            }
+            self.reporter.set_reason(&format!("clock: {error}"));
+            sleep(CLOCK_RETRY_DELAY).await;
+            self.clock.measure().await;
+        }
+        Ok(())
+    }
+}

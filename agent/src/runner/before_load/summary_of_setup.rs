@@ -1,0 +1,63 @@
+//! Plain k6 writes its summary files even if setup() fails, so those of an earlier run never pass for this one's. With
+//! several runners there is then no test to summarize, so the first runner whose setup() fails writes them.
+
+use std::fs::File;
+
+use chrono::Utc;
+use protocol::RunnerResult;
+use tracing::warn;
+
+use crate::k6::named_files::name_in_files;
+use crate::k6::own_metrics::metrics_for_script;
+use crate::k6::results::runner_result;
+use crate::k6::whole_test::SummaryOf;
+use crate::metrics::TestTime;
+use crate::runner::Runner;
+
+/// The runner that creates this file in the shared directory writes the summary.
+const CLAIM: &str = "summary-of-setup";
+
+impl Runner<'_> {
+    /// Call this after k6 exits, if setup() has failed before the start time.
+    pub async fn summarize_failed_setup(&self) {
+        if !self.claim_summary_of_setup() {
+            return;
+        }
+        self.read_metric_types_from_script().await;
+        // The test has not begun.
+        let seconds = 0.0;
+        let metrics = metrics_for_script(&self.result_of_setup(), seconds).to_string();
+        let writes_files = true;
+        if let Err(error) = self
+            .call_handle_summary(SummaryOf::AllRunners, &metrics, writes_files)
+            .await
+        {
+            warn!("the summary of setup() cannot be written: {error:#}");
+        }
+    }
+
+    fn claim_summary_of_setup(&self) -> bool {
+        // Otherwise k6 has written the files itself, or is not on the user's machine.
+        let is_local_warm_up = self.options.is_local() && self.options.settings.is_warm_up;
+        let are_paths_unused = name_in_files().is_some() || is_local_warm_up;
+        let do_others_start = self.messages.borrow().plan.is_some();
+        are_paths_unused
+            && self.has_one_summary()
+            && !do_others_start
+            && File::create_new(self.test.directory().join(CLAIM)).is_ok()
+    }
+
+    fn result_of_setup(&self) -> RunnerResult {
+        let now = Utc::now().timestamp_nanos_opt().unwrap_or_default();
+        let mut metrics = self.samples.metrics();
+        // `--skip-first` would leave nothing.
+        metrics.judged = None;
+        runner_result(
+            &mut metrics,
+            &self.known_metrics.borrow(),
+            &self.test.thresholds,
+            &self.test.script.options,
+            TestTime { resumed_at: now, seen_over_after: 0.0 },
+        )
+    }
+}

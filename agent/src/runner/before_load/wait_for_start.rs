@@ -1,0 +1,186 @@
+//! Waits for the start plan, and resumes k6 at the start time.
+
+use std::time::Duration;
+
+use chrono::{DateTime, Utc};
+use protocol::{LatePolicy, Plan, Published};
+use rand::random_range;
+use tokio::time::{sleep, timeout};
+
+use crate::clock::ClockError;
+use crate::end::EndReason;
+use crate::metrics::FirstLoad;
+use crate::runner::Runner;
+use crate::trigger::{Trigger, check_start};
+
+/// How long before the start time to measure the clock once more. The clock error grows from then on.
+const LAST_MEASUREMENT_LEAD_TIME: Duration = Duration::from_secs(3);
+/// If less time than this is left, the clock is not measured again, because the measurement may take 1 s, and
+/// connecting to k6 takes some time as well.
+const MIN_TIME_TO_MEASURE: Duration = Duration::from_millis(1500);
+/// The shortest time that this runner sleeps before it looks at the clock again.
+const SHORTEST_SLEEP: Duration = Duration::from_millis(250);
+
+impl Runner<'_> {
+    /// Waits for the start plan, and applies this runner's own `--late` and `--late-tolerance` to it.
+    pub async fn wait_for_plan(&self) -> Result<Plan, EndReason> {
+        // The clock has an error, so `now` returns a range. `best_guess` is the likeliest time in it.
+        let ready_at = self.clock.now()?.best_guess();
+        let published_plan = self.wait_for_published_plan().await?;
+        let mut plan = self.options.own_plan(published_plan);
+        if is_for_this_runner_alone(&plan, ready_at) {
+            // There are no other runners that this one could be late for.
+            plan.late_tolerance = Duration::MAX;
+        }
+        // The scheduler compares the runners' clocks, and lists those that contradict the others.
+        let messages = self.messages.borrow();
+        let runner = &self.options.runner;
+        if plan.wrong_clocks.contains(runner) || messages.wrong_clock_of(runner).is_some() {
+            return Err(ClockError::Contradicted.into());
+        }
+        // With `--late join`, a runner can start during the others' test, but not after it. The other policies are
+        // applied right before k6 is resumed, when the exact delay is known.
+        if plan.late == LatePolicy::Join && (messages.is_over || messages.tear_down) {
+            return Err(EndReason::Over);
+        }
+        Ok(plan)
+    }
+
+    /// Fails if this runner can no longer take part in the test. Its setup() would then only disturb the others.
+    pub fn end_if_too_late(&self) -> Result<(), EndReason> {
+        let Some(published_plan) = self.messages.borrow().plan.clone() else {
+            return Ok(());
+        };
+        let mut plan = self.options.own_plan(published_plan);
+        // The runner's offset is not chosen yet.
+        plan.late_tolerance = plan.late_tolerance.saturating_add(plan.offsets.largest());
+        check_start(&plan, &self.clock.now()?, self.clock.max_error)
+    }
+
+    /// Waits until the scheduler says that this runner must no longer start, although it has the start plan: its clock
+    /// has turned out to be wrong, or the others have finished.
+    async fn wait_until_start_is_called_off(&self) -> EndReason {
+        let runner = &self.options.runner;
+        let called_off = |messages: &Published| {
+            if messages.wrong_clock_of(runner).is_some() {
+                return Some(ClockError::Contradicted.into());
+            }
+            messages.is_over.then_some(EndReason::Over)
+        };
+        self.wait_for_message(called_off).await
+    }
+
+    async fn wait_for_published_plan(&self) -> Result<Plan, EndReason> {
+        self.wait_for_scheduler(|messages| messages.plan.clone())
+            .await
+    }
+
+    /// Waits until `find` finds something in the scheduler's messages. Gives up after `--deadline`, plus the time that
+    /// the scheduler itself waits for runners, if it has published that.
+    pub async fn wait_for_scheduler<T>(
+        &self,
+        find: impl Fn(&Published) -> Option<T>,
+    ) -> Result<T, EndReason> {
+        let deadline = self.options.deadline;
+        if let Ok(found) = timeout(deadline, self.wait_for_message(&find)).await {
+            return Ok(found);
+        }
+        // The scheduler may still be waiting for other runners, for up to `max_wait`. Do not give up before it does.
+        let Some(max_wait) = self.messages.borrow().max_wait else {
+            return Err(EndReason::NoPlan(deadline));
+        };
+        match timeout(max_wait, self.wait_for_message(&find)).await {
+            Ok(found) => Ok(found),
+            Err(_too_late) => Err(EndReason::NoPlan(deadline.saturating_add(max_wait))),
+        }
+    }
+
+    /// How long after the start time this runner resumes k6, so that its arrivals fall between those of the others.
+    pub fn choose_offset(&self, plan: &Plan) -> Duration {
+        if let Some(offset) = plan.offsets.of(&self.options.runner) {
+            return offset;
+        }
+        match self.test.arrivals(self.options).offset_range() {
+            // The others interleave, but this runner became ready too late to get an offset. With a random one, at
+            // least it does not keep the same beat as all other latecomers.
+            Some(range) if !plan.offsets.is_empty() => range.mul_f64(random_range(0.0..1.0)),
+            _ => Duration::ZERO,
+        }
+    }
+
+    /// Measures the clock once more, and resumes k6 at the start time, plus this runner's offset.
+    pub async fn resume_k6_at_start_time(&self, plan: Plan) -> Result<(), EndReason> {
+        // All runners measure their clocks at the same time, so that none does while another one starts.
+        tokio::select! {
+            // If the time is up as well, the rules for late runners apply.
+            biased;
+            slept = self.sleep_until(plan.start_at - LAST_MEASUREMENT_LEAD_TIME) => slept?,
+            end = self.wait_until_start_is_called_off() => return Err(end),
+        }
+        if self.time_until(plan.start_at)? > MIN_TIME_TO_MEASURE {
+            // If no NTP server responds in time, the earlier measurements still count.
+            self.clock.measure().await;
+        }
+        // The samples have the steady time. That may be wrong, so calculate what it will be at the start.
+        let now = self.clock.now()?;
+        let time_until_start = plan.start_at - now.best_guess();
+        // The time series of all runners begin at the same start time, whatever their offsets are.
+        self.count_metrics_from(now.steady_time + time_until_start);
+        let resume_at = plan.start_at + self.reporter.offset();
+        let trigger = Trigger {
+            k6: self.k6.api.address,
+            clock: self.clock.measurement()?,
+            max_error: self.clock.max_error,
+            plan: Plan { start_at: resume_at, ..plan },
+            spin: self.options.spin,
+            marker: self.test.marker.clone(),
+            resumed_at: self.reporter.resumed_at.clone(),
+        };
+        // The trigger waits out the remaining time on its own thread, and then resumes k6.
+        trigger.fire().await
+    }
+
+    /// Makes `start` the beginning of the time series. It must be in steady time.
+    fn count_metrics_from(&self, start: DateTime<Utc>) {
+        let start_in_nanoseconds = start.timestamp_nanos_opt().unwrap_or_default();
+        self.samples.times().set_start(start_in_nanoseconds);
+        let mut metrics = self.samples.metrics();
+        metrics.over_time.set_start(start.timestamp_millis());
+        if let (Some(judged), Some(skipped)) =
+            (&mut metrics.judged, self.options.settings.skipped())
+        {
+            let skipped = i64::try_from(skipped.as_nanos()).unwrap_or(i64::MAX);
+            judged.cut = start_in_nanoseconds.saturating_add(skipped);
+        }
+        // k6 is still paused, so any requests so far came from setup(), and none of them is the test's first.
+        metrics.first_load = FirstLoad::new(self.test.first_iteration_due(self.options));
+    }
+
+    /// Sleeps until the clock shows `time`, or up to 250 ms longer.
+    ///
+    /// The system's clock for sleeping may run too slowly, and a new measurement may show that less time is left than
+    /// expected. So this runner sleeps for only half of the remaining time, and then checks again.
+    async fn sleep_until(&self, time: DateTime<Utc>) -> Result<(), EndReason> {
+        loop {
+            let left = self.time_until(time)?;
+            if left.is_zero() {
+                return Ok(());
+            }
+            // Without the added minimum, the sleeps would get ever shorter, and never reach `time`.
+            sleep(left / 2 + SHORTEST_SLEEP).await;
+        }
+    }
+
+    /// How much time is left until `time`. Zero if that has passed.
+    fn time_until(&self, time: DateTime<Utc>) -> Result<Duration, EndReason> {
+        let left = time - self.clock.now()?.best_guess();
+        // A negative time cannot be converted.
+        Ok(left.to_std().unwrap_or(Duration::ZERO))
+    }
+}
+
+/// Whether the plan is for a single runner, and that runner is this one. It cannot be this one if it became ready
+/// (`ready_at`) only after the start time.
+fn is_for_this_runner_alone(plan: &Plan, ready_at: DateTime<Utc>) -> bool {
+    plan.runners == 1 && ready_at < plan.start_at
+}

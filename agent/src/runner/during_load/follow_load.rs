@@ -1,0 +1,58 @@
+//! Follows k6 from the request to resume until its load has ended.
+
+use std::time::Duration;
+
+use tokio::time::{Instant, sleep, timeout};
+
+use crate::end::EndReason;
+use crate::k6::api::{PAUSED_BEFORE_RUN, has_load_begun, is_load_over};
+use crate::runner::{POLL_INTERVAL_DURING_TEST, Runner};
+
+/// How long k6 may take to resume. It usually takes a few milliseconds.
+const RESUME_TIMEOUT: Duration = Duration::from_secs(10);
+
+impl Runner<'_> {
+    /// Waits until k6 has resumed. Only its status shows that, because k6 confirms the request before it acts on it.
+    pub async fn wait_until_k6_runs(&self) -> Result<(), EndReason> {
+        let until_running = self.k6.wait_for_status(has_load_begun);
+        let has_timed_out = timeout(RESUME_TIMEOUT, until_running).await.is_err();
+        // A timeout alone is not a failure, because k6 may be too busy with the test to respond.
+        if has_timed_out && self.k6.api.status().await == Some(PAUSED_BEFORE_RUN) {
+            return Err(EndReason::NotResumed("it is still paused".to_owned()));
+        }
+        Ok(())
+    }
+
+    /// Waits for the test to end. Fails if it takes longer than `--max-run`, if k6 hangs or is overloaded, or if a
+    /// threshold that the agent evaluates stops the test.
+    pub async fn wait_until_load_has_ended(&self) -> Result<(), EndReason> {
+        let limit = self.options.max_run.unwrap_or(Duration::MAX);
+        tokio::select! {
+            // A lingering k6 waits for a signal after the test, and its status shows that the test is over.
+            _ = self.k6.wait_for_status(is_load_over) => {}
+            // Otherwise, k6 writes its last samples and exits.
+            () = self.wait_for_last_samples() => {}
+            () = sleep(limit) => return Err(EndReason::RanTooLong(limit)),
+            () = sleep(self.options.settings.stop_after.unwrap_or(Duration::MAX)) => return Err(EndReason::TimeOver),
+            hung = self.wait_for_hung_load() => return Err(hung),
+            () = self.wait_for_overload() => return Err(EndReason::Overloaded),
+            // A runner that started late (`--late join`) stops when the others do.
+            () = self.wait_for_end_of_joined_test() => return Err(EndReason::TimeOver),
+            never = self.keep_learning_metric_types() => match never {},
+            threshold = self.wait_for_failed_threshold() => {
+                return Err(EndReason::Threshold(threshold));
+            }
+        }
+        // A k6 with `--linger` keeps running, so its exit does not show when the test ended.
+        if self.k6.group.lingers {
+            self.load_ended_at.set(Some(Instant::now()));
+        }
+        Ok(())
+    }
+
+    async fn wait_for_last_samples(&self) {
+        while !self.samples.have_ended() {
+            sleep(POLL_INTERVAL_DURING_TEST).await;
+        }
+    }
+}

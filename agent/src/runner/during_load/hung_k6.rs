@@ -1,0 +1,113 @@
+//! Detects a hung k6, which would keep the other runners and the result waiting forever. k6 has its own timeouts for
+//! the test and for the script's functions, so it counts as hung if it runs much longer than they allow.
+
+use std::future::pending;
+use std::time::Duration;
+
+use protocol::OVERLOADED_FROM_LAG;
+use tokio::time::sleep;
+
+use crate::agent_options::Setup;
+use crate::end::EndReason;
+use crate::runner::Runner;
+
+/// How much longer than its own timeouts k6 may take, for example on a machine without a free CPU.
+const TOLERANCE: Duration = Duration::from_secs(30);
+const CHECK_SAMPLES_EVERY: Duration = Duration::from_secs(1);
+/// How long the other runners are assumed to go on if the test has no known end.
+const TIME_LEFT_IF_UNKNOWN: Duration = Duration::from_secs(600);
+
+// k6's defaults for the script's options `setupTimeout`, `teardownTimeout` and `handleSummaryTimeout`.
+const DEFAULT_SETUP_TIMEOUT: Duration = Duration::from_secs(60);
+const DEFAULT_TEARDOWN_TIMEOUT: Duration = Duration::from_secs(60);
+const DEFAULT_SUMMARY_TIMEOUT: Duration = Duration::from_secs(120);
+
+impl Runner<'_> {
+    /// A timer that expires when the test and teardown() are overdue, which means that k6 is hung. Start it when the
+    /// test begins, and drop it when the test ends.
+    pub async fn wait_for_hung_load(&self) -> EndReason {
+        let Some(longest_load) = self.max_duration() else {
+            // The test may take any amount of time.
+            return pending().await;
+        };
+        // `longest_teardown` includes `TOLERANCE`.
+        let mut limit = longest_load + self.longest_teardown();
+        // With `--setup k6`, setup() runs only now. Otherwise it ran before the start time.
+        if self.test.setup == Setup::K6 {
+            limit += self.longest_setup();
+        }
+        self.sleep_except_while_catching_up(limit).await;
+        EndReason::Hung(limit)
+    }
+
+    /// A timer that expires when k6's summary is overdue, which means that k6 is hung. Start it after the test.
+    pub async fn wait_for_hung_summary(&self) -> EndReason {
+        if self.options.is_only_runner() {
+            // No timeout: no other runner is waiting, and a k6 with a web dashboard runs until the user closes it.
+            return pending().await;
+        }
+        let limit = self.longest_summary() + TOLERANCE;
+        self.sleep_except_while_catching_up(limit).await;
+        EndReason::Hung(limit)
+    }
+
+    /// Sleeps for `limit`, but does not count the time in which k6 is still delivering old samples. A k6 without spare
+    /// CPU falls behind with them, and needs longer to exit, the longer its test was.
+    pub async fn sleep_except_while_catching_up(&self, limit: Duration) {
+        let mut left = limit;
+        while !left.is_zero() {
+            let step = left.min(CHECK_SAMPLES_EVERY);
+            let latest_before = self.samples.times().latest();
+            sleep(step).await;
+            let times = self.samples.times();
+            let has_delivered = times.latest() != latest_before;
+            let is_catching_up = has_delivered && times.lag() >= OVERLOADED_FROM_LAG;
+            if !is_catching_up {
+                left -= step;
+            }
+        }
+    }
+
+    /// The longest time that handleSummary() can take.
+    pub fn longest_summary(&self) -> Duration {
+        // k6 before 2.2 does not have this option, and always uses the default.
+        self.timeout_of("handleSummaryTimeout", DEFAULT_SUMMARY_TIMEOUT)
+    }
+
+    pub fn longest_setup(&self) -> Duration {
+        self.timeout_of("setupTimeout", DEFAULT_SETUP_TIMEOUT)
+    }
+
+    /// The longest time that teardown() can take, unless k6 hangs.
+    pub fn longest_teardown(&self) -> Duration {
+        self.timeout_of("teardownTimeout", DEFAULT_TEARDOWN_TIMEOUT) + TOLERANCE
+    }
+
+    /// The longest time that this runner's test can take. None if that is unknown, or if the test never ends by itself.
+    pub fn max_duration(&self) -> Option<Duration> {
+        self.test.script.load.longest_duration()
+    }
+
+    /// How much longer the load of any runner can last. All started at the same time: if the test takes at most 10
+    /// minutes, and 6 have passed here, the others finish within 4 minutes.
+    pub fn longest_time_left(&self) -> Duration {
+        // Other runners may have a longer script.
+        let of_all = self
+            .messages
+            .borrow()
+            .plan
+            .as_ref()
+            .and_then(|plan| plan.longest_load);
+        let Some(longest) = of_all.max(self.max_duration()) else {
+            return TIME_LEFT_IF_UNKNOWN;
+        };
+        longest.saturating_sub(self.time_since_start().unwrap_or_default())
+    }
+
+    fn timeout_of(&self, option: &str, default: Duration) -> Duration {
+        let Some(value_in_script) = self.test.script.options[option].as_str() else {
+            return default;
+        };
+        humantime::parse_duration(value_in_script).unwrap_or(default)
+    }
+}

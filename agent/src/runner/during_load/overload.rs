@@ -1,0 +1,63 @@
+//! Ends the test of an overloaded runner before its memory runs out.
+//!
+//! One goroutine writes all of k6's samples, and among busy VUs it gets too little CPU time. k6 keeps what it has not
+//! written in memory, without a limit, and all of that is lost if the kernel kills it.
+
+use std::future::pending;
+use std::time::Duration;
+
+use protocol::OVERLOADED_FROM_LAG;
+use tokio::time::sleep;
+
+use crate::health::free_memory;
+use crate::runner::Runner;
+
+const CHECK_EVERY: Duration = Duration::from_millis(100);
+/// With a shorter lag, k6 keeps up, and whatever fills its memory is not unwritten samples.
+const SHORTEST_BACKLOG: Duration = Duration::from_secs(1);
+
+impl Runner<'_> {
+    /// Waits until k6 is so far behind with its samples that the test must end. Call this when the test begins.
+    pub async fn wait_for_overload(&self) {
+        let Some(usable_memory) = self.test.usable_memory else {
+            return pending().await;
+        };
+        loop {
+            sleep(CHECK_EVERY).await;
+            let lag = self.samples.times().lasting_lag();
+            if lag >= SHORTEST_BACKLOG
+                && let Some(free) = free_memory()
+                && must_end(lag, free as f64 / usable_memory as f64)
+            {
+                return;
+            }
+        }
+    }
+}
+
+/// Whether a runner whose k6 is this far behind has too little memory left to go on.
+fn must_end(lag: Duration, free_share: f64) -> bool {
+    if lag >= OVERLOADED_FROM_LAG {
+        // This is before k6 reaches its `GOMEMLIMIT`, where collecting garbage would take half of its CPU time.
+        free_share < 0.3
+    } else {
+        // A healthy k6 may fill its memory up to that limit, and be late for a moment. But a small container is full
+        // before the lag can grow.
+        free_share < 0.15
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_further_behind_k6_is_the_more_memory_must_be_left() {
+        for (seconds, free_share, expected) in
+            [(60, 0.5, false), (3, 0.25, true), (2, 0.25, false), (1, 0.1, true)]
+        {
+            let lag = Duration::from_secs(seconds);
+            assert_eq!(must_end(lag, free_share), expected, "{seconds} s, {free_share}");
+        }
+    }
+}

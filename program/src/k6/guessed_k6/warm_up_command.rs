@@ -1,0 +1,277 @@
+//! `--warm-up` runs the main test's command too. Its steps after k6, such as `&& ./release`, must follow only the main
+//! test. What is not known to be safe is refused.
+
+mod shell_words;
+
+use std::ffi::OsString;
+use std::path::Path;
+
+use super::{is_named_like_k6, k6_in_shell, read_command, runs_k6_itself};
+use crate::k6::k6_command::{first_argument, to_strings};
+use crate::warn_once;
+use shell_words::{Operator, ShellCommand, split_commands};
+
+/// Makes `k6 run` replace the shell. Without `unset`, zsh would call the function again.
+const END_WITH_K6: &str = r#"k6() { for k6_word in "$@"; do if [ "$k6_word" = run ]; then unset -f k6; exec k6 "$@"; fi; done; command k6 "$@"; }; "#;
+const SHELLS: [&str; 6] = ["sh", "ash", "bash", "dash", "ksh", "zsh"];
+/// What may stand before a program without hiding a shell function of its name.
+const KEYWORDS: [&str; 6] = ["if", "then", "elif", "else", "do", "!"];
+const GROUP_STARTS: [&str; 6] = ["{", "if", "for", "while", "until", "case"];
+const GROUP_ENDS: [&str; 4] = ["}", "fi", "done", "esac"];
+/// These cannot start k6.
+const PREPARATIONS: [&str; 5] = ["cd", "echo", "export", "set", "sleep"];
+
+const REFUSAL: &str = "--warm-up cannot end this command after k6, so its later steps would run before the main test: \
+    start k6 with a plain `k6 run`, outside any pipe or subshell, or put those steps under `if [ $TMINUS_STAGE = main ]`";
+
+#[derive(Debug, Clone, Copy, PartialEq)]
+enum Ending {
+    /// Nothing follows k6, or the line tells the stages apart itself.
+    Safe,
+    /// `END_WITH_K6` ends it.
+    ByFunction,
+    /// It ends with a program such as `npm run load`, whose steps cannot be seen.
+    Hidden,
+    Unsafe,
+}
+
+/// Returns the position of a word that the warm-up's command must replace, with the new word. None if it needs no
+/// change. Fails if steps after k6 would run.
+pub fn change_for_warm_up(command: &[OsString]) -> Result<Option<(usize, String)>, &'static str> {
+    let words = to_strings(command);
+    let of_shell = line_of_shell(&words);
+    let k6 = read_command(command.to_vec());
+    if runs_k6_itself(&k6) && of_shell.is_none_or(|position| k6.program < position) {
+        return Ok(None);
+    }
+    // An unknown shell may get the line, such as an image's entrypoint.
+    let of_any_program = words.iter().position(|word| !k6_in_shell(word).is_empty());
+    let ending = match of_shell.or(of_any_program) {
+        Some(position) => ending_of_line(&words[position]),
+        None => Ending::Hidden,
+    };
+    match (ending, of_shell) {
+        (Ending::Safe, _) => Ok(None),
+        (Ending::ByFunction, Some(position)) => {
+            Ok(Some((position, format!("{END_WITH_K6}{}", words[position]))))
+        }
+        (Ending::Hidden, _) => {
+            warn_once(
+                "--warm-up runs the whole command, with any steps after k6: leave those out if TMINUS_STAGE is warm-up",
+            );
+            Ok(None)
+        }
+        (Ending::ByFunction, None) | (Ending::Unsafe, _) => Err(REFUSAL),
+    }
+}
+
+/// The position of `LINE` in a command such as `bash -eo pipefail -c LINE`.
+fn line_of_shell(words: &[String]) -> Option<usize> {
+    let is_shell = |word: &String| SHELLS.iter().any(|shell| Path::new(word).ends_with(shell));
+    let mut has_option_c = false;
+    for (position, word) in words
+        .iter()
+        .enumerate()
+        .skip_while(|(_, word)| !is_shell(word))
+    {
+        if word.starts_with('-') {
+            has_option_c |= !word.starts_with("--") && word.contains('c');
+        } else if has_option_c && word != "pipefail" {
+            return Some(position);
+        }
+    }
+    None
+}
+
+fn ending_of_line(line: &str) -> Ending {
+    let commands = split_commands(line);
+    let k6_positions =
+        Vec::from_iter((0..commands.len()).filter(|index| is_k6_run(&commands[*index])));
+    if let Some(first) = k6_positions.first() {
+        let has_trap = commands.iter().any(|command| program_of(command) == "trap");
+        if !has_trap && ends_line(&commands[*first..]) {
+            return Ending::Safe;
+        }
+        if k6_positions
+            .iter()
+            .all(|position| can_replace_shell(&commands, *position))
+        {
+            return Ending::ByFunction;
+        }
+    }
+    if commands.iter().any(tests_stage) {
+        Ending::Safe
+    } else if k6_in_shell(line).is_empty() && has_one_step(&commands) {
+        Ending::Hidden
+    } else {
+        Ending::Unsafe
+    }
+}
+
+/// Such as `[ $TMINUS_STAGE = main ]`. The stage in the name of a file ends nothing.
+fn tests_stage(command: &ShellCommand) -> bool {
+    let is_test = matches!(program_of(command), "[" | "[[" | "test" | "case");
+    is_test
+        && command
+            .words
+            .iter()
+            .any(|word| word.contains("TMINUS_STAGE"))
+}
+
+fn is_k6_run(command: &ShellCommand) -> bool {
+    let words = &command.words;
+    let starts_run = |position: usize| {
+        is_named_like_k6(&words[position]) && first_argument(words, position) == Some("run")
+    };
+    !matches!(program_of(command), "echo" | "printf") && (0..words.len()).any(starts_run)
+}
+
+/// Whether the shell itself calls `k6` at this position, and not a subshell or another program.
+fn can_replace_shell(commands: &[ShellCommand], position: usize) -> bool {
+    let calls_k6 = matches!(program_of(&commands[position]), "k6" | "exec");
+    // `k6 run a.js && sync &` runs in the background as a whole.
+    let may_be_in_background = commands[position..]
+        .iter()
+        .any(|command| command.ends_with == Operator::Background);
+    calls_k6
+        && !may_be_in_background
+        && !may_be_in_pipe(commands, position)
+        && !is_in_brackets(commands, position)
+}
+
+/// Whether a pipe leads to or from this command, or a group of commands that may contain it.
+fn may_be_in_pipe(commands: &[ShellCommand], position: usize) -> bool {
+    for (index, pair) in commands.windows(2).enumerate() {
+        let is_in_writer =
+            index == position || (index > position && begins_with(&pair[0], &GROUP_ENDS));
+        let is_in_reader =
+            index + 1 == position || (index < position && begins_with(&pair[1], &GROUP_STARTS));
+        if pair[0].ends_with == Operator::Pipe && (is_in_writer || is_in_reader) {
+            return true;
+        }
+    }
+    false
+}
+
+/// Whether a command is in a subshell, or in what may be a function, which can be called from anywhere.
+fn is_in_brackets(commands: &[ShellCommand], position: usize) -> bool {
+    let mut parentheses: u32 = 0;
+    for command in &commands[..position] {
+        match command.ends_with {
+            Operator::Open => parentheses += 1,
+            // The patterns of a `case` have no `(`.
+            Operator::Close => parentheses = parentheses.saturating_sub(1),
+            _ => {}
+        }
+    }
+    let words = commands[..=position]
+        .iter()
+        .flat_map(|command| &command.words);
+    let count = |brace: &str| words.clone().filter(|word| *word == brace).count();
+    parentheses > 0 || count("{") > count("}")
+}
+
+/// Whether nothing but `| tee` follows the first of these commands.
+fn ends_line(commands: &[ShellCommand]) -> bool {
+    match commands {
+        [last] => last.ends_with == Operator::Next,
+        [first, rest @ ..] => {
+            first.ends_with == Operator::Pipe && program_of(&rest[0]) == "tee" && ends_line(rest)
+        }
+        [] => true,
+    }
+}
+
+fn has_one_step(commands: &[ShellCommand]) -> bool {
+    let is_preparation = |command: &ShellCommand| {
+        program_of(command).is_empty() || PREPARATIONS.contains(&program_of(command))
+    };
+    let first_step = commands.iter().position(|command| !is_preparation(command));
+    ends_line(&commands[first_step.unwrap_or(commands.len())..])
+}
+
+fn begins_with(command: &ShellCommand, words: &[&str]) -> bool {
+    command
+        .words
+        .first()
+        .is_some_and(|first| words.contains(&first.as_str()))
+}
+
+/// The first word that is neither a keyword nor an assignment. Empty if there is none.
+fn program_of(command: &ShellCommand) -> &str {
+    let mut words = command.words.iter().map(String::as_str);
+    words
+        .find(|word| !KEYWORDS.contains(word) && !word.contains('='))
+        .unwrap_or_default()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn no_step_follows_the_k6_of_a_warm_up() {
+        let by_function = [
+            "k6 run a.js || true",
+            "k6 version && X='a b' k6 --quiet run a.js >log 2>&1 && ./release | tee log",
+            "if ! k6 run -e \"A=$(date | cut -c1)\" $(SCRIPT); then ./page; fi # | a",
+            "proxy & (cd a; make)\nk6 run - <<'EOF'\nf(a | b); it's\nEOF\n./release",
+            "f() { ./release; }; trap f EXIT; if ls | grep a; then exec k6 run a.js; fi",
+        ];
+        let safe = [
+            "cd a && timeout 600 k6 run a.js 2>&1 | tee log\n",
+            "cat a.js | k6 run -",
+            "k6 run a.js | tee log && [ $TMINUS_STAGE = main ] && ./release",
+        ];
+        let hidden = ["cd a && A=b npm run load", "./load.sh | tee log"];
+        let not_safe = [
+            "k6 run a.js | tee log && ./release",
+            "k6 run a.js | tee $TMINUS_STAGE.log && ./release # ; [ $TMINUS_STAGE ]",
+            "k6 run a.js | ./release",
+            "k6 run a.js |& tee log; ./release",
+            "cat a.js | k6 run - && ./release",
+            "timeout 600 k6 run a.js && ./release",
+            "command k6 run a.js; ./release",
+            "/usr/bin/k6 run a.js\n./release",
+            "(cd a && k6 run a.js) && ./release",
+            "{ k6 run a.js; } | tee log; ./release",
+            "ls | while read a; do k6 run $a; done; ./release",
+            "k6 run a.js & wait; ./release",
+            "k6 run a.js && sync & wait; ./release",
+            "A=$(k6 run a.js); ./release",
+            "A=`k6 run a.js`; ./release",
+            "load() { k6 run a.js; }; load | tee log; ./release",
+            "trap ./release EXIT; k6 run a.js | tee log",
+            "sh -c 'k6 run a.js && ./release'",
+            "if a; then k6 run a.js; else nice k6 run b.js; fi; ./release",
+            "./load.sh && ./release",
+            "$K6 run a.js && ./release",
+        ];
+        for (lines, expected) in [
+            (&by_function[..], Ending::ByFunction),
+            (&safe, Ending::Safe),
+            (&hidden, Ending::Hidden),
+            (&not_safe, Ending::Unsafe),
+        ] {
+            for line in lines {
+                assert_eq!(ending_of_line(line), expected, "{line}");
+            }
+        }
+    }
+
+    #[test]
+    fn only_a_known_shell_gets_the_function() {
+        let line = "k6 run a.js && ./release";
+        for (words, expected) in [
+            (&["k6", "run", "-e", "A=b && c", "a.js"][..], Ok(None)),
+            (&["timeout", "9", "/bin/bash", "-eo", "pipefail", "-c", line], Ok(Some(6))),
+            (&["sh", "-ec", "\"$@\" && ./release", "--", "k6", "run", "a.js"], Err(REFUSAL)),
+            (&["fish", "-c", line], Err(REFUSAL)),
+            (&["fish", "-c", "k6 run a.js"], Ok(None)),
+        ] {
+            let change = change_for_warm_up(&Vec::from_iter(words.iter().map(OsString::from)));
+            let position = change.map(|change| change.map(|(position, _word)| position));
+            assert_eq!(position, expected, "{words:?}");
+        }
+    }
+}

@@ -1,0 +1,69 @@
+//! What a running runner reports besides its numbers for each second: a few of its requests, and what began to go wrong
+//! most recently. The complete lists are only in its result.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+
+use crate::Interval;
+use crate::report::clean::{clean_map, clean_number, clean_text};
+use crate::script_errors::error_message::shortened;
+
+/// How many request names a report lists at most.
+pub const MOST_HIGHLIGHTED_REQUESTS: usize = 10;
+/// How many problems of each source a report lists. Older ones were in earlier reports.
+pub const NEWEST_PROBLEMS: usize = 5;
+/// How many characters of a problem are kept.
+const LONGEST_PROBLEM: usize = 400;
+
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub struct Highlights {
+    /// The totals so far of the failing and the busiest request names.
+    pub requests: BTreeMap<String, Interval>,
+    /// Whether the runner has made requests with other names too.
+    pub has_other_requests: bool,
+    pub problems: Vec<Problem>,
+}
+
+/// The first occurrence of a kind of failure or error.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Problem {
+    pub source: ProblemSource,
+    /// Such as `POST http://shop/checkout: status 500`, the name of a check, or the message of an error.
+    pub text: String,
+    /// In seconds after the start time. Negative before it, as in setup().
+    pub first_at: f64,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum ProblemSource {
+    Request,
+    Check,
+    Exception,
+    /// Any other error in k6's log.
+    #[serde(other)]
+    Log,
+}
+
+impl Highlights {
+    /// Makes them few and short, and safe to show and to add up.
+    pub(crate) fn clean(&mut self) {
+        while self.requests.len() > MOST_HIGHLIGHTED_REQUESTS {
+            self.requests.pop_last();
+            self.has_other_requests = true;
+        }
+        clean_map(&mut self.requests, Interval::clean);
+        for totals in self.requests.values_mut() {
+            totals.forget_names();
+        }
+        // Requests, checks and k6's log each have their own list.
+        self.problems.truncate(3 * NEWEST_PROBLEMS);
+        for problem in &mut self.problems {
+            problem.text = shortened(&clean_text(&problem.text), LONGEST_PROBLEM);
+            problem.first_at = clean_number(problem.first_at);
+        }
+    }
+}

@@ -1,0 +1,8 @@
+//! What the user must know before any load is generated.
+//!
+//! In: what the ready runners report about their script and settings. Out: warnings, or a refusal to start.
+
+pub mod memory_notes;
+pub mod repeated_numbers;
+pub mod settings_check;
+pub mod split_warnings;

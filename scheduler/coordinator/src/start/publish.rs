@@ -1,0 +1,156 @@
+//! Publishes the start plan. A run can have more than one scheduler, for example if a pipeline is restarted. The first
+//! plan that is published then applies.
+
+use std::time::Duration;
+
+use chrono::{DateTime, Utc};
+use model::{Error, Runner};
+use program::warn_once;
+use protocol::{
+    LatePolicy, LiveReports, MOST_RUNNERS_FOR_EACH_SECOND, Message, Offsets, Plan, VERSION,
+};
+use tokio::time::timeout;
+use tracing::info;
+
+use crate::handle_summary::choose_runner_for_summary;
+use crate::start::interleave;
+use crate::start::quorum::count_ready;
+use crate::start::start_time::LEAST_LEAD;
+use crate::{Backend, Run, WaitFor, machine_now, setup_turns};
+
+/// The maximum time for copying the plan from the first cluster to the others.
+const SHARE_PLAN_TIMEOUT: Duration = Duration::from_secs(30);
+
+impl<P: Backend> Run<P> {
+    /// Publishes the plan. Returns the plan that applies, which may be another scheduler's. `None` if the caller must
+    /// try again, because the runners' time is not known yet or the API server does not answer in time.
+    pub async fn publish_plan(&self, wait_for: WaitFor) -> Result<Option<Plan>, Error> {
+        // Do this before reading the time, so that it does not shorten the lead.
+        let offsets = if self.options.no_interleave {
+            Offsets::default()
+        } else {
+            interleave::choose_offsets(&self.outcome.runners)
+        };
+        let Some(now) = self.now_for_runners() else {
+            return Ok(None);
+        };
+        // The lead is the time from now until the start.
+        let lead = self.options.lead.max(LEAST_LEAD);
+        let start_at = self.choose_start_time(now, lead)?;
+        let plan = self.make_plan(start_at, offsets, wait_for);
+        let stage = &self.outcome.stage;
+        info!(%stage, start_at = %plan.start_at, runners = plan.runners, "plan");
+
+        // If publishing takes longer than this, the plan might not reach all runners before the start time. The caller
+        // then tries again with a later one.
+        let longest_wait = lead / 2;
+        let publishing = self.backend.publish(stage, Message::Plan(plan));
+        match timeout(longest_wait, publishing).await {
+            Ok(published) => Ok(published?.plan),
+            Err(_too_late) => Ok(None),
+        }
+    }
+
+    fn make_plan(&self, start_at: DateTime<Utc>, offsets: Offsets, wait_for: WaitFor) -> Plan {
+        let runners = &self.outcome.runners;
+        // These runners must not start, because their clocks disagree with the others.
+        let mut wrong_clocks = Vec::new();
+        for runner in runners {
+            if self.time.contradiction(&runner.name).is_some() {
+                wrong_clocks.push(runner.name.clone());
+            }
+        }
+        // The scheduler needs results to evaluate the thresholds, and only runners that have ended have one.
+        let scheduler_judges_thresholds = wait_for == WaitFor::AllEnded;
+        let mut runner_for_summary = None;
+        let mut runners_for_script_summaries = Vec::new();
+        if self.wants_merged_summary(scheduler_judges_thresholds) {
+            // Only one of these two finds runners. If all runners have the same script, it has no name, and
+            // `outcome.scripts` is empty. With several scripts, each has a name.
+            let unnamed_script = None;
+            runner_for_summary = choose_runner_for_summary(runners, unnamed_script);
+            for script in &self.outcome.scripts {
+                let chosen = choose_runner_for_summary(runners, Some(&script.name));
+                runners_for_script_summaries.extend(chosen);
+            }
+        }
+        Plan {
+            version: VERSION.to_owned(),
+            start_at,
+            runners: count_ready(runners),
+            late: self.late_policy(),
+            late_tolerance: self.options.late_tolerance,
+            scheduler_judges_thresholds,
+            wrong_clocks,
+            runner_for_teardown: setup_turns::choose_runner_for_teardown(runners, &self.published),
+            announces_teardown: wait_for == WaitFor::AllEnded,
+            longest_load: longest_load(runners),
+            runner_for_summary,
+            runners_for_script_summaries,
+            // Runners can compress the metrics in their reports. Schedulers before 0.5 could not read that.
+            reads_packed_metrics: true,
+            live_reports: Some(LiveReports {
+                each_second: self.quorum.wanted <= MOST_RUNNERS_FOR_EACH_SECOND,
+            }),
+            offsets,
+        }
+    }
+
+    /// Whether a runner should call the script's handleSummary() after the test, with the metrics of all runners.
+    fn wants_merged_summary(&self, waits_for_results: bool) -> bool {
+        // A single runner's own summary already is that of the test, unless `tminus local` skips its beginning.
+        let is_started_by_user = !self.backend.starts_agents();
+        let is_single_local_runner = self.backend.has_single_runner()
+            || (P::IS_ONE_MACHINE && is_started_by_user && self.outcome.runners.len() == 1);
+        // The runs of `--find-limit` do not show custom summaries.
+        waits_for_results && !self.is_trial() && !is_single_local_runner
+    }
+
+    /// Sends the plan to the runners of all clusters, and returns it. If some of them cannot be reached, it fails early
+    /// enough for the caller to abort the others before their start.
+    pub async fn share_plan(&self, plan: Plan) -> Result<Plan, Error> {
+        let now = machine_now();
+        let runners_now = self.time.runners_now(now).unwrap_or(now);
+        // This is zero if the start time has passed.
+        let until_start = (plan.start_at - runners_now).to_std().unwrap_or_default();
+        let has_started = until_start.is_zero();
+        let longest_wait = if has_started {
+            SHARE_PLAN_TIMEOUT
+        } else {
+            // Leave the other half of the time for aborting the runners that already have the plan.
+            SHARE_PLAN_TIMEOUT.min(until_start / 2)
+        };
+        let shared = self
+            .backend
+            .share_plan(&self.outcome.stage, &plan, longest_wait)
+            .await;
+        match shared {
+            Ok(()) => Ok(plan),
+            // Only warn, because an earlier scheduler started the test, and it is already running.
+            Err(error) if has_started => {
+                warn_once(error);
+                Ok(plan)
+            }
+            Err(error) => Err(error),
+        }
+    }
+
+    /// What a runner does if it is not ready at the start time.
+    fn late_policy(&self) -> LatePolicy {
+        match self.options.late {
+            Some(late) => late,
+            // A runner that is too late for a warm-up can still take part in the next stage.
+            None if !self.outcome.is_main_test() => LatePolicy::Skip,
+            None => LatePolicy::Refuse,
+        }
+    }
+}
+
+/// How long the load of any of these runners can last, as far as they have reported that.
+fn longest_load(runners: &[Runner]) -> Option<Duration> {
+    let reports = runners.iter().filter_map(|runner| runner.report.as_ref());
+    let texts = reports.filter_map(|report| report.max_duration.as_ref());
+    texts
+        .filter_map(|text| humantime::parse_duration(text).ok())
+        .max()
+}

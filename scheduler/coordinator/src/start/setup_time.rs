@@ -1,0 +1,92 @@
+//! With `--at`, setup() waits until shortly before the start, because its data, such as a token, may expire.
+
+use std::time::Duration;
+
+use chrono::{DateTime, SecondsFormat, SubsecRound, TimeDelta, Utc};
+use model::{Runner, Status, Waiting};
+use program::warn_once;
+
+use crate::start::start_time::LEAST_LEAD;
+use crate::{Backend, Run};
+
+/// For the messages before and after setup(), and for the init code that k6 runs first.
+const EXTRA_TIME: Duration = Duration::from_secs(5);
+
+impl<P: Backend> Run<P> {
+    /// Whether it is too early for setup(). If so, shows how long it waits. Call this when enough runners are ready.
+    pub fn holds_setup_back(&mut self) -> bool {
+        let Some(at) = self.options.at.filter(|_| !self.published.set_up_now) else {
+            return false;
+        };
+        let lead = self.options.lead.max(LEAST_LEAD);
+        let Some(setup_at) = time_for_setup(&self.outcome.runners, at, lead) else {
+            warn_once(
+                "setup() runs now, and not shortly before --at: that needs tminus-agent 0.8 or later",
+            );
+            return false;
+        };
+        let Some(now) = self.now_for_runners() else {
+            // The next reports show what time it is.
+            return true;
+        };
+        if now >= setup_at {
+            return false;
+        }
+        let time = setup_at.to_rfc3339_opts(SecondsFormat::Secs, true);
+        let minutes = (setup_at - now).num_minutes() + 1;
+        let line = format!(
+            "setup() runs within {minutes} min, at {time}, to allow for its setupTimeout: keep tminus running"
+        );
+        // The line changes only once a minute.
+        let log_every = Duration::ZERO;
+        self.show_progress(&line, log_every);
+        true
+    }
+}
+
+/// The last moment from which even the slowest setup() ends in time. None if a runner's agent is too old to wait for it.
+fn time_for_setup(
+    runners: &[Runner],
+    start_at: DateTime<Utc>,
+    lead: Duration,
+) -> Option<DateTime<Utc>> {
+    let mut longest = Duration::ZERO;
+    for runner in runners {
+        if runner.status == Status::Waiting(Waiting::Setup) {
+            longest = longest.max(runner.report.as_ref()?.setup_timeout?);
+        }
+    }
+    let needed = longest.saturating_add(lead).saturating_add(EXTRA_TIME);
+    let needed = TimeDelta::from_std(needed).unwrap_or(TimeDelta::MAX);
+    let setup_at = start_at
+        .checked_sub_signed(needed)
+        .unwrap_or(DateTime::UNIX_EPOCH);
+    Some(setup_at.trunc_subsecs(0))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use protocol::{Report, StageName};
+
+    use super::*;
+
+    #[test]
+    fn the_longest_timeout_decides_when_setup_runs() {
+        let runner = |timeout: Option<u64>| {
+            let mut report = Report::new(&StageName::main(), &"a".into());
+            report.setup_timeout = timeout.map(Duration::from_secs);
+            Runner::new(&"a".into(), Some(Arc::new(report)), Status::Waiting(Waiting::Setup))
+        };
+        let start_at = DateTime::UNIX_EPOCH + Duration::from_secs(1000);
+        for (timeouts, expected) in [
+            ([Some(3), Some(60)], Some(930)),
+            ([Some(3), Some(u64::MAX)], Some(0)),
+            ([Some(3), None], None),
+        ] {
+            let setup_at = time_for_setup(&timeouts.map(runner), start_at, Duration::from_secs(5));
+            assert_eq!(setup_at.map(|time| time.timestamp()), expected, "{timeouts:?}");
+        }
+    }
+}

@@ -1,0 +1,146 @@
+//! Finds the cluster and the user's credentials as kubectl does. The kube crate's own search differs in two ways: it
+//! fails if one of the files in `KUBECONFIG` is missing, and it falls back to the in-cluster configuration after any
+//! error.
+
+use std::env;
+use std::path::PathBuf;
+
+use kube::Config;
+use kube::config::{Kubeconfig, KubeconfigError};
+use model::Error;
+
+use crate::access::context_config::config_of_context;
+
+/// The address of an API server, and the user's credentials for it.
+pub struct Access {
+    pub config: Config,
+    /// The kubeconfig context that this comes from. `None` for the cluster of the pod that this program runs in.
+    pub context: Option<String>,
+}
+
+/// `chosen_context`: the context that the user chose. `None` for the current one.
+pub fn find_access(chosen_context: Option<&str>) -> Result<Access, Error> {
+    let kubeconfig = read().map_err(|error| no_cluster(&error.to_string()))?;
+    let chosen_or_current = chosen_context.or(kubeconfig.current_context.as_deref());
+    let Some(context) = chosen_or_current.map(str::to_owned) else {
+        if files_in_kubeconfig_variable().is_empty() {
+            return in_cluster_access();
+        }
+        // Do not fall back to the cluster that this program may be running in. The user set KUBECONFIG to choose
+        // another one, and the load test could hit the wrong target.
+        return Err(no_cluster(
+            "the files in KUBECONFIG are missing, or have no current context. `kubectl config get-contexts` lists the \
+             contexts, and --context chooses one",
+        ));
+    };
+    let config = config_of_context(&kubeconfig, &context)?;
+    Ok(Access { config, context: Some(context) })
+}
+
+/// The cluster of the pod that this program runs in, accessed with the pod's service account.
+fn in_cluster_access() -> Result<Access, Error> {
+    match Config::incluster() {
+        Ok(config) => Ok(Access { config, context: None }),
+        Err(_not_in_a_pod) => {
+            Err(no_cluster("there is no KUBECONFIG, and no current context in ~/.kube/config"))
+        }
+    }
+}
+
+pub fn no_cluster(why: &str) -> Error {
+    Error::Cluster(format!("no cluster is configured: {why}"))
+}
+
+/// Reads the kubeconfig. It is empty if there is none.
+fn read() -> Result<Kubeconfig, KubeconfigError> {
+    merge(&files())
+}
+
+/// The kubeconfig's files. Some of them may be missing.
+fn files() -> Vec<PathBuf> {
+    let mut files = files_in_kubeconfig_variable();
+    if files.is_empty()
+        && let Some(home) = env::home_dir()
+    {
+        files.push(home.join(".kube/config"));
+    }
+    files
+}
+
+fn files_in_kubeconfig_variable() -> Vec<PathBuf> {
+    let variable = env::var_os("KUBECONFIG").unwrap_or_default();
+    let mut files: Vec<PathBuf> = env::split_paths(&variable).collect();
+    files.retain(|file| !file.as_os_str().is_empty());
+    files
+}
+
+/// Merges the files that exist. If several files set the same value, the first one wins.
+fn merge(files: &[PathBuf]) -> Result<Kubeconfig, KubeconfigError> {
+    let mut merged = Kubeconfig::default();
+    for file in files {
+        let is_missing = matches!(file.try_exists(), Ok(false));
+        if is_missing {
+            continue;
+        }
+        let mut kubeconfig = Kubeconfig::read_from(file)?;
+        // `kubectl config unset current-context` leaves an empty name behind, which would hide the next file's context.
+        if kubeconfig.current_context.as_deref() == Some("") {
+            kubeconfig.current_context = None;
+        }
+        merged = merged.merge(kubeconfig)?;
+    }
+    Ok(merged)
+}
+
+/// The files that give this program and `kubectl` access to a cluster.
+pub fn files_with_access() -> Vec<PathBuf> {
+    let mut all = files();
+    // If there is no kubeconfig, it names no files.
+    for user in read().unwrap_or_default().auth_infos {
+        let access = user.auth_info.unwrap_or_default();
+        let files_of_user = [access.client_certificate, access.client_key, access.token_file];
+        all.extend(files_of_user.into_iter().flatten().map(PathBuf::from));
+    }
+    all
+}
+
+#[cfg(test)]
+mod tests {
+    use std::fs;
+
+    use super::*;
+
+    #[test]
+    fn missing_files_and_empty_names_are_skipped() {
+        let directory = tempfile::tempdir().expect("there is room");
+        let context = "contexts: [{name: a, context: {cluster: a}}]";
+        for (name, content) in [
+            ("empty", ""),
+            ("unset", "current-context: ''"),
+            ("a", &format!("{context}\ncurrent-context: a")),
+            ("b", "current-context: b"),
+        ] {
+            fs::write(directory.path().join(name), content).expect("there is room");
+        }
+        for (files, expected) in [
+            (vec!["a"], Some("a")),
+            (vec!["missing", "a"], Some("a")),
+            (vec!["a", "missing"], Some("a")),
+            (vec!["empty", "unset", "a", "b"], Some("a")),
+            (vec!["b", "a"], Some("b")),
+            (vec!["missing"], None),
+            (vec!["unset"], None),
+            (vec![], None),
+        ] {
+            let paths: Vec<PathBuf> = files
+                .iter()
+                .map(|file| directory.path().join(file))
+                .collect();
+            let merged = merge(&paths).expect("each file is valid");
+            assert_eq!(merged.current_context.as_deref(), expected, "{files:?}");
+            assert_eq!(merged.contexts.len(), usize::from(files.contains(&"a")), "{files:?}");
+        }
+        fs::write(directory.path().join("damaged"), "contexts: a").expect("there is room");
+        assert!(merge(&[directory.path().join("damaged")]).is_err());
+    }
+}

@@ -1,0 +1,10 @@
+//! Creates a load test in a cluster, or prints it for `--dry-run`.
+//!
+//! In: the changed Job and the objects beside it. Out: these objects in the cluster, with the runners' permissions.
+
+pub mod apply_rbac;
+pub mod create_objects;
+pub mod field_owners;
+pub mod old_job;
+pub mod printed;
+pub mod rbac;

@@ -1,0 +1,255 @@
+//! Creates the objects of a load test in a cluster: the Job, the user's other objects, and the [`Package`], a set of
+//! ConfigMaps that brings tminus-agent and the script's files into the pods.
+
+use std::time::Duration;
+
+use k8s_openapi::api::batch::v1::Job;
+use k8s_openapi::api::core::v1::ConfigMap;
+use kube::api::{
+    ApiResource, DeleteParams, DynamicObject, GroupVersionKind, Patch, PatchParams,
+    ValidationDirective,
+};
+use kube::discovery::{Scope, pinned_kind};
+use kube::error::DiscoveryError;
+use kube::{Api, Client, Resource, ResourceExt};
+use model::{Error, check};
+use program::warn_once;
+use protocol::store::kubernetes::in_short;
+use protocol::store::retry::retry_while_busy;
+use serde_json::{Value, json};
+use tokio::time::timeout;
+
+use super::field_owners::{OWNER, take_over_fields};
+use super::old_job::still_runs;
+use crate::manifest::changes::pull_secrets::add_pull_secrets;
+use crate::manifest::{Manifest, Package, check_namespace};
+use crate::{ClusterOptions, job_objects};
+
+/// How long this program tries to delete one object that it created. It stays if the API server is unreachable.
+pub const DELETED_WITHIN: Duration = Duration::from_secs(10);
+
+impl Manifest {
+    /// Fails if an object names a different namespace than `-n`, like `kubectl apply`. Cluster-scoped objects are
+    /// exempt, and only the API server knows which kinds those are.
+    ///
+    /// `namespace`: the value of `-n`.
+    pub async fn check_namespaces(&self, client: &Client, namespace: &str) -> Result<(), Error> {
+        for object in &self.other_objects {
+            let Err(mistake) = check_namespace(object, namespace) else {
+                continue;
+            };
+            match find_resource(client, &read_object(object)?).await {
+                Ok((_resource, Scope::Namespaced)) => return Err(mistake),
+                Ok((_resource, Scope::Cluster)) => {}
+                // The cluster does not know this kind, so the object will not be created anyway.
+                Err(Error::UnknownKind { .. }) => {}
+                Err(error) => return Err(error),
+            }
+        }
+        Ok(())
+    }
+
+    /// Creates the Job and everything that it needs.
+    ///
+    /// - `cluster`: the user's `--context` and `-n`, which error messages repeat in the commands that they suggest.
+    /// - `package`: brings the agent into the pods. `None` if the Job's images contain one.
+    pub async fn create(
+        &self,
+        client: &Client,
+        cluster: &ClusterOptions,
+        package: Option<&Package>,
+    ) -> Result<(), Error> {
+        // Create the Job last, because its pods may need the other objects, such as a service account or a ConfigMap.
+        for object in &self.other_objects {
+            match apply(client, object).await {
+                // Charts often contain objects for software that not every cluster has, such as a Prometheus operator.
+                Err(error @ Error::UnknownKind { .. }) => {
+                    warn_once(format!("{error}. The test runs without this object"));
+                }
+                Err(error) => return Err(error),
+                Ok(()) => {}
+            }
+        }
+        // Create the permissions of the runners' service account, if they are missing.
+        self.apply_rbac(client).await?;
+        let mut job = self.job.clone();
+        // The runners use their own service account, so they would lack the pull secrets of the account `default`.
+        add_pull_secrets(client, &mut job).await;
+        let Some(package) = package else {
+            return self.create_job(client, cluster, &job).await;
+        };
+
+        if is_started_by_others(&self.typed_job()?) {
+            let created = self
+                .create_after_package(client, cluster, &job, package)
+                .await;
+            if created.is_err() {
+                // No Job owns the package, so Kubernetes would never delete it.
+                package.delete(client).await;
+            }
+            return created;
+        }
+
+        // Create the Job first, because the package's ConfigMaps need its UID to name it as their owner. Keep it
+        // suspended until they exist, so that no pod starts without them.
+        job["spec"]["suspend"] = json!(true);
+        self.create_job(client, cluster, &job).await?;
+        if let Err(error) = self.resume_with_package(client, package).await {
+            self.delete_job(client).await;
+            return Err(error.into());
+        }
+        Ok(())
+    }
+
+    /// `job`: `self.job` with the changes for this cluster, such as its pull secrets.
+    async fn create_job(
+        &self,
+        client: &Client,
+        cluster: &ClusterOptions,
+        job: &Value,
+    ) -> Result<(), Error> {
+        let Err(error) = apply(client, job).await else {
+            return Ok(());
+        };
+        // `run` has already deleted any old Job with this name. If there is one now, a concurrent `run` created it, and
+        // the API server rejected this Job as an invalid change to that one.
+        let jobs = Api::<Job>::default_namespaced(client.clone());
+        // `apply` returns `Error::Usage` for an invalid object.
+        let is_rejected_as_invalid = matches!(error, Error::Usage(_));
+        if is_rejected_as_invalid
+            && let Ok(Some(job_of_other_run)) = retry_while_busy(|| jobs.get_opt(self.name())).await
+        {
+            return Err(still_runs(&job_of_other_run, cluster));
+        }
+        Err(error)
+    }
+
+    /// Creates a Job that stays suspended until a queue such as Kueue starts it. The package has to exist first,
+    /// because the queue may start the Job at once.
+    async fn create_after_package(
+        &self,
+        client: &Client,
+        cluster: &ClusterOptions,
+        job: &Value,
+        package: &Package,
+    ) -> Result<(), Error> {
+        package.store(client, &self.typed_job()?).await?;
+        self.create_job(client, cluster, job).await?;
+
+        // Make the Job the owner of the package, so that Kubernetes cleans up if this program is killed. Errors are
+        // ignored, because this program normally deletes the package itself at the end of the run.
+        let jobs = Api::<Job>::default_namespaced(client.clone());
+        let Ok(created_job) = retry_while_busy(|| jobs.get(self.name())).await else {
+            return Ok(());
+        };
+        let owner = created_job.owner_ref(&());
+        let change = Patch::Merge(json!({"metadata": {"ownerReferences": [owner]}}));
+        let config_maps = Api::<ConfigMap>::default_namespaced(client.clone());
+        let options = PatchParams::default();
+        for (name, _content) in package.parts() {
+            let _ = retry_while_busy(|| config_maps.patch(&name, &options, &change)).await;
+        }
+        Ok(())
+    }
+
+    /// Stores the package for the suspended Job, and then lets the Job create its pods.
+    async fn resume_with_package(&self, client: &Client, package: &Package) -> kube::Result<()> {
+        let jobs = Api::<Job>::default_namespaced(client.clone());
+        let job = retry_while_busy(|| jobs.get(self.name())).await?;
+        package.store(client, &job).await?;
+        if job_objects::queue(&job).is_some() {
+            // The manifest named no queue, but Kueue put the Job into a default one. Only Kueue may resume it now.
+            return Ok(());
+        }
+        let change = Patch::Merge(json!({"spec": {"suspend": false}}));
+        let options = PatchParams::default();
+        retry_while_busy(|| jobs.patch(self.name(), &options, &change)).await?;
+        Ok(())
+    }
+
+    /// Deletes a Job that is no longer needed, or that did not get its package and would stay suspended forever.
+    pub async fn delete_job(&self, client: &Client) {
+        let jobs = Api::<Job>::default_namespaced(client.clone());
+        let options = DeleteParams::background();
+        let deletion = retry_while_busy(|| jobs.delete(self.name(), &options));
+        // If this fails, the user can replace the Job with `run --replace`.
+        let _ = timeout(DELETED_WITHIN, deletion).await;
+    }
+}
+
+/// Whether a queue or the user decides when the Job starts, so that this program must not resume it.
+fn is_started_by_others(job: &Job) -> bool {
+    job_objects::is_suspended(job) || job_objects::queue(job).is_some()
+}
+
+/// Creates or changes an object as `kubectl apply --server-side` does.
+pub async fn apply(client: &Client, object: &Value) -> Result<(), Error> {
+    let mut object = read_object(object)?;
+    let (resource, scope) = find_resource(client, &object).await?;
+    // An empty namespace counts as none.
+    let own_namespace = object.namespace().filter(|name| !name.is_empty());
+    let namespace = own_namespace
+        .as_deref()
+        .unwrap_or(client.default_namespace());
+    let api: Api<DynamicObject> = match scope {
+        Scope::Cluster => Api::all_with(client.clone(), &resource),
+        Scope::Namespaced => Api::namespaced_with(client.clone(), namespace, &resource),
+    };
+    // Without this step, fields from an earlier `kubectl apply` would stay even if the manifest no longer has them.
+    take_over_fields(&api, &mut object).await?;
+
+    // `OWNER` is the field manager's name. With `force`, the API server also changes fields that another manager set.
+    let mut options = PatchParams::apply(OWNER).force();
+    // With `Strict`, it rejects unknown fields.
+    options.field_validation = Some(ValidationDirective::Strict);
+    let name = object.name_any();
+    let patch = Patch::Apply(&object);
+    match retry_while_busy(|| api.patch(&name, &options, &patch)).await {
+        Ok(_) => Ok(()),
+        Err(kube::Error::Api(status)) if status.code == 403 => Err(Error::Refused(status.message)),
+        // The API server considers the object invalid.
+        Err(kube::Error::Api(status)) if status.code == 400 || status.code == 422 => {
+            Err(Error::Usage(status.message))
+        }
+        Err(error) => Err(error.into()),
+    }
+}
+
+/// Reads an object that has an apiVersion, a kind and a name.
+fn read_object(object: &Value) -> Result<DynamicObject, Error> {
+    let object: DynamicObject = serde_json::from_value(object.clone())
+        .map_err(|error| Error::Usage(format!("this is not a Kubernetes object: {error}")))?;
+    let is_complete = object.metadata.name.is_some() && object.types.is_some();
+    check(is_complete, "an object in the manifest has no apiVersion, kind or name")?;
+    Ok(object)
+}
+
+/// Asks the API server for the path of this kind of object, and whether such objects belong to a namespace.
+async fn find_resource(
+    client: &Client,
+    object: &DynamicObject,
+) -> Result<(ApiResource, Scope), Error> {
+    let types = object.types.clone().unwrap_or_default();
+    let name = object.name_any();
+    let kind = GroupVersionKind::try_from(&types)
+        .map_err(|error| Error::Usage(format!("the {} {name}: {error}", types.kind)))?;
+    match retry_while_busy(|| pinned_kind(client, &kind)).await {
+        Ok((resource, capabilities)) => Ok((resource, capabilities.scope)),
+        Err(error) if is_kind_missing(&error) => {
+            Err(Error::UnknownKind { kind: kind.kind, name, api: types.api_version })
+        }
+        Err(error) => {
+            let why = in_short(&error);
+            Err(Error::Cluster(format!("the {} {name} cannot be created: {why}", kind.kind)))
+        }
+    }
+}
+
+/// Whether the API server does not know a kind: it lacks the API version, or the kind in that version.
+fn is_kind_missing(error: &kube::Error) -> bool {
+    match error {
+        kube::Error::Api(status) => status.code == 404,
+        kube::Error::Discovery(DiscoveryError::MissingKind(_)) => true,
+        _ => false,
+    }
+}

@@ -1,0 +1,143 @@
+//! Puts tminus-agent into the pods of a Job whose images do not contain it.
+//!
+//! The agent and the script's files arrive as a compressed archive, the [`Package`], which is split into parts that
+//! fit into ConfigMaps. An init container joins and unpacks them.
+//!
+//! Each container that runs k6 mounts the agent as `/usr/local/sbin/k6` ([`AGENT_MOUNT`]), which comes first on the
+//! PATH. So the command `k6` starts the agent, which then starts the real k6.
+
+use model::Error;
+use program::guessed_k6::{k6_in_shell, runs_k6_itself};
+use serde_json::{Value, json};
+use tracing::warn;
+
+use crate::job_objects::{AGENT_MOUNT, PodContainer, UNPACKING};
+use crate::manifest::Package;
+use crate::manifest::lists::{append, insert};
+
+/// The pod's directory for the unpacked agent and the script's files.
+const POD_DIRECTORY: &str = "/tminus";
+/// The pod's directory for the script's files.
+pub const FILES_DIRECTORY: &str = "/tminus/files";
+/// The init container's directory for the parts of the packed archive.
+const PARTS_DIRECTORY: &str = "/tminus-parts";
+/// The init container's shell script:
+///
+/// 1. It waits up to two minutes for all `$PARTS` parts, because a busy cluster may deliver them late. `set --` makes
+///    the files its arguments, so `$#` is their number. `-e "$1"` is false if the `*` matches no file yet.
+/// 2. It joins the parts, verifies the checksum, and unpacks the archive.
+/// 3. It picks the agent for this node's architecture, or else `any`, an agent whose architecture is unknown.
+/// 4. It checks that this agent works on the node, by having it start `true` instead of k6.
+///
+/// It exits with 126 if a step fails, as a shell does for a command that it cannot execute.
+const UNPACK: &str = r#"
+tries=0
+until set -- /tminus-parts/*; { [ -e "$1" ] && [ $# = "$PARTS" ]; } || [ $tries = 40 ]; do
+    tries=$((tries+1))
+    sleep 3
+done
+cat "$@" >/tminus/package
+if [ "$(sha256sum </tminus/package)" != "$SHA256  -" ]; then
+    echo 'the files that tminus sent do not match their SHA-256: start the run again'
+    exit 126
+fi
+gunzip </tminus/package | tar -x -f - -C /tminus
+agent=/tminus/agents/$(uname -m)
+[ -e "$agent" ] || agent=/tminus/agents/any
+if ! [ -e "$agent" ]; then
+    echo "no tminus-agent for $(uname -m) was sent: put the one from a release next to tminus, or set its path with --agent"
+    exit 126
+fi
+mv "$agent" /tminus/k6 && rm -r /tminus/package /tminus/agents && /tminus/k6 -- true || {
+    echo 'tminus-agent cannot be unpacked or run here: use --agent with the static binary from a release, for the architecture of this node'
+    exit 126
+}
+"#;
+
+/// Changes a container so that it starts the agent wherever it would start k6.
+///
+/// `json`: the same container in the manifest.
+pub fn replace_k6_by_agent(container: &PodContainer, json: &mut Value) -> Result<(), Error> {
+    check_shell(container)?;
+
+    // `add_unpacking` adds the volume `tminus`, in which its init container stores the agent as the file `k6`.
+    let agent =
+        json!({"name": "tminus", "mountPath": AGENT_MOUNT, "subPath": "k6", "readOnly": true});
+    let all_files = json!({"name": "tminus", "mountPath": POD_DIRECTORY, "readOnly": true});
+    append(&mut json["volumeMounts"], agent);
+    append(&mut json["volumeMounts"], all_files);
+
+    // The agent cannot take k6's place if k6 is started by a path or another name. So `nice /opt/my-k6 run` becomes
+    // `nice AGENT -- /opt/my-k6 run`.
+    let command = container.command();
+    let program_position = command.program;
+    let program = &command.words[program_position];
+    let starts_k6_directly = runs_k6_itself(&command);
+    if starts_k6_directly && program != "k6" {
+        // The field is `command` or `args`, whichever contains the program.
+        let (field, position) = container.place_of_word(program_position);
+        insert(&mut json[field], position, [json!(AGENT_MOUNT), json!("--")]);
+    }
+    Ok(())
+}
+
+/// If a container runs a shell that starts k6, checks that the shell will find the agent instead.
+fn check_shell(container: &PodContainer) -> Result<(), Error> {
+    let name = &container.spec.name;
+    // What the shell starts for each `k6 run`, such as `k6` or `/opt/k6`.
+    let mut programs = Vec::new();
+    for word in container.command().words {
+        programs.extend(k6_in_shell(&word.to_string_lossy()));
+    }
+    for program in &programs {
+        // The shell does not look up a path on the PATH, so it would bypass the agent.
+        if program.contains('/') {
+            return Err(Error::Usage(format!(
+                "the shell of the container {name} runs {program}: write `k6`, so that tminus-agent can start it"
+            )));
+        }
+    }
+    if programs.len() > 1 {
+        warn!(
+            "the shell of the container {name} contains `k6 run` more than once, but only the first test runs: move \
+             every test except the last to an init container of its own"
+        );
+    }
+    Ok(())
+}
+
+/// Adds an init container that runs before all others and unpacks the agent.
+///
+/// `first_container`: the first one that needs the agent. The init container uses the same image and limits.
+pub fn add_unpacking(pod: &mut Value, first_container: &PodContainer, package: &Package) {
+    let parts = package.parts();
+    let mut unpacking = json!({
+        "name": UNPACKING,
+        "command": ["/bin/sh", "-c", UNPACK],
+        "env": [{"name": "PARTS", "value": parts.len().to_string()}, {"name": "SHA256", "value": package.sha256}],
+        // If this container fails, the pod's status contains its last output.
+        "terminationMessagePolicy": "FallbackToLogsOnError",
+        "volumeMounts": [{"name": "tminus-parts", "mountPath": PARTS_DIRECTORY}, {"name": "tminus", "mountPath": POD_DIRECTORY}],
+    });
+    // Copy the k6 container's settings: the node pulls that image anyway, and if the cluster's policies accept these
+    // settings in one container, they accept them in this one too.
+    let container = pod
+        .pointer(&first_container.json_pointer())
+        .expect("the container was found in this pod");
+    for field in ["image", "imagePullPolicy", "resources", "securityContext"] {
+        if !container[field].is_null() {
+            unpacking[field] = container[field].clone();
+        }
+    }
+    insert(&mut pod["initContainers"], 0, [unpacking]);
+
+    // A projected volume shows the files of all the parts' ConfigMaps in one directory.
+    let mut sources = Vec::new();
+    for (name, _content) in parts {
+        // The parts are deleted after the run. With `optional`, a pod that starts later does not wait for them forever.
+        sources.push(json!({"configMap": {"name": name, "optional": true}}));
+    }
+    let volume = json!({"name": "tminus-parts", "projected": {"sources": sources}});
+    append(&mut pod["volumes"], volume);
+    append(&mut pod["volumes"], json!({"name": "tminus", "emptyDir": {}}));
+}

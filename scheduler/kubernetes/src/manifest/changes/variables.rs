@@ -1,0 +1,92 @@
+//! The runners do not get this machine's environment, which may contain secrets. `-e NAME` passes one variable on, and
+//! a warning names those that would have made a difference to plain k6.
+
+use std::collections::BTreeSet;
+use std::env;
+
+use program::{K6Command, warn_once};
+use serde_json::{Value, json};
+
+use super::overrides::escape;
+use crate::JobOptions;
+use crate::manifest::Manifest;
+
+/// k6 reads its options from variables that begin with this.
+const PREFIX_OF_OPTIONS: &str = "K6_";
+/// These are often set for a whole machine or pipeline, and do not change the test.
+const HARMLESS_OPTIONS: [&str; 3] = ["K6_NO_COLOR", "K6_NO_USAGE_REPORT", "K6_VERSION"];
+
+/// k6's flags for `-e NAME=VALUE` and `-e NAME`.
+pub fn env_flags(options: &JobOptions) -> Vec<String> {
+    let mut flags = Vec::new();
+    for variable in &options.env {
+        if variable.contains('=') {
+            flags.push(format!("--env={variable}"));
+        } else if let Ok(value) = env::var(variable) {
+            flags.push(format!("--env={variable}={value}"));
+        } else {
+            warn_once(format!(
+                "-e {variable} has no effect, because that variable is not set here"
+            ));
+        }
+    }
+    flags
+}
+
+/// The container's variables for `-e K6_VUS` and the like. k6 takes no options from its flag `--env`.
+pub fn passed_options_of_k6(options: &JobOptions) -> Vec<Value> {
+    let mut variables = Vec::new();
+    for name in &options.env {
+        if name.starts_with(PREFIX_OF_OPTIONS)
+            && !name.contains('=')
+            && let Ok(value) = env::var(name)
+        {
+            variables.push(json!({"name": name, "value": escape(&value)}));
+        }
+    }
+    variables
+}
+
+/// The variables of this process that the script or k6 would read, and that the command does not set.
+pub fn variables_set_here(read_by_script: &BTreeSet<String>, k6: &K6Command) -> Vec<String> {
+    let flags = k6.values("env");
+    let has_flag = |name: &str| {
+        flags
+            .iter()
+            .any(|flag| flag.split('=').next() == Some(name))
+    };
+    let mut names = Vec::new();
+    for (name, _value) in env::vars_os() {
+        let name = name.to_string_lossy().into_owned();
+        let is_option = name.starts_with(PREFIX_OF_OPTIONS) && !HARMLESS_OPTIONS.contains(&&*name);
+        // The agent sets `TMINUS_…` itself.
+        let is_for_script = read_by_script.contains(&name) && !name.starts_with("TMINUS_");
+        if (is_option || is_for_script) && !has_flag(&name) {
+            names.push(name);
+        }
+    }
+    names.sort();
+    names
+}
+
+impl Manifest {
+    /// Call this after `--pod` has had its chance to set variables.
+    pub fn warn_of_variables_left_here(&self) {
+        let container = &self.job["spec"]["template"]["spec"]["containers"][0];
+        let in_container = container["env"].as_array().map_or(&[][..], Vec::as_slice);
+        let mut names = self.variables_set_here.clone();
+        names.retain(|name| {
+            !in_container
+                .iter()
+                .any(|variable| variable["name"] == **name)
+        });
+        if !names.is_empty() {
+            warn_once(format!(
+                "the runners do not get these variables, which are set here, and which the test reads: {}. To pass them \
+                 on: -e {}. For a secret, use a Secret with --pod",
+                names.join(", "),
+                names.join(" -e ")
+            ));
+        }
+    }
+}

@@ -1,0 +1,182 @@
+//! Reads Kubernetes objects from a file, a directory or standard input, like `kubectl apply -f`.
+
+use std::path::{Path, PathBuf};
+use std::{fs, io};
+
+use model::{Error, on_file};
+use program::decode_text;
+use serde_json::{Deserializer, Value};
+use serde_saphyr::DuplicateKeyPolicy;
+
+use super::mistaken_file::refuse_script;
+use super::placeholder;
+use crate::manifest::lists::items;
+
+/// The names that a kustomization can have.
+const KUSTOMIZATIONS: [&str; 3] = ["kustomization.yaml", "kustomization.yml", "Kustomization"];
+
+/// Reads all objects in a file, in a directory's files, or, for the path `-`, on standard input.
+pub fn read_objects(path: &Path) -> Result<Vec<Value>, Error> {
+    refuse_kustomization(path)?;
+    // The user may have passed a k6 script to `-f` by mistake.
+    refuse_script(path)?;
+    if path.is_dir() {
+        let mut objects = Vec::new();
+        for file in find_manifests(path)? {
+            objects.extend(read_objects(&file)?);
+        }
+        return Ok(objects);
+    }
+    let read_result = if path == Path::new("-") {
+        io::read_to_string(io::stdin()).map(String::into_bytes)
+    } else {
+        fs::read(path)
+    };
+    let content = read_result.map_err(on_file(path))?;
+    let Some(text) = decode_text(content) else {
+        return Err(Error::Usage(format!("{}: save it as UTF-8", path.display())));
+    };
+
+    let documents = parse_documents(path, &text)?;
+    let mut objects = Vec::new();
+    for document in documents {
+        if document["kind"] == "List" {
+            objects.extend_from_slice(items(&document["items"]));
+        } else if !document.is_null() {
+            objects.push(document);
+        }
+    }
+    Ok(objects)
+}
+
+/// Reads YAML documents, or JSON objects in a row, as `jq` prints them.
+fn parse_documents(path: &Path, text: &str) -> Result<Vec<Value>, Error> {
+    // Each of several joined files may have begun with a byte order mark.
+    let text = text.replace("\n\u{feff}", "\n").replace("}\u{feff}{", "}{");
+    if !has_json_objects_in_row(&text) {
+        return parse_yaml(&text).map_err(|error| syntax_error(path, &text, &error));
+    }
+    let objects: Result<_, _> = Deserializer::from_str(&text).into_iter().collect();
+    objects.map_err(|error| Error::Usage(format!("{}: {error}", path.display())))
+}
+
+fn has_json_objects_in_row(text: &str) -> bool {
+    let mut values = Deserializer::from_str(text).into_iter();
+    let begins_with_object = matches!(values.next(), Some(Ok(Value::Object(_))));
+    begins_with_object && text[values.byte_offset()..].trim_start().starts_with('{')
+}
+
+/// Reads YAML as kubectl does. The text may contain several documents.
+pub fn parse_yaml(text: &str) -> Result<Vec<Value>, serde_saphyr::Error> {
+    let options = serde_saphyr::options! {
+        // In `defaultMode: 0444`, the number is octal.
+        legacy_octal_numbers: true,
+        // Helm charts may set the same label twice. The last one wins.
+        duplicate_keys: DuplicateKeyPolicy::LastWins,
+        // Errors show no lines of the text, because it may contain secrets.
+        with_snippet: false,
+    };
+    serde_saphyr::from_multiple_with_options(text, options)
+}
+
+/// Rejects a kustomization, or a directory with one, because it only describes how to build the objects.
+fn refuse_kustomization(path: &Path) -> Result<(), Error> {
+    let mut names = KUSTOMIZATIONS.iter();
+    let is_kustomization = if path.is_dir() {
+        names.any(|name| path.join(name).is_file())
+    } else {
+        names.any(|name| path.ends_with(name))
+    };
+    if !is_kustomization {
+        return Ok(());
+    }
+    let mut directory = if path.is_dir() { path } else { path.parent().unwrap_or(path) };
+    // The parent of a bare file name is the empty path.
+    if directory == Path::new("") {
+        directory = Path::new(".");
+    }
+    Err(Error::Usage(format!(
+        "{} is a kustomization: `kubectl kustomize {} | tminus run -f -`",
+        path.display(),
+        directory.display()
+    )))
+}
+
+/// The manifests in a directory, sorted by name. Subdirectories are skipped.
+fn find_manifests(directory: &Path) -> Result<Vec<PathBuf>, Error> {
+    let mut files = Vec::new();
+    for entry in fs::read_dir(directory)
+        .map_err(on_file(directory))?
+        .flatten()
+    {
+        let path = entry.path();
+        let extension = path.extension().unwrap_or_default();
+        if extension == "yaml" || extension == "yml" || extension == "json" {
+            files.push(path);
+        }
+    }
+    files.sort();
+    Ok(files)
+}
+
+/// The error for invalid YAML, with a hint if the line contains a placeholder. `text`: the content of the file.
+fn syntax_error(path: &Path, text: &str, error: &serde_saphyr::Error) -> Error {
+    let mut message = format!("{}: {error}", path.display());
+    let line_number = error.location().map_or(1, |location| location.line());
+    let line_index = line_number as usize - 1;
+    let wrong_line = text.lines().nth(line_index);
+    // A placeholder such as `{{NAME}}` is often the cause, because a brace starts a map in YAML.
+    if let Some(placeholder) = placeholder::find_in_text(wrong_line.unwrap_or_default()) {
+        message += &format!("\nFill in the placeholder {placeholder} first");
+    }
+    Error::Usage(message)
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    /// Reads a file with this content.
+    fn read(content: &str) -> Result<Vec<Value>, Error> {
+        let directory = tempfile::tempdir().expect("there is room");
+        let file = directory.path().join("job.yaml");
+        fs::write(&file, content).expect("there is room");
+        read_objects(&file)
+    }
+
+    #[test]
+    fn a_manifest_is_read_as_kubectl_reads_it() {
+        let objects =
+            read("labels: {a: 1, a: 2}\nmode: 0444\n---\n\n---\nkind: List\nitems: [{b: 1}]\n");
+        let expected = [json!({"labels": {"a": 2}, "mode": 0o444}), json!({"b": 1})];
+        assert_eq!(objects.expect("it is YAML"), expected);
+    }
+
+    #[test]
+    fn joined_files_are_read() {
+        for content in [
+            "\u{feff}a: 1\r\n---\r\n\u{feff}b: 2\r\n",
+            "a: 1\n\u{feff}---\nb: 2\n",
+            "{\"a\": 1}\n{\n  \"b\": 2\n}\n",
+            "\u{feff}{\"a\": 1}\u{feff}{\"kind\": \"List\", \"items\": [{\"b\": 2}]}",
+            "{\"a\": 1}\n---\n{b: 2}\n",
+        ] {
+            let objects = read(content).expect("kubectl reads it");
+            assert_eq!(objects, [json!({"a": 1}), json!({"b": 2})], "{content}");
+        }
+    }
+
+    #[test]
+    fn an_error_names_the_line_and_no_secret() {
+        for (content, expected) in [
+            ("user: hunter1\npassword: @hunter2\nkey: hunter3\n", "line 2"),
+            ("{\"a\": 1}\n{\"password\": hunter2}", "line 2"),
+            ("name: a\nimage: {{IMAGE}}:1\n", "Fill in the placeholder {{IMAGE}} first"),
+        ] {
+            let error = read(content).expect_err("it is no YAML").to_string();
+            assert!(error.contains(expected) && !error.contains("hunter"), "{error}");
+        }
+    }
+}

@@ -1,0 +1,294 @@
+//! The files that k6 writes in a pod, such as that of `--out json=samples.json`. `tminus` does not bring them back, so
+//! they last only on a volume, and only if each runner has its own.
+
+use std::ffi::OsString;
+use std::fs;
+use std::path::Path;
+
+use k8s_openapi::api::core::v1::{PodSpec, VolumeMount};
+use model::Error;
+use program::guessed_k6::{read_command, starts_k6_in_shell};
+use program::k6_command::{
+    ADDED_FLAGS, Piece, WRITING_FLAGS, WRITING_SETTINGS_WITHOUT_FLAG, outputs_in_config, pieces,
+    variable_for_flag, with_default_path,
+};
+use program::{K6Command, warn_once};
+use serde_json::{Value, json};
+
+use crate::JobOptions;
+use crate::job_objects::{self, PodContainer};
+use crate::manifest::changes::overrides::POD_NAME;
+use crate::manifest::input::stage_containers::find_stages;
+use crate::manifest::lists::{insert, items, remove_items};
+use crate::manifest::{Manifest, ScriptFile};
+
+/// What happens to a file that k6 writes.
+#[derive(Debug, PartialEq)]
+enum Fate {
+    Kept,
+    DeletedWithPod,
+    /// It is on a volume, where all runners write to the same path.
+    Overwritten,
+}
+
+impl Manifest {
+    /// Makes `$(HOSTNAME)` work in the containers that run k6, and warns of the files that will be lost.
+    pub fn check_written_files(&mut self, options: &JobOptions) -> Result<(), Error> {
+        let runners = self.runners()?;
+        let job = self.typed_job()?;
+        let Some(pod) = job_objects::pod_spec(&job) else {
+            return Ok(());
+        };
+        for stage in find_stages(job_objects::containers(pod), &options.stages)? {
+            let container = self.job["spec"]["template"]["spec"]
+                .pointer_mut(&stage.container.json_pointer())
+                .expect("the typed Job has the same containers");
+            define_pod_name(container);
+            for path in written_files(&stage.container, &self.script_files) {
+                warn_if_lost(&path, fate(&path, &stage.container, pod, runners));
+            }
+        }
+        Ok(())
+    }
+}
+
+fn warn_if_lost(path: &str, fate: Fate) {
+    // In a manifest, `$$` stands for `$`.
+    let path = path.replace("$$", "$");
+    match fate {
+        Fate::Kept => {}
+        Fate::DeletedWithPod => warn_once(format!(
+            "{path} is deleted with the pod in which k6 writes it. To keep it, write it to a persistent volume (--pod), \
+             with {POD_NAME} in its name: see docs/kubernetes.md. --results keeps the summary of all runners"
+        )),
+        Fate::Overwritten => warn_once(format!(
+            "runners that share a volume overwrite each other's {path}: put {POD_NAME} into its name"
+        )),
+    }
+}
+
+/// Kubernetes replaces `$(HOSTNAME)` only if the container has that variable, and in another variable only if it comes
+/// first.
+fn define_pod_name(container: &mut Value) {
+    let is_hostname = |variable: &Value| variable["name"] == "HOSTNAME";
+    let own_variable = items(&container["env"]).iter().find(|it| is_hostname(it));
+    // A `value` may refer to earlier variables, so it cannot move.
+    let has_own_value = own_variable.is_some_and(|variable| variable["value"].is_string());
+    if has_own_value || !container.to_string().contains(POD_NAME) {
+        return;
+    }
+    let pod_name = json!({"fieldRef": {"fieldPath": "metadata.name"}});
+    let default = json!({"name": "HOSTNAME", "valueFrom": pod_name});
+    let variable = own_variable.cloned().unwrap_or(default);
+    remove_items(container, "env", is_hostname);
+    insert(&mut container["env"], 0, [variable]);
+}
+
+/// The paths that a container's k6 writes to because of its flags, variables and config file, as they spell them.
+fn written_files(container: &PodContainer, script_files: &[ScriptFile]) -> Vec<String> {
+    let k6 = k6_command(container);
+    let config = sent_config(&k6, container, script_files).unwrap_or_default();
+    let outputs_of_config = outputs_in_config(&config);
+    let mut paths = Vec::new();
+    for setting in WRITING_FLAGS
+        .into_iter()
+        .chain(WRITING_SETTINGS_WITHOUT_FLAG)
+    {
+        let mut values = values_of(setting, &k6, container);
+        if setting == "out" && values.is_empty() {
+            values.extend(outputs_of_config.iter().map(String::as_str));
+        }
+        for value in values {
+            for piece in pieces(setting, &with_default_path(setting, value)) {
+                if let Piece::Path(path) = piece
+                    && is_file(path)
+                {
+                    paths.push(path.to_owned());
+                }
+            }
+        }
+    }
+    paths
+}
+
+/// The content of k6's config file, if it is one of the files that the pods get from this machine.
+fn sent_config(k6: &K6Command, container: &PodContainer, files: &[ScriptFile]) -> Option<Vec<u8>> {
+    let path_in_pod = Path::new(values_of("config", k6, container).pop()?);
+    let candidates = files
+        .iter()
+        .filter(|file| path_in_pod.ends_with(&file.relative_path));
+    let file = candidates.max_by_key(|file| file.relative_path.len())?;
+    fs::read(&file.path).ok()
+}
+
+/// The container's `k6 run`, also if it is part of a shell line, with the flags that the agent adds to it.
+fn k6_command(container: &PodContainer) -> K6Command {
+    let command = container.command();
+    let mut words = Vec::new();
+    if starts_k6_in_shell(&command) {
+        let line = command.words.join(" ".as_ref());
+        let line = line.to_string_lossy().replace(['"', '\'', '\\'], "");
+        let line = line.replace([';', '|'], " ");
+        words.extend(line.split_whitespace().map(OsString::from));
+    } else {
+        words.extend(command.words);
+    }
+    if let Some(json) = container.variable(ADDED_FLAGS) {
+        if read_command(words.clone()).script().is_none() {
+            // The image's entrypoint, or a program such as `npm`, has the rest of the command.
+            words = vec!["k6".into(), "run".into()];
+        }
+        let added_flags: Vec<String> = serde_json::from_str(json).unwrap_or_default();
+        words.extend(added_flags.into_iter().map(OsString::from));
+    }
+    read_command(words)
+}
+
+/// The values of a setting such as `out`: from its flags, or else from `-e K6_OUT=…`, or else from that variable.
+fn values_of<'a>(setting: &str, k6: &'a K6Command, container: &'a PodContainer) -> Vec<&'a str> {
+    let of_flags = k6.values(setting);
+    if !of_flags.is_empty() {
+        return of_flags;
+    }
+    let name = variable_for_flag(setting);
+    let prefix = format!("{name}=");
+    let mut last_to_first = k6.values("env").into_iter().rev();
+    let of_env_flag = last_to_first.find_map(|variable| variable.strip_prefix(&prefix));
+    Vec::from_iter(of_env_flag.or(container.variable(&name)))
+}
+
+/// False for standard output, and for devices.
+fn is_file(path: &str) -> bool {
+    let is_device = path.starts_with("/dev/") && !path.starts_with("/dev/shm/");
+    !path.is_empty() && path != "-" && !is_device
+}
+
+fn fate(path: &str, container: &PodContainer, pod: &PodSpec, runners: usize) -> Fate {
+    let working_directory = container.spec.working_dir.as_deref().unwrap_or_default();
+    let whole_path = Path::new(working_directory).join(path);
+    let mounts = container.spec.volume_mounts.iter().flatten();
+    let mount = if whole_path.is_absolute() {
+        let above_file = mounts.filter(|mount| whole_path.starts_with(&mount.mount_path));
+        let innermost = above_file.max_by_key(|mount| mount.mount_path.len());
+        innermost.filter(|mount| outlives_pod(mount, pod))
+    } else {
+        // The image or a shell chooses the directory, which may be on any of the volumes.
+        mounts.into_iter().find(|mount| outlives_pod(mount, pod))
+    };
+    let Some(mount) = mount else {
+        return Fate::DeletedWithPod;
+    };
+    let has_variable = path.replace("$$", "").contains('$');
+    let is_own_path = has_variable || mount.sub_path_expr.is_some();
+    if runners > 1 && !is_own_path {
+        Fate::Overwritten
+    } else {
+        Fate::Kept
+    }
+}
+
+/// Whether what is written to a mounted volume stays there after the pod is deleted.
+fn outlives_pod(mount: &VolumeMount, pod: &PodSpec) -> bool {
+    let mut volumes = pod.volumes.iter().flatten();
+    let Some(volume) = volumes.find(|volume| volume.name == mount.name) else {
+        return false;
+    };
+    let is_temporary = volume.empty_dir.is_some() || volume.ephemeral.is_some();
+    let is_read_only = mount.read_only == Some(true)
+        || volume.config_map.is_some()
+        || volume.secret.is_some()
+        || volume.projected.is_some()
+        || volume.downward_api.is_some();
+    !is_temporary && !is_read_only
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn pod(mut container: Value) -> PodSpec {
+        container["name"] = json!("k6");
+        let volumes = json!([
+            {"name": "claim", "persistentVolumeClaim": {"claimName": "samples"}},
+            {"name": "empty", "emptyDir": {}},
+            {"name": "script", "configMap": {"name": "script"}},
+        ]);
+        let pod = json!({"containers": [container], "volumes": volumes});
+        serde_json::from_value(pod).expect("it is a pod's spec")
+    }
+
+    #[test]
+    fn written_files_are_found_in_all_spellings() {
+        let variable = |name: &str, value: &str| json!([{"name": name, "value": value}]);
+        let added = variable(ADDED_FLAGS, r#"["--out","csv=b.csv"]"#);
+        let shell =
+            "cd /a; k6 run -o \"json=a.json\" \\\n a.js --summary-export s.json; curl -o b c";
+        for (container, expected) in [
+            (json!({"args": ["run", "a.js"]}), ""),
+            (
+                json!({"args": ["run", "-o", "json", "-o", "csv=/dev/stdout", "-o", "cloud"]}),
+                "",
+            ),
+            (json!({"args": ["run", "-o", "json=a.json", "-o", "csv"]}), "a.json file.csv"),
+            (json!({"args": ["run", "--log-output=file=a.log", "a.js"]}), "a.log"),
+            (json!({"args": ["run", "a.js", "--env=K6_OUT=json=a.json"]}), "a.json"),
+            (json!({"env": variable("K6_OUT", "json=a.json,csv=b.csv")}), "a.json b.csv"),
+            (json!({"env": variable("K6_WEB_DASHBOARD_EXPORT", "a.html")}), "a.html"),
+            (json!({"command": ["sh", "-c", shell]}), "a.json s.json"),
+            (
+                json!({"command": ["sh", "-c", "k6 run -o json=a a.js"], "env": added}),
+                "a b.csv",
+            ),
+            (json!({"command": ["make", "load"], "env": added}), "b.csv"),
+            (json!({"env": added}), "b.csv"),
+        ] {
+            let pod = pod(container.clone());
+            let files = written_files(&job_objects::containers(&pod)[0], &[]);
+            assert_eq!(files.join(" "), expected, "{container}");
+        }
+    }
+
+    #[test]
+    fn a_file_is_kept_on_a_volume_if_each_runner_has_its_own() {
+        let claim = json!({"name": "claim", "mountPath": "/out"});
+        let per_pod = json!({"name": "claim", "mountPath": "/out", "subPathExpr": "$(POD)"});
+        let empty = json!({"name": "empty", "mountPath": "/out/tmp"});
+        let script = json!({"name": "script", "mountPath": "/scripts"});
+        for (path, directory, mounts, runners, expected) in [
+            ("a.json", None, json!([script]), 1, Fate::DeletedWithPod),
+            ("a.json", Some("/tmp"), json!([claim]), 1, Fate::DeletedWithPod),
+            ("/outside.json", None, json!([claim]), 1, Fate::DeletedWithPod),
+            ("/out/tmp/a.json", None, json!([empty, claim]), 1, Fate::DeletedWithPod),
+            ("a.json", Some("/out"), json!([claim]), 1, Fate::Kept),
+            ("a.json", None, json!([script, claim]), 1, Fate::Kept),
+            ("/out/a.json", None, json!([claim]), 2, Fate::Overwritten),
+            ("/out/$$(POD).json", None, json!([claim]), 2, Fate::Overwritten),
+            ("/out/$(HOSTNAME).json", None, json!([claim]), 2, Fate::Kept),
+            ("/out/a.json", None, json!([per_pod]), 2, Fate::Kept),
+        ] {
+            let pod = pod(json!({"workingDir": directory, "volumeMounts": mounts}));
+            let container = &job_objects::containers(&pod)[0];
+            assert_eq!(fate(path, container, &pod, runners), expected, "{path} {mounts}");
+        }
+    }
+
+    #[test]
+    fn the_name_of_the_pod_is_defined_before_it_is_used() {
+        let out = json!({"name": "K6_OUT", "value": "json=$(HOSTNAME)"});
+        let of_pod =
+            json!({"name": "HOSTNAME", "valueFrom": {"fieldRef": {"fieldPath": "metadata.name"}}});
+        let of_uid =
+            json!({"name": "HOSTNAME", "valueFrom": {"fieldRef": {"fieldPath": "metadata.uid"}}});
+        let fixed = json!({"name": "HOSTNAME", "value": "a"});
+        for (variables, expected) in [
+            (json!([]), json!([])),
+            (json!([out]), json!([of_pod, out])),
+            (json!([out, of_uid]), json!([of_uid, out])),
+            (json!([fixed, out]), json!([fixed, out])),
+        ] {
+            let mut container = json!({"env": variables});
+            define_pod_name(&mut container);
+            assert_eq!(container["env"], expected);
+        }
+    }
+}

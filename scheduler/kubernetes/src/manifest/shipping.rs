@@ -1,0 +1,7 @@
+//! Brings tminus-agent and a script's files into pods whose images lack them.
+//!
+//! In: files on this machine. Out: an archive in ConfigMaps.
+
+pub mod agents;
+pub mod package;
+pub mod upload;

@@ -1,0 +1,303 @@
+//! The result of a command such as `make load`, in which each `k6 run` is a test.
+//!
+//! Each test writes its own files: the first in the directory of the results, and the others in `test-2` and so on.
+//! If that is not the whole story, the first test's files move to `test-1`, and the command's take their place.
+
+use std::fs;
+
+use anyhow::Result;
+use program::Output;
+use program::posing::K6_IS_OUT_OF_REACH;
+use program::terminal::{print_error_line, print_json};
+use program::units::counted;
+use results::command::{CommandEnd, CommandFinding, judge_command};
+use results::{OutputDirectory, Severity, Verdict};
+use serde_json::{Value, json};
+use tracing::warn;
+
+use crate::command::test_of_command::TestOfCommand;
+use crate::document::{Document, Part, Row, Table};
+use crate::files::result_files::{
+    HTML_REPORT_FILE, JSON, JUNIT, MARKDOWN, remove_old, write_rendered,
+};
+use crate::html::STYLES_FILE;
+use crate::junit::junit_file;
+use crate::junit::junit_file::{Case, CaseStatus, Suite};
+use crate::{html, markdown, print_verdict_of};
+
+pub struct CommandResult {
+    name: String,
+    findings: Vec<CommandFinding>,
+    /// In the order in which they began.
+    tests: Vec<TestOfCommand>,
+}
+
+/// The directory in which a test writes its files. Tests are numbered from 1.
+pub fn directory_of_test(directory: &OutputDirectory, number: usize) -> OutputDirectory {
+    // When the first test begins, nobody knows whether others will follow.
+    if number == 1 {
+        directory.clone()
+    } else {
+        directory.join(subdirectory(number))
+    }
+}
+
+fn subdirectory(number: usize) -> String {
+    format!("test-{number}")
+}
+
+/// Writes the files of a command that has ended, and prints the list of its tests.
+pub fn show(command: &CommandResult, directory: &OutputDirectory, output: Output) {
+    let mut json_lines = Vec::from_iter(command.tests.iter().map(|test| test.json.clone()));
+    if command.is_told_by_only_test() {
+        remove_tests_from(1, directory);
+    } else {
+        remove_tests_from(command.tests.len() + 1, directory);
+        let json = command.json();
+        match write(command, &json, directory) {
+            Ok(()) => {
+                let page = directory.path().join(HTML_REPORT_FILE);
+                print_error_line(format_args!("report: {}", page.display()));
+            }
+            Err(error) => warn!("some files of the result could not be written: {error:#}"),
+        }
+        if command.tests.len() == 1 {
+            // The command's JSON contains that of its only test.
+            json_lines.clear();
+        }
+        json_lines.push(json);
+    }
+    if output == Output::Json {
+        for json in json_lines.iter().filter(|json| json.is_object()) {
+            print_json(json);
+        }
+    }
+
+    print_error_line("");
+    for test in &command.tests {
+        print_verdict_of(test.judged.verdict, &format!("{}: {}", test.heading(), test.sentence));
+    }
+    if !command.is_told_by_only_test() {
+        print_verdict_of(command.verdict(), &format!("{}: {}", command.name, command.sentence()));
+    }
+}
+
+/// Removes an earlier run's results in `test-N`, from this number on.
+fn remove_tests_from(first: usize, directory: &OutputDirectory) {
+    for number in first.. {
+        let old = directory.join(subdirectory(number));
+        if !old.path().exists() || remove_old(&old).is_err() {
+            return;
+        }
+        // This fails if the directory has other files, which must stay.
+        let _ = fs::remove_dir(old.path());
+    }
+}
+
+fn write(command: &CommandResult, json: &Value, directory: &OutputDirectory) -> Result<()> {
+    if command.tests.is_empty() {
+        remove_old(directory)?;
+    } else {
+        move_first_test(directory)?;
+    }
+    let document = command.document();
+    let mut markdown = markdown::render(&document);
+    for test in &command.tests {
+        markdown += &format!("\n{}", test.markdown);
+    }
+    let junit = junit_file::render(&command.name, &command.suites())?;
+    write_rendered(directory, &html::render(&document), markdown, junit, json)
+}
+
+/// Moves the first test's result to `test-1`.
+fn move_first_test(directory: &OutputDirectory) -> Result<()> {
+    let own_directory = directory.join(subdirectory(1));
+    remove_old(&own_directory)?;
+    for entry in fs::read_dir(directory.path())? {
+        let name = entry?.file_name().to_string_lossy().into_owned();
+        let is_result = [HTML_REPORT_FILE, STYLES_FILE, JSON, JUNIT, MARKDOWN].contains(&&*name);
+        // The report of `--find-limit` has links to its trials.
+        let trial_number = name.strip_prefix("trial-").unwrap_or_default();
+        let is_trial = trial_number.starts_with(|char: char| char.is_ascii_digit());
+        if is_result || is_trial || name == protocol::WARM_UP {
+            directory.move_to(&name, &own_directory)?;
+        }
+    }
+    Ok(())
+}
+
+impl CommandResult {
+    /// `refusal`: why tminus kept a k6 in the command from running, if it did.
+    pub fn new(
+        name: String,
+        end: CommandEnd,
+        refusal: Option<String>,
+        tests: Vec<TestOfCommand>,
+    ) -> Self {
+        let judged = Vec::from_iter(tests.iter().map(|test| test.judged));
+        Self { name, findings: judge_command(end, refusal, &judged), tests }
+    }
+
+    pub fn verdict(&self) -> Verdict {
+        Verdict::of_command(&self.findings)
+    }
+
+    /// Whether the files of the only test already have the command's verdict.
+    fn is_told_by_only_test(&self) -> bool {
+        let [test] = &self.tests[..] else {
+            return false;
+        };
+        let has_refusal = matches!(self.findings[..], [CommandFinding::RefusedK6 { .. }]);
+        let has_same_code = test.judged.verdict.exit_code() == self.verdict().exit_code();
+        has_same_code && test.json.is_object() && !has_refusal
+    }
+
+    fn sentence(&self) -> String {
+        let verdict = self.verdict();
+        if let Some(failure) = self.failure_text() {
+            return format!("failed with exit code {}: {failure}", verdict.exit_code());
+        }
+        let mut sentence = match self.failed_tests_text() {
+            Some(failed) => format!("passed, because the command ignored that {failed}"),
+            None => format!("passed: {}", counted(self.tests.len(), "test")),
+        };
+        let mut doubtful = Vec::new();
+        for finding in &self.findings {
+            if let CommandFinding::DoubtfulTest { test } = finding {
+                doubtful.push(&self.tests[*test]);
+            }
+        }
+        // Name a test whose warnings can be put into the sentence, if there is one.
+        if let Some(first) = doubtful.iter().min_by_key(|test| test.warnings.is_none()) {
+            sentence += &match &first.warnings {
+                Some(warnings) => format!(", but in {}, {warnings}", first.heading()),
+                None => format!(", but {} has warnings", first.heading()),
+            };
+        }
+        if doubtful.len() > 1 {
+            sentence += &format!(" ({} with warnings)", counted(doubtful.len() - 1, "more test"));
+        }
+        sentence
+    }
+
+    /// Why the command failed. None if it did not.
+    fn failure_text(&self) -> Option<String> {
+        let failure = Severity::Failure(self.verdict().reason());
+        let deciding = self
+            .findings
+            .iter()
+            .find(|finding| finding.severity() == failure)?;
+        Some(match deciding {
+            CommandFinding::CannotRun { error, .. } => error.clone(),
+            CommandFinding::Stopped(signal) => format!("stopped by {signal}"),
+            CommandFinding::NoTest => format!(
+                "the command ended without starting `k6`. If it did start one: {K6_IS_OUT_OF_REACH}"
+            ),
+            CommandFinding::RefusedK6 { reason, .. } => reason.clone(),
+            CommandFinding::RefusedTest { test } => format!(
+                "the command exited with 0, but tminus refused {}",
+                self.tests[*test].heading()
+            ),
+            CommandFinding::FailedBeforeTest(_) => {
+                "the command failed before its first test".to_owned()
+            }
+            CommandFinding::Failed(_) => self
+                .failed_tests_text()
+                .unwrap_or("the command failed, but none of its tests did".to_owned()),
+            CommandFinding::IgnoredGate { test, .. } => format!(
+                "the command exited with 0, but {} did not pass the checks that were given to tminus",
+                self.tests[*test].heading()
+            ),
+            CommandFinding::IgnoredFailure { .. } | CommandFinding::DoubtfulTest { .. } => {
+                return None;
+            }
+        })
+    }
+
+    /// Such as `1 of 2 tests failed`. None if none did.
+    fn failed_tests_text(&self) -> Option<String> {
+        let failed = self
+            .tests
+            .iter()
+            .filter(|test| test.judged.verdict.has_failed())
+            .count();
+        (failed > 0).then(|| format!("{failed} of {} failed", counted(self.tests.len(), "test")))
+    }
+
+    /// An index with a link to each test's own page.
+    fn document(&self) -> Document {
+        let mut rows = Vec::new();
+        for test in &self.tests {
+            let mut row = Row::new(test.mark(), vec![test.script.clone(), test.sentence.clone()]);
+            if test.json.is_object() {
+                row.link = Some(format!("{}/{HTML_REPORT_FILE}", subdirectory(test.number)));
+            }
+            rows.push(row);
+        }
+        Document {
+            name: self.name.clone(),
+            verdict: self.sentence(),
+            verdict_kind: self.verdict().into(),
+            events: Vec::new(),
+            lines: Vec::new(),
+            target: None,
+            facts: Vec::new(),
+            parts: vec![Part::Table(Table::new("Tests", &["verdict"], rows))],
+        }
+    }
+
+    /// The JSON of the only test, or else one without metrics, with the command's verdict and its list of tests.
+    fn json(&self) -> Value {
+        let mut json = match &self.tests[..] {
+            [only] if only.json.is_object() => only.json.clone(),
+            _ => json!({
+                "root_group": {},
+                "metrics": {},
+                "tminus": {"subject": self.name, "problems": [], "notes": []},
+            }),
+        };
+        let mut tests = Vec::new();
+        for test in &self.tests {
+            tests.push(json!({
+                "script": test.script,
+                "k6ExitCode": test.judged.verdict.exit_code(),
+                "verdict": test.sentence,
+                "directory": subdirectory(test.number),
+            }));
+        }
+        let verdict = self.verdict();
+        let fields = &mut json["tminus"];
+        fields["exitCode"] = verdict.exit_code().into();
+        fields["verdict"] = self.sentence().into();
+        fields["tests"] = tests.into();
+        if verdict != Verdict::Passed {
+            let list = if verdict.has_failed() { "problems" } else { "notes" };
+            let mut lines = fields[list].as_array().cloned().unwrap_or_default();
+            lines.push(self.sentence().into());
+            fields[list] = lines.into();
+        }
+        json
+    }
+
+    /// The JUnit suites of all tests, and one for the command.
+    fn suites(&self) -> Vec<Suite> {
+        let mut suites = Vec::new();
+        for test in &self.tests {
+            for mut suite in test.suites.iter().cloned() {
+                // The first test keeps its names, and those of the others must differ from them.
+                if test.number > 1 {
+                    suite.name = format!("{}.{}", subdirectory(test.number), suite.name);
+                }
+                suites.push(suite);
+            }
+        }
+        let status = if self.verdict().has_failed() {
+            CaseStatus::Failed
+        } else {
+            CaseStatus::Passed
+        };
+        let case = Case::new("the command succeeded", status, self.sentence());
+        suites.push(Suite::new("command", vec![case]));
+        suites
+    }
+}

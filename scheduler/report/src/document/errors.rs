@@ -1,0 +1,70 @@
+//! What went wrong in the script: its exceptions, and the other errors in k6's log.
+
+use program::units::{clock_text, counted};
+use protocol::error_message::{shortened, without_body, without_tokens};
+use protocol::{ErrorSource, LoggedError, OTHERS};
+use results::Summary;
+use screen::LongNames;
+
+use crate::document::{Row, Table};
+use crate::wording::marks::{FAILED, NOTE};
+
+/// How many errors the log and the Markdown summary show.
+const ERRORS_IN_LOG: usize = 5;
+/// How many characters of a message the Markdown summary shows.
+const LONGEST_PUBLIC_MESSAGE: usize = 80;
+
+/// The most frequent errors come first.
+pub fn table(summary: &Summary) -> Table {
+    let errors = &summary.merged.live_metrics.errors;
+    let mut rows = Vec::new();
+    for error in &errors.most_frequent {
+        let mark = if error.source == ErrorSource::Exception { FAILED } else { NOTE };
+        let cells = vec![
+            error.message.clone(),
+            error.count.to_string(),
+            first_time_text(error.first_at),
+            place_text(error).to_owned(),
+        ];
+        let without_secrets = without_tokens(&without_body(&error.message));
+        let public_name = Some(shortened(&without_secrets, LONGEST_PUBLIC_MESSAGE));
+        rows.push(Row { public_name, ..Row::new(mark, cells) });
+    }
+    if errors.others > 0 {
+        let cells =
+            vec![OTHERS.to_owned(), errors.others.to_string(), String::new(), String::new()];
+        rows.push(Row::new("", cells));
+    }
+    let table = Table::new("Errors", &["times", "first at", "where"], rows);
+    Table { long_names: LongNames::Wrap, ..table }.with_rows_in_log(ERRORS_IN_LOG)
+}
+
+/// A line for each error, such as `Error: no cart (6 times, first at 0:21, orders.js:12)`.
+pub fn lines(summary: &Summary) -> Vec<String> {
+    let mut lines = Vec::new();
+    for error in &summary.merged.live_metrics.errors.most_frequent {
+        let times = counted(error.count as usize, "time");
+        let first = first_time_text(error.first_at);
+        lines.push(format!("{} ({times}, first at {first}, {})", error.message, place_text(error)));
+    }
+    lines
+}
+
+/// When something first happened: `0:21`, or `setup` if that was before the start time.
+pub fn first_time_text(seconds_after_start: f64) -> String {
+    if seconds_after_start < 0.0 {
+        "setup".to_owned()
+    } else {
+        clock_text(seconds_after_start as i64)
+    }
+}
+
+/// The place in the script, or else who logged the error.
+fn place_text(error: &LoggedError) -> &str {
+    let source = match error.source {
+        ErrorSource::Exception => "exception",
+        ErrorSource::Console => "console.error",
+        ErrorSource::K6 => "k6",
+    };
+    error.place.as_deref().unwrap_or(source)
+}

@@ -1,0 +1,89 @@
+//! The numbers that people look for first. Add a new one here, and every format shows it.
+
+use program::units::{number_text, percent_text};
+use protocol::Protocol;
+use results::{Finding, MANY_FAILED_REQUESTS, State, Summary};
+
+use crate::wording::values::{GOOD_REQUESTS, failed_share};
+
+pub struct KeyMetric {
+    pub name: &'static str,
+    pub text: String,
+    /// Whether a threshold on it failed.
+    pub has_failed: bool,
+    /// Whether it is one of k6's own metrics. The log lists those anyway, so it does not repeat them as key metrics.
+    pub is_in_k6: bool,
+}
+
+/// The key metrics that come from k6's metrics, each as (name to show, metric, statistic).
+const METRICS: [(&str, &str, &str); 7] = [
+    ("Requests", "http_reqs", "count"),
+    ("Request rate", "http_reqs", "rate"),
+    ("Failed requests", "http_req_failed", "rate"),
+    ("Median", "http_req_duration", "med"),
+    ("95th percentile", "http_req_duration", "p(95)"),
+    // Shown only if many requests failed, because quick failures make the latency of all requests look too good.
+    ("95th percentile of good requests", GOOD_REQUESTS, "p(95)"),
+    ("Checks", "checks", "rate"),
+];
+
+/// The key metrics of a test. Empty until it ends, because the runners report their results only then.
+pub fn key_metrics(summary: &Summary) -> Vec<KeyMetric> {
+    let mut key_metrics = Vec::new();
+    if summary.state != State::Ended {
+        return key_metrics;
+    }
+    for (name, metric, statistic) in METRICS {
+        let text = summary.merged.text(metric, statistic);
+        let was_measured = !text.is_empty();
+        let is_redundant = metric == GOOD_REQUESTS && failed_share(summary) < MANY_FAILED_REQUESTS;
+        if !was_measured || is_redundant {
+            continue;
+        }
+        let has_failed = has_failed_threshold(summary, metric, statistic);
+        key_metrics.push(KeyMetric { name, text, has_failed, is_in_k6: true });
+    }
+    for (name, protocol) in [
+        ("Failed WebSockets", Protocol::WebSocket),
+        ("Failed gRPC calls", Protocol::Grpc),
+        ("Failed browser requests", Protocol::Browser),
+    ] {
+        if let Some(share) = summary
+            .merged
+            .live_metrics
+            .protocols
+            .of(protocol)
+            .failed_share()
+        {
+            let text = percent_text(share);
+            key_metrics.push(KeyMetric { name, text, has_failed: false, is_in_k6: false });
+        }
+    }
+    // If the script plans a fixed number of iterations, show how many of them completed.
+    if let Some(load) = summary.completed_iterations {
+        // Round down, because 99.6% must not look like 100%.
+        let percent = (100.0 * load.made_share()).floor();
+        let mut findings = summary.findings.iter();
+        let misses_min_load = findings.any(|finding| matches!(finding, Finding::LoadTooSmall(_)));
+        key_metrics.push(KeyMetric {
+            name: "Iterations completed",
+            text: format!("{percent}% of {}", number_text(load.planned)),
+            has_failed: misses_min_load,
+            is_in_k6: false,
+        });
+    }
+    key_metrics
+}
+
+/// Whether a threshold on this statistic failed for all runners together.
+fn has_failed_threshold(summary: &Summary, metric: &str, statistic: &str) -> bool {
+    for threshold in &summary.thresholds {
+        // With several scripts, a threshold that names one of them covers only the runners of that script.
+        let covers_all_runners = threshold.script.is_none();
+        let is_on_statistic = threshold.metric == metric && threshold.statistic == statistic;
+        if covers_all_runners && is_on_statistic && threshold.has_failed() {
+            return true;
+        }
+    }
+    false
+}

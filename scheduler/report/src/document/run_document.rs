@@ -1,0 +1,111 @@
+//! Builds the content of a run's report, which is then rendered as HTML, Markdown or terminal text.
+
+use results::{State, Summary};
+
+use crate::PAGE_RENEWED_EVERY;
+use crate::document::facts::{Fact, facts};
+use crate::document::key_metrics::key_metrics;
+use crate::document::target_table::target_table;
+use crate::document::{Document, Line, Part, Target, VerdictKind};
+use crate::document::{errors, tables};
+use crate::html::charts::all_charts;
+use crate::wording::event_lines::event_lines;
+use crate::wording::findings::{notes, problems};
+use crate::wording::marks::{FAILED, NOTE};
+use crate::wording::runners_line::{runners_line, runners_line_with_stage};
+use crate::wording::target_lines::target_lines;
+use crate::wording::values::date_text;
+use crate::wording::verdict::{problem_in_verdict, verdict};
+
+pub fn document(summary: &Summary) -> Document {
+    let (first_chart, other_charts) = all_charts(summary);
+    let mut parts = vec![
+        Part::Charts(first_chart),
+        Part::Table(tables::thresholds(summary)),
+        Part::Metrics(key_metrics(summary)),
+        Part::Table(tables::failures(summary)),
+        Part::Table(errors::table(summary)),
+        Part::Charts(other_charts),
+    ];
+    for table in tables::all_others(summary) {
+        parts.push(Part::Table(table));
+    }
+    let events = event_lines(summary);
+    Document {
+        name: summary.test_name.clone(),
+        verdict: verdict(summary),
+        verdict_kind: verdict_kind(summary),
+        lines: lines(summary),
+        target: target(summary, &events),
+        events,
+        facts: facts_with_start(summary),
+        parts,
+    }
+}
+
+fn target(summary: &Summary, events: &[Line]) -> Option<Target> {
+    let workloads = target_table(summary.target.as_ref()?);
+    let mut lines = target_lines(summary);
+    lines.retain(|line| {
+        !events
+            .iter()
+            .any(|event| event.text.starts_with(&format!("{line}.")))
+    });
+    let is_empty = lines.is_empty() && workloads.rows.is_empty();
+    (!is_empty).then_some(Target { lines, workloads })
+}
+
+/// The kind of verdict, which determines its colour and its symbol.
+fn verdict_kind(summary: &Summary) -> VerdictKind {
+    if summary.state == State::Ended {
+        summary.verdict().into()
+    } else {
+        VerdictKind::Unfinished
+    }
+}
+
+/// The lines that go with the verdict: problems, notes, and how many runners took part.
+fn lines(summary: &Summary) -> Vec<Line> {
+    let mut lines = Vec::new();
+    let in_verdict = problem_in_verdict(summary);
+    for text in problems(summary) {
+        if in_verdict.as_ref() != Some(&text) {
+            lines.push(Line { mark: FAILED, text });
+        }
+    }
+    for text in notes(summary) {
+        lines.push(Line { mark: NOTE, text });
+    }
+    let has_any_runner_started = summary.started > 0;
+    if has_any_runner_started {
+        // `tminus local` has no warm-ups, so it does not name the stage.
+        let text = if summary.shows_stage {
+            runners_line_with_stage(summary)
+        } else {
+            runners_line(summary)
+        };
+        lines.push(Line { mark: "", text });
+    }
+    if summary.state != State::Ended {
+        // If tminus is killed, this time shows that the page is out of date.
+        let written_at = date_text(summary.made_at);
+        let seconds = PAGE_RENEWED_EVERY.as_secs();
+        let text = format!(
+            "This page was written at {written_at}, and is refreshed every {seconds} s. If that time is more than a \
+             minute ago, tminus was stopped, and this is not the final result."
+        );
+        lines.push(Line { mark: "", text });
+    }
+    lines
+}
+
+/// The start time, followed by details such as the tested hosts and the k6 version.
+fn facts_with_start(summary: &Summary) -> Vec<Fact> {
+    let mut all = Vec::new();
+    if let Some(at) = summary.start_at {
+        let text = date_text(at);
+        all.push(Fact { name: "started", text, is_link: false });
+    }
+    all.extend(facts(&summary.run_metadata));
+    all
+}

@@ -1,0 +1,283 @@
+//! The tables in a run's report. The HTML report shows all rows. The log and the Markdown summary show only as many as
+//! `with_rows_in_log` sets, and none by default.
+//!
+//! A row consists of a mark such as ✗, which can be empty, and its cells. The first cell is the row's name and has no
+//! column heading, so each row has one more cell than its table has `columns`.
+
+mod comparison_table;
+pub(crate) mod load_parts;
+
+use std::cmp::Reverse;
+use std::ops::Range;
+
+use program::units::{duration_text, number_text, percent_text};
+use protocol::{Kind, checks};
+use results::{Group, RequestRow, RunnerRow, Summary, Threshold, ThresholdVerdict};
+use screen::LongNames;
+
+pub use comparison_table::comparison;
+use load_parts::{REQUEST_COLUMNS, request_cells, time_cell};
+
+use crate::document::{REMARK_COLUMN, Row, Table, shown_count};
+use crate::document::{errors, threshold_limits};
+use crate::wording::marks::{FAILED, PASSED, threshold_mark};
+use crate::wording::request_names::{shared_origin, without_origin};
+use crate::wording::stretches::stretches_text;
+use crate::wording::values::{measured_text, missing_runners_text};
+
+/// How many runners are shown. Those with a problem are always shown, even if there are more.
+const SHOWN_RUNNERS: usize = 20;
+const TREND_STATISTICS: [&str; 8] =
+    ["avg", "min", "med", "p(90)", "p(95)", "p(99)", "p(99.9)", "max"];
+
+// How many rows of these tables the log and the Markdown summary show.
+const CHECKS_IN_LOG: usize = 8;
+const REQUESTS_IN_LOG: usize = 10;
+const FAILURES_IN_LOG: usize = 5;
+
+/// The tables that follow the charts.
+pub fn all_others(summary: &Summary) -> Vec<Table> {
+    vec![
+        runner_groups("Scripts", &summary.scripts),
+        load_parts::scenarios(summary),
+        load_parts::groups(summary),
+        runner_groups("Clusters", &summary.clusters),
+        requests(summary),
+        comparison(summary),
+        checks_table(summary),
+        runners(summary),
+        metrics_table(summary, "Trends", Kind::Trend, &TREND_STATISTICS),
+        metrics_table(summary, "Counters", Kind::Counter, &["count", "rate"]),
+        metrics_table(summary, "Rates", Kind::Rate, &["rate", "count"]),
+        metrics_table(summary, "Gauges", Kind::Gauge, &["value", "min", "max"]),
+    ]
+}
+
+/// A row for each script or cluster. `groups` is empty if the test has only one.
+pub fn runner_groups(title: &str, groups: &[Group]) -> Table {
+    let mut rows = Vec::new();
+    for Group { name, started: started_runners, merged } in groups {
+        let mut cells = vec![name.clone(), started_runners.to_string()];
+        cells.extend(request_cells(&merged.all_requests));
+        cells.push(merged.text("iterations", "count"));
+        rows.push(Row::of_requests(Some(&merged.all_requests), cells));
+    }
+    let columns = [&["runners"][..], &REQUEST_COLUMNS, &["iterations"]].concat();
+    Table::new(title, &columns, rows).with_rows_in_log(usize::MAX)
+}
+
+/// The host that all requests have in common, which their names can do without.
+pub(crate) fn origin_of_requests(summary: &Summary) -> Option<String> {
+    shared_origin(summary.merged.requests.iter().map(|row| row.name.as_str()))
+}
+
+/// The requests by name, such as `GET /orders`. Failing ones come first, and then those that are usually slowest.
+pub fn requests(summary: &Summary) -> Table {
+    let origin = origin_of_requests(summary);
+    let mut requests = Vec::from_iter(&summary.merged.requests);
+    // Unlike the p(95), the median does not depend on which request happened to meet a short stall.
+    let median = |row: &RequestRow| row.median().unwrap_or(0.0);
+    requests.sort_by(|one, other| median(other).total_cmp(&median(one)));
+    requests.sort_by_key(|row| (row.failed == 0, row.is_rare()));
+    let mut rows = Vec::new();
+    for row in requests {
+        rows.push(request_row(without_origin(&row.name, origin.as_deref()), row));
+    }
+    let all = &summary.merged.all_requests;
+    let total = (rows.len() > 1 && all.requests > 0)
+        .then(|| Box::new(Row { mark: "", ..request_row("all".to_owned(), all) }));
+    let columns = ["count", "failed", "median", "p(95)", "p(99)", "max"];
+    let table = Table {
+        total,
+        spare_columns: &["p(99)"],
+        ..Table::new("Requests", &columns, rows)
+    };
+    table.with_rows_in_log(REQUESTS_IN_LOG)
+}
+
+fn request_row(name: String, row: &RequestRow) -> Row {
+    let mut cells = vec![name, row.requests.to_string(), row.failed.to_string()];
+    let p99 = row.latency.map(|latency| latency.p99);
+    let max = row.latency.map(|latency| latency.max);
+    cells.extend([row.median(), row.p95(), p99, max].map(time_cell));
+    Row::of_requests(Some(row), cells)
+}
+
+pub fn failures(summary: &Summary) -> Table {
+    let live_metrics = &summary.merged.live_metrics;
+    let origin = origin_of_requests(summary);
+    let mut rows = Vec::new();
+    for (reason, count) in live_metrics.failures() {
+        let first_at = live_metrics.first_failures.get(reason).copied();
+        let first = first_at.map(errors::first_time_text).unwrap_or_default();
+        let name = without_origin(reason, origin.as_deref());
+        rows.push(Row::new(FAILED, vec![name, count.to_string(), first]));
+    }
+    let table = Table::new("Why requests failed", &["times", "first at"], rows);
+    Table { long_names: LongNames::Wrap, ..table }.with_rows_in_log(FAILURES_IN_LOG)
+}
+
+/// The thresholds. Failed ones come first, in the order in which they were missed.
+pub fn thresholds(summary: &Summary) -> Table {
+    let mut thresholds = Vec::new();
+    for threshold in &summary.thresholds {
+        let timeline = &summary.merged_for(threshold).live_metrics.timeline;
+        let missed = match threshold_limits::limit(threshold) {
+            Some(limit) => limit.misses(timeline, summary),
+            // Only the latency and the failures of requests can be checked over time.
+            None => Vec::new(),
+        };
+        thresholds.push((threshold, missed));
+    }
+    thresholds.sort_by_key(|(threshold, missed)| {
+        let missed_from = missed.first().map_or(i64::MAX, |time| time.start);
+        // `false` sorts before `true`, so failed thresholds come first.
+        (!threshold.has_failed(), missed_from)
+    });
+
+    let mut rows = Vec::new();
+    for (threshold, missed) in thresholds {
+        let measured = measured_text(summary, threshold);
+        let mut remarks = Vec::new();
+        // A merged percentile is an estimate. Show its bounds if the exact value could change the verdict.
+        if let Some(bounds) = measured.bounds
+            && threshold.is_close_to_limit()
+        {
+            remarks.push(format!("in the range {bounds}"));
+        }
+        remarks.extend(missing_runners_text(summary, &threshold.metric));
+        remarks.extend(missed_text(summary, threshold, &missed));
+        let cells = vec![threshold.name(), measured.value, remarks.join("; ")];
+        rows.push(Row::new(threshold_mark(threshold.verdict), cells));
+    }
+    // If there are several scripts, each threshold is evaluated over the runners of one of them.
+    let heading = if summary.scripts.is_empty() { "all runners" } else { "measured" };
+    let table = Table::new("Thresholds", &[heading, REMARK_COLUMN], rows);
+    Table { long_names: LongNames::Wrap, ..table }.with_rows_in_log(usize::MAX)
+}
+
+/// When or where a threshold was missed, such as `missed from 0:20 to 0:34`. None if there is nothing to add.
+fn missed_text(summary: &Summary, threshold: &Threshold, missed: &[Range<i64>]) -> Option<String> {
+    if !matches!(threshold.verdict, ThresholdVerdict::Passed | ThresholdVerdict::Failed) {
+        // It has no samples, so it was never missed.
+        return None;
+    }
+    // In these runners, k6 failed the threshold on that runner's samples alone.
+    let failing = threshold.failing_runners;
+    let merged = summary.merged_for(threshold);
+    let runners = merged.runners;
+    if let Some(when) = stretches_text(missed, &merged.live_metrics.timeline) {
+        Some(format!("missed {when}"))
+    } else if failing > 0 && failing < runners {
+        Some(format!("missed in {failing} of {runners} runners"))
+    } else {
+        None
+    }
+}
+
+/// The checks that failed most often come first.
+pub fn checks_table(summary: &Summary) -> Table {
+    let mut checks = checks(&summary.merged.root_group);
+    checks.sort_by_key(|check| Reverse(check.fails));
+    // Failed checks are not marked as a problem if the script has a threshold on `checks`, and it passed.
+    let mut thresholds = summary.thresholds.iter();
+    let has_threshold_failed =
+        thresholds.any(|threshold| threshold.metric == "checks" && threshold.has_failed());
+    let are_failures_tolerated = summary.has_threshold_on("checks") && !has_threshold_failed;
+    let mut rows = Vec::new();
+    for check in checks {
+        let total = check.total();
+        let share = check.passes as f64 / total.max(1) as f64;
+        let cells =
+            vec![check.name(), percent_text(share), check.fails.to_string(), total.to_string()];
+        let mark = if check.fails == 0 {
+            PASSED
+        } else if are_failures_tolerated {
+            ""
+        } else {
+            FAILED
+        };
+        rows.push(Row { is_minor: check.fails == 0, ..Row::new(mark, cells) });
+    }
+    let columns = ["succeeded", "failed", "of"];
+    let table = Table::new("Checks", &columns, rows).with_rows_in_log(CHECKS_IN_LOG);
+    Table { minor_rows: "that passed", long_names: LongNames::Wrap, ..table }
+}
+
+/// The table of runners. Those with a problem come first, and all of them are shown. The rest are sorted by latency,
+/// the highest first: if only one runner measured high latencies, the cause may be that runner, not the target.
+fn runners(summary: &Summary) -> Table {
+    let mut runners = Vec::from_iter(&summary.runners);
+    runners.sort_by(|one, other| p95_latency(other).total_cmp(&p95_latency(one)));
+    // Move those with a problem to the front. The sort is stable, so both groups stay sorted by latency.
+    runners.sort_by_key(|runner| !runner.has_problem);
+
+    let with_problem = runners.iter().filter(|runner| runner.has_problem).count();
+    let all = runners.len();
+    runners.truncate(with_problem.max(shown_count(all, SHOWN_RUNNERS)));
+    let mut title = if with_problem > 0 {
+        "Runners, those with problems first, then the slowest".to_owned()
+    } else {
+        "Runners, slowest first".to_owned()
+    };
+    if runners.len() < all {
+        title += &format!(" ({} of {all})", runners.len());
+    }
+
+    let mut rows = Vec::new();
+    for runner in runners {
+        let measured = runner.measured.as_ref();
+        let requests = measured.and_then(|measured| measured.requests);
+        let p95 = measured.and_then(|measured| measured.p95);
+        let cells = vec![
+            runner.runner.to_string(),
+            requests.map(number_text).unwrap_or_default(),
+            p95.map(duration_text).unwrap_or_default(),
+            runner.lateness.map(duration_text).unwrap_or_default(),
+            runner.status.clone(),
+        ];
+        rows.push(Row::new("", cells));
+    }
+    let columns = ["requests", "p(95)", "first request after", REMARK_COLUMN];
+    Table::new(&title, &columns, rows)
+}
+
+/// The 95th percentile of a runner's requests. 0 if it made none.
+fn p95_latency(runner: &RunnerRow) -> f64 {
+    let measured = runner.measured.as_ref();
+    measured.and_then(|measured| measured.p95).unwrap_or(0.0)
+}
+
+/// All metrics of a type, with a column for each of these statistics.
+fn metrics_table(summary: &Summary, title: &str, kind: Kind, statistics: &[&'static str]) -> Table {
+    let mut rows = Vec::new();
+    for (name, its_kind) in summary.merged.metrics() {
+        if its_kind != kind {
+            continue;
+        }
+        let mut cells = vec![name.to_owned()];
+        for statistic in statistics {
+            cells.push(summary.merged.text(name, statistic));
+        }
+        rows.push(Row::new("", cells));
+    }
+    Table::new(title, statistics, rows)
+}
+
+#[cfg(test)]
+mod tests {
+    use results::samples;
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn a_runner_with_only_grpc_requests_shows_them() {
+        let trend = |count: u64| json!({"count": count, "avg": 5, "min": 5, "max": 5, "distribution": [5, 5, 5, 5, 5]});
+        // A threshold names the HTTP request metric, so it exists without samples.
+        let metrics = json!({"http_req_duration": trend(0), "grpc_req_duration": trend(9)});
+        let summary = samples::summary(&samples::outcome(vec![samples::finished("a", 0, metrics)]));
+        let table = runners(&summary);
+        assert_eq!(table.rows[0].cells[1], "9");
+    }
+}

@@ -1,0 +1,7 @@
+//! The directory of `--results`.
+//!
+//! In: a result, and the files from the script's handleSummary(). Out: this run's files, and none of an earlier run.
+
+pub mod earlier_results;
+pub mod result_files;
+pub mod script_files;

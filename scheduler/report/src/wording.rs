@@ -1,0 +1,16 @@
+//! Puts facts into words, once for all formats.
+//!
+//! In: findings, events, verdicts and numbers. Out: sentences, names and marks.
+
+pub mod event_lines;
+pub mod findings;
+pub mod marks;
+pub mod obstacle_text;
+pub mod request_names;
+pub mod runner_text;
+pub mod runners_line;
+pub mod stretches;
+pub mod target_lines;
+pub mod values;
+pub mod verdict;
+pub mod warnings;

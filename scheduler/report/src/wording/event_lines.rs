@@ -1,0 +1,190 @@
+//! Says what happened during a test. A sentence says what was measured, and never blames the target, because a paused
+//! runner or the network between them looks the same.
+
+use std::slice;
+
+use program::units::{counted, short_duration_text};
+use protocol::Attempts;
+use results::{Medians, Summary, TestEvent, Trouble};
+
+use crate::document::Line;
+use crate::wording::marks::NOTE;
+use crate::wording::request_names::{shared_origin, without_origin};
+use crate::wording::stretches::stretches_text;
+use crate::wording::target_lines::{Change, timed_changes};
+use crate::wording::warnings::first_and_count;
+
+const MOST_SENTENCES: usize = 5;
+
+/// The events and the target's changes, in the order of time. If there are too many, warnings and events stay.
+pub fn event_lines(summary: &Summary) -> Vec<Line> {
+    let mut changes = Vec::new();
+    for event in summary.events() {
+        let text = event_sentence(summary, event);
+        changes.push(Change { second: event.time.start, text, is_warning: event.is_warning() });
+    }
+    let mut of_target = timed_changes(summary);
+    of_target.sort_by_key(|change| change.second);
+    for change in of_target {
+        changes.push(Change { text: format!("{}.", change.text), ..change });
+    }
+    let left_out = changes.len().saturating_sub(MOST_SENTENCES);
+    changes.sort_by_key(|change| !change.is_warning);
+    changes.truncate(MOST_SENTENCES);
+    changes.sort_by_key(|change| change.second);
+
+    let mut lines = Vec::new();
+    for Change { text, is_warning, .. } in changes {
+        lines.push(Line { mark: if is_warning { NOTE } else { "" }, text });
+    }
+    if left_out > 0
+        && let Some(last) = lines.last_mut()
+    {
+        last.text += &format!(" ({left_out} more in summary.json)");
+    }
+    lines
+}
+
+/// `No response from 0:20 to 0:25.`
+pub fn event_sentence(summary: &Summary, event: &TestEvent) -> String {
+    let mut text = event_text(summary, event);
+    // A request's name keeps its spelling.
+    if event.request.is_none() {
+        text[..1].make_ascii_uppercase();
+    }
+    format!("{text}.")
+}
+
+/// For the verdict: the first event that makes it amber, such as `there was no response from 0:20 to 0:25`.
+pub fn event_warning(summary: &Summary) -> Option<String> {
+    let mut texts = Vec::new();
+    for event in summary.events().filter(|event| event.is_warning()) {
+        let beginning = if event.is_stall() { "there was " } else { "" };
+        texts.push(format!("{beginning}{}", event_text(summary, event)));
+    }
+    first_and_count(&texts, "more event")
+}
+
+fn event_text(summary: &Summary, event: &TestEvent) -> String {
+    let live = &summary.merged.live_metrics;
+    let origin = shared_origin(live.requests.keys().map(String::as_str));
+    let name = event
+        .request
+        .as_ref()
+        .map(|name| without_origin(name, origin.as_deref()));
+    let when = stretches_text(slice::from_ref(&event.time), &live.timeline).unwrap_or_default();
+    match (event.trouble, name) {
+        (Trouble::Stall { has_successes, has_failures }, _) => {
+            let almost = if has_successes { "almost " } else { "" };
+            let successful = if has_failures { "successful " } else { "" };
+            format!("{almost}no {successful}response {when}")
+        }
+        (Trouble::Failures(Attempts { requests, failed }), Some(name)) => {
+            format!("{name} failed {failed} of {} {when}", counted(requests as usize, "time"))
+        }
+        (Trouble::Failures(Attempts { requests, failed }), None) => {
+            format!("{failed} of {requests} requests failed {when}")
+        }
+        (Trouble::Slow(medians), Some(name)) => {
+            format!("{name} was slow {when}: its {}", slow_text(medians))
+        }
+        (Trouble::Slow(medians), None) => {
+            format!("requests were slow {when}: their {}", slow_text(medians))
+        }
+        (Trouble::Slowing(medians), Some(name)) => {
+            format!("{name} grew slower: its {}", rise_text(medians))
+        }
+        (Trouble::Slowing(medians), None) => {
+            format!("requests grew slower: their {}", rise_text(medians))
+        }
+    }
+}
+
+fn slow_text(Medians { usual, raised }: Medians) -> String {
+    format!(
+        "median was {} instead of {}",
+        short_duration_text(raised),
+        short_duration_text(usual)
+    )
+}
+
+fn rise_text(Medians { usual, raised }: Medians) -> String {
+    format!(
+        "median rose from {} to {}",
+        short_duration_text(usual),
+        short_duration_text(raised)
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use protocol::Interval;
+    use results::{Finding, samples};
+    use serde_json::json;
+
+    use super::*;
+    use crate::wording::verdict::verdict;
+
+    const SEARCH: &str = "GET http://shop/search";
+    const STALL: Trouble = Trouble::Stall { has_successes: false, has_failures: false };
+    const MEDIANS: Medians = Medians { usual: 131.2, raised: 315.4 };
+
+    /// A test of a minute. Each event lasts 5 s from this second on.
+    fn summary(events: &[(Trouble, i64, Option<&str>)]) -> Summary {
+        let mut summary =
+            samples::summary(&samples::outcome(vec![samples::finished("a", 0, json!({}))]));
+        let live = &mut summary.merged.live_metrics;
+        live.timeline.intervals = vec![Interval { requests: 1, ..Interval::default() }; 60];
+        live.requests.insert(SEARCH.to_owned(), Interval::default());
+        for (trouble, second, request) in events.iter().copied() {
+            let event = TestEvent {
+                trouble,
+                time: second..second + 5,
+                request: request.map(str::to_owned),
+            };
+            summary.findings.push(Finding::Event(event));
+        }
+        summary
+    }
+
+    #[test]
+    fn each_event_has_a_sentence() {
+        let timeouts = Trouble::Stall { has_successes: true, has_failures: true };
+        let failures = Trouble::Failures(Attempts { requests: 50, failed: 48 });
+        for (event, expected) in [
+            ((STALL, 20, None), "!No response from 0:20 to 0:25."),
+            ((timeouts, 55, None), "!Almost no successful response from 0:55 to the end."),
+            ((failures, 0, None), "!48 of 50 requests failed from 0:00 to 0:05."),
+            (
+                (failures, 0, Some(SEARCH)),
+                "!GET /search failed 48 of 50 times from 0:00 to 0:05.",
+            ),
+            (
+                (Trouble::Slow(MEDIANS), 0, None),
+                "Requests were slow from 0:00 to 0:05: their median was 315ms instead of 131ms.",
+            ),
+            (
+                (Trouble::Slowing(MEDIANS), 55, Some(SEARCH)),
+                "GET /search grew slower: its median rose from 131ms to 315ms.",
+            ),
+        ] {
+            let lines = event_lines(&summary(&[event]));
+            assert_eq!(format!("{}{}", lines[0].mark, lines[0].text), expected);
+        }
+    }
+
+    #[test]
+    fn of_many_events_the_warnings_stay_and_the_verdict_names_the_first() {
+        let mut events =
+            Vec::from_iter((0..5).map(|number| (Trouble::Slow(MEDIANS), 6 * number, None)));
+        events.extend([(STALL, 40, None), (STALL, 50, None)]);
+        let summary = summary(&events);
+        let lines = event_lines(&summary);
+        assert_eq!(Vec::from_iter(lines.iter().map(|line| line.mark)), ["", "", "", "!", "!"]);
+        assert_eq!(lines[4].text, "No response from 0:50 to 0:55. (2 more in summary.json)");
+        assert_eq!(
+            verdict(&summary),
+            "passed, but there was no response from 0:40 to 0:45 (1 more event)"
+        );
+    }
+}

@@ -1,0 +1,260 @@
+//! Lists what went wrong in a test stage, and what else the user should know.
+
+use program::units::counted;
+use protocol::{RunnerName, exit};
+use results::{ENOUGH_RUNS, ExitReason, Finding, RunnerFinding, Summary};
+
+use crate::wording::obstacle_text::{not_evaluated_text, ruled_out_text, target_note_text};
+use crate::wording::runner_text::{line_of_finding, runner_lines};
+use crate::wording::verdict::verdict;
+use crate::wording::warnings::with_name;
+
+/// The problems, as lines for people to read. An error of the whole stage is omitted if the runners' problems already
+/// explain it.
+pub fn problems(summary: &Summary) -> Vec<String> {
+    let is_abort = |finding: &Finding| matches!(finding, Finding::StageFailed(problem) if problem.reason == ExitReason::Aborted);
+    let was_aborted = summary.findings.iter().any(is_abort);
+    let is_shown = |finding: &Finding| match finding {
+        // The stage's own error says why.
+        Finding::Runner(_, RunnerFinding::Failed(end)) if was_aborted => end.code != exit::ABORTED,
+        Finding::StageFailed(problem) => !problem.is_explained_by_runners,
+        _ => finding.is_failure(),
+    };
+    lines(summary, is_shown, summary.shows_stage)
+}
+
+/// The problems, for JSON and JUnit. Unlike [`problems`], this always includes an error of the whole stage, with the
+/// stage's name, because programs may search for that line.
+pub(crate) fn complete_problems(summary: &Summary) -> Vec<String> {
+    let names_stage = true;
+    lines(summary, Finding::is_failure, names_stage)
+}
+
+/// Remarks that do not fail the run.
+pub fn notes(summary: &Summary) -> Vec<String> {
+    lines(summary, |finding| !finding.is_failure(), summary.shows_stage)
+}
+
+/// The line of one finding, with all runners of which the same can be said. None if it has no line.
+///
+/// `known_code`: an exit code that the line need not repeat.
+pub fn line_of(summary: &Summary, finding: &Finding, known_code: Option<u8>) -> Option<String> {
+    match finding {
+        Finding::Runner(_, of_runner) => {
+            let all = about_runners(summary.findings.iter());
+            line_of_finding(of_runner, all, &summary.runners, known_code)
+        }
+        _ => line(summary, finding, summary.shows_stage),
+    }
+}
+
+/// First the lines about individual runners, then those about all runners together.
+fn lines(
+    summary: &Summary,
+    is_wanted: impl Fn(&Finding) -> bool,
+    names_stage: bool,
+) -> Vec<String> {
+    let wanted = summary.findings.iter().filter(|finding| is_wanted(finding));
+    let mut lines = runner_lines(about_runners(wanted.clone()), &summary.runners, None);
+    lines.extend(wanted.filter_map(|finding| line(summary, finding, names_stage)));
+    lines
+}
+
+fn about_runners<'a>(
+    findings: impl Iterator<Item = &'a Finding>,
+) -> impl Iterator<Item = (&'a RunnerName, &'a RunnerFinding)> {
+    findings.filter_map(|finding| match finding {
+        Finding::Runner(runner, finding) => Some((runner, finding)),
+        _ => None,
+    })
+}
+
+/// `names_stage`: false for `tminus local`, which does not name its main test.
+fn line(summary: &Summary, finding: &Finding, names_stage: bool) -> Option<String> {
+    let stage = if names_stage { &summary.stage } else { "the test" };
+    Some(match finding {
+        Finding::EarlierStage(earlier) if finding.is_failure() => {
+            format!("stage {}: {}", earlier.stage, verdict(earlier))
+        }
+        Finding::NotStarted { failed_stage } => {
+            format!("{stage} did not start: stage {failed_stage} failed")
+        }
+        // Once there is a start time, the test may have started.
+        Finding::StageFailed(problem) if problem.had_start_time => {
+            with_name(names_stage.then_some(stage), problem.error.clone())
+        }
+        Finding::StageFailed(problem) => format!("{stage} did not start: {}", problem.error),
+        Finding::SecondTest { pod, container } => format!(
+            "the container {container} of {pod} starts k6 more than once, but only the first test ran: move every \
+             test except the last to an init container of its own"
+        ),
+        Finding::Progress(text) => text.clone(),
+        Finding::TargetNotObserved(note) => target_note_text(note),
+        Finding::NeverAppeared { runners } => {
+            format!("{} never appeared", counted(*runners, "runner"))
+        }
+        Finding::SetupFailedInSome { runners } => format!(
+            "each runner runs setup(), and it failed in only {runners} of them. If it must not be repeated: --setup once"
+        ),
+        Finding::AbortedFor(cause) => format!("aborted: {cause}"),
+        Finding::ScriptWithoutPlan(script) => {
+            format!("--min-load does not apply to {script}, which plans no number of iterations")
+        }
+        Finding::NotEvaluated(demand, obstacle) => not_evaluated_text(demand, obstacle),
+        Finding::NeedsWait(option) => format!("{option} was not evaluated, because it needs --wait"),
+        Finding::OptionsNotApplied { options, .. } => {
+            format!("{stage}: {}", options_not_applied_text(options))
+        }
+        Finding::EmptyHistory => {
+            "the history has no earlier run yet, so --baseline-fail has nothing to compare with"
+                .to_owned()
+        }
+        Finding::HistoryRuledOut(mismatches) => ruled_out_text(mismatches),
+        Finding::SomeBaselinesIgnored => {
+            "some --baseline runs were not compared, because they are from another test or stage, or have another \
+             --skip-first"
+                .to_owned()
+        }
+        Finding::OtherInterleaving => {
+            "latencies may differ from --baseline because only one of the runs interleaved its runners' arrivals"
+                .to_owned()
+        }
+        Finding::TooFewRuns { runs, has_baseline_fail } => {
+            let advice = if *has_baseline_fail {
+                ", so --baseline-fail takes effect only"
+            } else {
+                ": compare"
+            };
+            format!(
+                "a change cannot be distinguished from noise with only {}{advice} with {ENOUGH_RUNS} or more",
+                counted(*runs, "earlier run")
+            )
+        }
+        Finding::NoisyBaselines(percent) => format!(
+            "the earlier runs vary too much for a comparison: by {percent:.0}% in p(95) of http_req_duration"
+        ),
+        Finding::LoadIncomplete(part) => {
+            let load = part.iterations;
+            let text = format!("completed {} of {} planned iterations", load.made, load.planned);
+            with_name(part.name.as_deref(), text)
+        }
+        Finding::Stuck(count) => format!(
+            "k6 interrupted {} that hung: requests that were still waiting for a response are in no metric",
+            counted(*count as usize, "iteration")
+        ),
+        Finding::PartialRows(count) => format!(
+            "{} of requests and groups may be incomplete: a runner keeps 100 names, and adds up the rest as \"others\"",
+            counted(*count, "row")
+        ),
+        Finding::UnreadableLogs { runners } => format!(
+            "{} could not count exceptions and errors: that needs k6's --log-output stderr or stdout, and a \
+             --log-format other than raw",
+            counted(*runners, "runner")
+        ),
+        Finding::UnreachableLocalhost(address) => format!(
+            "all requests to {address} failed: in a cluster, that is the runner's own pod. Set the target's address in \
+             the script, or with -e if the script reads it from a variable"
+        ),
+        Finding::IdleScenarios(names) => {
+            format!("the warm-up was too light or too short to run {}", names.join(", "))
+        }
+        Finding::SkippedScenarios(names) => format!(
+            "no iteration of {} was judged: start such a scenario after --skip-first, or put `warm` in its name",
+            names.join(", ")
+        ),
+        Finding::MixedTypes(metric) => {
+            format!("{metric} is not added up, because its type differs between the scripts")
+        }
+        // `runner_lines` groups these.
+        Finding::Runner(..) => return None,
+        // The verdict and the tables show these.
+        Finding::EarlierStage(_)
+        | Finding::OldResult(_)
+        | Finding::ThresholdFailed(_)
+        | Finding::NoSamples(_)
+        | Finding::LoadTooSmall(_)
+        | Finding::Regression(_)
+        | Finding::PossibleRegression { .. }
+        | Finding::ExcusedRegression(_)
+        | Finding::BaselineOfOtherLoad
+        | Finding::Exceptions { .. }
+        | Finding::FailedChecks { .. }
+        | Finding::FailedRequests { .. }
+        | Finding::FailedCheck { .. }
+        | Finding::Event(_)
+        | Finding::TargetDisrupted => return None,
+    })
+}
+
+/// `--threshold was not applied, because it is only for the last stage`
+pub(crate) fn options_not_applied_text(options: &[&str]) -> String {
+    let (was, it_is) = if options.len() == 1 {
+        ("was", "it is")
+    } else {
+        ("were", "they are")
+    };
+    format!(
+        "{} {was} not applied, because {it_is} only for the last stage",
+        options.join(", ")
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use chrono::TimeDelta;
+    use model::{Error, Status};
+    use protocol::exit;
+    use results::{Verdict, samples};
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn a_runner_that_did_not_start_is_shown_with_the_reason() {
+        let too_late = "too late for the start time, so it did not run the test (--late skip)";
+        let ready = samples::with_status("a", Status::Ready);
+        let why_ready = "it was ready, but never received the start time";
+        let succeeded = 0;
+        for (runner, why) in [
+            (samples::not_started("a", succeeded, too_late), too_late),
+            (samples::not_started("a", exit::LATE, "too late"), "exit code 74: too late"),
+            (ready, why_ready),
+        ] {
+            let mut outcome = samples::outcome(vec![runner]);
+            let summary = samples::summary(&outcome);
+            assert_eq!(problems(&summary), [format!("a: did not start: {why}")]);
+            assert!(summary.runners[0].has_problem);
+
+            // If enough others started, Kubernetes replaced this one.
+            outcome.wanted = 0;
+            assert!(samples::summary(&outcome).findings.is_empty());
+        }
+    }
+
+    #[test]
+    fn a_ready_runner_is_no_problem_if_the_others_have_prevented_the_start() {
+        let ready = samples::with_status("a", Status::Ready);
+        let failed = samples::not_started("b", 107, "no such file");
+        let mut outcome = samples::outcome(vec![ready, failed]);
+        outcome.plan = None;
+        outcome.error = Some(Error::Impossible);
+        let summary = samples::summary(&outcome);
+        assert_eq!(problems(&summary), ["b: did not start: exit code 107: no such file"]);
+        assert!(!summary.runners[0].has_problem && summary.runners[1].has_problem);
+    }
+
+    #[test]
+    fn a_runner_that_came_back_is_named_with_its_node_and_the_time() {
+        let at = |second| samples::start_at() + TimeDelta::seconds(second);
+        let mut runner = samples::finished("a", 0, json!({}));
+        runner.node = Some("n2".to_owned());
+        runner.absences = vec![at(-90)..at(-50), at(-3)..at(40), at(70)..at(115)];
+        let summary = samples::summary(&samples::outcome(vec![runner]));
+        let [note] = &notes(&summary)[..] else {
+            panic!("{:?}", summary.findings);
+        };
+        let expected = "a on n2: did not report from 0:00 to 0:40 and from 1:10 to 1:55,";
+        assert!(note.starts_with(expected), "{note}");
+        assert_eq!(summary.verdict(), Verdict::Doubtful);
+    }
+}

@@ -1,0 +1,314 @@
+//! The verdict: how a test stage went, in one sentence. It is the last line of a log, and the headline of the HTML
+//! report.
+
+use std::collections::BTreeSet;
+
+use model::Status;
+use program::units::{counted, number_text};
+use protocol::exit;
+use results::{
+    Difference, ExitReason, Finding, RunnerFinding, State, Summary, Threshold, ThresholdVerdict,
+};
+
+use crate::wording::findings::line_of;
+use crate::wording::values::change_text;
+use crate::wording::warnings::{load_text, warnings_text};
+
+/// The verdict cuts off a problem's text after this many characters. The list of problems shows the full text.
+const MAX_PROBLEM_LENGTH: usize = 240;
+
+/// Returns a text such as `is running`, or `failed with exit code 99: p(95) of http_req_duration is 612ms, not <500ms`.
+pub fn verdict(summary: &Summary) -> String {
+    match summary.state {
+        State::Gathering => "is waiting for its runners".to_owned(),
+        State::Running => {
+            let has_load_started = summary.started > 0;
+            let verdict = if has_load_started { "is running" } else { "is about to start" };
+            verdict.to_owned()
+        }
+        State::Ended => final_verdict(summary),
+    }
+}
+
+/// Returns a text such as `passed: 3 of 3 thresholds hold, but completed 30% of the planned iterations`.
+fn final_verdict(summary: &Summary) -> String {
+    let mut verdict = outcome_text(summary);
+    if let Some(explanation) = explanation(summary) {
+        let separator = if is_incomplete_with_results(summary) {
+            // For example:
+            // `incomplete, exit code 78: 5 of 6 runners have a result; based on those, 3 of 3 thresholds hold`
+            "; based on those, "
+        } else {
+            ": "
+        };
+        verdict += &format!("{separator}{explanation}");
+    }
+    if let Some(warnings) = warnings_text(summary) {
+        let separator = if summary.verdict().has_failed() { "; " } else { ", but " };
+        verdict += &format!("{separator}{warnings}");
+    }
+    verdict
+}
+
+/// Returns a text such as `passed`, `failed with exit code 107`, or
+/// `incomplete, exit code 78: 5 of 6 runners have a result`.
+fn outcome_text(summary: &Summary) -> String {
+    let code = summary.verdict().exit_code();
+    let results = summary.complete_results();
+    if is_incomplete_with_results(summary) {
+        let have = if results == 1 { "has" } else { "have" };
+        let wanted = counted(summary.wanted, "runner");
+        format!("incomplete, exit code {code}: {results} of {wanted} {have} a result")
+    } else if summary.verdict().has_failed() {
+        format!("failed with exit code {code}")
+    } else if results == 0 {
+        // A run can only pass without any results if the user did not ask to wait for them.
+        "started".to_owned()
+    } else {
+        "passed".to_owned()
+    }
+}
+
+/// Whether some runners were missing, lost or late, but at least one reported its result.
+fn is_incomplete_with_results(summary: &Summary) -> bool {
+    let is_about_runners = match summary.deciding_finding() {
+        Some(Finding::EarlierStage(_) | Finding::SecondTest { .. }) => false,
+        Some(Finding::Runner(_, RunnerFinding::Failed(end))) => end.code != exit::OVERLOADED,
+        _ => true,
+    };
+    let is_incomplete = summary.verdict().reason() == ExitReason::Incomplete;
+    is_incomplete && is_about_runners && summary.complete_results() > 0
+}
+
+/// For a failed run, why it failed, such as `p(95) of http_req_duration is 612ms, not <500ms`. For any other run, how
+/// many thresholds passed. None if there is nothing to say.
+fn explanation(summary: &Summary) -> Option<String> {
+    let Some(deciding) = summary.deciding_finding() else {
+        return passed_thresholds_text(summary);
+    };
+    if is_incomplete_with_results(summary) {
+        // `outcome_text` already says what went wrong, so add how the thresholds did for the remaining runners.
+        return passed_thresholds_text(summary);
+    }
+    if summary.verdict().reason() == ExitReason::ThresholdFailed
+        && let Some(text) = failed_metric_text(summary)
+    {
+        return Some(text);
+    }
+    match deciding {
+        Finding::EarlierStage(earlier) => Some(earlier_stage_text(summary, earlier)),
+        _ => line_of(summary, cause(summary, deciding), Some(summary.verdict().exit_code()))
+            .map(shortened),
+    }
+}
+
+/// If a stage failed only because its runners did, their own problem says more, such as an error in the script.
+fn cause<'a>(summary: &'a Summary, deciding: &'a Finding) -> &'a Finding {
+    if !matches!(deciding, Finding::StageFailed(problem) if problem.is_explained_by_runners) {
+        return deciding;
+    }
+    let is_of_runner = |it: &&Finding| matches!(it, Finding::Runner(..)) && it.is_failure();
+    let mut of_runners = summary.findings.iter().filter(is_of_runner);
+    // The others may only have been waiting for that runner.
+    let is_beyond_waiting = |it: &&Finding| {
+        !matches!(
+            it,
+            Finding::Runner(_, RunnerFinding::DidNotStart { status: Status::Waiting(_), .. })
+        )
+    };
+    let first = of_runners.clone().find(is_beyond_waiting);
+    first.or(of_runners.next()).unwrap_or(deciding)
+}
+
+/// The problem that the verdict already tells in full, so that people need not read it twice.
+pub(crate) fn problem_in_verdict(summary: &Summary) -> Option<String> {
+    let cause = cause(summary, summary.deciding_finding()?);
+    let in_verdict = line_of(summary, cause, Some(summary.verdict().exit_code()))?;
+    line_of(summary, cause, None).filter(|_| verdict(summary).contains(&in_verdict))
+}
+
+/// `stage search failed: 2 of 3 thresholds failed`
+fn earlier_stage_text(summary: &Summary, earlier: &Summary) -> String {
+    let mut text = format!("stage {} failed", earlier.stage);
+    if summary.start_at.is_none() {
+        text += &format!(", so {} did not run", stage_name(summary));
+    }
+    if is_incomplete_with_results(earlier) {
+        format!("{text}: runners were missing, lost or late")
+    } else if let Some(why) = explanation(earlier) {
+        format!("{text}: {why}")
+    } else {
+        text
+    }
+}
+
+fn stage_name(summary: &Summary) -> &str {
+    if summary.shows_stage { &summary.stage } else { "the main test" }
+}
+
+/// Returns a text such as `2 of 2 thresholds hold`. None if no threshold holds.
+fn passed_thresholds_text(summary: &Summary) -> Option<String> {
+    let all = summary.thresholds.len();
+    let is_passed = |threshold: &&Threshold| threshold.verdict == ThresholdVerdict::Passed;
+    let passed = summary.thresholds.iter().filter(is_passed).count();
+    let hold = if passed == 1 { "holds" } else { "hold" };
+    if passed == 0 {
+        None
+    } else if passed == all {
+        Some(format!("{passed} of {} {hold}", counted(all, "threshold")))
+    } else {
+        // The others have no samples. "1 of 2" would read as if one had failed.
+        Some(format!("{} {hold}", counted(passed, "threshold")))
+    }
+}
+
+/// Describes the measurements that failed the run: its thresholds, `--baseline-fail` and `--min-load`. None if they
+/// all passed, for instance if a threshold failed for one runner but not for all together.
+fn failed_metric_text(summary: &Summary) -> Option<String> {
+    let mut thresholds = Vec::new();
+    let mut regressions = Vec::new();
+    let mut loads = Vec::new();
+    for finding in &summary.findings {
+        match finding {
+            Finding::ThresholdFailed(threshold) => thresholds.push(threshold),
+            Finding::Regression(difference) => regressions.push(difference),
+            Finding::LoadTooSmall(part) => loads.push(part),
+            _ => {}
+        }
+    }
+    let mut reasons = Vec::new();
+    match thresholds[..] {
+        [] => {}
+        [only] => reasons.push(failed_threshold_text(summary, only)),
+        _ => reasons.push(failed_thresholds_text(summary, &thresholds)),
+    }
+    reasons.extend(regressions_text(&regressions));
+    if let Some(part) = loads.first()
+        && let Some(required_share) = part.iterations.required_share
+    {
+        reasons.push(format!("{}, not {}%", load_text(part), number_text(100.0 * required_share)));
+    }
+    (!reasons.is_empty()).then(|| reasons.join("; "))
+}
+
+/// `3 values are worse than before, most of all p(95) of http_req_duration: +40%`
+fn regressions_text(regressions: &[&Difference]) -> Option<String> {
+    let size = |difference: &Difference| difference.change.abs();
+    let all = regressions.iter();
+    let worst = all.max_by(|one, other| size(one).total_cmp(&size(other)))?;
+    if regressions.len() == 1 {
+        return Some(regression_text(worst));
+    }
+    let Difference { statistic, metric, .. } = worst;
+    let count = regressions.len();
+    let change = change_text(worst);
+    Some(format!(
+        "{count} values are worse than before, most of all {statistic} of {metric}: {change}"
+    ))
+}
+
+/// `p(95) of http_req_duration is worse than before: +40%`
+pub(crate) fn regression_text(difference: &Difference) -> String {
+    let Difference { statistic, metric, .. } = difference;
+    format!("{statistic} of {metric} is worse than before: {}", change_text(difference))
+}
+
+/// Returns a text such as `2 of 3 thresholds failed, on checks, http_req_duration`. `failed` must not be empty.
+///
+/// If the test has several scripts and only one of them failed, the text names that script and counts only its
+/// thresholds: `checkout: 2 of 3 thresholds failed`.
+fn failed_thresholds_text(summary: &Summary, failed: &[&Threshold]) -> String {
+    let first = failed[0];
+    let are_of_same_script = failed.iter().all(|other| other.script == first.script);
+    let total = if are_of_same_script {
+        summary.thresholds_of(first.script.as_deref()).len()
+    } else {
+        summary.thresholds.len()
+    };
+    let mut text = format!("{} of {} failed", failed.len(), counted(total, "threshold"));
+    let metrics = BTreeSet::from_iter(failed.iter().map(|threshold| threshold.metric.as_str()));
+    text += &shortened(format!(", on {}", Vec::from_iter(metrics).join(", ")));
+    if are_of_same_script { first.with_script(&text) } else { text }
+}
+
+fn shortened(problem: String) -> String {
+    if problem.chars().count() <= MAX_PROBLEM_LENGTH {
+        return problem;
+    }
+    let beginning: String = problem.chars().take(MAX_PROBLEM_LENGTH).collect();
+    format!("{beginning}…")
+}
+
+/// Returns a text such as `p(95) of http_req_duration is 612ms, not <500ms`. With several scripts, it starts with the
+/// script's name.
+fn failed_threshold_text(summary: &Summary, threshold: &Threshold) -> String {
+    let Threshold { metric, statistic, condition, limit, .. } = threshold;
+    // With several scripts, these are the metrics of the threshold's own script.
+    let merged = summary.merged_for(threshold);
+    let value_text = merged.format(metric, statistic, threshold.judged_value);
+    let limit_text = merged.format(metric, statistic, *limit);
+    let text = if value_text == limit_text {
+        // Rounding hides the difference: 1503 and 1500 are both `1.5s`. Show the exact numbers instead.
+        format!("{statistic} of {metric} is {}, not {condition}", threshold.judged_value)
+    } else {
+        // Keep only the `<` of a condition such as `<500`, so that the number can be shown with its unit.
+        let is_operator_char = |char: char| "<>=!".contains(char);
+        let operator = condition.trim_end_matches(|char: char| !is_operator_char(char));
+        format!("{statistic} of {metric} is {value_text}, not {operator}{limit_text}")
+    };
+    threshold.with_script(&text)
+}
+
+#[cfg(test)]
+mod tests {
+    use results::samples;
+    use serde_json::{Value, json};
+
+    use super::*;
+
+    /// The metrics of a runner: a Trend whose only sample is 1000, with these thresholds.
+    fn metrics(thresholds: Value) -> Value {
+        json!({"steps": {
+            "count": 1, "avg": 1000, "min": 1000, "max": 1000, "distribution": [1000, 1000, 1000, 1000, 1000],
+            "thresholds": thresholds,
+        }})
+    }
+
+    #[test]
+    fn the_verdict_is_a_sentence() {
+        let holds = json!({"p(50)>9": false});
+        let fails = json!({"p(50)>1000": true});
+        let two_of_three_fail = json!({"p(50)>1000": true, "max < 3": true, "min>1": false});
+        let mut with_unused_rate = metrics(holds.clone());
+        with_unused_rate["refused"] =
+            json!({"passes": 0, "fails": 0, "value": 0, "thresholds": {"rate<0.01": false}});
+        for (exit_code, metrics, wanted_runners, expected) in [
+            (0, json!({}), 1, "passed"),
+            (0, metrics(holds.clone()), 1, "passed: 1 of 1 threshold holds"),
+            (0, with_unused_rate, 1, "passed: 1 threshold holds, but refused has no samples"),
+            (107, metrics(holds.clone()), 1, "failed with exit code 107"),
+            (
+                99,
+                metrics(fails),
+                1,
+                "failed with exit code 99: p(50) of steps is 1000, not >1000",
+            ),
+            (
+                99,
+                metrics(two_of_three_fail),
+                1,
+                "failed with exit code 99: 2 of 3 thresholds failed, on steps",
+            ),
+            (
+                0,
+                metrics(holds),
+                2,
+                "incomplete, exit code 78: 1 of 2 runners has a result; based on those, 1 of 1 threshold holds",
+            ),
+        ] {
+            let mut outcome = samples::outcome(vec![samples::finished("a", exit_code, metrics)]);
+            outcome.wanted = wanted_runners;
+            assert_eq!(verdict(&samples::summary(&outcome)), expected);
+        }
+    }
+}

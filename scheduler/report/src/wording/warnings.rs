@@ -1,0 +1,208 @@
+//! The end of a verdict's sentence: what does not fail the run, but may make its result worthless.
+
+use chrono::{DateTime, Utc};
+use program::units::{counted, number_text};
+use results::{Finding, PartOfLoad, RunnerFinding, Severity, Summary};
+
+use crate::wording::event_lines::event_warning;
+use crate::wording::findings::options_not_applied_text;
+use crate::wording::obstacle_text::ruled_out_text;
+use crate::wording::target_lines::target_warning;
+use crate::wording::values::date_text;
+use crate::wording::verdict::regression_text;
+
+const SHORT_OF_CPU: &str = "a runner was short of CPU";
+
+/// Such as `6 of 6 checks failed, and refused has no samples`. None if there is nothing to say.
+pub fn warnings_text(summary: &Summary) -> Option<String> {
+    let mut texts = Vec::new();
+    for finding in &summary.findings {
+        // Several runners can have the same one.
+        if finding.severity() == Severity::Warning
+            && let Some(text) = warning_text(summary, finding)
+            && !texts.contains(&text)
+        {
+            texts.push(text);
+        }
+    }
+    // A line above says it too, so it is only needed if nothing else explains why the verdict is not green.
+    if texts.len() > 1 || summary.verdict().has_failed() {
+        texts.retain(|text| text != SHORT_OF_CPU);
+    }
+    (!texts.is_empty()).then(|| texts.join(", and "))
+}
+
+/// None if a line below the verdict says it, or another part of the sentence.
+// Without a wildcard, a new finding does not compile until it has words here, or is listed as no warning.
+#[deny(clippy::wildcard_enum_match_arm)]
+pub fn warning_text(summary: &Summary, finding: &Finding) -> Option<String> {
+    Some(match finding {
+        Finding::EarlierStage(earlier) => match warnings_text(earlier) {
+            Some(warnings) => format!("in stage {}, {warnings}", earlier.stage),
+            None => format!("stage {} has warnings", earlier.stage),
+        },
+        Finding::OldResult(start_at) => old_result_text(*start_at),
+        Finding::NoSamples(thresholds) => match &thresholds[..] {
+            [only] => only.with_script(&format!("{} has no samples", only.metric)),
+            _ => format!("{} thresholds have no samples", thresholds.len()),
+        },
+        Finding::OptionsNotApplied { options, .. } => options_not_applied_text(options),
+        Finding::PossibleRegression { difference, runs } => {
+            format!("{} (only {})", regression_text(difference), counted(*runs, "earlier run"))
+        }
+        Finding::ExcusedRegression(difference) => {
+            format!("{} (a bad earlier run disarms --baseline-fail)", regression_text(difference))
+        }
+        Finding::BaselineOfOtherLoad => {
+            "--baseline planned another load, so its rates were not judged".to_owned()
+        }
+        Finding::HistoryRuledOut(mismatches) => ruled_out_text(mismatches),
+        Finding::LoadIncomplete(part) if !part.iterations.is_too_small() => load_text(part),
+        // A line above says it too, and a failed verdict is about its reason.
+        Finding::Stuck(count) if !summary.verdict().has_failed() => {
+            format!("{} did not finish", counted(*count as usize, "iteration"))
+        }
+        Finding::Exceptions { count, are_all_counted } => {
+            let at_least = if *are_all_counted { "" } else { "at least " };
+            let all = summary.merged.text("iterations", "count");
+            format!("{at_least}{count} of {all} iterations threw an exception")
+        }
+        Finding::UnreadableLogs { .. } if summary.iterations_that_threw.unwrap_or(0) == 0 => {
+            "exceptions could not be counted".to_owned()
+        }
+        Finding::FailedChecks { failed, all } => format!("{failed} of {all} checks failed"),
+        Finding::FailedRequests { part, protocol, failed, all } => {
+            let requests = protocol.requests_noun();
+            with_name(part.as_deref(), format!("{failed} of {all} {requests} failed"))
+        }
+        Finding::FailedCheck { .. } => failed_check_text(summary)?,
+        Finding::Event(_) => event_warning(summary)?,
+        Finding::Runner(_, finding) => runner_warning(finding)?,
+        Finding::SkippedScenarios(names) => {
+            format!("--skip-first left out all of {}", names.join(", "))
+        }
+        Finding::TargetDisrupted => target_warning(summary)?,
+        // The sentence already has what the conditions above leave out.
+        Finding::LoadIncomplete(_) | Finding::Stuck(_) | Finding::UnreadableLogs { .. } => {
+            return None;
+        }
+        // These are failures or notes.
+        Finding::NotStarted { .. }
+        | Finding::StageFailed(_)
+        | Finding::SecondTest { .. }
+        | Finding::Progress(_)
+        | Finding::NeverAppeared { .. }
+        | Finding::SetupFailedInSome { .. }
+        | Finding::AbortedFor(_)
+        | Finding::ThresholdFailed(_)
+        | Finding::LoadTooSmall(_)
+        | Finding::ScriptWithoutPlan(_)
+        | Finding::NotEvaluated(..)
+        | Finding::NeedsWait(_)
+        | Finding::Regression(_)
+        | Finding::EmptyHistory
+        | Finding::SomeBaselinesIgnored
+        | Finding::OtherInterleaving
+        | Finding::TooFewRuns { .. }
+        | Finding::NoisyBaselines(_)
+        | Finding::PartialRows(_)
+        | Finding::UnreachableLocalhost(_)
+        | Finding::IdleScenarios(_)
+        | Finding::MixedTypes(_)
+        | Finding::TargetNotObserved(_) => return None,
+    })
+}
+
+/// None for a failure or a note.
+#[deny(clippy::wildcard_enum_match_arm)]
+fn runner_warning(finding: &RunnerFinding) -> Option<String> {
+    Some(match finding {
+        RunnerFinding::Overloaded { .. } => "a runner was overloaded".to_owned(),
+        RunnerFinding::Shortage(shortage) if shortage.is_of_cpu() => SHORT_OF_CPU.to_owned(),
+        RunnerFinding::Shortage(shortage) => format!("a runner {shortage}"),
+        RunnerFinding::ClockSet(_) => "a runner's clock was set".to_owned(),
+        RunnerFinding::Absent { .. } => "a runner was cut off for a while".to_owned(),
+        RunnerFinding::Unexpected
+        | RunnerFinding::DidNotStart { .. }
+        | RunnerFinding::Lost(_)
+        | RunnerFinding::EndedByThreshold { .. }
+        | RunnerFinding::Failed(_)
+        | RunnerFinding::CommandFailed(_)
+        | RunnerFinding::Late { .. }
+        | RunnerFinding::NoResult(_)
+        | RunnerFinding::Unfinished { .. }
+        | RunnerFinding::ThresholdsUnknown(_)
+        | RunnerFinding::InfiniteValues(_)
+        | RunnerFinding::TypeOfThresholdUnknown { .. }
+        | RunnerFinding::TypesUnknown { .. }
+        | RunnerFinding::MistakenForTrend(_)
+        | RunnerFinding::LoggedError(_)
+        | RunnerFinding::WrongClock { .. }
+        | RunnerFinding::CutShort
+        | RunnerFinding::ManySeries
+        | RunnerFinding::Remark(_) => return None,
+    })
+}
+
+/// `the check "paid" failed 3 of 3 times`, about the first of the checks that failed often.
+fn failed_check_text(summary: &Summary) -> Option<String> {
+    let mut texts = Vec::new();
+    for finding in &summary.findings {
+        if let Finding::FailedCheck { script, name, failed, all } = finding {
+            let text = format!(
+                "the check \"{name}\" failed {failed} of {}",
+                counted(*all as usize, "time")
+            );
+            texts.push(with_name(script.as_deref(), text));
+        }
+    }
+    first_and_count(&texts, "more failing check")
+}
+
+/// The first text, and how many follow it: `… (2 more events)`. None if there are none.
+pub fn first_and_count(texts: &[String], noun: &str) -> Option<String> {
+    let (first, others) = texts.split_first()?;
+    if others.is_empty() {
+        return Some(first.clone());
+    }
+    Some(format!("{first} ({})", counted(others.len(), noun)))
+}
+
+pub fn old_result_text(start_at: DateTime<Utc>) -> String {
+    let time = date_text(start_at);
+    format!("this is an old result, from {time}: the test was not run again")
+}
+
+/// `completed 29.7% of the planned iterations`, after the name of the script or scenario if it is about one.
+pub fn load_text(part: &PartOfLoad) -> String {
+    // Round down to one decimal, because 94.99% must not look like 95%.
+    let percent = (1000.0 * part.iterations.made_share()).floor() / 10.0;
+    let text = format!("completed {}% of the planned iterations", number_text(percent));
+    with_name(part.name.as_deref(), text)
+}
+
+pub fn with_name(name: Option<&str>, text: String) -> String {
+    match name {
+        Some(name) => format!("{name}: {text}"),
+        None => text,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use results::samples;
+
+    use super::*;
+
+    #[test]
+    fn each_warning_has_words() {
+        let mut summary = samples::summary(&samples::outcome(Vec::new()));
+        for (finding, _severity) in samples::findings() {
+            // The words about the target come from its recording, which this summary lacks.
+            let needs_recording = matches!(finding, Finding::TargetDisrupted);
+            let has_words = finding.severity() == Severity::Warning && !needs_recording;
+            summary.findings = vec![finding];
+            assert_eq!(warnings_text(&summary).is_some(), has_words, "{:?}", summary.findings);
+        }
+    }
+}

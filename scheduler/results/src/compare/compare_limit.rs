@@ -1,0 +1,77 @@
+//! Compares the highest load that the target sustains (`--find-limit`) with earlier searches.
+
+use crate::compare::baseline::can_be_judged_by;
+use crate::compare::difference::{ComparedMetric, Worse};
+use crate::{Baseline, Difference};
+
+/// Compares this search's maximum load with the earlier ones. None if no earlier search found a load in the same unit.
+///
+/// - `now`: the highest sustained load of this search.
+/// - `unit`: the unit of the load, such as `requests/s`.
+/// - `baselines`: the results of earlier searches.
+/// - `allowed_change`: how much lower the load may be than before, as a share of the earlier load. None if a lower load
+///   does not fail the search.
+pub fn compare_limit(
+    now: f64,
+    unit: &'static str,
+    baselines: &[Baseline],
+    allowed_change: Option<f64>,
+) -> Option<Difference> {
+    let mut before = Vec::new();
+    let mut baselines_with_limit = Vec::new();
+    for baseline in baselines {
+        if let Some(limit) = baseline.limit(unit) {
+            before.push(limit);
+            baselines_with_limit.push(baseline);
+        }
+    }
+    if before.is_empty() {
+        return None;
+    }
+    // With few earlier searches, a lower load may be noise. It then fails this search only if the user chose them.
+    let can_fail = can_be_judged_by(&baselines_with_limit);
+    let enforced_change = if can_fail { allowed_change } else { None };
+    // The maximum load is compared like a metric. It has no statistic such as `p(95)`, so that field holds its unit.
+    let compared =
+        ComparedMetric { metric: "limit".to_owned(), statistic: unit, worse: Worse::Lower };
+    Some(Difference::new(compared, now, before, enforced_change))
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn a_limit_is_compared_with_those_of_the_same_unit() {
+        let before = |unit: &str, holds: u64| {
+            let limit = json!({"unit": unit, "holds": holds, "fails": holds + 10});
+            Baseline::from_history(
+                json!({"metrics": {}, "tminus": {"limit": limit, "exitCode": 0}}),
+            )
+        };
+        let of_another_run =
+            Baseline::from_history(json!({"metrics": {}, "tminus": {"stage": "main"}}));
+        let mut baselines = vec![before("requests/s", 200), before("users", 10), of_another_run];
+        let compared = compare_limit(170.0, "requests/s", &baselines, Some(0.1));
+        assert!(!compared.expect("one of them has this unit").fails, "one run may be chance");
+        baselines.extend([before("requests/s", 200), before("requests/s", 200)]);
+        let compared = compare_limit(170.0, "requests/s", &baselines, Some(0.1));
+        let difference = compared.expect("one of them has this unit");
+        assert!(difference.fails && (difference.change + 0.15).abs() < 1e-9, "{difference:?}");
+        assert!(compare_limit(170.0, "iterations/s", &baselines, None).is_none());
+    }
+
+    #[test]
+    fn any_load_that_held_before_must_hold_again() {
+        // A limit that was found, the script's full load, and as much as the runners could generate.
+        for (fails, exit_code) in [(json!(210), 0), (json!(null), 0), (json!(210), 78)] {
+            let limit = json!({"unit": "requests/s", "holds": 200, "fails": fails});
+            let search = json!({"metrics": {}, "tminus": {"limit": limit, "exitCode": exit_code}});
+            let baselines = vec![Baseline::from_history(search); 3];
+            let compared = compare_limit(170.0, "requests/s", &baselines, Some(0.1));
+            assert!(compared.is_some_and(|it| it.fails), "{fails} {exit_code}");
+        }
+    }
+}

@@ -1,0 +1,13 @@
+//! Finds what the user should know about a test stage, and how severe that is.
+//!
+//! In: the runners' states and the merged result. Out: findings, from which the verdict follows.
+
+pub mod command;
+pub mod finding;
+pub mod option_checks;
+pub mod quality_checks;
+pub mod runner_checks;
+pub mod runner_finding;
+pub mod runner_timing;
+pub mod unfinished;
+pub mod unknown_types;

@@ -1,0 +1,178 @@
+//! Evaluates what the user demands in addition to the script's thresholds. Each check passes, fails, or is a finding
+//! that says why it was not evaluated.
+
+mod cut_checks;
+mod exceptions_threshold;
+
+use protocol::measurements::ALL_SCENARIOS;
+use protocol::{AddedThreshold, Feature, RunnerResult, tags_of_metric};
+
+use crate::compare::compare_run::compare;
+use crate::merge::scenario_rows::too_small_parts;
+use crate::target::target_threshold::judge_target_threshold;
+use crate::thresholds::judge_added_threshold;
+use crate::{
+    CompletedIterations, Context, Demand, Finding, Obstacle, Summary, Threshold, ThresholdVerdict,
+    is_about_target,
+};
+use exceptions_threshold::judge_exceptions_threshold;
+
+/// Evaluates `--threshold`, `--min-load`, `--skip-first` and `--baseline-fail`, and adds a finding for each threshold
+/// that has failed.
+pub(crate) fn check_demands(summary: &mut Summary, results: &[&RunnerResult], context: &Context) {
+    if summary.complete_results() > 0 {
+        summary.check_added_thresholds(results, context);
+        summary.check_min_load(results, context);
+        summary.check_cut(results, context.skip_first);
+        summary.check_baselines(context);
+        if !context.options_not_applied.is_empty() {
+            summary.findings.push(Finding::OptionsNotApplied {
+                options: context.options_not_applied.clone(),
+                kind: summary.kind,
+            });
+        }
+    } else if !summary.verdict().has_failed() {
+        // A run passes without results only if `--wait` is not set, because `tminus` then exits before the test ends.
+        for (option, is_given) in [
+            ("--min-load", context.min_load.is_some()),
+            ("--threshold", !context.thresholds.is_empty()),
+            ("--baseline-fail", context.allowed_change.is_some()),
+        ] {
+            if is_given {
+                summary.findings.push(Finding::NeedsWait(option));
+            }
+        }
+    }
+    if summary.has_results() {
+        // The target's restarts are known even if all runners were killed.
+        summary.check_target_thresholds(context);
+    }
+    for threshold in &summary.thresholds {
+        if threshold.verdict == ThresholdVerdict::Failed {
+            summary
+                .findings
+                .push(Finding::ThresholdFailed(threshold.clone()));
+        }
+    }
+}
+
+impl Summary {
+    /// Missing results fail the run anyway, and fewer runners send fewer requests, however fast the target is.
+    fn has_all_results(&self) -> bool {
+        self.complete_results() >= self.wanted
+    }
+
+    fn check_baselines(&mut self, context: &Context) {
+        let allowed_change = context.allowed_change.filter(|_| self.has_all_results());
+        let comparison = compare(self, &context.baselines, allowed_change);
+        self.differences = comparison.differences;
+        self.findings.extend(comparison.findings);
+    }
+
+    fn check_added_thresholds(&mut self, results: &[&RunnerResult], context: &Context) {
+        for added in context.thresholds {
+            if self.means_exceptions(&added.metric) {
+                let counting_runners = results
+                    .iter()
+                    .filter(|result| result.exceptions.is_some())
+                    .count();
+                let exceptions = self
+                    .iterations_that_threw
+                    .filter(|_| counting_runners >= self.complete_results());
+                let (threshold, obstacle) = judge_exceptions_threshold(exceptions, added);
+                self.record_added_threshold(added, threshold, obstacle);
+            } else if !is_about_target(&added.metric) {
+                let selects_nothing = self.names_absent_part(&added.metric);
+                let (threshold, obstacle) = judge_added_threshold(results, added, selects_nothing);
+                self.record_added_threshold(added, threshold, obstacle);
+            }
+        }
+    }
+
+    fn check_target_thresholds(&mut self, context: &Context) {
+        for added in context.thresholds {
+            if is_about_target(&added.metric) {
+                let (threshold, obstacle) = judge_target_threshold(self.target.as_ref(), added);
+                self.record_added_threshold(added, threshold, obstacle);
+            }
+        }
+    }
+
+    fn record_added_threshold(
+        &mut self,
+        added: &AddedThreshold,
+        threshold: Option<Threshold>,
+        obstacle: Option<Obstacle>,
+    ) {
+        if let Some(threshold) = threshold {
+            self.thresholds
+                .push(Threshold { is_added: true, ..threshold });
+        }
+        if let Some(obstacle) = obstacle {
+            let name = format!("{} {}", added.metric, added.expression);
+            self.findings
+                .push(Finding::NotEvaluated(Demand::AddedThreshold(name), obstacle));
+        }
+    }
+
+    /// Whether a metric such as `errors{script:typo}` names a script or a scenario that the test does not have.
+    fn names_absent_part(&self, metric: &str) -> bool {
+        for (tag, value) in tags_of_metric(metric) {
+            if tag == "script" && !self.may_have_script(&value) {
+                return true;
+            }
+            if tag == "scenario" && !self.may_have_scenario(&value) {
+                return true;
+            }
+        }
+        false
+    }
+
+    /// A test's only script has no name, and may set the tag `script` itself.
+    fn may_have_script(&self, name: &str) -> bool {
+        let mut scripts = self.scenarios.iter().map(|row| row.script.as_deref());
+        scripts.any(|script| script.is_none() || script == Some(name))
+    }
+
+    /// Runners that cannot tell scenarios apart report them as `ALL_SCENARIOS`.
+    fn may_have_scenario(&self, name: &str) -> bool {
+        let mut rows = self.scenarios.iter();
+        rows.any(|row| row.name == name || row.name == ALL_SCENARIOS)
+    }
+
+    /// `--min-load` applies to each script, and does not pass without a planned load to compare with.
+    fn check_min_load(&mut self, results: &[&RunnerResult], context: &Context) {
+        if context.min_load.is_none() {
+            return;
+        }
+        let too_small = too_small_parts(&self.scenarios, self.completed_iterations);
+        self.findings
+            .extend(too_small.into_iter().map(Finding::LoadTooSmall));
+        if !self.has_all_results() {
+            return;
+        }
+        if self.completed_iterations.is_none() {
+            let has_old_agent = results
+                .iter()
+                .any(|result| result.lacks(Feature::PlannedLoad));
+            let obstacle = if has_old_agent {
+                Obstacle::AgentCountsNoPlan
+            } else {
+                Obstacle::NoPlan
+            };
+            self.findings
+                .push(Finding::NotEvaluated(Demand::MinLoad, obstacle));
+            return;
+        }
+        for script in &self.scripts {
+            let rows = self
+                .scenarios
+                .iter()
+                .filter(|row| row.script.as_ref() == Some(&script.name));
+            if CompletedIterations::of(rows, None).is_none() {
+                self.findings
+                    .push(Finding::ScriptWithoutPlan(script.name.clone()));
+            }
+        }
+    }
+}

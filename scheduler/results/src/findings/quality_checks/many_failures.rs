@@ -1,0 +1,215 @@
+//! One rule for failed requests and checks: from 1% on, they are worth a warning, unless a threshold sets how many may
+//! fail. Each script, scenario and check is looked at by itself, because a small one hides in the sum.
+
+use protocol::measurements::ALL_SCENARIOS;
+use protocol::{Attempts, Protocol, checks, tags_of_metric};
+
+use crate::merge::unit::without_tags;
+use crate::{Finding, MergedResult, Summary};
+
+/// A few failures are normal. From this share on, they are worth a warning.
+pub const MANY_FAILED_REQUESTS: f64 = 0.01;
+
+const CHECKS: &str = "checks";
+
+fn are_many_failed(attempts: Attempts) -> bool {
+    attempts.failed_share() >= Some(MANY_FAILED_REQUESTS)
+}
+
+/// A finding about all checks together, or else about each single one.
+pub fn failed_checks(summary: &Summary) -> Vec<Finding> {
+    let mut findings = Vec::new();
+    let mut of_all = Attempts::default();
+    for (script, merged) in summary.merged_by_script() {
+        if is_limited(summary, script, CHECKS, None) {
+            continue;
+        }
+        for check in checks(&merged.root_group) {
+            let attempts = Attempts { requests: check.total(), failed: check.fails };
+            of_all.add(attempts);
+            if are_many_failed(attempts) {
+                findings.push(Finding::FailedCheck {
+                    script: script.map(str::to_owned),
+                    name: check.name(),
+                    failed: check.fails,
+                    all: check.total(),
+                });
+            }
+        }
+    }
+    if are_many_failed(of_all) {
+        return vec![Finding::FailedChecks { failed: of_all.failed, all: of_all.requests }];
+    }
+    findings
+}
+
+/// For each protocol, a finding about all runners together, or else about single scripts, or else single scenarios.
+pub fn failed_requests(summary: &Summary) -> Vec<Finding> {
+    let mut findings = Vec::new();
+    let mut other_protocols = Vec::new();
+    for protocol in Protocol::ALL {
+        let attempts = summary.merged.live_metrics.protocols.of(protocol);
+        let is_limited = protocol
+            .failure_metric()
+            .is_some_and(|rate| summary.has_threshold_on(rate));
+        if are_many_failed(attempts) && !is_limited {
+            findings.push(failed_requests_of(None, protocol, attempts));
+        } else {
+            other_protocols.push(protocol);
+        }
+    }
+    for (script, merged) in summary.merged_by_script() {
+        let mut with_few_failures = Vec::new();
+        for protocol in other_protocols.iter().copied() {
+            let attempts = merged.live_metrics.protocols.of(protocol);
+            if attempts.failed == 0 || are_requests_limited(summary, script, protocol, None) {
+                continue;
+            }
+            if are_many_failed(attempts) {
+                findings.push(failed_requests_of(script.map(str::to_owned), protocol, attempts));
+            } else {
+                with_few_failures.push(protocol);
+            }
+        }
+        findings.extend(failing_scenarios(summary, script, merged, &with_few_failures));
+    }
+    findings
+}
+
+/// `protocols`: those whose failures no finding and no threshold covers.
+fn failing_scenarios(
+    summary: &Summary,
+    script: Option<&str>,
+    merged: &MergedResult,
+    protocols: &[Protocol],
+) -> Vec<Finding> {
+    let mut findings = Vec::new();
+    for row in merged
+        .scenarios
+        .iter()
+        .filter(|row| row.name != ALL_SCENARIOS)
+    {
+        // A scenario's row adds up all protocols, so only the uncovered failures count, if they are fewer.
+        let mut uncovered = Attempts::default();
+        for protocol in protocols.iter().copied() {
+            if !are_requests_limited(summary, script, protocol, Some(&row.name)) {
+                uncovered.add(merged.live_metrics.protocols.of(protocol));
+            }
+        }
+        if are_many_failed(Attempts { failed: row.failed.min(uncovered.failed), ..row.attempts() })
+        {
+            let name = script.map_or(row.name.clone(), |script| format!("{script} {}", row.name));
+            findings.push(failed_requests_of(Some(name), Protocol::Http, row.attempts()));
+        }
+    }
+    findings
+}
+
+fn failed_requests_of(part: Option<String>, protocol: Protocol, attempts: Attempts) -> Finding {
+    Finding::FailedRequests { part, protocol, failed: attempts.failed, all: attempts.requests }
+}
+
+fn are_requests_limited(
+    summary: &Summary,
+    script: Option<&str>,
+    protocol: Protocol,
+    scenario: Option<&str>,
+) -> bool {
+    protocol
+        .failure_metric()
+        .is_some_and(|rate| is_limited(summary, script, rate, scenario))
+}
+
+/// Whether a script has a threshold on a whole metric, or on all its samples from this scenario.
+fn is_limited(
+    summary: &Summary,
+    script: Option<&str>,
+    metric: &str,
+    scenario: Option<&str>,
+) -> bool {
+    let mut thresholds = summary.thresholds_of(None);
+    thresholds.extend(summary.thresholds_of(script));
+    thresholds.retain(|threshold| without_tags(&threshold.metric) == metric);
+    thresholds.iter().any(|threshold| {
+        let tags = tags_of_metric(&threshold.metric);
+        tags.iter()
+            .all(|(tag, value)| tag == "scenario" && Some(value.as_str()) == scenario)
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{Value, json};
+
+    use crate::{RequestRow, Verdict, samples};
+
+    use super::*;
+
+    fn failure_rate(failed: u64, good: u64, thresholds: Value) -> Value {
+        json!({"passes": failed, "fails": good, "value": 0, "thresholds": thresholds})
+    }
+
+    #[test]
+    fn the_failed_requests_of_a_small_script_do_not_hide_in_the_sum() {
+        let requests = |failed, good, thresholds| json!({"http_req_failed": failure_rate(failed, good, thresholds)});
+        for (pay, expected) in [
+            (requests(0, 3, json!({})), Verdict::Passed),
+            (requests(3, 0, json!({})), Verdict::Doubtful),
+            (requests(1, 2, json!({"rate<0.5": false})), Verdict::Passed),
+        ] {
+            let outcome = samples::outcome_of_scripts(vec![
+                samples::finished("browse", 0, requests(0, 1000, json!({}))),
+                samples::finished("pay", 0, pay.clone()),
+            ]);
+            assert_eq!(samples::summary(&outcome).verdict(), expected, "{pay}");
+        }
+    }
+
+    #[test]
+    fn a_scenario_with_many_failed_requests_is_named_unless_a_threshold_covers_it() {
+        for (requests_of_pay, limited_metric, is_named) in [
+            (2, "errors", true),
+            (500, "errors", false),
+            (2, "http_req_failed", false),
+            (2, "http_req_failed{scenario:pay}", false),
+            (2, "http_req_failed{scenario:browse}", true),
+        ] {
+            let mut metrics = json!({"http_req_failed": failure_rate(2, 998, json!({}))});
+            metrics[limited_metric] = failure_rate(2, 998, json!({"rate<=1": false}));
+            let mut summary =
+                samples::summary(&samples::outcome(vec![samples::finished("a", 0, metrics)]));
+            let name = "pay".to_owned();
+            summary.merged.scenarios = vec![RequestRow {
+                name,
+                requests: requests_of_pay,
+                failed: 2,
+                ..RequestRow::default()
+            }];
+            assert_eq!(
+                failed_requests(&summary).len(),
+                usize::from(is_named),
+                "{requests_of_pay} {limited_metric}"
+            );
+        }
+    }
+
+    #[test]
+    fn each_check_may_fail_in_under_one_percent_of_its_own_calls() {
+        for (passes, fails, expected) in
+            [(249, 1, ""), (0, 3, "paid"), (99, 1, "paid"), (0, 50, "all")]
+        {
+            let mut summary = samples::summary(&samples::outcome(Vec::new()));
+            summary.merged.root_group = json!({"checks": {
+                "found": {"path": "::found", "passes": 1000, "fails": 0},
+                "paid": {"path": "::paid", "passes": passes, "fails": fails},
+            }});
+            let findings = failed_checks(&summary);
+            let named = match &findings[..] {
+                [] => "",
+                [Finding::FailedCheck { name, .. }] => name,
+                _ => "all",
+            };
+            assert_eq!(named, expected, "{fails} of {passes}");
+        }
+    }
+}

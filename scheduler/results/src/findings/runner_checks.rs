@@ -1,0 +1,420 @@
+//! Evaluates each runner of a test stage: did it start, how did it end, and what does that mean for the exit code?
+//!
+//! The input is an [`Outcome`], which contains the last known status of each runner. Each problem or note becomes a
+//! [`Finding`].
+
+mod runner_end;
+
+use std::collections::HashMap;
+use std::ops::Range;
+
+use model::{Outcome, Results, Runner, Status};
+use protocol::{ExitMeaning, RunnerName, RunnerResult};
+
+use crate::findings::runner_timing::{
+    correct_times, finding_about_absences, findings_about_timing,
+};
+use crate::findings::unfinished::{UnfinishedRunner, add_partial_results};
+use crate::findings::unknown_types::findings_about_types;
+use crate::merge::group::results_of;
+use crate::merge::merge_metrics::metrics_of_mixed_types;
+use crate::merge::runner_row::{lateness, was_aborted_because_of_another};
+use crate::merge::scenario_rows::{idle_scenarios, scenario_rows};
+use crate::summary::unix_seconds;
+use crate::{Finding, MergedResult, RunnerFinding, RunnerRow, ScenarioRow, TargetActivity};
+use runner_end::assess_end;
+
+/// What is known about all runners of a stage.
+#[derive(Default)]
+pub struct Assessment {
+    pub runners: Vec<RunnerRow>,
+    /// What the runners measured. Partial or missing for an unfinished runner.
+    pub results: Vec<RunnerResult>,
+    /// The runners that started, but ended without reporting a result, for instance when killed.
+    pub unfinished: Vec<UnfinishedRunner>,
+    pub scenarios: Vec<ScenarioRow>,
+    /// What all runners measured together.
+    pub merged: MergedResult,
+    pub findings: Vec<Finding>,
+    /// What the target did meanwhile. The caller adds this, if it was observed.
+    pub target: Option<TargetActivity>,
+}
+
+/// Evaluates a stage's runners.
+///
+/// - `results`: what the runners reported.
+/// - `followed_to_end`: whether `tminus` waited until the runners ended. If not, they are still running, so a missing
+///   result is not a problem.
+pub fn assess_runners(
+    outcome: &Outcome,
+    mut results: Results,
+    followed_to_end: bool,
+) -> Assessment {
+    let mut assessment = Assessment::default();
+    let mut runners_without_result = Vec::new();
+    let have_enough_started = outcome.count_started() >= outcome.wanted;
+    for runner in &outcome.runners {
+        // `outcome.plan` is the start plan, which contains the start time that `tminus` published for the runners.
+        let has_started = runner.has_started(outcome.plan.as_ref());
+        // What the runner measured, or why that is unknown. Results are large, so they are moved, not copied.
+        let result = match results.remove(&runner.name) {
+            Some(result) => result,
+            None => Err(why_without_result(runner)),
+        };
+        // A runner gets at most one finding here: the first case that applies decides.
+        let finding = if runner.status == Status::Unexpected {
+            // This report does not come from any of the test's runners, so it may be forged.
+            Some(RunnerFinding::Unexpected)
+        } else if was_aborted_because_of_another(runner, outcome) {
+            // Only the runner that caused the abort has a problem.
+            let has_script_aborted = outcome.runners.iter().any(Runner::ended_by_script_abort);
+            (has_started && has_script_aborted).then_some(RunnerFinding::CutShort)
+        } else if !has_started && have_enough_started {
+            // The test did not need this runner, for instance because Kubernetes replaced its pod with another one.
+            None
+        } else if !has_started {
+            assess_missing_start(runner, outcome)
+        } else if followed_to_end && let Some(plan) = &outcome.plan {
+            assess_end(runner, plan, outcome, &result)
+        } else if let [only_runner] = &outcome.runners[..]
+            && let Status::Ended(end) = &only_runner.status
+            && end.meaning() != ExitMeaning::Passed
+        {
+            // A single runner's exit code counts even if `tminus` did not wait for it.
+            Some(RunnerFinding::Failed(end.clone()))
+        } else {
+            // The runner is still running, or the start plan was deleted.
+            None
+        };
+        // If a runner started but there is no start plan, the plan was deleted during the test. The whole stage has
+        // then failed, and its results do not count.
+        if has_started && outcome.plan.is_some() {
+            if let Ok(result) = result {
+                assessment.add_result(runner, result, outcome);
+            } else if followed_to_end {
+                runners_without_result.push(runner.name.clone());
+            }
+        }
+        assessment.add_runner(runner, outcome, finding);
+    }
+    assessment.add_never_seen(outcome);
+    assessment.findings.extend(setup_failed_in_some(outcome));
+    assessment.add_unfinished(&runners_without_result, outcome);
+    // The remaining steps must come after `add_unfinished`, because it adds partial results.
+    assessment.align_times(outcome);
+    for script in outcome.script_names() {
+        let results = assessment.results_of_script(script);
+        let rows = scenario_rows(script, &results, outcome.wanted_for(script));
+        assessment.scenarios.extend(rows);
+    }
+    let idle = idle_scenarios(&assessment.scenarios);
+    if !outcome.is_main_test() && !idle.is_empty() {
+        assessment.findings.push(Finding::IdleScenarios(idle));
+    }
+    let all_results: Vec<&RunnerResult> = assessment.results.iter().collect();
+    for metric in metrics_of_mixed_types(&all_results) {
+        assessment
+            .findings
+            .push(Finding::MixedTypes(metric.to_owned()));
+    }
+    assessment.merged = MergedResult::new(&all_results);
+    assessment
+}
+
+impl Assessment {
+    /// The time of the test, in Unix seconds. None if no runner started.
+    pub fn time_of_test(&self, outcome: &Outcome) -> Option<Range<i64>> {
+        let plan = outcome.plan.as_ref()?;
+        (outcome.count_started() > 0).then(|| unix_seconds(plan.start_at, self.merged.load_seconds))
+    }
+
+    fn add_finding(&mut self, runner: &RunnerName, finding: RunnerFinding) {
+        self.findings.push(Finding::Runner(runner.clone(), finding));
+    }
+
+    fn add_runner(&mut self, runner: &Runner, outcome: &Outcome, finding: Option<RunnerFinding>) {
+        let mut row = RunnerRow::new(runner, outcome);
+        if let Some(finding) = finding {
+            let about_runner = Finding::Runner(runner.name.clone(), finding);
+            row.has_problem |= about_runner.is_failure();
+            self.findings.push(about_runner);
+        }
+        if row.has_started {
+            for finding in findings_about_timing(runner) {
+                self.add_finding(&runner.name, finding);
+            }
+            if let Some(plan) = &outcome.plan
+                && let Some(finding) = finding_about_absences(runner, plan)
+            {
+                self.add_finding(&runner.name, finding);
+            }
+        }
+        self.runners.push(row);
+        if let Some(report) = &runner.report
+            && let Some(note) = &report.note_on_teardown
+        {
+            self.add_finding(&runner.name, RunnerFinding::Remark(note.clone()));
+        }
+    }
+
+    /// Adds a finding if some of the wanted runners never appeared at all.
+    fn add_never_seen(&mut self, outcome: &Outcome) {
+        if has_stage_failed(outcome) {
+            // The stage's own failure explains more than the number of missing runners.
+            return;
+        }
+        let mut appeared = 0;
+        for runner in &outcome.runners {
+            // `Unexpected` means a report that does not come from any of the test's runners.
+            if runner.status != Status::Unexpected {
+                appeared += 1;
+            }
+        }
+        if appeared < outcome.wanted {
+            self.findings
+                .push(Finding::NeverAppeared { runners: outcome.wanted - appeared });
+        }
+    }
+
+    /// Adds a runner's result, and a finding for each remark in it.
+    fn add_result(&mut self, runner: &Runner, mut result: RunnerResult, outcome: &Outcome) {
+        if let Some(ahead) = runner.clock_ahead {
+            correct_times(&mut result, ahead);
+        }
+        let mut findings =
+            Vec::from_iter(result.shortages().into_iter().map(RunnerFinding::Shortage));
+        for remark in result.live.iter().flat_map(|live| &live.remarks) {
+            findings.push(RunnerFinding::Remark(remark.clone()));
+        }
+        // If the result was too large for a status report, parts are missing.
+        findings.extend(result.left_out.clone().map(RunnerFinding::Remark));
+        // A threshold that cannot be evaluated over all runners fails the run. But if a script has only one runner,
+        // that runner's k6 has all samples, and its own evaluation is enough.
+        let runners_of_script = outcome.wanted_for(runner.script.as_deref());
+        if runners_of_script > 1 {
+            findings.extend(why_thresholds_cannot_be_merged(&result));
+        }
+        findings.extend(findings_about_types(&result));
+        for finding in findings {
+            self.add_finding(&runner.name, finding);
+        }
+        self.results.push(result);
+    }
+
+    /// Adds the runners that ended without a result, and what they had reported before.
+    fn add_unfinished(&mut self, runners: &[RunnerName], outcome: &Outcome) {
+        // This adds their partial results to `results`, and returns a description of each of these runners.
+        self.unfinished = add_partial_results(&mut self.results, runners, &outcome.reported);
+        for runner in &self.unfinished {
+            let finding =
+                RunnerFinding::Unfinished { has_partial_result: runner.has_partial_result };
+            self.findings
+                .push(Finding::Runner(runner.name.clone(), finding));
+        }
+    }
+
+    /// Makes the times of all runners count from the start of the first one, so that rates cover the whole test.
+    /// Offsets do not count, because they only fill the gaps between the others' arrivals.
+    fn align_times(&mut self, outcome: &Outcome) {
+        let mut lateness_by_runner = HashMap::new();
+        for runner in &outcome.runners {
+            let lateness = outcome
+                .plan
+                .as_ref()
+                .and_then(|plan| lateness(runner, plan));
+            lateness_by_runner.extend(lateness.map(|lateness| (&runner.name, lateness)));
+        }
+        let earliest = lateness_by_runner
+            .values()
+            .min()
+            .copied()
+            .unwrap_or_default();
+        for result in &mut self.results {
+            if let Some(lateness) = lateness_by_runner.get(&result.runner) {
+                result.delay_by((*lateness - earliest).as_seconds_f64());
+            }
+        }
+    }
+
+    /// The results of the runners with this script. It is None if all have the same one.
+    pub fn results_of_script(&self, script: Option<&str>) -> Vec<&RunnerResult> {
+        let mut runners = Vec::from_iter(&self.runners);
+        runners.retain(|runner| script.is_none() || runner.script.as_deref() == script);
+        results_of(&runners, &self.results)
+    }
+}
+
+/// If each runner ran setup(), and only some failed, they may have collided, as when each creates the same account.
+fn setup_failed_in_some(outcome: &Outcome) -> Option<Finding> {
+    let mut failed = 0;
+    let mut others = 0;
+    for report in outcome
+        .runners
+        .iter()
+        .filter_map(|runner| runner.report.as_ref())
+    {
+        let is_shared = report.setup_parts.is_some();
+        if is_shared {
+            return None;
+        } else if report.has_setup_failed {
+            failed += 1;
+        } else {
+            others += 1;
+        }
+    }
+    // `--setup once` works only with one script.
+    let can_be_shared = outcome.scripts.is_empty();
+    (failed > 0 && others > 0 && can_be_shared)
+        .then_some(Finding::SetupFailedInSome { runners: failed })
+}
+
+/// Whether the stage as a whole failed: it has no start plan, or an error ended it.
+fn has_stage_failed(outcome: &Outcome) -> bool {
+    outcome.plan.is_none() || outcome.error.is_some()
+}
+
+/// Why thresholds cannot be evaluated over all runners. Empty if they can.
+fn why_thresholds_cannot_be_merged(result: &RunnerResult) -> Vec<RunnerFinding> {
+    let mut reasons = Vec::new();
+    if let Some(reason) = &result.thresholds_unknown {
+        reasons.push(RunnerFinding::ThresholdsUnknown(reason.clone()));
+    }
+    // An agent leaves out a metric of a known type only if it has infinite samples, which JSON cannot hold.
+    for metric in &result.missing_metrics {
+        if !result.is_type_unknown(metric) {
+            reasons.push(RunnerFinding::InfiniteValues(metric.clone()));
+        }
+    }
+    reasons
+}
+
+/// Evaluates a runner that was needed but did not start.
+fn assess_missing_start(runner: &Runner, outcome: &Outcome) -> Option<RunnerFinding> {
+    // An `Armed` runner is ready, and also knows the start time.
+    let was_ready = matches!(runner.status, Status::Ready | Status::Armed);
+    if has_stage_failed(outcome) && was_ready {
+        // This runner is not the reason why the stage failed.
+        return None;
+    }
+    let is_alone = outcome.runners.len() == 1;
+    Some(RunnerFinding::DidNotStart { status: runner.status.clone(), is_alone })
+}
+
+/// Why a runner reported no result.
+fn why_without_result(runner: &Runner) -> String {
+    if let Some(report) = &runner.report
+        && let Some(reason) = &report.reason
+    {
+        // Why the runner ended also explains why it has no result.
+        return reason.clone();
+    }
+    "its last report never arrived".to_owned()
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use chrono::TimeDelta;
+    use protocol::exit;
+    use serde_json::json;
+
+    use super::*;
+    use crate::{Baseline, Context, ExitReason, samples};
+
+    /// A runner that started 5 s before the others.
+    fn first_runner() -> Runner {
+        let mut first = samples::finished("first", 0, json!({}));
+        let report = first.report.as_mut().expect("it has finished");
+        let start = &mut Arc::make_mut(report).start;
+        let start = start.as_mut().expect("it has started");
+        start.at -= TimeDelta::seconds(5);
+        first
+    }
+
+    fn findings_about_runners(outcome: &Outcome) -> Vec<RunnerFinding> {
+        let mut findings = Vec::new();
+        for finding in samples::summary(outcome).findings {
+            if let Finding::Runner(_, finding) = finding {
+                findings.push(finding);
+            }
+        }
+        findings
+    }
+
+    #[test]
+    fn a_single_runner_is_never_late() {
+        let orders = json!({"orders": {"count": 50, "rate": 10}});
+        let mut outcome = samples::outcome(vec![samples::finished("a", 0, orders)]);
+        let plan = outcome.plan.as_mut().expect("there is a plan");
+        plan.start_at -= TimeDelta::seconds(5);
+        let summary = samples::summary(&outcome);
+        assert!(summary.findings.is_empty());
+        assert_eq!(summary.merged.load_seconds, 5.0);
+    }
+
+    #[test]
+    fn the_time_of_the_load_includes_what_a_runner_has_missed() {
+        // It made 50 orders in 5 s, and began 5 s after the start time as a replacement.
+        let orders = json!({"orders": {"count": 50, "rate": 10}});
+        let runners = vec![first_runner(), samples::finished("a", 0, orders)];
+        let mut outcome = samples::outcome(runners);
+        let plan = outcome.plan.as_mut().expect("there is a plan");
+        plan.start_at -= TimeDelta::seconds(5);
+        let summary = samples::summary(&outcome);
+        assert_eq!(summary.merged.load_seconds, 10.0);
+        assert_eq!(summary.merged.value("orders", "rate"), Some(5.0));
+    }
+
+    #[test]
+    fn a_runner_that_never_appeared_is_missing_and_makes_no_target_slower() {
+        let requests = |count: u64| json!({"http_reqs": {"count": count, "rate": count}});
+        let earlier = json!({"metrics": requests(20), "tminus": {"stage": "main"}});
+        let context = Context {
+            baselines: vec![Baseline::from_history(earlier); 3].into(),
+            allowed_change: Some(0.1),
+            ..Context::default()
+        };
+        for (wanted, reason) in [(1, ExitReason::ThresholdFailed), (2, ExitReason::Incomplete)] {
+            let mut outcome = samples::outcome(vec![samples::finished("a", 0, requests(10))]);
+            outcome.wanted = wanted;
+            let summary = samples::summary_in(&context, &outcome);
+            assert_eq!(summary.findings.len(), 1, "{:?}", summary.findings);
+            assert_eq!(summary.verdict().reason(), reason);
+        }
+    }
+
+    #[test]
+    fn a_comparison_that_lacks_a_side_does_not_pass() {
+        let trend = |count: u64| json!({"count": count, "avg": 1, "min": 1, "max": 1, "p(95)": 1, "distribution": [1, 1, 1, 1, 1]});
+        let earlier = json!({"metrics": {"pay": trend(5)}, "tminus": {"stage": "main"}});
+        let context = Context {
+            baselines: vec![Baseline::from_history(earlier); 3].into(),
+            allowed_change: Some(0.1),
+            ..Context::default()
+        };
+        for (metrics, reason) in [
+            (json!({"pay": trend(5)}), ExitReason::Passed),
+            (json!({"pay": trend(0)}), ExitReason::ThresholdFailed),
+            (json!({}), ExitReason::ThresholdFailed),
+        ] {
+            let outcome = samples::outcome(vec![samples::finished("a", 0, metrics)]);
+            assert_eq!(samples::summary_in(&context, &outcome).verdict().reason(), reason);
+        }
+    }
+
+    #[test]
+    fn a_late_runner_is_late_whatever_its_thresholds_say() {
+        let orders = json!({"orders": {"count": 9, "rate": 3, "thresholds": {"count>10": true}}});
+        for (code, metrics) in [(0, json!({})), (exit::THRESHOLDS, orders)] {
+            let runners = vec![first_runner(), samples::finished("a", code, metrics)];
+            let mut outcome = samples::outcome(runners);
+            assert_eq!(findings_about_runners(&outcome), []);
+
+            // An earlier start time makes the runner late.
+            let plan = outcome.plan.as_mut().expect("there is a plan");
+            plan.start_at -= TimeDelta::seconds(5);
+            assert_eq!(findings_about_runners(&outcome), [RunnerFinding::Late { seconds: 5.0 }]);
+        }
+    }
+}

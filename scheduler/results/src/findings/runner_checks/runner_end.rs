@@ -1,0 +1,156 @@
+//! Evaluates how a runner that generated load has ended.
+
+use chrono::{DateTime, TimeDelta, Utc};
+use model::{Outcome, Runner, RunnerEnd, Status};
+use protocol::{ExitMeaning, Plan, RunnerResult};
+
+use crate::merge::runner_row::{lateness, was_aborted_because_of_another};
+use crate::thresholds::{confirms_failed_threshold, failed_aborting_thresholds};
+use crate::{AbortingThreshold, Loss, MergedResult, RunnerFinding, Threshold};
+
+/// If a threshold with abortOnFail stopped at most this many runners, each one's message shows when it stopped, and at
+/// which value. With more runners, the messages omit that, so that they are identical and can be shown as one line.
+const MAX_RUNNERS_WITH_DETAILS: usize = 2;
+
+/// Evaluates a runner that generated load.
+///
+/// Returns only the runner's first problem, so the most important checks come first: how the runner ended, whether it
+/// started late, and whether it has a result.
+///
+/// `result`: what the runner measured, or why that is unknown.
+pub fn assess_end(
+    runner: &Runner,
+    plan: &Plan,
+    outcome: &Outcome,
+    result: &Result<RunnerResult, String>,
+) -> Option<RunnerFinding> {
+    if runner.status.is_lost() {
+        return Some(RunnerFinding::Lost(assess_loss(runner, plan, outcome, result.is_ok())));
+    }
+    if runner.ended_by_threshold() {
+        let shows_details = count_ended_by_threshold(outcome) <= MAX_RUNNERS_WITH_DETAILS;
+        return Some(early_end(result, shows_details));
+    }
+    if let Status::Ended(end) = &runner.status
+        && end.meaning() != ExitMeaning::Passed
+        && !failed_only_by_thresholds(end, result)
+    {
+        return Some(RunnerFinding::Failed(end.clone()));
+    }
+
+    if let Some(lateness) = too_late_by(runner, plan, outcome) {
+        // Until this runner started, the target got less load than intended.
+        return Some(RunnerFinding::Late { seconds: lateness.as_seconds_f64() });
+    }
+
+    if let Err(why) = result {
+        return Some(RunnerFinding::NoResult(why.clone()));
+    }
+
+    if let Status::Ended(end) = &runner.status
+        && end.meaning() == ExitMeaning::Passed
+        && let Some(errors) = &end.reason
+        && !result.as_ref().is_ok_and(RunnerResult::lists_errors)
+    {
+        // Old agents report only the last error that k6 logged, as the reason of a runner that passed.
+        return Some(RunnerFinding::LoggedError(errors.clone()));
+    }
+    None
+}
+
+/// Whether a runner ended with an error only because a threshold failed for it, and its result contains that threshold.
+///
+/// The runner then has no problem: the threshold is evaluated over all runners, and may pass there.
+fn failed_only_by_thresholds(end: &RunnerEnd, result: &Result<RunnerResult, String>) -> bool {
+    match result {
+        Ok(result) => {
+            end.meaning() == ExitMeaning::ThresholdFailed && confirms_failed_threshold(result)
+        }
+        Err(_) => false,
+    }
+}
+
+/// Counts the runners that get the finding of [`early_end`]: a threshold with abortOnFail stopped them, and they
+/// were neither lost nor aborted because of another runner.
+fn count_ended_by_threshold(outcome: &Outcome) -> usize {
+    let mut count = 0;
+    for runner in &outcome.runners {
+        if runner.ended_by_threshold()
+            && runner.has_started(outcome.plan.as_ref())
+            && !runner.status.is_lost()
+            && !was_aborted_because_of_another(runner, outcome)
+        {
+            count += 1;
+        }
+    }
+    count
+}
+
+/// The finding for a runner that a threshold with abortOnFail stopped.
+///
+/// - `result`: what this runner measured, or why that is unknown.
+/// - `shows_details`: whether to include the time and the measured value.
+fn early_end(result: &Result<RunnerResult, String>, shows_details: bool) -> RunnerFinding {
+    let mut seconds = None;
+    let mut thresholds = Vec::new();
+    if let Ok(result) = result {
+        let only_this_runner = MergedResult::new(&[result]);
+        seconds = shows_details.then_some(only_this_runner.load_seconds);
+        for threshold in failed_aborting_thresholds(result) {
+            let Threshold { metric, statistic, expression, judged_value, .. } = threshold;
+            let value =
+                shows_details.then(|| only_this_runner.format(&metric, &statistic, judged_value));
+            thresholds.push(AbortingThreshold { metric, expression, value });
+        }
+    }
+    RunnerFinding::EndedByThreshold { seconds, thresholds }
+}
+
+/// How much later than it was due a runner started. None if that was not too late.
+fn too_late_by(runner: &Runner, plan: &Plan, outcome: &Outcome) -> Option<TimeDelta> {
+    let lateness = lateness(runner, plan)?;
+    // A runner that is alone cannot fall behind any others.
+    let has_other_runners = outcome.count_started() > 1;
+    let is_late = has_other_runners && lateness > late_tolerance(plan);
+    is_late.then_some(lateness)
+}
+
+/// How long after the start time a runner may start without being late.
+fn late_tolerance(plan: &Plan) -> TimeDelta {
+    // A damaged plan may have a time that is too long for a `TimeDelta`.
+    TimeDelta::from_std(plan.late_tolerance).unwrap_or(TimeDelta::MAX)
+}
+
+/// When a lost runner was killed, or else when it last reported. None if both are unknown.
+fn time_of_loss(runner: &Runner) -> Option<DateTime<Utc>> {
+    if let Status::Lost(last_report_at) = &runner.status {
+        return Some(*last_report_at);
+    }
+    if let Status::Ended(end) = &runner.status
+        && let Some(killed_at) = end.at
+    {
+        return Some(killed_at);
+    }
+    let last_report = runner.report.as_ref()?;
+    last_report.written_at
+}
+
+/// Evaluates a lost runner: one that was killed, or stopped reporting.
+fn assess_loss(runner: &Runner, plan: &Plan, outcome: &Outcome, has_result: bool) -> Loss {
+    let mut seconds = 0;
+    if let Some(lost_at) = time_of_loss(runner) {
+        // The last report may predate the start time.
+        let since_start = lost_at - runner.clock_ahead.unwrap_or_default() - plan.start_at;
+        seconds = since_start.num_seconds().max(0);
+    }
+    // All runners of a script generate an equal load.
+    let runners_of_script = outcome.wanted_for(runner.script.as_deref());
+    Loss {
+        status: runner.status.clone(),
+        seconds_after_start: seconds,
+        script: runner.script.clone(),
+        percent_of_load: 100.0 / runners_of_script.max(1) as f64,
+        had_teardown: plan.runner_for_teardown.as_ref() == Some(&runner.name),
+        has_result,
+    }
+}

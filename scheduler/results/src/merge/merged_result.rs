@@ -1,0 +1,194 @@
+//! What several runners measured together: all runners of a test, or those that ran one of its scripts.
+
+mod group_rows;
+mod request_rows;
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use program::units::{bytes_text, duration_text, number_text, percent_text};
+use protocol::measurements::USUAL_STATS;
+use protocol::{Kind, LiveMetrics, RunnerResult};
+use serde_json::Value;
+
+use group_rows::{GroupRow, group_rows};
+pub use request_rows::{RequestRow, all_requests};
+use request_rows::{counts_by_protocol, rows_by_name, rows_by_scenario};
+
+use crate::merge::merge_metrics::{
+    common_setting, load_seconds, merged_live_metrics, merged_value, metric_kind, metric_names,
+    root_group, seconds_of_counters,
+};
+use crate::merge::unit::{Unit, metric_unit, without_tags};
+
+/// The statistics of a Trend that each result contains, in addition to those that the user chose.
+pub const TREND_STATISTICS: [&str; 9] =
+    ["count", "avg", "min", "med", "p(90)", "p(95)", "p(99)", "p(99.9)", "max"];
+
+/// The merged metrics of several runners. Every value that any output shows is calculated in advance, so that the
+/// runners' own results can be dropped. Those may take up a gigabyte.
+#[derive(Debug, Clone, Default)]
+pub struct MergedResult {
+    /// How many runners have a result. Some of these results may be partial.
+    pub runners: usize,
+    metrics: BTreeMap<String, MergedMetric>,
+    /// The Trend statistics that the user chose with `--summary-trend-stats`, or else k6's defaults.
+    pub chosen_statistics: Vec<String>,
+    /// The unit that the script sets with `summaryTimeUnit`.
+    time_unit: Option<String>,
+    /// How long the test took, from the start of the first runner to the end of the last one.
+    pub load_seconds: f64,
+    /// How long the test took, including setup() and teardown().
+    pub total_seconds: f64,
+    /// The metrics over time and by request.
+    pub live_metrics: LiveMetrics,
+    /// The requests of all protocols together.
+    pub all_requests: RequestRow,
+    /// The requests by method and name, the slowest first.
+    pub requests: Vec<RequestRow>,
+    /// The requests by scenario, or else by their own tag `scenario`. Those of setup() and teardown() are in none.
+    pub scenarios: Vec<RequestRow>,
+    pub groups: Vec<GroupRow>,
+    /// How many runners are in `scenarios` and `groups`.
+    pub runners_with_breakdown: usize,
+    /// k6's tree of groups and checks.
+    pub root_group: Value,
+}
+
+#[derive(Debug, Clone)]
+struct MergedMetric {
+    kind: Kind,
+    unit: Unit,
+    /// The value of each statistic, such as `p(95)`.
+    values: BTreeMap<String, f64>,
+}
+
+impl MergedResult {
+    pub fn new(runners: &[&RunnerResult]) -> Self {
+        let chosen_statistics = common_setting(runners, |runner| &runner.trend_stats)
+            .unwrap_or_else(|| USUAL_STATS.split(',').map(str::to_owned).collect());
+        let mut metrics = BTreeMap::new();
+        for name in metric_names(runners) {
+            let Some(kind) = metric_kind(runners, name) else {
+                continue;
+            };
+            let mut values = BTreeMap::new();
+            for statistic in statistics(kind, &chosen_statistics) {
+                if let Some(merged) = merged_value(runners, name, statistic) {
+                    values.insert(statistic.to_owned(), merged.value);
+                }
+            }
+            let metric = MergedMetric { kind, unit: metric_unit(runners, name), values };
+            metrics.insert(name.to_owned(), metric);
+        }
+        let mut live_metrics = merged_live_metrics(runners);
+        live_metrics.protocols = counts_by_protocol(runners);
+        Self {
+            runners: runners.len(),
+            metrics,
+            chosen_statistics,
+            time_unit: common_setting(runners, |runner| &runner.time_unit),
+            load_seconds: load_seconds(runners),
+            // This is the time by which a Counter is divided to get its rate. It includes setup() and teardown().
+            total_seconds: seconds_of_counters(runners),
+            all_requests: all_requests(runners),
+            requests: rows_by_name(&live_metrics.requests, runners),
+            scenarios: rows_by_scenario(runners),
+            groups: group_rows(runners),
+            runners_with_breakdown: runners.iter().flat_map(|runner| &runner.breakdown).count(),
+            live_metrics,
+            root_group: root_group(runners),
+        }
+    }
+
+    /// How much of the test's beginning is in no total (`--skip-first`).
+    pub fn skipped(&self) -> Duration {
+        self.live_metrics.timeline.skipped
+    }
+
+    /// All metrics with their types, sorted by name.
+    pub fn metrics(&self) -> impl Iterator<Item = (&str, Kind)> {
+        self.metrics
+            .iter()
+            .map(|(name, metric)| (name.as_str(), metric.kind))
+    }
+
+    /// The type of a metric. None if no runner has it.
+    pub fn kind(&self, metric: &str) -> Option<Kind> {
+        Some(self.metrics.get(metric)?.kind)
+    }
+
+    pub fn has_samples(&self, metric: &str) -> bool {
+        self.kind(metric).is_some() && self.value(metric, "count") != Some(0.0)
+    }
+
+    /// Whether a metric's values are times, sizes or plain numbers.
+    pub fn unit(&self, metric: &str) -> Unit {
+        match self.metrics.get(metric) {
+            Some(merged) => merged.unit,
+            None => Unit::Plain,
+        }
+    }
+
+    /// A statistic of a metric, such as `p(95)` of `http_req_duration`. None if no runner has it.
+    pub fn value(&self, metric: &str, statistic: &str) -> Option<f64> {
+        self.metrics.get(metric)?.values.get(statistic).copied()
+    }
+
+    /// A statistic as text, such as `8.41ms`. Empty if no runner has it.
+    pub fn text(&self, metric: &str, statistic: &str) -> String {
+        self.value(metric, statistic)
+            .map(|value| self.format(metric, statistic, value))
+            .unwrap_or_default()
+    }
+
+    /// Formats any value of a metric as k6 does, such as `98.20%`, `12.3 kB/s` or `8.41ms`. The value need not be from
+    /// this result: it can be a threshold's limit, or come from an earlier run.
+    pub fn format(&self, metric: &str, statistic: &str, value: f64) -> String {
+        // If a metric such as `http_req_duration{name:login}` is unknown, use `http_req_duration`, which has the same
+        // type and unit.
+        let found = self
+            .metrics
+            .get(metric)
+            .or_else(|| self.metrics.get(without_tags(metric)));
+        let Some(MergedMetric { kind, unit, .. }) = found else {
+            return number_text(value);
+        };
+        match kind {
+            Kind::Rate if statistic == "rate" => percent_text(value),
+            Kind::Trend if statistic != "count" && *unit == Unit::Time => self.time_text(value),
+            Kind::Counter => {
+                let is_data = *unit == Unit::Data;
+                let amount = if is_data { bytes_text(value) } else { number_text(value) };
+                if statistic == "rate" { format!("{amount}/s") } else { amount }
+            }
+            // All others are plain numbers, such as the count of a Trend.
+            _ => number_text(value),
+        }
+    }
+
+    /// Formats a time in the unit that the script sets, or else in one that suits its length.
+    fn time_text(&self, milliseconds: f64) -> String {
+        match self.time_unit.as_deref() {
+            Some("s") => format!("{:.2}s", milliseconds / 1e3),
+            Some("ms") => format!("{milliseconds:.2}ms"),
+            Some("us") => format!("{:.2}µs", milliseconds * 1e3),
+            _ => duration_text(milliseconds),
+        }
+    }
+}
+
+/// All statistics that a result shows for metrics of this type.
+fn statistics(kind: Kind, chosen: &[String]) -> Vec<&str> {
+    match kind {
+        Kind::Counter => vec!["count", "rate"],
+        Kind::Gauge => vec!["value", "min", "max"],
+        // `value` and `rate` are two names for the share of samples that are true.
+        Kind::Rate => vec!["count", "passes", "fails", "rate", "value"],
+        Kind::Trend => {
+            let mut statistics = TREND_STATISTICS.to_vec();
+            statistics.extend(chosen.iter().map(String::as_str));
+            statistics
+        }
+    }
+}

@@ -1,0 +1,369 @@
+//! Percentiles over all samples, calculated from the percentiles that each runner reports.
+//!
+//! For example, two runners have five samples each, and report the first, the third and the fifth of them: the minimum,
+//! the median and the maximum. The first runner reports 10, 20 and 60 ms, and the second one 15, 40 and 90 ms.
+//!
+//! The first runner has 1 or 2 samples below 20 ms, because its third is 20 ms. Likewise:
+//!
+//! | samples  | first runner | second runner | together |
+//! |----------|--------------|---------------|----------|
+//! | < 20 ms  | 1 or 2       | 1 or 2        | 2 to 4   |
+//! | <= 40 ms | 3 or 4       | 3 or 4        | 6 to 8   |
+//!
+//! The median of all ten samples is between the 5th and the 6th. The 5th is at least 20 ms, because only 4 samples can
+//! be smaller. The 6th is at most 40 ms, because at least 6 samples are not larger. So the median is 20 to 40 ms.
+//!
+//! Real runners report about 250 percentiles, so the bounds are tight. With few samples, they report those too.
+
+use protocol::Metric;
+use protocol::measurements::quantiles;
+use serde::Serialize;
+
+/// A value over all runners. The exact value is certainly between the bounds.
+#[derive(Debug, Clone, Copy, PartialEq, Serialize)]
+#[serde(into = "[f64; 3]")]
+pub struct Estimate {
+    pub low: f64,
+    /// The most likely value.
+    pub value: f64,
+    pub high: f64,
+}
+
+impl Estimate {
+    pub fn exact(value: f64) -> Self {
+        Self { low: value, value, high: value }
+    }
+}
+
+impl From<Estimate> for [f64; 3] {
+    fn from(estimate: Estimate) -> Self {
+        [estimate.low, estimate.value, estimate.high]
+    }
+}
+
+/// The largest relative error of a reported percentile. A runner measures it to within 0.1%, and rounding it to four
+/// significant digits adds up to 0.05%.
+const MAX_REPORTING_ERROR: f64 = 1.5e-3;
+/// The binary search for a value ends when its error is at most this share of the value.
+const PRECISION: f64 = 1e-5;
+/// The binary search also ends after this many steps, because it never reaches [`PRECISION`] if the value is 0.
+const MAX_STEPS: usize = 40;
+
+/// The samples of all runners.
+struct Samples<'a> {
+    runners: Vec<Distribution<'a>>,
+    min: f64,
+    max: f64,
+}
+
+/// What one runner reported about its samples.
+struct Distribution<'a> {
+    /// The number of samples.
+    count: f64,
+    /// The minimum, some percentiles, and the maximum.
+    values: &'a [f64],
+    /// The quantile of each of these values: 0 for the minimum, 0.5 for the median, 1 for the maximum.
+    quantiles: &'static [f64],
+}
+
+/// How many samples are less than or equal to a value. The exact number is unknown.
+#[derive(Default)]
+struct Count {
+    at_least: f64,
+    likely: f64,
+    at_most: f64,
+}
+
+/// A percentile of all samples. `by_runner`: the metric as each runner measured it.
+pub fn percentile(by_runner: &[&Metric], percent: f64) -> Estimate {
+    if by_runner.iter().all(|metric| !metric.samples.is_empty()) {
+        let samples = by_runner.iter().flat_map(|metric| metric.samples.clone());
+        return Estimate::exact(exact_percentile(samples.collect(), percent));
+    }
+    let mut runners = Vec::new();
+    let mut total = 0.0;
+    for metric in by_runner {
+        if let Some(count) = metric.get("count") {
+            let values = &metric.distribution;
+            // A runner reports one of a few fixed lists of percentiles. The list's length shows which one it is.
+            let quantiles = quantiles(values.len());
+            runners.push(Distribution { count, values, quantiles });
+            total += count;
+        }
+    }
+    let samples = Samples { runners, min: min(by_runner, "min"), max: max(by_runner, "max") };
+    let quantile = percent / 100.0;
+    samples.value_at(position(quantile, total))
+}
+
+/// A percentile as k6 calculates it: between the two nearest samples. 0 if there are none.
+pub fn exact_percentile(mut samples: Vec<f64>, percent: f64) -> f64 {
+    samples.sort_by(f64::total_cmp);
+    let index = percent / 100.0 * (samples.len() as f64 - 1.0);
+    let sample = |index: f64| samples.get(index as usize).or(samples.last());
+    match (sample(index.floor()), sample(index.ceil())) {
+        (Some(below), Some(above)) => below + (above - below) * index.fract(),
+        _ => 0.0,
+    }
+}
+
+/// The lowest value of a field over all runners. As in k6, it is 0 if there are no samples.
+pub fn min(by_runner: &[&Metric], field: &str) -> f64 {
+    let values = by_runner.iter().filter_map(|metric| metric.get(field));
+    values.reduce(f64::min).unwrap_or(0.0)
+}
+
+/// The highest value of a field over all runners. As in k6, it is 0 if there are no samples.
+pub fn max(by_runner: &[&Metric], field: &str) -> f64 {
+    let values = by_runner.iter().filter_map(|metric| metric.get(field));
+    values.reduce(f64::max).unwrap_or(0.0)
+}
+
+/// The position of a quantile among `count` sorted samples. The first sample has the position 1. The position 2.5 is
+/// halfway between the second and the third sample.
+fn position(quantile: f64, count: f64) -> f64 {
+    1.0 + quantile * (count - 1.0)
+}
+
+/// How many samples come before a position. For the position 2.5, which is between two samples, that is 2. For the
+/// position 3, it is 2.5, because a sample exactly at the position counts as half.
+fn samples_before(position: f64) -> f64 {
+    position - 0.5
+}
+
+impl Samples<'_> {
+    /// The value at a position among the sorted samples of all runners.
+    fn value_at(&self, position: f64) -> Estimate {
+        // Take the position 5.5 as an example. Its value lies between the 5th sample and the 6th.
+        let lower_sample = position.floor();
+        let upper_sample = position.ceil();
+        // Lower bound: below this value, there cannot be 5 samples yet, even by the highest possible count.
+        let lowest = self.smallest_value(|count| count.at_most >= lower_sample);
+        // Upper bound: up to this value, there are certainly 6 samples, even by the lowest possible count.
+        let highest = self.smallest_value(|count| count.at_least >= upper_sample);
+        // The reported values are rounded, so the exact bounds may be slightly further out.
+        let low = (lowest - MAX_REPORTING_ERROR * lowest.abs()).max(self.min);
+        let high = (highest + MAX_REPORTING_ERROR * highest.abs()).min(self.max);
+
+        // The best estimate is the value that probably has the right number of samples before it: 5 in the example.
+        let wanted_samples = samples_before(position);
+        let likely = self.smallest_value(|count| count.likely >= wanted_samples);
+        // Snap the estimate to a value that a runner reported. This matters if all samples are whole numbers: an
+        // estimate of 3.01 would fail the threshold `p(95)<=3`, although the true percentile is 3.
+        let snapped = self.nearest_reported_value(likely);
+        let within_bounds = snapped.max(low).min(high);
+        Estimate { low, value: within_bounds, high }
+    }
+
+    /// Finds the smallest value for which [`count_up_to`](Self::count_up_to) returns enough samples. Each step halves
+    /// the range in which the value lies.
+    fn smallest_value(&self, is_enough: impl Fn(Count) -> bool) -> f64 {
+        if is_enough(self.count_up_to(self.min)) {
+            return self.min;
+        }
+        let mut too_small = self.min;
+        // No sample is larger than the maximum.
+        let mut large_enough = self.max;
+        for _ in 0..MAX_STEPS {
+            if large_enough - too_small <= PRECISION * large_enough.abs() {
+                break;
+            }
+            let middle = (too_small + large_enough) / 2.0;
+            if is_enough(self.count_up_to(middle)) {
+                large_enough = middle;
+            } else {
+                too_small = middle;
+            }
+        }
+        large_enough
+    }
+
+    /// How many samples of all runners are less than or equal to a value.
+    fn count_up_to(&self, value: f64) -> Count {
+        let mut sum = Count::default();
+        for runner in &self.runners {
+            let count = runner.count_up_to(value);
+            sum.at_least += count.at_least;
+            sum.likely += count.likely;
+            sum.at_most += count.at_most;
+        }
+        sum
+    }
+
+    /// The reported value nearest to this one.
+    fn nearest_reported_value(&self, value: f64) -> f64 {
+        let mut nearest = value;
+        let mut least_distance = f64::INFINITY;
+        for runner in &self.runners {
+            // A runner's values are sorted, so only the two neighbours of this value can be the nearest.
+            let next = runner.values.partition_point(|reported| *reported < value);
+            let previous = next.saturating_sub(1);
+            for index in [previous, next] {
+                if let Some(reported) = runner.values.get(index) {
+                    let distance = (reported - value).abs();
+                    if distance < least_distance {
+                        least_distance = distance;
+                        nearest = *reported;
+                    }
+                }
+            }
+        }
+        nearest
+    }
+}
+
+impl Distribution<'_> {
+    /// How many samples of this runner are less than or equal to a value.
+    fn count_up_to(&self, value: f64) -> Count {
+        // The index of the first reported value that is larger than this one.
+        let next = self.values.partition_point(|reported| *reported <= value);
+        if next == 0 {
+            // This value is less than the minimum.
+            return Count::default();
+        }
+        if next == self.values.len() {
+            // This value is the maximum or larger.
+            return Count { at_least: self.count, likely: self.count, at_most: self.count };
+        }
+        let previous = next - 1;
+        let previous_position = position(self.quantiles[previous], self.count);
+        let next_position = position(self.quantiles[next], self.count);
+        // Most likely, the samples between two reported values are spread evenly.
+        let gap = self.values[next] - self.values[previous];
+        let share_of_gap = (value - self.values[previous]) / gap;
+        let likely_position =
+            previous_position + (next_position - previous_position) * share_of_gap;
+        // If the previous position is 3.5, the 3rd sample is certainly not larger than this value.
+        let last_not_larger = previous_position.floor();
+        // If the next position is 8.5, the 9th sample is certainly larger than this value.
+        let first_larger = next_position.ceil();
+        Count {
+            at_least: last_not_larger,
+            likely: samples_before(likely_position),
+            at_most: first_larger - 1.0,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeMap;
+
+    use protocol::RunnerResult;
+    use rand::{Rng, SeedableRng, rngs::StdRng};
+
+    use super::*;
+    use crate::merge::merge_metrics::merged_value;
+
+    #[test]
+    fn the_median_of_the_example_lies_between_20_and_40() {
+        static QUANTILES: [f64; 3] = [0.0, 0.5, 1.0];
+        let first = Distribution { count: 5.0, values: &[10.0, 20.0, 60.0], quantiles: &QUANTILES };
+        let second =
+            Distribution { count: 5.0, values: &[15.0, 40.0, 90.0], quantiles: &QUANTILES };
+        let samples = Samples { runners: vec![first, second], min: 10.0, max: 90.0 };
+        let median = samples.value_at(position(0.5, 10.0));
+        assert_eq!((median.low.round(), median.high.round()), (20.0, 40.0));
+    }
+
+    /// A percentile as k6 calculates it from all samples.
+    fn exact_percentile(sorted: &[f64], percent: f64) -> f64 {
+        let index = percent / 100.0 * (sorted.len() - 1) as f64;
+        let below = sorted[index.floor() as usize];
+        let above = sorted[index.ceil() as usize];
+        below + (above - below) * index.fract()
+    }
+
+    /// The result of a runner with these samples, as `tminus` gets it.
+    fn runner_with(mut samples: Vec<f64>) -> RunnerResult {
+        samples.sort_by(f64::total_cmp);
+        let count = samples.len();
+        let sum: f64 = samples.iter().sum();
+        let exact = [95.0];
+        let trend = Metric::trend(
+            count as u64,
+            sum / count as f64,
+            |percent| exact_percentile(&samples, percent),
+            &exact,
+        );
+        let metrics = BTreeMap::from([("latency".to_owned(), trend)]);
+        let result = RunnerResult { metrics, ..RunnerResult::default() };
+        let packed = result.pack().expect("it is small");
+        RunnerResult::unpack(&packed).expect("it was packed")
+    }
+
+    fn estimate(runners: &[RunnerResult], percent: f64) -> Estimate {
+        let statistic = format!("p({percent})");
+        merged_value(&Vec::from_iter(runners), "latency", &statistic).expect("it is there")
+    }
+
+    #[test]
+    fn a_percentile_of_whole_numbers_is_a_whole_number() {
+        let mut exact_estimates = 0;
+        let mut all_estimates = 0;
+        for seed in 0..100 {
+            let random = &mut StdRng::seed_from_u64(seed);
+            let highest = random.random_range(2..9);
+            let mut runners = Vec::new();
+            let mut all_samples = Vec::new();
+            for _ in 0..random.random_range(1..6) {
+                let most_frequent = random.random_range(0..=highest);
+                let mut samples = Vec::new();
+                for _ in 0..1000 {
+                    let mut sample = most_frequent;
+                    if !random.random_bool(0.7) {
+                        sample = random.random_range(0..=highest);
+                    }
+                    samples.push(f64::from(sample));
+                }
+                all_samples.extend(&samples);
+                runners.push(runner_with(samples));
+            }
+            all_samples.sort_by(f64::total_cmp);
+            for percent in [50.0, 90.0, 95.0, 99.0] {
+                let exact = exact_percentile(&all_samples, percent);
+                if estimate(&runners, percent).value == exact {
+                    exact_estimates += 1;
+                }
+                all_estimates += 1;
+            }
+        }
+        // If a percentile lies between two samples that differ, the estimate may be either of them.
+        let percent = 100 * exact_estimates / all_estimates;
+        assert!(percent >= 97, "{percent}% are exact");
+    }
+
+    #[test]
+    fn the_exact_percentile_lies_within_the_bounds() {
+        for seed in 0..40 {
+            let random = &mut StdRng::seed_from_u64(seed);
+            let mut runners = Vec::new();
+            let mut all_samples = Vec::new();
+            for _ in 0..random.random_range(1..20) {
+                let median = random.random_range(1.0..200.0);
+                let share_of_slow_ones = random.random_range(0.0..0.2);
+                let mut samples = Vec::new();
+                let number_of_samples = 1 + 37 * seed;
+                for _ in 0..number_of_samples {
+                    let mut sample = 1000.0;
+                    if !random.random_bool(share_of_slow_ones) {
+                        let milliseconds = median * random.random_range(-1.0..1.0_f64).exp();
+                        // k6 counts in nanoseconds.
+                        sample = (milliseconds * 1e6).round() / 1e6;
+                    }
+                    samples.push(sample);
+                }
+                all_samples.extend(&samples);
+                runners.push(runner_with(samples));
+            }
+            all_samples.sort_by(f64::total_cmp);
+            for percent in [0.0, 1.0, 25.0, 50.0, 90.0, 95.0, 97.3, 99.0, 99.9, 100.0] {
+                let Estimate { low, value, high } = estimate(&runners, percent);
+                let exact = exact_percentile(&all_samples, percent);
+                assert!(low <= value && value <= high, "seed {seed}, p({percent})");
+                let is_within = low <= exact && exact <= high;
+                assert!(is_within, "seed {seed}, p({percent}): {exact}, not {low} to {high}");
+            }
+        }
+    }
+}

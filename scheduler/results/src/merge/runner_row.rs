@@ -1,0 +1,186 @@
+//! What the tables and files of a result show about each runner.
+
+use chrono::{DateTime, TimeDelta, Utc};
+use model::{Outcome, Runner, Status};
+use protocol::{ExitMeaning, Feature, Plan, RunnerName, RunnerResult, Shortage};
+use serde::Serialize;
+
+use crate::merge::merged_result::all_requests;
+
+/// What is shown about one runner. Times are in milliseconds.
+#[derive(Debug, Clone, Default, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct RunnerRow {
+    pub runner: RunnerName,
+    /// None if all runners are in one cluster.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub cluster: Option<String>,
+    /// The Kubernetes node. None outside a cluster, or if it is unknown.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub node: Option<String>,
+    /// None if all runners have the same script.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub script: Option<String>,
+    /// Whether the runner started the test. This is true even if it was killed before it could report its start.
+    #[serde(skip)]
+    pub has_started: bool,
+    /// How long after the start time the runner was due to start, so that its arrivals interleave with the others'.
+    pub offset: f64,
+    /// How much later than planned k6 got going. None if the runner did not report its start.
+    ///
+    /// This is measured at the first iteration. If the runner does not know when that was due, it is measured when the
+    /// runner told k6 to start.
+    pub behind_plan: Option<f64>,
+    /// How long after the start time the runner began to generate load. None if it did not report its start.
+    ///
+    /// The load begins with the first request, or with the first iteration if the test sends no requests. If the runner
+    /// reported neither, the time at which it told k6 to start is used instead.
+    pub lateness: Option<f64>,
+    /// How long after the start time the runner got its first answer. None if that is unknown.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub first_answer: Option<f64>,
+    /// The maximum error of the runner's clock. None if it is unknown.
+    pub clock_error: Option<f64>,
+    /// None if the runner has not ended.
+    pub exit_code: Option<u8>,
+    /// The runner's status as a text for the user, such as `running`.
+    pub status: String,
+    /// Whether something went wrong with the runner. Tables show such runners first.
+    #[serde(skip)]
+    pub has_problem: bool,
+    /// None if the runner has no result.
+    #[serde(skip)]
+    pub measured: Option<MeasuredByRunner>,
+}
+
+/// The measurements that are shown separately for each runner.
+#[derive(Debug, Clone, Default)]
+pub struct MeasuredByRunner {
+    /// How many requests the runner made.
+    pub requests: Option<f64>,
+    /// The 95th percentile of their durations, in milliseconds.
+    pub p95: Option<f64>,
+    /// The resources that the runner lacked, such as CPU or memory. Its latencies may then be too high.
+    pub shortages: Vec<Shortage>,
+    /// The share of each interval of the test that the runner spent waiting for a CPU, in percent. Empty unless it was
+    /// short of CPU time.
+    pub waits_for_cpu: Vec<f64>,
+    /// The share of the available CPU time that k6 used, from 0 to 1. None if it is unknown.
+    pub cpu_use: Option<f64>,
+    /// The metrics with thresholds that this runner could not report.
+    pub missing_metrics: Vec<String>,
+    /// Whether the runner could not see the exceptions in k6's log. False if its agent never looks for them.
+    pub has_unreadable_log: bool,
+}
+
+impl MeasuredByRunner {
+    /// `seconds_per_interval`: the length of each interval in `waits_for_cpu`. Pass the length that the merged time
+    /// series uses, so that both line up.
+    pub fn new(result: &RunnerResult, seconds_per_interval: usize) -> Self {
+        let mut measured = Self {
+            shortages: result.shortages(),
+            cpu_use: result.cpu_use,
+            missing_metrics: result.missing_metrics.clone(),
+            has_unreadable_log: result.exceptions.is_none() && !result.lacks(Feature::Exceptions),
+            ..Self::default()
+        };
+        let requests = all_requests(&[result]);
+        if requests.requests > 0 {
+            measured.requests = Some(requests.requests as f64);
+            measured.p95 = requests.p95();
+        }
+        if measured.shortages.contains(&Shortage::WaitedForCpu)
+            && let Some(live) = &result.live
+        {
+            // If the runner's own intervals are shorter than this, neighbouring ones are merged.
+            let timeline = live.timeline.with_step(seconds_per_interval);
+            for interval in timeline.intervals {
+                let seconds_waited = interval.milliseconds_without_cpu as f64 / 1e3;
+                let percent = 100.0 * seconds_waited / seconds_per_interval as f64;
+                measured.waits_for_cpu.push(percent.min(100.0));
+            }
+        }
+        measured
+    }
+}
+
+impl RunnerRow {
+    /// `outcome`: what is known about the runner's stage.
+    pub fn new(runner: &Runner, outcome: &Outcome) -> Self {
+        let has_started = runner.has_started(outcome.plan.as_ref());
+        let status = if has_started {
+            runner.status.to_string()
+        } else {
+            runner.status.text_if_not_started()
+        };
+        let mut row = Self {
+            runner: runner.name.clone(),
+            cluster: runner.cluster.clone(),
+            node: runner.node.clone(),
+            script: runner.script.clone(),
+            has_started,
+            offset: runner.offset().as_secs_f64() * 1e3,
+            status,
+            has_problem: has_problem(runner, outcome),
+            ..Self::default()
+        };
+        if let Some(start) = runner.reported_start() {
+            row.clock_error = start.clock_error.map(|error| error.as_secs_f64() * 1e3);
+        }
+        if let Some(start) = runner.reported_start()
+            && let Some(plan) = &outcome.plan
+        {
+            let k6_resumed_at = start.at;
+            let running_since = start.running_since.unwrap_or(k6_resumed_at);
+            row.behind_plan = Some(milliseconds_after_start(running_since, plan) - row.offset);
+            let load_began_at = start.load_began_at.unwrap_or(k6_resumed_at);
+            row.lateness = Some(milliseconds_after_start(load_began_at, plan));
+            if let Some(answered_at) = start.answered_at {
+                row.first_answer = Some(milliseconds_after_start(answered_at, plan));
+            }
+        }
+        if let Status::Ended(end) = &runner.status {
+            row.exit_code = Some(end.code);
+        }
+        row
+    }
+}
+
+/// How long after the start time something happened. `plan` contains the start time that `tminus` published.
+fn milliseconds_after_start(time: DateTime<Utc>, plan: &Plan) -> f64 {
+    (time - plan.start_at).as_seconds_f64() * 1e3
+}
+
+/// Whether the status of a runner shows a problem.
+fn has_problem(runner: &Runner, outcome: &Outcome) -> bool {
+    if was_aborted_because_of_another(runner, outcome) {
+        return false;
+    }
+    match &runner.status {
+        // The runner cannot become ready, stopped reporting, or is not one of the test's runners.
+        Status::Stuck(_) | Status::Lost(_) | Status::Unexpected => true,
+        Status::Ended(end) => {
+            let has_started = runner.has_started(outcome.plan.as_ref());
+            let ended_before_test = !has_started;
+            ended_before_test || end.meaning().is_failure()
+        }
+        // These are the normal steps up to the test. An `Armed` runner is waiting for the start time.
+        Status::Waiting(_) | Status::Ready | Status::Armed | Status::Running => false,
+    }
+}
+
+/// Whether a runner was aborted because another one was lost or failed.
+pub fn was_aborted_because_of_another(runner: &Runner, outcome: &Outcome) -> bool {
+    let Status::Ended(end) = &runner.status else {
+        return false;
+    };
+    // `aborted_for` is set only if a runner caused the abort, not if the user did.
+    let has_runner_caused_abort = outcome.aborted_for.is_some();
+    end.meaning() == ExitMeaning::Aborted && has_runner_caused_abort
+}
+
+/// How much later than it was due a runner told its paused k6 to start. None if it did not report its start.
+pub fn lateness(runner: &Runner, plan: &Plan) -> Option<TimeDelta> {
+    let start = runner.reported_start()?;
+    Some(start.at - runner.due_at(plan))
+}

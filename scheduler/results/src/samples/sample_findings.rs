@@ -1,0 +1,164 @@
+//! Examples for tests: each kind of finding, with the severity that it must have.
+
+use model::{RunnerEnd, StageKind, Status};
+use protocol::{Attempts, ClockSteps, Condition, Protocol, Shortage, exit};
+
+use crate::ExitReason::{Aborted, Incomplete, Invented, NoQuorum, Runner, ThresholdFailed};
+use crate::Severity::{Failure, Note, Warning};
+use crate::compare::difference::{ComparedMetric, Worse};
+use crate::merge::percentile::Estimate;
+use crate::{
+    CompletedIterations, Demand, Difference, Finding, Loss, Medians, Obstacle, PartOfLoad,
+    RunnerFinding, Severity, StageProblem, TargetNote, TestEvent, Threshold, ThresholdVerdict,
+    Trouble, samples,
+};
+
+/// All but `EarlierStage`, whose severity is that stage's verdict.
+pub fn findings() -> Vec<(Finding, Severity)> {
+    let mut all = of_stage();
+    for (finding, severity) in of_runner() {
+        all.push((Finding::Runner("a".into(), finding), severity));
+    }
+    all
+}
+
+fn of_stage() -> Vec<(Finding, Severity)> {
+    let problem = StageProblem {
+        error: text(),
+        reason: NoQuorum,
+        had_start_time: false,
+        is_explained_by_runners: false,
+    };
+    let not_applied = |kind| Finding::OptionsNotApplied { options: vec!["--threshold"], kind };
+    let event = |trouble| Finding::Event(TestEvent { trouble, time: 1..3, request: None });
+    let medians = Medians { usual: 1.0, raised: 9.0 };
+    let protocol = Protocol::Http;
+    vec![
+        (Finding::StageFailed(problem), Failure(NoQuorum)),
+        (Finding::NotStarted { failed_stage: "a".into() }, Failure(Incomplete)),
+        (Finding::SecondTest { pod: text(), container: text() }, Failure(Incomplete)),
+        (Finding::NeverAppeared { runners: 1 }, Failure(Incomplete)),
+        (Finding::AbortedFor(text()), Failure(Incomplete)),
+        (
+            Finding::ThresholdFailed(threshold(ThresholdVerdict::Failed)),
+            Failure(ThresholdFailed),
+        ),
+        (Finding::LoadTooSmall(half_of_load(Some(0.9))), Failure(ThresholdFailed)),
+        (
+            Finding::NotEvaluated(Demand::MinLoad, Obstacle::NoPlan),
+            Failure(ThresholdFailed),
+        ),
+        (Finding::Regression(difference()), Failure(ThresholdFailed)),
+        (Finding::OldResult(samples::start_at()), Warning),
+        (Finding::NoSamples(vec![threshold(ThresholdVerdict::NoSamples)]), Warning),
+        (not_applied(StageKind::EarlierTest), Warning),
+        (Finding::PossibleRegression { difference: difference(), runs: 1 }, Warning),
+        (Finding::ExcusedRegression(difference()), Warning),
+        (Finding::BaselineOfOtherLoad, Warning),
+        (Finding::HistoryRuledOut(Vec::new()), Warning),
+        (Finding::LoadIncomplete(half_of_load(None)), Warning),
+        (Finding::Stuck(1), Warning),
+        (Finding::Exceptions { count: 1, are_all_counted: true }, Warning),
+        (Finding::UnreadableLogs { runners: 1 }, Warning),
+        (Finding::FailedChecks { failed: 1, all: 2 }, Warning),
+        (Finding::FailedCheck { script: None, name: text(), failed: 1, all: 2 }, Warning),
+        (Finding::FailedRequests { part: None, protocol, failed: 1, all: 2 }, Warning),
+        (event(Trouble::Stall { has_successes: false, has_failures: false }), Warning),
+        (event(Trouble::Failures(Attempts { requests: 2, failed: 1 })), Warning),
+        (Finding::SkippedScenarios(vec![text()]), Warning),
+        (Finding::TargetDisrupted, Warning),
+        (Finding::Progress(text()), Note),
+        (Finding::SetupFailedInSome { runners: 1 }, Note),
+        (Finding::ScriptWithoutPlan(text()), Note),
+        (Finding::NeedsWait("--threshold"), Note),
+        (not_applied(StageKind::OwnWarmUp), Note),
+        (not_applied(StageKind::AddedWarmUp), Note),
+        (Finding::EmptyHistory, Note),
+        (Finding::SomeBaselinesIgnored, Note),
+        (Finding::OtherInterleaving, Note),
+        (Finding::TooFewRuns { runs: 1, has_baseline_fail: true }, Note),
+        (Finding::NoisyBaselines(60.0), Note),
+        (event(Trouble::Slow(medians)), Note),
+        (event(Trouble::Slowing(medians)), Note),
+        (Finding::PartialRows(1), Note),
+        (Finding::UnreachableLocalhost(text()), Note),
+        (Finding::IdleScenarios(vec![text()]), Note),
+        (Finding::MixedTypes(text()), Note),
+        (Finding::TargetNotObserved(TargetNote::BeganLate { second: 1 }), Note),
+    ]
+}
+
+fn of_runner() -> Vec<(RunnerFinding, Severity)> {
+    let end = |code| RunnerEnd { code, reason: None, at: None };
+    let not_started =
+        |code, is_alone| RunnerFinding::DidNotStart { status: Status::Ended(end(code)), is_alone };
+    let clock_set = |largest_at_second| {
+        RunnerFinding::ClockSet(ClockSteps { largest_at_second, ..ClockSteps::default() })
+    };
+    let by_threshold = RunnerFinding::EndedByThreshold { seconds: None, thresholds: Vec::new() };
+    let unknown_type = RunnerFinding::TypeOfThresholdUnknown { metric: text(), reason: text() };
+    vec![
+        (RunnerFinding::Unexpected, Failure(Invented)),
+        (not_started(exit::SCRIPT_THREW, true), Failure(Runner(107))),
+        (not_started(exit::SCRIPT_THREW, false), Failure(Incomplete)),
+        (not_started(0, true), Failure(Incomplete)),
+        (lost(Status::Lost(samples::start_at())), Failure(Incomplete)),
+        (lost(Status::Ended(end(exit::INTERRUPTED))), Failure(Incomplete)),
+        (lost(Status::Ended(end(exit::SIGKILLED))), Failure(Runner(137))),
+        (RunnerFinding::Failed(end(exit::SCRIPT_THREW)), Failure(Runner(107))),
+        (RunnerFinding::Failed(end(exit::THRESHOLDS)), Failure(ThresholdFailed)),
+        (RunnerFinding::Failed(end(exit::ABORTED)), Failure(Aborted)),
+        (RunnerFinding::Failed(end(exit::ALREADY_STARTED)), Failure(Incomplete)),
+        (RunnerFinding::CommandFailed(end(3)), Failure(Runner(3))),
+        (RunnerFinding::Late { seconds: 2.0 }, Failure(Incomplete)),
+        (RunnerFinding::WrongClock { seconds_ahead: 2.0 }, Failure(Incomplete)),
+        (RunnerFinding::NoResult(text()), Failure(Incomplete)),
+        (by_threshold, Failure(ThresholdFailed)),
+        (RunnerFinding::ThresholdsUnknown(text()), Failure(ThresholdFailed)),
+        (RunnerFinding::InfiniteValues(text()), Failure(ThresholdFailed)),
+        (unknown_type, Failure(ThresholdFailed)),
+        (RunnerFinding::MistakenForTrend(text()), Failure(ThresholdFailed)),
+        (RunnerFinding::Shortage(Shortage::NoCpuLeft), Warning),
+        (RunnerFinding::Shortage(Shortage::Memory), Warning),
+        (RunnerFinding::Overloaded { lag_seconds: 3 }, Warning),
+        (RunnerFinding::Absent { times: vec![10..55, 70..110] }, Warning),
+        (clock_set(0), Warning),
+        (clock_set(-1), Note),
+        (RunnerFinding::Unfinished { has_partial_result: true }, Note),
+        (RunnerFinding::TypesUnknown { metrics: vec![text()], reason: text() }, Note),
+        (RunnerFinding::LoggedError(text()), Note),
+        (RunnerFinding::CutShort, Note),
+        (RunnerFinding::ManySeries, Note),
+        (RunnerFinding::Remark(text()), Note),
+    ]
+}
+
+fn text() -> String {
+    "a".to_owned()
+}
+
+fn lost(status: Status) -> RunnerFinding {
+    RunnerFinding::Lost(Loss {
+        status,
+        seconds_after_start: 1,
+        script: None,
+        percent_of_load: 50.0,
+        had_teardown: false,
+        has_result: false,
+    })
+}
+
+fn threshold(verdict: ThresholdVerdict) -> Threshold {
+    let condition = Condition::parse("avg<1").expect("it has an operator");
+    Threshold::new("took", "avg<1", &condition, Estimate::exact(2.0), verdict)
+}
+
+fn half_of_load(required_share: Option<f64>) -> PartOfLoad {
+    let iterations = CompletedIterations { planned: 100.0, made: 50.0, required_share };
+    PartOfLoad { name: None, iterations }
+}
+
+fn difference() -> Difference {
+    let compared = ComparedMetric { metric: text(), statistic: "p(95)", worse: Worse::Higher };
+    Difference::new(compared, 2.0, vec![1.0], Some(0.1))
+}
