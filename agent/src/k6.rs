@@ -50,7 +50,7 @@ const PORTS_TO_TRY: usize = 100;
 /// A k6 process that was started.
 pub struct Process {
     child: Child,
-    pub group: Group,
+    pub group: ProcessGroup,
     /// Keeps other programs from taking the port of k6's API, see [`reserve_port`]. None if the user chose the port.
     _api_port: Option<TcpSocket>,
     /// The task that copies k6's output to the agent's output, and returns the errors that it found there.
@@ -62,14 +62,14 @@ pub struct Process {
 /// k6's process group. Signals go to the whole group, because k6 v2 may start another k6 process that does the work,
 /// and does not pass signals on to that one.
 #[derive(Debug, Clone, Copy)]
-pub struct Group {
+pub struct ProcessGroup {
     id: Pid,
     /// Whether k6 has the flag `--linger`. If so, its API still responds after the test, and k6 exits only when it gets
     /// a signal.
     pub lingers: bool,
 }
 
-impl Group {
+impl ProcessGroup {
     pub fn signal(self, signal: Signal) {
         // An error means that the whole group has exited already.
         let _ = killpg(self.id, signal);
@@ -202,7 +202,7 @@ pub fn start(start: Start, standard_input: Stdio) -> io::Result<(Process, Api)> 
 
     // `end_with_parent` gave k6 a process group of its own, which has the same ID as k6.
     let group_id = child.id().expect("k6 was not waited for yet");
-    let group = Group { id: Pid::from_raw(group_id.cast_signed()), lingers: start.lingers };
+    let group = ProcessGroup { id: Pid::from_raw(group_id.cast_signed()), lingers: start.lingers };
 
     let has_secrets = start
         .command

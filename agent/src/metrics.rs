@@ -19,7 +19,7 @@ mod stuck_iterations;
 #[cfg(test)]
 mod tests;
 
-use protocol::measurements::PlannedScenario;
+use load::PlannedScenario;
 use protocol::{LiveMetrics, Protocol};
 
 pub use distribution::Distribution;
@@ -32,8 +32,8 @@ pub use over_time::{OverTime, RECENT_SECONDS};
 use request::Request;
 use request_sums::Requests;
 use sample_meaning::Meaning;
-use scenario_counts::{Event, ScenarioCounts};
-pub use scenario_counts::{Part, TestTime};
+pub use scenario_counts::{SampleSource, TestTime};
+use scenario_counts::{ScenarioCounts, ScenarioEvent};
 pub use selection::{Selection, Tags};
 use series_count::SeriesCount;
 
@@ -56,7 +56,7 @@ pub struct Metrics {
     /// The latest request, while a further sample may still say that it failed.
     open_request: Option<Request>,
     /// The time of the previous sample, if that was one of `data_sent`, and the part of the test that it is from.
-    data_sent: Option<(i64, Part)>,
+    data_sent: Option<(i64, SampleSource)>,
     /// The totals for each second of the test.
     pub over_time: OverTime,
     /// When k6 sent its first request, and when it got its first response.
@@ -216,12 +216,15 @@ impl Metrics {
                 if let Some((sent_at, part)) = data_sent
                     && sent_at == at
                 {
-                    self.scenarios.add(part, Event::Ended, at);
+                    self.scenarios.add(part, ScenarioEvent::Ended, at);
                 }
             }
             Meaning::IterationDuration { part, load_sample } => {
-                self.scenarios
-                    .add(*part, Event::IterationCompleted { milliseconds: value }, at);
+                self.scenarios.add(
+                    *part,
+                    ScenarioEvent::IterationCompleted { milliseconds: value },
+                    at,
+                );
                 self.add_to_first_load(*load_sample, time, value);
             }
             Meaning::Iterations => {
@@ -232,12 +235,14 @@ impl Metrics {
             }
             Meaning::DroppedIterations(part) => {
                 self.scenarios
-                    .add(*part, Event::IterationsDropped(value as u64), at);
+                    .add(*part, ScenarioEvent::IterationsDropped(value as u64), at);
                 if let Some(second) = self.over_time.second_of(at / NANOSECONDS_PER_MILLISECOND) {
                     second.dropped += value as u64;
                 }
             }
-            Meaning::StreamOpened(part) => self.scenarios.add(*part, Event::SessionOpened, at),
+            Meaning::StreamOpened(part) => {
+                self.scenarios.add(*part, ScenarioEvent::SessionOpened, at)
+            }
             Meaning::Vus => self
                 .over_time
                 .set_vus(at / NANOSECONDS_PER_MILLISECOND, value as u64),
@@ -252,11 +257,13 @@ impl Metrics {
         self.requests.add(request, second);
     }
 
-    fn add_request_to_part(&mut self, request: &Request, part: Part) {
-        self.scenarios.add(part, Event::Request, request.at);
+    fn add_request_to_part(&mut self, request: &Request, part: SampleSource) {
+        self.scenarios.add(part, ScenarioEvent::Request, request.at);
         let session_event = match request.tags.protocol {
-            Protocol::WebSocket | Protocol::Grpc if request.has_failed => Event::SessionRefused,
-            Protocol::WebSocket => Event::SessionOpened,
+            Protocol::WebSocket | Protocol::Grpc if request.has_failed => {
+                ScenarioEvent::SessionRefused
+            }
+            Protocol::WebSocket => ScenarioEvent::SessionOpened,
             Protocol::Grpc | Protocol::Http | Protocol::Browser => return,
         };
         self.scenarios.add(part, session_event, request.at);

@@ -33,7 +33,7 @@ use crate::end::{EndReason, end_without_k6};
 use crate::k6::api::{FunctionError, has_failed, has_load_begun, is_load_over};
 use crate::k6::known_metrics::KnownMetrics;
 use crate::k6::samples::Samples;
-use crate::k6::{Api, Group};
+use crate::k6::{Api, ProcessGroup};
 use crate::reporter::Reporter;
 use after_load::run_teardown::Teardown;
 use before_load::single_runner::wait_for_start_time;
@@ -84,16 +84,16 @@ pub async fn run(
     let options = &test.options_with_some_load(options);
     loop {
         match run_k6(options, &test, &store, &mut signals).await {
-            Outcome::ExitWith(exit_code) => return exit_code,
+            AfterK6::ExitWith(exit_code) => return exit_code,
             // With `Setup::K6`, k6 runs setup() itself after the start time. The agent then no longer runs it early, so
             // this loop repeats at most once.
-            Outcome::RestartWithLaterSetup => test.setup = Setup::K6,
+            AfterK6::RestartWithLaterSetup => test.setup = Setup::K6,
         }
     }
 }
 
 /// What happens after k6 exits.
-enum Outcome {
+enum AfterK6 {
     /// The agent exits with this code.
     ExitWith(u8),
     /// The script's setup() needs something that k6 has only during the test. So k6 must be started again, and runs
@@ -107,7 +107,7 @@ async fn run_k6(
     test: &LoadTest,
     store: &Store,
     signals: &mut Signals,
-) -> Outcome {
+) -> AfterK6 {
     // Clones of this clock share its measurements.
     let clock = Clock::new(&options.clock);
     let (messages, mut message_reader) = read_messages(store.clone(), options.stage.clone());
@@ -117,7 +117,7 @@ async fn run_k6(
         Err(error) => {
             let program = test.command.words[0].clone();
             let end = EndReason::CannotRun(program, error);
-            return Outcome::ExitWith(end_without_k6(&end, options));
+            return AfterK6::ExitWith(end_without_k6(&end, options));
         }
     };
     let resumed_at = ResumedAt::default();
@@ -148,12 +148,12 @@ async fn run_k6(
     if options.is_only_runner()
         && let Err(end) = wait_for_start_time(&reporter, &messages, signals).await
     {
-        return Outcome::ExitWith(report_end_without_k6(&end, options, &reporter).await);
+        return AfterK6::ExitWith(report_end_without_k6(&end, options, &reporter).await);
     }
     let (mut process, api) = match test.start_k6(options, &samples, &resumed_at) {
         Ok(started) => started,
         Err(end) => {
-            return Outcome::ExitWith(report_end_without_k6(&end, options, &reporter).await);
+            return AfterK6::ExitWith(report_end_without_k6(&end, options, &reporter).await);
         }
     };
 
@@ -200,7 +200,7 @@ async fn run_k6(
         // k6 has not run the test here, so it has no summary to write.
         process.group.signal(Signal::SIGKILL);
         process.wait_for_end().await;
-        return Outcome::RestartWithLaterSetup;
+        return AfterK6::RestartWithLaterSetup;
     }
 
     // A failed request to k6 can mean that k6 has just died.
@@ -239,7 +239,7 @@ async fn run_k6(
         // Give up on a signal, because Kubernetes kills the pod soon after it.
         _ = signals.next() => {}
     }
-    Outcome::ExitWith(exit_code)
+    AfterK6::ExitWith(exit_code)
 }
 
 /// Reports to the scheduler why k6 does not run, and returns the agent's exit code.
@@ -301,7 +301,7 @@ struct Runner<'a> {
 struct K6 {
     api: Api,
     /// k6's process group, for sending signals to k6 and to everything that it started.
-    group: Group,
+    group: ProcessGroup,
     /// Whether k6 was told to write its summary and exit. One more signal would stop it before the summary is complete.
     is_finishing: Cell<bool>,
 }

@@ -16,13 +16,9 @@ pub mod units;
 
 pub use command_line::{USAGE_EXIT_CODE, options};
 pub use encoding::decode_text;
-pub use k6::find_k6;
-pub use k6::guessed_k6;
-pub use k6::k6_command;
 pub use k6::k6_command::{Action, K6Command};
-pub use k6::k6_log;
-pub use k6::posing;
 pub use k6::standard_input::{StandardInput, unnamed_file};
+pub use k6::{find_k6, guessed_k6, k6_command, k6_log, posing};
 pub use log_commands::without_commands;
 pub use logging::{Output, log, warn_if_it_lasts, warn_of_runner, warn_once};
 pub use signals::Signals;

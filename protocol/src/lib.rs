@@ -33,7 +33,7 @@ pub use live::protocol_counts::{
     Attempts, Protocol, ProtocolCounts, WEBSOCKET_METHOD, duration_metric,
 };
 pub use live::timeline::{FEW_NAMES, Interval, Timeline};
-pub use load_part::LoadPart;
+pub use load_part::{LoadPart, vus_in_part};
 pub use measurements::{Check, Kind, Metric, RunnerResult, checks, keep_worst_checks, percent_of};
 pub use names::{RunnerName, StageName};
 pub use plan::{LatePolicy, LiveReports, MAX_OFFSET, Offsets, Plan, SharedSetup, WrongClock};
@@ -45,7 +45,7 @@ pub use report::script_summary::{Content, ScriptSummary};
 pub use report::shortage::Shortage;
 pub use report::{
     MANY_TIME_SERIES, MOST_RUNNERS_FOR_EACH_SECOND, OVERLOADED_FROM_LAG, Phase, RENEW_EVERY,
-    Report, ScaledLoad, Start, report_interval_during_load,
+    RampFoot, Report, ScaledLoad, Start, report_interval_during_load,
 };
 pub use script_errors::error_message;
 pub use script_errors::logged_errors::{

@@ -6,8 +6,6 @@ use std::str::FromStr;
 
 use serde::{Deserialize, Serialize};
 
-use crate::measurements::vus_in_part;
-
 /// A larger denominator would slow k6 down, because it builds a table with that many rows for its execution segments.
 pub(crate) const LARGEST_DENOMINATOR: u64 = 100_000;
 
@@ -95,6 +93,17 @@ impl TryFrom<String> for LoadPart {
 impl From<LoadPart> for String {
     fn from(part: LoadPart) -> Self {
         part.to_string()
+    }
+}
+
+/// How many of these VUs k6 gives to an execution segment of this size, if one other segment has the rest.
+pub fn vus_in_part(all_vus: f64, part: f64) -> f64 {
+    // The larger segment gets the first VU, and the others are dealt out evenly. The margin covers rounding errors.
+    let share_of_other_vus = (all_vus - 1.0) * part;
+    if part >= 0.5 {
+        1.0 + (share_of_other_vus + 1e-9).floor()
+    } else {
+        (share_of_other_vus - 1e-9).ceil().abs()
     }
 }
 

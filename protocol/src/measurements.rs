@@ -7,15 +7,10 @@
 mod arrivals;
 mod breakdown;
 mod checks;
-mod executor;
 mod made_with;
 mod packing;
-mod planned_load;
-mod ramp_foot;
 mod received;
 mod scenario;
-mod script_load;
-mod segment;
 mod trend_stats;
 mod uneven_split;
 
@@ -25,16 +20,12 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-pub use arrivals::Arrivals;
+pub use arrivals::{Arrivals, MAX_OFFSET_BESIDE_OTHER_SCENARIOS};
 pub use breakdown::{Breakdown, GroupPath, GroupSums, RequestSums};
 pub use checks::{Check, checks, in_one_group, is_in_one_group, keep_worst_checks};
-pub use executor::seconds;
 pub use made_with::MadeWith;
 pub use packing::{deflate, inflate};
-pub use planned_load::{PlannedLoad, PlannedScenario};
-pub use ramp_foot::RampFoot;
-pub use scenario::{ALL_SCENARIOS, Scenario, Scenarios, peak_rate};
-pub use script_load::{ScenarioLoad, ScriptLoad, vus_in_part};
+pub use scenario::{ALL_SCENARIOS, PlannedLoad, Scenario, Scenarios, peak_rate};
 pub use trend_stats::{FEW_SAMPLES, USUAL_STATS, percent_of, percentiles, quantiles};
 pub use uneven_split::{ScenarioVus, UnevenSplit, VuShare};
 

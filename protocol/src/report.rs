@@ -15,7 +15,7 @@ use chrono::{DateTime, Utc};
 use serde::{Deserialize, Serialize};
 
 use crate::load_part::LARGEST_DENOMINATOR;
-use crate::measurements::{Arrivals, RampFoot, UnevenSplit, deflate, inflate};
+use crate::measurements::{Arrivals, UnevenSplit, deflate, inflate};
 use crate::report::clean::{clean_count, clean_texts, first_clean_line};
 use crate::store::{MOST_PARTS, decode};
 use crate::{
@@ -204,6 +204,15 @@ pub enum Phase {
     Armed,
     Running,
     Finished,
+}
+
+/// How far a ramp gets before it is stopped. Both numbers are VUs, or for a rate, iterations per minute.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct RampFoot {
+    pub reached: u64,
+    pub peak: u64,
+    pub is_rate: bool,
 }
 
 /// The load that a runner generates in a search for the maximum load.

@@ -23,7 +23,7 @@ use crate::agent_options::{RunOptions, Setup, Variables};
 ///
 /// If three runners generate half of the load together, the second one generates the segment from 1/6 to 2/6.
 #[derive(Debug, Clone, Copy)]
-pub struct Part {
+pub struct OwnSegment {
     /// With `--split`, this runner's index, starting at 0. Otherwise 0.
     pub index: u32,
     /// With `--split`, the number of runners. Otherwise 1.
@@ -32,7 +32,7 @@ pub struct Part {
     pub load: LoadPart,
 }
 
-impl Part {
+impl OwnSegment {
     /// None if this runner generates the whole load.
     pub fn of_runner(options: &RunOptions) -> Option<Self> {
         let load = options.settings.load.unwrap_or(LoadPart::WHOLE);
@@ -78,7 +78,7 @@ pub struct AddedArguments<'a> {
     pub script: Option<&'a str>,
     pub is_warm_up: bool,
     /// None if the runner generates the whole load.
-    pub part: Option<Part>,
+    pub part: Option<OwnSegment>,
     /// When setup() runs, and in which runners.
     pub setup: Setup,
     /// Whether the agent runs teardown() instead of k6.
@@ -200,7 +200,7 @@ impl AddedArguments<'_> {
     ///
     /// Of 10 requests per second, three runners get 3, 3 and 4, which add up to 10. If they generate half of the load
     /// together, they get 1, 2 and 2.
-    fn rps_flag(&self, part: Part) -> Option<OsString> {
+    fn rps_flag(&self, part: OwnSegment) -> Option<OsString> {
         let limit = self.options["rps"].as_u64()?;
         if limit == 0 {
             // For k6, 0 means no maximum.
@@ -229,7 +229,7 @@ fn default_config(k6_version: &str) -> DefaultConfig {
 
 /// Makes k6 generate a part of the load. For the first of three runners, that is the segment `0/3:1/3` of the sequence
 /// `0/3,1/3,2/3,3/3`.
-fn segment_flags(part: Part) -> Vec<OsString> {
+fn segment_flags(part: OwnSegment) -> Vec<OsString> {
     // There is one more boundary than runners: the last one is where the last runner's segment ends.
     let mut boundaries = Vec::new();
     for index in 0..=part.runners {
@@ -266,7 +266,7 @@ mod tests {
     struct Case {
         command: &'static str,
         options: Value,
-        part: Option<Part>,
+        part: Option<OwnSegment>,
         expected: &'static str,
     }
 
@@ -296,25 +296,25 @@ mod tests {
             Case {
                 command: "k6 run a.js",
                 options: json!({"rps": 10}),
-                part: Some(Part { index: 0, runners: 3, load: LoadPart::WHOLE }),
+                part: Some(OwnSegment { index: 0, runners: 3, load: LoadPart::WHOLE }),
                 expected: "--no-setup --execution-segment 0/3:1/3 --execution-segment-sequence 0/3,1/3,2/3,3/3 --rps=3",
             },
             Case {
                 command: "k6 run a.js",
                 options: json!({"rps": 10}),
-                part: Some(Part { index: 2, runners: 3, load: LoadPart::WHOLE }),
+                part: Some(OwnSegment { index: 2, runners: 3, load: LoadPart::WHOLE }),
                 expected: "--no-setup --execution-segment 2/3:3/3 --execution-segment-sequence 0/3,1/3,2/3,3/3 --rps=4",
             },
             Case {
                 command: "k6 run a.js",
                 options: json!({"rps": 10}),
-                part: Some(Part { index: 1, runners: 3, load: half }),
+                part: Some(OwnSegment { index: 1, runners: 3, load: half }),
                 expected: "--no-setup --execution-segment 1/6:2/6 --execution-segment-sequence 0/6,1/6,2/6,3/6,1 --rps=2",
             },
             Case {
                 command: "k6 run a.js",
                 options: json!({"rps": 10}),
-                part: Some(Part { index: 0, runners: 1, load: half }),
+                part: Some(OwnSegment { index: 0, runners: 1, load: half }),
                 expected: "--no-setup --execution-segment 0/2:1/2 --execution-segment-sequence 0/2,1/2,1 --rps=5",
             },
         ];

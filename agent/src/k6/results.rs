@@ -11,7 +11,7 @@ use tracing::warn;
 
 use super::arguments::chosen_trend_stats;
 use super::known_metrics::KnownMetrics;
-use super::script::script_thresholds::{Threshold, selections};
+use super::script::script_thresholds::{ScriptThreshold, selections};
 use crate::metrics::{
     MetricTotals, Metrics, Selection, TestTime, complete_judged_scenarios, order_judged_groups,
 };
@@ -31,7 +31,7 @@ const SHORTEST_TEST_SECONDS: f64 = 1e-3;
 pub fn runner_result(
     metrics: &mut Metrics,
     known_metrics: &KnownMetrics,
-    thresholds: &[Threshold],
+    thresholds: &[ScriptThreshold],
     options: &Value,
     time: TestTime,
 ) -> RunnerResult {
@@ -59,7 +59,7 @@ pub fn runner_result(
 fn result_of(
     metrics: &mut Metrics,
     known_metrics: &KnownMetrics,
-    thresholds: &[Threshold],
+    thresholds: &[ScriptThreshold],
     options: &Value,
     time: TestTime,
     skipped_seconds: f64,
@@ -144,8 +144,8 @@ fn metrics_without_samples(metrics: &Metrics, options: &Value) -> Vec<MetricTota
 }
 
 /// Records in the result which thresholds failed, which ones cannot be evaluated, and which ones have `abortOnFail`.
-fn add_thresholds(result: &mut RunnerResult, thresholds: &[Threshold]) {
-    for Threshold { selection, expression, aborts_after, .. } in thresholds {
+fn add_thresholds(result: &mut RunnerResult, thresholds: &[ScriptThreshold]) {
+    for ScriptThreshold { selection, expression, aborts_after, .. } in thresholds {
         let name = selection.name.clone();
         let Some(metric) = result.metrics.get_mut(&name) else {
             // `tminus` then reports that this threshold cannot be evaluated.
@@ -167,14 +167,14 @@ fn add_thresholds(result: &mut RunnerResult, thresholds: &[Threshold]) {
 /// Which of these thresholds have failed so far, such as `checks rate>0.9`. As in k6, a threshold cannot fail before
 /// there are samples.
 pub fn failed_thresholds<'a>(
-    thresholds: impl Iterator<Item = &'a Threshold>,
+    thresholds: impl Iterator<Item = &'a ScriptThreshold>,
     metrics: &Metrics,
     known_metrics: &KnownMetrics,
     load_took: Duration,
 ) -> Vec<String> {
     let load_seconds = load_took.as_secs_f64().max(SHORTEST_TEST_SECONDS);
     let mut failed = Vec::new();
-    for Threshold { selection, expression, .. } in thresholds {
+    for ScriptThreshold { selection, expression, .. } in thresholds {
         let mut totals = metrics.totals().iter();
         let Some(measured) = totals.find(|measured| measured.selection == *selection) else {
             continue;
@@ -201,7 +201,7 @@ fn percentile_in(expression: &str) -> Option<f64> {
 ///
 /// `chosen_stats`: the script's option `summaryTrendStats`, such as `avg` and `p(99)`.
 fn percentiles_to_keep_exact(
-    thresholds: &[Threshold],
+    thresholds: &[ScriptThreshold],
     chosen_stats: Option<&[String]>,
 ) -> Vec<f64> {
     let mut exact = EXACT_PERCENTILES.to_vec();

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use protocol::measurements::{Breakdown, Scenario, Scenarios};
 
-use super::scenario_counts::{Part, ScenarioCounts};
+use super::scenario_counts::{SampleSource, ScenarioCounts};
 use super::{MetricTotals, Metrics, SampleTime, Selection, Series, Tags};
 
 pub struct JudgedPart {
@@ -15,7 +15,7 @@ pub struct JudgedPart {
     /// What the thresholds use.
     selections: Vec<Selection>,
     /// Their samples on both sides of the cut, for each scenario, setup() and teardown(). These show what the cut hides.
-    pub totals_by_part: Vec<(Part, MetricTotals)>,
+    pub totals_by_part: Vec<(SampleSource, MetricTotals)>,
     /// The time of the latest request or iteration that began before the cut. All its samples have this time.
     skipped_at: i64,
     /// A sample of `http_reqs`, which comes right before the one that tells when its request began.

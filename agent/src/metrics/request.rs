@@ -35,13 +35,13 @@ pub struct RequestTags {
     /// A [`GroupPath::key`].
     pub group: Option<String>,
     /// Why such a request failed, if it did.
-    failure: Failure,
+    failure: RequestFailure,
     /// Whether the tags show that it failed. For HTTP, only a later sample does.
     shows_failure: bool,
 }
 
 #[derive(Debug)]
-pub struct Failure {
+pub struct RequestFailure {
     /// Such as `status 503`.
     pub reason: String,
     /// The resource that the runner ran out of, such as ports. None if the request failed for another reason.
@@ -58,7 +58,7 @@ impl Request {
         }
     }
 
-    pub fn failure(&self) -> Option<&Failure> {
+    pub fn failure(&self) -> Option<&RequestFailure> {
         self.has_failed.then_some(&self.tags.failure)
     }
 }
@@ -117,7 +117,7 @@ fn shows_failure(protocol: Protocol, tags: &impl Tags) -> bool {
     }
 }
 
-fn failure(tags: &impl Tags) -> Failure {
+fn failure(tags: &impl Tags) -> RequestFailure {
     let error = tags.get("error");
     let status = tags.get("status");
     let reason = if !error.is_empty() {
@@ -134,5 +134,5 @@ fn failure(tags: &impl Tags) -> Failure {
     } else {
         "(systemTags lacks status)".to_owned()
     };
-    Failure { reason, shortage: shortage_of_error(error) }
+    RequestFailure { reason, shortage: shortage_of_error(error) }
 }

@@ -8,7 +8,7 @@ use super::Tags;
 use super::first_load::LoadSample;
 use super::groups::Groups;
 use super::request::{RequestTags, group_key};
-use super::scenario_counts::{Part, ScenarioCounts};
+use super::scenario_counts::{SampleSource, ScenarioCounts};
 
 /// A `load_sample` is None if the sample cannot show when the load began.
 #[derive(Debug, Clone)]
@@ -17,7 +17,7 @@ pub enum Meaning {
     /// The duration of a request.
     Request {
         tags: Arc<RequestTags>,
-        part: Part,
+        part: SampleSource,
         load_sample: Option<LoadSample>,
     },
     /// Whether the latest request failed.
@@ -26,15 +26,15 @@ pub enum Meaning {
     GroupDuration(String),
     /// A result of the check at this position in [`Groups`].
     Check(usize),
-    DataSent(Part),
+    DataSent(SampleSource),
     DataReceived,
     IterationDuration {
-        part: Part,
+        part: SampleSource,
         load_sample: Option<LoadSample>,
     },
     Iterations,
-    DroppedIterations(Part),
-    StreamOpened(Part),
+    DroppedIterations(SampleSource),
+    StreamOpened(SampleSource),
     Vus,
     InitializedVus,
 }

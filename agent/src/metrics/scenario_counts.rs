@@ -1,7 +1,8 @@
 //! Counts what became of each scenario's iterations, and finds out from the samples' own times when it ended.
 
+use load::PlannedScenario;
 use protocol::error_message::shortened;
-use protocol::measurements::{ALL_SCENARIOS, PlannedScenario, Scenario, Scenarios};
+use protocol::measurements::{ALL_SCENARIOS, Scenario, Scenarios};
 
 use super::selection::Tags;
 use super::stuck_iterations::Progress;
@@ -35,7 +36,7 @@ struct Counts {
 
 /// The part of the test that a sample comes from.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Part {
+pub enum SampleSource {
     Setup,
     /// A position in [`ScenarioCounts::named`].
     Scenario(usize),
@@ -45,7 +46,7 @@ pub enum Part {
 
 /// What a sample shows about its part of the test.
 #[derive(Debug, Clone, Copy)]
-pub enum Event {
+pub enum ScenarioEvent {
     /// An iteration, setup() or teardown() ended in any way.
     Ended,
     IterationCompleted {
@@ -82,7 +83,7 @@ impl ScenarioCounts {
         Self { named: named.collect(), ..Self::default() }
     }
 
-    pub fn part_of(&self, tags: &impl Tags) -> Part {
+    pub fn part_of(&self, tags: &impl Tags) -> SampleSource {
         let name = tags.get("scenario");
         let mut plans = self.named.iter().map(|(plan, _)| plan);
         let named_position = plans.position(|plan| plan.load.name == name);
@@ -90,36 +91,36 @@ impl ScenarioCounts {
         if let Some(position) = named_position
             && !self.named[position].0.load.is_named_by_test_tag
         {
-            return Part::Scenario(position);
+            return SampleSource::Scenario(position);
         }
         match (tags.get("group").split("::").nth(1), named_position) {
-            (Some("setup"), _) => Part::Setup,
-            (Some("teardown"), _) => Part::Teardown,
-            (_, Some(position)) => Part::Scenario(position),
+            (Some("setup"), _) => SampleSource::Setup,
+            (Some("teardown"), _) => SampleSource::Teardown,
+            (_, Some(position)) => SampleSource::Scenario(position),
             // The script's own tag has replaced the name of its only scenario.
-            _ if self.named.len() == 1 && !name.is_empty() => Part::Scenario(0),
-            _ => Part::UnnamedScenario,
+            _ if self.named.len() == 1 && !name.is_empty() => SampleSource::Scenario(0),
+            _ => SampleSource::UnnamedScenario,
         }
     }
 
     /// The name of a sample's scenario, or else its own tag `scenario`. None in setup() and teardown().
-    pub fn name_of(&self, part: Part, tags: &impl Tags) -> Option<String> {
+    pub fn name_of(&self, part: SampleSource, tags: &impl Tags) -> Option<String> {
         match part {
-            Part::Scenario(position) => Some(self.name_at(position).to_owned()),
+            SampleSource::Scenario(position) => Some(self.name_at(position).to_owned()),
             // Two colons would end the name in the key of a group.
-            Part::UnnamedScenario => {
+            SampleSource::UnnamedScenario => {
                 Some(shortened(&tags.get("scenario").replace(':', " "), LONGEST_NAME))
             }
-            Part::Setup | Part::Teardown => None,
+            SampleSource::Setup | SampleSource::Teardown => None,
         }
     }
 
-    pub fn add(&mut self, part: Part, event: Event, time: i64) {
+    pub fn add(&mut self, part: SampleSource, event: ScenarioEvent, time: i64) {
         match part {
-            Part::Setup => self.setup_ended_at = self.setup_ended_at.max(time),
-            Part::Scenario(position) => self.named[position].1.add(event, time),
-            Part::UnnamedScenario => self.unnamed.add(event, time),
-            Part::Teardown => self.teardown_ended_at = self.teardown_ended_at.max(time),
+            SampleSource::Setup => self.setup_ended_at = self.setup_ended_at.max(time),
+            SampleSource::Scenario(position) => self.named[position].1.add(event, time),
+            SampleSource::UnnamedScenario => self.unnamed.add(event, time),
+            SampleSource::Teardown => self.teardown_ended_at = self.teardown_ended_at.max(time),
         }
     }
 
@@ -162,7 +163,7 @@ impl ScenarioCounts {
         Scenarios::from([(ALL_SCENARIOS.to_owned(), all)])
     }
 
-    /// `position`: that of a [`Part::Scenario`].
+    /// `position`: that of a [`SampleSource::Scenario`].
     pub fn name_at(&self, position: usize) -> &str {
         &self.named[position].0.load.name
     }
@@ -187,15 +188,15 @@ impl ScenarioCounts {
 }
 
 impl Counts {
-    fn add(&mut self, event: Event, time: i64) {
+    fn add(&mut self, event: ScenarioEvent, time: i64) {
         self.last_sample_at = self.last_sample_at.max(time);
         self.progress.add(event, time);
         match event {
-            Event::Ended => self.ended += 1,
-            Event::IterationCompleted { .. } => self.completed += 1,
-            Event::IterationsDropped(count) => self.dropped += count,
-            Event::Request => self.requests += 1,
-            Event::SessionOpened | Event::SessionRefused => {}
+            ScenarioEvent::Ended => self.ended += 1,
+            ScenarioEvent::IterationCompleted { .. } => self.completed += 1,
+            ScenarioEvent::IterationsDropped(count) => self.dropped += count,
+            ScenarioEvent::Request => self.requests += 1,
+            ScenarioEvent::SessionOpened | ScenarioEvent::SessionRefused => {}
         }
     }
 

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use super::scenario_counts::Event;
+use super::scenario_counts::ScenarioEvent;
 
 const NANOSECONDS_PER_SECOND: i64 = 1_000_000_000;
 /// "Far more" is this many times as many, and "shortly before" this many times as long as an iteration may take.
@@ -39,21 +39,21 @@ struct EndsInSecond {
 
 impl Progress {
     /// `time`: in ns since 1970.
-    pub fn add(&mut self, event: Event, time: i64) {
+    pub fn add(&mut self, event: ScenarioEvent, time: i64) {
         let second = self
             .seconds
             .entry(time / NANOSECONDS_PER_SECOND)
             .or_default();
         match event {
-            Event::Ended => second.iterations += 1,
-            Event::Request => second.requests += 1,
-            Event::IterationCompleted { milliseconds } => {
+            ScenarioEvent::Ended => second.iterations += 1,
+            ScenarioEvent::Request => second.requests += 1,
+            ScenarioEvent::IterationCompleted { milliseconds } => {
                 second.completed += 1;
                 self.add_completed(milliseconds / 1e3, time);
             }
-            Event::SessionOpened => self.has_sessions = true,
-            Event::SessionRefused => self.refused_sessions += 1,
-            Event::IterationsDropped(_) => {}
+            ScenarioEvent::SessionOpened => self.has_sessions = true,
+            ScenarioEvent::SessionRefused => self.refused_sessions += 1,
+            ScenarioEvent::IterationsDropped(_) => {}
         }
         if self.seconds.len() > MOST_SECONDS {
             self.seconds.pop_first();
@@ -116,21 +116,21 @@ mod tests {
     use super::*;
 
     /// An event that happens this often, evenly spread over these seconds.
-    type Repeated = (Event, u32, f64, f64);
+    type Repeated = (ScenarioEvent, u32, f64, f64);
 
     fn completed(seconds: f64, count: u32, from: f64, to: f64) -> Vec<Repeated> {
-        let completed = Event::IterationCompleted { milliseconds: 1e3 * seconds };
-        vec![(Event::Ended, count, from, to), (completed, count, from, to)]
+        let completed = ScenarioEvent::IterationCompleted { milliseconds: 1e3 * seconds };
+        vec![(ScenarioEvent::Ended, count, from, to), (completed, count, from, to)]
     }
 
-    fn at(event: Event, count: u32, second: f64) -> Vec<Repeated> {
+    fn at(event: ScenarioEvent, count: u32, second: f64) -> Vec<Repeated> {
         vec![(event, count, second, second)]
     }
 
     #[test]
     fn iterations_hung_if_far_more_were_cut_off_than_had_just_ended() {
-        use Event::{Request, SessionOpened, SessionRefused};
-        let cut = |count, second| at(Event::Ended, count, second);
+        use ScenarioEvent::{Request, SessionOpened, SessionRefused};
+        let cut = |count, second| at(ScenarioEvent::Ended, count, second);
         for (what, events, stuck) in [
             ("cut off at once", vec![completed(0.2, 600, 0.0, 30.0), cut(4, 30.0)], 0),
             ("all hang", vec![completed(0.2, 400, 0.0, 20.0), cut(4, 30.0)], 4),
@@ -144,7 +144,7 @@ mod tests {
             ("a low rate", vec![completed(0.2, 6, 0.0, 50.0), cut(1, 60.0)], 0),
             (
                 "a ramp takes hanging VUs away",
-                vec![completed(0.2, 400, 0.0, 20.0), vec![(Event::Ended, 8, 30.0, 40.0)]],
+                vec![completed(0.2, 400, 0.0, 20.0), vec![(ScenarioEvent::Ended, 8, 30.0, 40.0)]],
                 8,
             ),
             (

@@ -2,7 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use protocol::measurements::{Breakdown, Scenarios, ScriptLoad};
+use load::ScriptLoad;
+use protocol::measurements::{Breakdown, Scenarios};
 use protocol::{OTHERS, Protocol};
 use serde_json::{Value, json};
 

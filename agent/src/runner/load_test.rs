@@ -26,7 +26,9 @@ use crate::k6::named_files::name_in_files;
 use crate::k6::script::archive::literal;
 use crate::k6::script::script_facts;
 use crate::k6::script::script_facts::Script;
-use crate::k6::script::script_thresholds::{Threshold, keep_only_aborting_thresholds, thresholds};
+use crate::k6::script::script_thresholds::{
+    ScriptThreshold, keep_only_aborting_thresholds, thresholds,
+};
 use kept_samples::{Resources, samples_fit};
 use setup_and_teardown::when_setup_runs;
 use users_variables::with_users_variables;
@@ -41,7 +43,7 @@ pub struct LoadTest {
     /// The user's command.
     pub command: K6Command,
     pub script: Script,
-    pub thresholds: Vec<Threshold>,
+    pub thresholds: Vec<ScriptThreshold>,
     /// What k6 reads from its standard input: a script, an archive, or by default the agent's own input.
     pub standard_input: StandardInput,
     /// Environment variables that identify the runner to the script.

@@ -99,13 +99,13 @@ impl LoggedError {
 /// Groups any number of errors, with a fixed amount of memory.
 #[derive(Debug, Default)]
 pub struct ErrorCounter {
-    errors: BTreeMap<Group, LoggedError>,
+    errors: BTreeMap<ErrorKey, LoggedError>,
     /// How many times the errors that had to make room were logged.
     others: u64,
 }
 
 /// What errors must have in common to count as the same: their source, their place, and the pattern of their message.
-type Group = (ErrorSource, Option<String>, String);
+type ErrorKey = (ErrorSource, Option<String>, String);
 
 impl ErrorCounter {
     /// Returns whether the error is of a new kind.
@@ -135,7 +135,7 @@ impl ErrorCounter {
     fn take_most_frequent(
         &mut self,
         most_kept: usize,
-    ) -> impl Iterator<Item = (Group, LoggedError)> + use<> {
+    ) -> impl Iterator<Item = (ErrorKey, LoggedError)> + use<> {
         let mut errors = Vec::from_iter(mem::take(&mut self.errors));
         // Among equally frequent errors, exceptions come first, and then the earlier ones.
         errors.sort_by(|(_, one), (_, other)| one.first_at.total_cmp(&other.first_at));

@@ -4,7 +4,7 @@
 pub mod target_json;
 
 use protocol::{Interval, Kind, Timeline};
-use results::{Group, MergedResult, RequestRow, Summary, TREND_STATISTICS, Threshold};
+use results::{MergedResult, RequestRow, RunnerGroup, Summary, TREND_STATISTICS, Threshold};
 use serde_json::{Map, Value, json};
 
 use crate::document::key_metrics::{KeyMetric, key_metrics};
@@ -156,8 +156,8 @@ fn events(summary: &Summary) -> Vec<Value> {
 }
 
 /// What the runners of a cluster or a script measured. `name_key`: "cluster" or "script".
-fn group_fields(name_key: &str, group: &Group) -> Value {
-    let Group { name, started, merged } = group;
+fn group_fields(name_key: &str, group: &RunnerGroup) -> Value {
+    let RunnerGroup { name, started, merged } = group;
     let all = &merged.all_requests;
     json!({
         name_key: name,

@@ -27,7 +27,7 @@ pub use findings::finding::{Demand, Finding, Obstacle, Severity, StageProblem};
 pub use findings::quality_checks::MANY_FAILED_REQUESTS;
 pub use findings::runner_checks::{Assessment, assess_runners};
 pub use findings::runner_finding::{AbortingThreshold, Loss, RunnerFinding};
-pub use merge::group::Group;
+pub use merge::group::RunnerGroup;
 pub use merge::merged_result::{MergedResult, RequestRow, TREND_STATISTICS};
 pub use merge::runner_row::{MeasuredByRunner, RunnerRow};
 pub use merge::scenario_rows::{CompletedIterations, PartOfLoad, ScenarioRow};
@@ -40,12 +40,12 @@ pub use summary::{Context, State, Summary, judge, summarize_not_started, summari
 pub use target::recording::{
     Allowance, EventKind, ObservedPods, PodEvent, PodId, PodRecord, Reading, Recording, UsageRecord,
 };
-pub use target::series::{AtLimit, Series};
+pub use target::series::{AtLimit, UsageSeries};
 pub use target::target_activity::{Query, TargetActivity};
 pub use target::target_notes::TargetNote;
 pub use target::target_pods::{PodCount, PodHistory, SAME_MOMENT_SECONDS};
 pub use target::target_threshold::is_about_target;
-pub use target::target_workload::{Event, Workload};
+pub use target::target_workload::{Workload, WorkloadEvent};
 pub use thresholds::{Threshold, ThresholdVerdict};
 pub use verdict::Verdict;
 pub use verdict::exit_reason::ExitReason;

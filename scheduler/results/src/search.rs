@@ -28,12 +28,12 @@ use serde_json::Value;
 
 pub use answer::{Answer, Bound, Ending};
 pub use bounds::lightest_that_holds;
-pub use failures::{FailedShares, Failing, Failure};
+pub use failures::{FailedShares, Failing, TrialFailure};
 pub use judge::judge_all;
 pub use measured::{Measurements, MissingRunner, TargetShortage};
 pub use next::{Step, next_step};
 pub use recovery::RecoveryGoal;
-pub use trial_verdict::{Verdict, Weakness};
+pub use trial_verdict::{TrialVerdict, Weakness};
 
 use crate::Difference;
 use crate::history::Mismatch;
@@ -104,7 +104,7 @@ pub struct Trial {
     /// The fraction of the script's load that the trial ran with, such as 3/16.
     pub part: LoadPart,
     pub measured: Measurements,
-    pub verdict: Verdict,
+    pub verdict: TrialVerdict,
     /// How many seconds after the start of the search this trial began.
     pub began_after: f64,
     /// The directory with this trial's result. `None` without `--results`.

@@ -21,9 +21,9 @@ use crate::summary::run_metadata::unreachable_localhost;
 use crate::thresholds::judge_own_thresholds;
 use crate::verdict::deciding_finding;
 use crate::{
-    Assessment, CompletedIterations, Difference, ExitReason, Finding, Group, MeasuredByRunner,
-    MergedResult, Pipeline, RunMetadata, RunnerRow, ScenarioRow, StageProblem, TargetActivity,
-    TestEvent, Threshold, Verdict,
+    Assessment, CompletedIterations, Difference, ExitReason, Finding, MeasuredByRunner,
+    MergedResult, Pipeline, RunMetadata, RunnerGroup, RunnerRow, ScenarioRow, StageProblem,
+    TargetActivity, TestEvent, Threshold, Verdict,
 };
 
 #[derive(Debug)]
@@ -49,9 +49,9 @@ pub struct Summary {
     pub started: usize,
     pub runners: Vec<RunnerRow>,
     /// What the runners of each cluster measured. Empty if there is only one cluster, or the stage is still running.
-    pub clusters: Vec<Group>,
+    pub clusters: Vec<RunnerGroup>,
     /// What the runners of each script measured. Empty if all have the same one.
-    pub scripts: Vec<Group>,
+    pub scripts: Vec<RunnerGroup>,
     /// How far from their plans the runners started. None if no runner reported its start.
     pub spread: Option<Spread>,
     /// Whether offsets spread the runners' arrivals.
@@ -117,7 +117,7 @@ impl Summary {
                 .iter()
                 .any(|it| it.metric == metric)
         };
-        let is_covered = |script: &Group| {
+        let is_covered = |script: &RunnerGroup| {
             is_in(Some(script.name.as_str())) || script.merged.kind(metric).is_none()
         };
         is_in(None) || (!self.scripts.is_empty() && self.scripts.iter().all(is_covered))

@@ -18,7 +18,7 @@ use protocol::LoadPart;
 use report::{Pages, limit};
 use results::history::{Baselines, History, LoadToCompare, Mismatch};
 use results::search::{
-    Ending, LoadUnit, Measurements, RecoveryGoal, Search, Step, Trial, Verdict, judge_all,
+    Ending, LoadUnit, Measurements, RecoveryGoal, Search, Step, Trial, TrialVerdict, judge_all,
     lightest_that_holds, next_step,
 };
 use results::{Baseline, Difference, ExitReason, OutputDirectory, Summary, compare_limit};
@@ -179,7 +179,7 @@ where
                 .map_or(part, |vus| part.in_whole_vus(vus)),
             measured,
             // `judge_all` replaces this verdict below.
-            verdict: Verdict::NoLoad,
+            verdict: TrialVerdict::NoLoad,
             began_after: (began - self.began).as_secs_f64(),
             directory: directory.map(|directory| directory.path()),
             summary: report::json::render(summary),

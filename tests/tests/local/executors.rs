@@ -4,7 +4,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use protocol::measurements::{ScriptLoad, seconds};
+use load::{ScriptLoad, seconds};
 use serde_json::{Value, json};
 use tminus_tests::run::summary;
 use tminus_tests::{Local, k6, number};

@@ -5,7 +5,7 @@ use protocol::measurements::SETUP;
 use protocol::{Kind, Metric, RunnerResult, has_failed};
 
 use super::reported_metric;
-use crate::metrics::{JudgedPart, MetricTotals, Metrics, Part};
+use crate::metrics::{JudgedPart, MetricTotals, Metrics, SampleSource};
 
 /// - `result`: covers the judged part.
 /// - `whole`, `metrics`: cover the whole test.
@@ -18,9 +18,9 @@ pub fn add_what_cut_hides(result: &mut RunnerResult, whole: &RunnerResult, metri
     }
     for (part, totals) in &judged.totals_by_part {
         let name = match part {
-            Part::Setup => SETUP,
-            Part::Scenario(position) => metrics.scenarios.name_at(*position),
-            Part::UnnamedScenario | Part::Teardown => continue,
+            SampleSource::Setup => SETUP,
+            SampleSource::Scenario(position) => metrics.scenarios.name_at(*position),
+            SampleSource::UnnamedScenario | SampleSource::Teardown => continue,
         };
         for threshold in failures_before_cut(totals, result, whole) {
             result
@@ -41,7 +41,7 @@ fn add_if_skipped(result: &mut RunnerResult, whole: &MetricTotals, judged: &Judg
             0
         }
     };
-    let count_in = |wanted: Part| -> u64 {
+    let count_in = |wanted: SampleSource| -> u64 {
         let in_part = judged
             .totals_by_part
             .iter()
@@ -49,8 +49,8 @@ fn add_if_skipped(result: &mut RunnerResult, whole: &MetricTotals, judged: &Judg
         in_part.map(|(_, totals)| count(totals)).sum()
     };
     let after_cut: u64 = judged.metrics.totals().iter().map(count).sum();
-    let has_only_teardown = after_cut > 0 && after_cut == count_in(Part::Teardown);
-    let has_load = count(whole) > count_in(Part::Setup) + count_in(Part::Teardown);
+    let has_only_teardown = after_cut > 0 && after_cut == count_in(SampleSource::Teardown);
+    let has_load = count(whole) > count_in(SampleSource::Setup) + count_in(SampleSource::Teardown);
     let name = &whole.selection.name;
     if has_only_teardown {
         result.teardown_metrics.push(name.clone());

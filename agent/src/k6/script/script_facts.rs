@@ -11,11 +11,12 @@ use std::path::{Path, absolute};
 use std::process::{ChildStdout, Command, Stdio};
 
 use anyhow::bail;
+use load::{ScriptLoad, uneven_split};
 use nix::sys::signal::Signal;
 use program::comments::{Comments, has_name, without_comments};
 use program::k6_command::FLAGS_NOT_FOR_ARCHIVE;
 use program::{K6Command, StandardInput, signals, unnamed_file};
-use protocol::measurements::{ScriptLoad, UnevenSplit};
+use protocol::measurements::UnevenSplit;
 use protocol::{AddedThreshold, RepeatedNumber};
 use serde_json::Value;
 use tar::Entry;
@@ -95,7 +96,7 @@ impl Script {
 
     /// What goes wrong if this many runners split the load. None if nothing does.
     pub fn uneven_split(&self, runners: u32) -> Option<UnevenSplit> {
-        UnevenSplit::of_load(&self.load, runners.into(), &self.numbers_over_runners)
+        uneven_split(&self.load, runners.into(), &self.numbers_over_runners)
     }
 
     /// `code`: all of the user's own modules, without comments.

@@ -2,15 +2,15 @@
 
 use std::time::Duration;
 
+use load::seconds;
 use protocol::AddedThreshold;
-use protocol::measurements::seconds;
 use serde_json::Value;
 
 use crate::metrics::Selection;
 
 /// A threshold from the script, or one that the user added with `--threshold`.
 #[derive(Debug)]
-pub struct Threshold {
+pub struct ScriptThreshold {
     /// The metric or submetric that it applies to.
     pub selection: Selection,
     /// Such as `p(95)<500`.
@@ -21,7 +21,7 @@ pub struct Threshold {
     has_delay: bool,
 }
 
-impl Threshold {
+impl ScriptThreshold {
     pub fn is(&self, added: &AddedThreshold) -> bool {
         added.metric == self.selection.name && added.expression == self.expression
     }
@@ -76,7 +76,7 @@ pub fn keep_only_aborting_thresholds(options: &mut Value) {
 }
 
 /// All thresholds in a test's options.
-pub fn thresholds(options: &Value) -> Vec<Threshold> {
+pub fn thresholds(options: &Value) -> Vec<ScriptThreshold> {
     let mut thresholds = Vec::new();
     let Some(thresholds_by_metric) = options["thresholds"].as_object() else {
         return thresholds;
@@ -94,7 +94,7 @@ pub fn thresholds(options: &Value) -> Vec<Threshold> {
             } else {
                 None
             };
-            thresholds.push(Threshold {
+            thresholds.push(ScriptThreshold {
                 selection: Selection::parse(metric),
                 expression: expression.unwrap_or_default().to_owned(),
                 aborts_after,

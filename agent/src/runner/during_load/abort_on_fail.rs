@@ -7,7 +7,7 @@ use protocol::RunnerResult;
 use tokio::time::interval;
 
 use crate::k6::results::failed_thresholds;
-use crate::k6::script::script_thresholds::Threshold;
+use crate::k6::script::script_thresholds::ScriptThreshold;
 use crate::runner::Runner;
 
 /// The same interval at which k6 checks its own thresholds.
@@ -48,14 +48,17 @@ impl Runner<'_> {
 
 /// A warm-up fails only by a threshold that would have aborted it. As in k6, none does so before its delayAbortEval is
 /// over, or before its metric has samples.
-pub fn remove_thresholds_that_cannot_abort(result: &mut RunnerResult, thresholds: &[Threshold]) {
+pub fn remove_thresholds_that_cannot_abort(
+    result: &mut RunnerResult,
+    thresholds: &[ScriptThreshold],
+) {
     let load_took = Duration::from_secs_f64(result.load_seconds());
     let mut aborting = Vec::from_iter(thresholds);
     aborting.retain(|threshold| can_abort(threshold, load_took));
     for (name, metric) in &mut result.metrics {
         let has_samples = metric.has_samples();
         metric.thresholds.retain(|expression, _has_failed| {
-            let is_meant = |threshold: &&Threshold| {
+            let is_meant = |threshold: &&ScriptThreshold| {
                 threshold.selection.name == *name && threshold.expression == *expression
             };
             has_samples && aborting.iter().any(is_meant)
@@ -68,7 +71,7 @@ pub fn remove_thresholds_that_cannot_abort(result: &mut RunnerResult, thresholds
 }
 
 /// Whether a threshold has abortOnFail, and its delayAbortEval is over when the test has run for `elapsed`.
-fn can_abort(threshold: &Threshold, elapsed: Duration) -> bool {
+fn can_abort(threshold: &ScriptThreshold, elapsed: Duration) -> bool {
     threshold.aborts_after.is_some_and(|delay| delay <= elapsed)
 }
 

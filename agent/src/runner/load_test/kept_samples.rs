@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use protocol::measurements::ScriptLoad;
+use load::ScriptLoad;
 
 /// k6 keeps 100 to 180 bytes.
 const BYTES_PER_REQUEST: f64 = 180.0;

@@ -2,12 +2,13 @@
 
 use std::time::Duration;
 
-use protocol::measurements::{Arrivals, RampFoot, UnevenSplit};
+use protocol::RampFoot;
+use protocol::measurements::{Arrivals, UnevenSplit};
 use protocol::{LoadPart, ScaledLoad};
 
 use super::LoadTest;
 use crate::agent_options::RunOptions;
-use crate::k6::arguments::Part;
+use crate::k6::arguments::OwnSegment;
 
 impl LoadTest {
     /// Describes this runner's load for `--find-limit`, whose trials each generate a part of the script's load, such as
@@ -56,13 +57,13 @@ impl LoadTest {
         if self.script.load.segment.is_some() {
             return None;
         }
-        let share = Part::of_runner(options).map_or(1.0, Part::share);
+        let share = OwnSegment::of_runner(options).map_or(1.0, OwnSegment::share);
         Some((share * self.script.load.most_iterations()?).round() as u64)
     }
 
     /// What goes wrong with `--split`. None if nothing does, or if the runners generate only a part of the load.
     pub fn uneven_split(&self, options: &RunOptions) -> Option<UnevenSplit> {
-        let part = Part::of_runner(options).filter(|part| part.load == LoadPart::WHOLE)?;
+        let part = OwnSegment::of_runner(options).filter(|part| part.load == LoadPart::WHOLE)?;
         self.script.uneven_split(part.runners)
     }
 
@@ -80,8 +81,8 @@ impl LoadTest {
             // k6 interleaves its execution segments itself.
             return Arrivals::default();
         }
-        let share_of_load = Part::of_runner(options).map(Part::share);
-        let mut arrivals = Arrivals::of_script(&self.script.load, share_of_load);
+        let share_of_load = OwnSegment::of_runner(options).map(OwnSegment::share);
+        let mut arrivals = self.script.load.arrivals(share_of_load);
         // The scenarios then start whenever setup() ends.
         arrivals.is_off_beat |= self.k6_runs_setup();
         arrivals
@@ -89,7 +90,7 @@ impl LoadTest {
 
     /// How long after k6 is resumed its first iteration is due. None if only k6 knows that.
     pub fn first_iteration_due(&self, options: &RunOptions) -> Option<Duration> {
-        let has_execution_segment = Part::of_runner(options).is_some();
+        let has_execution_segment = OwnSegment::of_runner(options).is_some();
         if has_execution_segment || self.k6_runs_setup() {
             return None;
         }

@@ -13,7 +13,7 @@ use crate::end::EndReason;
 use crate::k6::arguments::with_variables;
 use crate::k6::known_metrics::{command_for_kinds, kinds_in_log};
 use crate::k6::script::archive::Archive;
-use crate::k6::script::script_thresholds::{Threshold, remove_thresholds, thresholds};
+use crate::k6::script::script_thresholds::{ScriptThreshold, remove_thresholds, thresholds};
 
 impl LoadTest {
     /// Finds the types of the metrics whose thresholds the agent evaluates. Fails if one of these metrics does not
@@ -52,7 +52,7 @@ impl LoadTest {
             if self.known_metrics.contains(&name) {
                 continue;
             }
-            let is_in_script = |threshold: &Threshold| {
+            let is_in_script = |threshold: &ScriptThreshold| {
                 threshold.selection.metric == name && !is_from_command_line(threshold, options)
             };
             let may_be_of_other_script =
@@ -69,7 +69,7 @@ impl LoadTest {
     /// Fails if a threshold can never be evaluated. k6 does not see those of `--threshold`, and before v2, it accepts a
     /// percentile such as `p(999)`.
     pub(super) fn check_thresholds(&self, options: &RunOptions) -> Result<(), EndReason> {
-        for Threshold { selection, expression, .. } in &self.thresholds {
+        for ScriptThreshold { selection, expression, .. } in &self.thresholds {
             // With several scripts, a `--threshold` may be meant for another one's metric of the same name.
             let has_one_script = options.script.is_none();
             let kind = self.known_metrics.kind(&selection.metric);
@@ -119,7 +119,7 @@ impl LoadTest {
 }
 
 /// Whether the user added this threshold with `--threshold`. k6 does not know such thresholds.
-fn is_from_command_line(threshold: &Threshold, options: &RunOptions) -> bool {
+fn is_from_command_line(threshold: &ScriptThreshold, options: &RunOptions) -> bool {
     options
         .settings
         .thresholds

@@ -7,7 +7,7 @@ use super::LoadTest;
 use crate::agent_options::RunOptions;
 use crate::clock::ResumedAt;
 use crate::end::EndReason;
-use crate::k6::arguments::{AddedArguments, Part, with_variables};
+use crate::k6::arguments::{AddedArguments, OwnSegment, with_variables};
 use crate::k6::named_files::variables_with_name;
 use crate::k6::samples::Samples;
 use crate::k6::script::script_thresholds::selections;
@@ -17,7 +17,7 @@ use crate::metrics::{JudgedPart, Metrics};
 impl LoadTest {
     /// How many VUs this runner's k6 can have. None if that is unknown.
     fn most_vus(&self, options: &RunOptions) -> Option<f64> {
-        let share_of_load = Part::of_runner(options).map_or(1.0, Part::share);
+        let share_of_load = OwnSegment::of_runner(options).map_or(1.0, OwnSegment::share);
         Some(self.script.load.most_vus()? as f64 * share_of_load)
     }
 
@@ -26,7 +26,7 @@ impl LoadTest {
         // The marker's name is unique on this machine.
         let pipe = self.marker.with_added_extension("samples");
         let metrics_with_thresholds = selections(&self.script.options);
-        let mut scenarios = match Part::of_runner(options) {
+        let mut scenarios = match OwnSegment::of_runner(options) {
             Some(part) => self.script.load.plan(part.load.share(), part.runners),
             None => self.script.load.plan_as_written(),
         };
@@ -68,7 +68,7 @@ impl LoadTest {
             is_alone: options.is_only_runner(),
             script: options.script.as_deref(),
             is_warm_up: options.settings.is_warm_up,
-            part: Part::of_runner(options),
+            part: OwnSegment::of_runner(options),
             setup: self.setup,
             runs_teardown: self.agent_runs_teardown(),
             judges_thresholds: self.agent_evaluates_thresholds,
@@ -83,7 +83,7 @@ impl LoadTest {
             added_arguments: added.words(),
             name_in_files,
             lingers: self.waits_after_load(),
-            has_part_of_load: Part::of_runner(options).is_some(),
+            has_part_of_load: OwnSegment::of_runner(options).is_some(),
             // Several runners on one machine could not share the user's address, so only a single runner uses it.
             users_address: if options.is_only_runner() { self.users_address() } else { None },
             resumed_at: resumed_at.clone(),

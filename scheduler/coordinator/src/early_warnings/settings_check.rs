@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use model::{Error, GroupedRunners, Runner, StageKind, Status, Waiting, check};
-use protocol::measurements::RampFoot;
+use protocol::RampFoot;
 use protocol::{Feature, Report, SKIP_VARIABLE};
 
 /// For the stage of `--warm-up`.

@@ -17,7 +17,7 @@ pub struct Quorum {
 }
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub enum Verdict {
+pub enum QuorumDecision {
     #[default]
     Wait,
     Start,
@@ -46,13 +46,13 @@ impl Quorum {
     /// Decides whether the stage can start with these runners. Those that only have setup() left to run count as ready.
     ///
     /// `minimum_ready_for`: how long at least `minimum` runners have been ready.
-    pub fn verdict(&self, runners: &[Runner], minimum_ready_for: Duration) -> Verdict {
+    pub fn verdict(&self, runners: &[Runner], minimum_ready_for: Duration) -> QuorumDecision {
         let ready = count_ready(runners) + count_awaiting_setup(runners);
         if ready >= self.wanted {
-            return Verdict::Start;
+            return QuorumDecision::Start;
         }
         if ready >= self.minimum && minimum_ready_for >= self.wait_for_others {
-            return Verdict::Start;
+            return QuorumDecision::Start;
         }
 
         let mut ended = 0;
@@ -71,11 +71,11 @@ impl Quorum {
         let total = self.wanted.max(runners.len());
         let not_ended = total - ended;
         if not_ended < self.minimum {
-            Verdict::Impossible
+            QuorumDecision::Impossible
         } else if not_ended - stuck < self.minimum {
-            Verdict::Stuck
+            QuorumDecision::Stuck
         } else {
-            Verdict::Wait
+            QuorumDecision::Wait
         }
     }
 }
@@ -141,24 +141,28 @@ mod tests {
         let ended = || Status::Ended(RunnerEnd { code: 107, ..RunnerEnd::killed(None) });
         let stuck = || Status::Stuck(Stuck::NeedsChange(String::new()));
         for (statuses, seconds, verdict) in [
-            (vec![], 99, Verdict::Wait),
-            (vec![ready(), ready(), ready()], 0, Verdict::Start),
-            (vec![ready(), Status::Waiting(Waiting::Setup), ready()], 0, Verdict::Start),
+            (vec![], 99, QuorumDecision::Wait),
+            (vec![ready(), ready(), ready()], 0, QuorumDecision::Start),
+            (
+                vec![ready(), Status::Waiting(Waiting::Setup), ready()],
+                0,
+                QuorumDecision::Start,
+            ),
             // One runner, or one second, too few.
-            (vec![ready(), ready()], 29, Verdict::Wait),
-            (vec![ready(), ready()], 30, Verdict::Start),
-            (vec![ready()], 99, Verdict::Wait),
-            (vec![ready(), Status::Unexpected], 99, Verdict::Wait),
-            (vec![ready(), Status::Unexpected, ended()], 0, Verdict::Impossible),
-            (vec![ready(), stuck()], 99, Verdict::Wait),
-            (vec![ready(), stuck(), stuck()], 0, Verdict::Stuck),
-            (vec![ready(), Status::Armed], 29, Verdict::Wait),
-            (vec![ready(), ready(), ended()], 30, Verdict::Start),
-            (vec![ready(), ended()], 99, Verdict::Wait),
-            (vec![ended(), ended()], 0, Verdict::Impossible),
+            (vec![ready(), ready()], 29, QuorumDecision::Wait),
+            (vec![ready(), ready()], 30, QuorumDecision::Start),
+            (vec![ready()], 99, QuorumDecision::Wait),
+            (vec![ready(), Status::Unexpected], 99, QuorumDecision::Wait),
+            (vec![ready(), Status::Unexpected, ended()], 0, QuorumDecision::Impossible),
+            (vec![ready(), stuck()], 99, QuorumDecision::Wait),
+            (vec![ready(), stuck(), stuck()], 0, QuorumDecision::Stuck),
+            (vec![ready(), Status::Armed], 29, QuorumDecision::Wait),
+            (vec![ready(), ready(), ended()], 30, QuorumDecision::Start),
+            (vec![ready(), ended()], 99, QuorumDecision::Wait),
+            (vec![ended(), ended()], 0, QuorumDecision::Impossible),
             // One was replaced.
-            (vec![ended(), ended(), ready(), Status::Armed], 0, Verdict::Wait),
-            (vec![ready(), stuck(), ended()], 0, Verdict::Stuck),
+            (vec![ended(), ended(), ready(), Status::Armed], 0, QuorumDecision::Wait),
+            (vec![ready(), stuck(), ended()], 0, QuorumDecision::Stuck),
         ] {
             let runners: Vec<_> = statuses
                 .into_iter()

@@ -11,7 +11,7 @@ use tracing::info;
 
 use crate::early_warnings::{memory_notes, repeated_numbers, settings_check, split_warnings};
 use crate::start::interleave;
-use crate::start::quorum::{Verdict, count_awaiting_setup, count_ready};
+use crate::start::quorum::{QuorumDecision, count_awaiting_setup, count_ready};
 use crate::{
     Backend, ConditionTimer, Others, Publishing, Run, WaitFor, machine_now, progress, setup_turns,
 };
@@ -53,7 +53,7 @@ struct Gathering {
     /// How long it has looked as if there will never be enough runners.
     hopeless_timer: ConditionTimer,
     /// The last decision on whether to start, wait or give up. It is kept so that only changes are logged.
-    last_verdict: Verdict,
+    last_verdict: QuorumDecision,
     /// The reasons already shown to the user why runners cannot become ready.
     shown_obstacles: HashSet<String>,
 }
@@ -147,12 +147,12 @@ impl<P: Backend> Run<P> {
         let minimum_ready_for = Duration::ZERO;
         let verdict = self.quorum.verdict(runners, minimum_ready_for);
         // The result then says why.
-        let gives_up_soon =
-            verdict == Verdict::Impossible && self.give_up_ended_after() <= GIVE_UP_ENDED_AFTER;
+        let gives_up_soon = verdict == QuorumDecision::Impossible
+            && self.give_up_ended_after() <= GIVE_UP_ENDED_AFTER;
         if gives_up_soon && !self.outcome.is_in_cluster {
             return;
         }
-        let may_become_ready = verdict == Verdict::Wait;
+        let may_become_ready = verdict == QuorumDecision::Wait;
         // A log gets a new line only if the text has changed, so add a time that changes every minute. Some build
         // servers end a job that prints nothing for ten minutes.
         if gathering.waited > SHOW_TIME_LEFT_AFTER && may_become_ready {
@@ -268,7 +268,7 @@ impl<P: Backend> Run<P> {
         let is_aborted = runners.iter().any(Runner::ended_by_script_abort)
             && self.options.on_failure != Some(Others::Continue);
         let verdict = if is_aborted {
-            Verdict::Impossible
+            QuorumDecision::Impossible
         } else {
             self.quorum.verdict(runners, minimum_ready_for)
         };
@@ -278,15 +278,15 @@ impl<P: Backend> Run<P> {
         }
 
         // There is still hope while the Job is queued: Kueue may remove its pods, and admit it again later.
-        let is_hopeless =
-            matches!(verdict, Verdict::Impossible | Verdict::Stuck) && !self.is_queued;
+        let is_hopeless = matches!(verdict, QuorumDecision::Impossible | QuorumDecision::Stuck)
+            && !self.is_queued;
         let hopeless_for = gathering.hopeless_timer.update(is_hopeless);
         let (gives_up_after, error) = match verdict {
-            Verdict::Start => return Ok(true),
-            Verdict::Wait => return Ok(false),
+            QuorumDecision::Start => return Ok(true),
+            QuorumDecision::Wait => return Ok(false),
             // Too many runners have ended for the minimum to be reached.
-            Verdict::Impossible => (self.give_up_ended_after(), Error::Impossible),
-            Verdict::Stuck => (give_up_stuck_after(runners), Error::Stuck),
+            QuorumDecision::Impossible => (self.give_up_ended_after(), Error::Impossible),
+            QuorumDecision::Stuck => (give_up_stuck_after(runners), Error::Stuck),
         };
         if hopeless_for <= gives_up_after {
             return Ok(false);

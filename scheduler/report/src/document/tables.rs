@@ -12,7 +12,7 @@ use std::ops::Range;
 
 use program::units::{duration_text, number_text, percent_text};
 use protocol::{Kind, checks};
-use results::{Group, RequestRow, RunnerRow, Summary, Threshold, ThresholdVerdict};
+use results::{RequestRow, RunnerGroup, RunnerRow, Summary, Threshold, ThresholdVerdict};
 use screen::LongNames;
 
 pub use comparison_table::comparison;
@@ -54,9 +54,9 @@ pub fn all_others(summary: &Summary) -> Vec<Table> {
 }
 
 /// A row for each script or cluster. `groups` is empty if the test has only one.
-pub fn runner_groups(title: &str, groups: &[Group]) -> Table {
+pub fn runner_groups(title: &str, groups: &[RunnerGroup]) -> Table {
     let mut rows = Vec::new();
-    for Group { name, started: started_runners, merged } in groups {
+    for RunnerGroup { name, started: started_runners, merged } in groups {
         let mut cells = vec![name.clone(), started_runners.to_string()];
         cells.extend(request_cells(&merged.all_requests));
         cells.push(merged.text("iterations", "count"));

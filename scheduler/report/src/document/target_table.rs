@@ -1,6 +1,6 @@
 //! The table of the target's workloads: their pods, CPU, memory and restarts.
 
-use results::{Series, TargetActivity, Workload};
+use results::{TargetActivity, UsageSeries, Workload};
 
 use crate::document::{Row, Table};
 use crate::wording::target_lines::{has_changed, pod_numbers};
@@ -53,7 +53,7 @@ pub fn target_table(target: &TargetActivity) -> Table {
 }
 
 /// `95m (95% of limit)`, for the busiest pod.
-fn cpu_cell(cpu: &Series) -> Option<String> {
+fn cpu_cell(cpu: &UsageSeries) -> Option<String> {
     let peak = cpu.peak()?;
     let mut text = cpu_text(peak.value);
     if let Some(limit) = peak.allowance.limit {
@@ -65,7 +65,7 @@ fn cpu_cell(cpu: &Series) -> Option<String> {
 }
 
 /// `2Mi → 43Mi of 64Mi`: the first and the highest reading of the pod that used the most, and its limit.
-fn memory_cell(memory: &Series) -> Option<String> {
+fn memory_cell(memory: &UsageSeries) -> Option<String> {
     let peak = memory.peak()?;
     let first = memory.of_busiest_pod()?.first()?;
     let mut text = format!("{} → {}", memory_text(first.value), memory_text(peak.value));

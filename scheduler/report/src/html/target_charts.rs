@@ -1,7 +1,7 @@
 //! The charts of what the target did during the test.
 
 use protocol::Timeline;
-use results::{EventKind, Reading, Series, TargetActivity, Workload};
+use results::{EventKind, Reading, TargetActivity, UsageSeries, Workload};
 
 use super::line_chart::{COLOURS, Chart, GREY, LimitLine, Line, Mark};
 use crate::document::target_table::most_notable_first;
@@ -69,7 +69,7 @@ fn has_own_charts(part: &Workload, workload: &Workload) -> bool {
 
 fn usage_charts(workload: &Workload, timeline: &Timeline) -> [Chart; 3] {
     let Workload { name, cpu, memory, throttling, .. } = workload;
-    let chart = |title: &str, series: &Series, unit: f64, label| {
+    let chart = |title: &str, series: &UsageSeries, unit: f64, label| {
         let mut pods = Vec::from_iter(&series.by_pod);
         pods.sort_by(|(_, one), (_, other)| highest(other).total_cmp(&highest(one)));
         let lines = lines(pods.into_iter(), timeline, unit);
@@ -96,8 +96,8 @@ fn usage_charts(workload: &Workload, timeline: &Timeline) -> [Chart; 3] {
 }
 
 /// Memory is not an average over the time before a reading, so its line slopes from one reading to the next.
-fn with_slopes(memory: &Series, step: usize) -> Series {
-    let mut sloped = Series::default();
+fn with_slopes(memory: &UsageSeries, step: usize) -> UsageSeries {
+    let mut sloped = UsageSeries::default();
     for (pod, readings) in &memory.by_pod {
         let points = sloped.by_pod.entry(pod.clone()).or_default();
         for (index, reading) in readings.iter().enumerate() {
@@ -150,7 +150,7 @@ fn lines<'a>(
 }
 
 /// A line for each limit that the pods had, or else for each request.
-fn allowance_lines(series: &Series, unit: f64, label: fn(f64) -> String) -> Vec<LimitLine> {
+fn allowance_lines(series: &UsageSeries, unit: f64, label: fn(f64) -> String) -> Vec<LimitLine> {
     let mut lines: Vec<LimitLine> = Vec::new();
     for Reading { allowance, .. } in series.readings() {
         let kind = if allowance.limit.is_some() { "limit" } else { "request" };

@@ -1,6 +1,6 @@
 //! What the target did during the test, for `summary.json`.
 
-use results::{Event, EventKind, Series, Summary, TargetActivity, Workload};
+use results::{EventKind, Summary, TargetActivity, UsageSeries, Workload, WorkloadEvent};
 use serde_json::{Value, json};
 
 use crate::wording::target_lines::target_lines;
@@ -44,7 +44,7 @@ fn workload_fields(workload: &Workload) -> Value {
 }
 
 /// `None` if nothing was measured.
-fn usage_fields(series: &Series) -> Option<Value> {
+fn usage_fields(series: &UsageSeries) -> Option<Value> {
     let highest = series.peak()?;
     Some(json!({
         "highest": highest.value,
@@ -53,7 +53,7 @@ fn usage_fields(series: &Series) -> Option<Value> {
     }))
 }
 
-fn event_fields(event: &Event) -> Value {
+fn event_fields(event: &WorkloadEvent) -> Value {
     let kind = match event.kind {
         EventKind::KilledForMemory => "killedForMemory",
         EventKind::Exited(_) => "exited",

@@ -5,8 +5,8 @@
 use model::name_with_node;
 use program::units::{duration_text, number_text};
 use results::search::{
-    Answer, Bound, Ending, Failing, Failure, LoadUnit, MissingRunner, Search, TargetShortage,
-    Trial, Verdict, Weakness, lightest_that_holds,
+    Answer, Bound, Ending, Failing, LoadUnit, MissingRunner, Search, TargetShortage, Trial,
+    TrialFailure, TrialVerdict, Weakness, lightest_that_holds,
 };
 
 use crate::wording::obstacle_text::ruled_out_text;
@@ -58,7 +58,7 @@ pub fn answer_text(search: &Search) -> String {
             let load = load_text(search.unit, fails.load);
             let target = target_at_failing_load(search);
             let mut reason = reason_text(&fails.verdict);
-            if matches!(fails.verdict, Verdict::Fails(Failure::LeftOut(_))) {
+            if matches!(fails.verdict, TrialVerdict::Fails(TrialFailure::LeftOut(_))) {
                 // Without a lighter load to compare with, a slow target and too few VUs look the same.
                 reason += "; unless the target is slow, raise maxVUs in the script";
             }
@@ -105,7 +105,7 @@ pub fn answer_text(search: &Search) -> String {
 /// The answer if one load holds and a higher one does not.
 fn text_of_bounds(search: &Search, answer: &Answer, holds: &Bound, fails: &Bound) -> String {
     let load = load_text(search.unit, holds.load);
-    if let Verdict::Fails(failure) = &fails.verdict {
+    if let TrialVerdict::Fails(failure) = &fails.verdict {
         let why = failure_text(failure);
         let target = target_at_failing_load(search);
         // If all VUs wait for responses, k6 sends less than before, although it is told to send more.
@@ -133,7 +133,7 @@ fn target_at_failing_load(search: &Search) -> String {
     // A load that fails is tried twice. Look at both trials, because one may lack the target's CPU and memory metrics.
     for trial in &search.trials {
         let failed_at_same_load =
-            trial.part == failed.part && matches!(trial.verdict, Verdict::Fails(_));
+            trial.part == failed.part && matches!(trial.verdict, TrialVerdict::Fails(_));
         let text = target_text(search, trial);
         if failed_at_same_load && !text.is_empty() {
             return text;
@@ -185,7 +185,7 @@ fn early_ending_text(search: &Search) -> Option<String> {
 /// A caveat about the answer, if there is one.
 pub fn note(search: &Search) -> Option<&'static str> {
     let trial = search.failed_trial()?;
-    let is_blamed_on_target = matches!(trial.verdict, Verdict::Fails(_));
+    let is_blamed_on_target = matches!(trial.verdict, TrialVerdict::Fails(_));
     if is_blamed_on_target && trial.measured.had_busy_neighbours {
         Some("other programs kept the runners' CPUs busy, so the limit may be higher")
     } else {
@@ -208,10 +208,10 @@ pub(crate) fn answer_mark(search: &Search) -> Mark {
 /// A trial's result, such as `holds` or `fails: http_req_duration p(95)<500`.
 pub(crate) fn trial_text(trial: &Trial) -> String {
     match &trial.verdict {
-        Verdict::Holds => "holds".to_owned(),
-        Verdict::Fails(failure) => format!("fails: {}", failure_text(failure)),
-        Verdict::RunnersTooWeak(_) => format!("inconclusive: {}", reason_text(&trial.verdict)),
-        Verdict::NoLoad => {
+        TrialVerdict::Holds => "holds".to_owned(),
+        TrialVerdict::Fails(failure) => format!("fails: {}", failure_text(failure)),
+        TrialVerdict::RunnersTooWeak(_) => format!("inconclusive: {}", reason_text(&trial.verdict)),
+        TrialVerdict::NoLoad => {
             "generated no load: this part is too small for the script's VUs".to_owned()
         }
     }
@@ -219,50 +219,59 @@ pub(crate) fn trial_text(trial: &Trial) -> String {
 
 pub(crate) fn trial_mark(trial: &Trial) -> Mark {
     match trial.verdict {
-        Verdict::Holds => Mark::Good,
-        Verdict::Fails(_) => Mark::Bad,
-        Verdict::RunnersTooWeak(_) | Verdict::NoLoad => Mark::Unsure,
+        TrialVerdict::Holds => Mark::Good,
+        TrialVerdict::Fails(_) => Mark::Bad,
+        TrialVerdict::RunnersTooWeak(_) | TrialVerdict::NoLoad => Mark::Unsure,
     }
 }
 
 /// Why a load is too high.
-fn reason_text(verdict: &Verdict) -> String {
+fn reason_text(verdict: &TrialVerdict) -> String {
     match verdict {
         // With these two, the load is not too high.
-        Verdict::Holds | Verdict::NoLoad => String::new(),
-        Verdict::Fails(failure) => failure_text(failure),
-        Verdict::RunnersTooWeak(Weakness::Shortage(shortage)) => format!("a runner {shortage}"),
-        Verdict::RunnersTooWeak(Weakness::Loss(MissingRunner::Lost { runner, node, status })) => {
+        TrialVerdict::Holds | TrialVerdict::NoLoad => String::new(),
+        TrialVerdict::Fails(failure) => failure_text(failure),
+        TrialVerdict::RunnersTooWeak(Weakness::Shortage(shortage)) => {
+            format!("a runner {shortage}")
+        }
+        TrialVerdict::RunnersTooWeak(Weakness::Loss(MissingRunner::Lost {
+            runner,
+            node,
+            status,
+        })) => {
             format!("a runner was lost ({}: {status})", name_with_node(runner, node.as_deref()))
         }
-        Verdict::RunnersTooWeak(Weakness::Loss(MissingRunner::NotStarted { started, wanted })) => {
+        TrialVerdict::RunnersTooWeak(Weakness::Loss(MissingRunner::NotStarted {
+            started,
+            wanted,
+        })) => {
             format!("a runner was lost (only {started} of {wanted} runners started)")
         }
-        Verdict::RunnersTooWeak(Weakness::Loss(MissingRunner::Overloaded)) => {
+        TrialVerdict::RunnersTooWeak(Weakness::Loss(MissingRunner::Overloaded)) => {
             "a runner was overloaded".to_owned()
         }
-        Verdict::RunnersTooWeak(Weakness::PreAllocatedVus) => {
+        TrialVerdict::RunnersTooWeak(Weakness::PreAllocatedVus) => {
             "k6 could not add VUs fast enough: raise preAllocatedVUs in the script".to_owned()
         }
-        Verdict::RunnersTooWeak(Weakness::Vus) => {
+        TrialVerdict::RunnersTooWeak(Weakness::Vus) => {
             "all VUs were busy, although responses were fast: raise maxVUs in the script".to_owned()
         }
     }
 }
 
 /// `http_req_duration p(95)<500`, or `31.2% of the requests failed, compared with 4.0% under a light load`
-pub(crate) fn failure_text(failure: &Failure) -> String {
+pub(crate) fn failure_text(failure: &TrialFailure) -> String {
     match failure {
-        Failure::Thresholds(thresholds) => thresholds.join(", "),
+        TrialFailure::Thresholds(thresholds) => thresholds.join(", "),
         // A runner failed on its own, for example because of abortOnFail. The line names the runner and the reason.
-        Failure::Runners(failed) => {
+        TrialFailure::Runners(failed) => {
             let all = failed.iter().map(|(runner, finding)| (runner, finding));
             let first = failed.first();
             first
                 .and_then(|(_runner, finding)| line_of_finding(finding, all, &[], None))
                 .unwrap_or_default()
         }
-        Failure::Share { of, share, usual } => {
+        TrialFailure::Share { of, share, usual } => {
             let what_failed = match of {
                 Failing::Requests => "requests failed",
                 Failing::Checks => "checks failed",
@@ -274,19 +283,19 @@ pub(crate) fn failure_text(failure: &Failure) -> String {
             }
             text
         }
-        Failure::LeftOut(share) => {
+        TrialFailure::LeftOut(share) => {
             format!("{:.1}% of the iterations were dropped because no VU was free", 100.0 * share)
         }
-        Failure::Interrupted(share) => {
+        TrialFailure::Interrupted(share) => {
             format!("{:.1}% of the iterations did not finish, and were interrupted", 100.0 * share)
         }
-        Failure::Backlog(seconds) => {
+        TrialFailure::Backlog(seconds) => {
             format!("the trial took {} longer than planned", duration_text(1e3 * seconds))
         }
-        Failure::SlowConnections(milliseconds) => {
+        TrialFailure::SlowConnections(milliseconds) => {
             format!("p(95) of the wait for a connection was {}", duration_text(*milliseconds))
         }
-        Failure::Hangs => "no iteration finished".to_owned(),
+        TrialFailure::Hangs => "no iteration finished".to_owned(),
     }
 }
 
@@ -339,7 +348,7 @@ mod tests {
     use crate::limit::{search_junit, search_table};
 
     /// A search whose whole load is 72,000 requests per second. Each trial has a percentage of that.
-    fn search(trials: &[(f64, &Verdict)], ending: Option<Ending>) -> Search {
+    fn search(trials: &[(f64, &TrialVerdict)], ending: Option<Ending>) -> Search {
         let mut search = Search {
             test_name: "a test".to_owned(),
             runners: 6,
@@ -365,13 +374,14 @@ mod tests {
 
     #[test]
     fn the_answer_says_only_what_is_known() {
-        let holds = &Verdict::Holds;
-        let fails =
-            &Verdict::Fails(Failure::Thresholds(vec!["http_req_failed rate<0.01".to_owned()]));
-        let weakness = |weakness| Verdict::RunnersTooWeak(weakness);
+        let holds = &TrialVerdict::Holds;
+        let fails = &TrialVerdict::Fails(TrialFailure::Thresholds(vec![
+            "http_req_failed rate<0.01".to_owned(),
+        ]));
+        let weakness = |weakness| TrialVerdict::RunnersTooWeak(weakness);
         let no_cpu = &weakness(Weakness::Shortage(Shortage::NoCpuLeft));
         let no_vus = &weakness(Weakness::Vus);
-        let drops = &Verdict::Fails(Failure::LeftOut(0.5));
+        let drops = &TrialVerdict::Fails(TrialFailure::LeftOut(0.5));
         let complete = || Some(Ending::Complete);
         let ended = |why: &str| Some(Ending::TrialFailed(ExitReason::Runner(107), why.to_owned()));
         for (trials, ending, mark, code, expected) in [
@@ -453,8 +463,8 @@ mod tests {
 
     #[test]
     fn the_answer_says_what_the_target_lacked_at_the_load_that_failed() {
-        let fails = &Verdict::Fails(Failure::Hangs);
-        let trials = [(100.0, fails), (50.0, fails), (50.0, fails), (48.0, &Verdict::Holds)];
+        let fails = &TrialVerdict::Fails(TrialFailure::Hangs);
+        let trials = [(100.0, fails), (50.0, fails), (50.0, fails), (48.0, &TrialVerdict::Holds)];
         let cpu = TargetShortage::AtCpuLimit("cart".to_owned());
         let memory = TargetShortage::KilledForMemory("db".to_owned());
         for (trial, shortages, expected) in [
@@ -480,9 +490,10 @@ mod tests {
 
     #[test]
     fn the_table_and_junit_have_both_bounds() {
-        let fails =
-            &Verdict::Fails(Failure::Thresholds(vec!["http_req_failed rate<0.01".to_owned()]));
-        let mut search = search(&[(6.25, &Verdict::Holds)], None);
+        let fails = &TrialVerdict::Fails(TrialFailure::Thresholds(vec![
+            "http_req_failed rate<0.01".to_owned(),
+        ]));
+        let mut search = search(&[(6.25, &TrialVerdict::Holds)], None);
         let mut table = search_table::trial_lines(&search, Window::terminal(60, 24));
         let failed = trial(LoadPart::near(0.065, 1e-4), answers(4680.0, 20.0), fails.clone());
         search.trials.extend([failed.clone(), failed]);

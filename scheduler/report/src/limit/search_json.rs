@@ -2,7 +2,7 @@
 //! come from the trial with the highest sustained load. The maximum load and all trials are under the key `tminus`.
 
 use results::history::LoadToCompare;
-use results::search::{Search, Verdict};
+use results::search::{Search, TrialVerdict};
 use serde_json::{Value, json};
 
 use super::answer_text::{answer_text, note, trial_text};
@@ -26,7 +26,7 @@ pub fn render(search: &Search) -> Value {
             // The share of iterations that k6 dropped.
             "leftOut": trial.measured.left_out_share,
             "interrupted": trial.measured.interrupted_share,
-            "holds": trial.verdict == Verdict::Holds,
+            "holds": trial.verdict == TrialVerdict::Holds,
             "verdict": trial_text(trial),
             // When the trial began, in seconds after the start of the search.
             "second": trial.began_after.round(),

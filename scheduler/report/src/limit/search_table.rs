@@ -1,7 +1,7 @@
 //! A `--find-limit` search as text: a table that gets a new line after each trial, and the answer in the last line.
 
 use program::units::short_duration_text;
-use results::search::{LoadUnit, Search, Trial, Verdict};
+use results::search::{LoadUnit, Search, Trial, TrialVerdict};
 use screen::{Line, Tone, Window, sentence};
 
 use super::answer_text::{
@@ -37,7 +37,7 @@ pub fn trial_lines(search: &Search, window: Window) -> Vec<Line> {
 
     let mut text = trial_text(trial) + &target_text(search, trial);
     // A load that does not hold is tried a second time, to confirm the result.
-    if trial.verdict != Verdict::Holds && repeats_earlier_result(trial, earlier) {
+    if trial.verdict != TrialVerdict::Holds && repeats_earlier_result(trial, earlier) {
         text += " (twice)";
     }
     lines.extend(sentence(&numbers, Tone::Plain, &text, window.columns));

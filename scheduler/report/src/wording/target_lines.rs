@@ -3,8 +3,8 @@
 
 use program::units::{clock_text, counted, duration_text};
 use results::{
-    AtLimit, Event, EventKind, Query, SAME_MOMENT_SECONDS, Series, Summary, TargetActivity,
-    Workload,
+    AtLimit, EventKind, Query, SAME_MOMENT_SECONDS, Summary, TargetActivity, UsageSeries, Workload,
+    WorkloadEvent,
 };
 
 use crate::document::shown_count;
@@ -143,7 +143,7 @@ fn event_changes(workload: &Workload) -> Vec<Change> {
 }
 
 /// `was killed for memory at 1:01 and restarted at 1:20`
-pub fn event_text(event: &Event) -> String {
+pub fn event_text(event: &WorkloadEvent) -> String {
     let text = format!("{} at {}", kind_text(event.kind), clock_text(event.second));
     match event.recovered_second {
         Some(second) if event.kind == EventKind::NotReady => {
@@ -211,7 +211,11 @@ pub fn pod_numbers(workload: &Workload) -> Vec<String> {
 }
 
 /// `reached its CPU limit of 100m by 0:37`
-fn limit_change(series: &Series, resource: &str, amount_text: fn(f64) -> String) -> Option<Change> {
+fn limit_change(
+    series: &UsageSeries,
+    resource: &str,
+    amount_text: fn(f64) -> String,
+) -> Option<Change> {
     Some(match series.at_limit()? {
         AtLimit::Reached(reading) => {
             let limit = amount_text(reading.allowance.limit?);

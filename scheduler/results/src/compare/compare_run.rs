@@ -13,7 +13,7 @@ use crate::compare::difference::{ComparedMetric, Difference, EarlierValues, Wors
 use crate::history::Baselines;
 use crate::history::same_plan::is_same_plan;
 use crate::merge::unit::Unit;
-use crate::{Baseline, Demand, Finding, Group, MergedResult, Obstacle, Summary};
+use crate::{Baseline, Demand, Finding, MergedResult, Obstacle, RunnerGroup, Summary};
 use throughput::{Rates, rates_while_sending};
 
 /// If the latency changed by more than this share, but there are only few earlier runs, a note warns that the change
@@ -222,7 +222,7 @@ fn compare_counter(
 
 /// `runs`: this script's part of the earlier runs.
 fn compare_script(
-    script: &Group,
+    script: &RunnerGroup,
     runs: &[&Baseline],
     allowed_change: Option<f64>,
 ) -> Vec<Difference> {
@@ -237,7 +237,7 @@ fn compare_script(
 }
 
 /// As in a threshold: `checks{script:pay}`.
-fn with_script(metric: &str, script: &Group) -> String {
+fn with_script(metric: &str, script: &RunnerGroup) -> String {
     format!("{metric}{{script:{}}}", script.name)
 }
 

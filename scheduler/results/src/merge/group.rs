@@ -9,7 +9,7 @@ use crate::{MergedResult, RunnerRow};
 
 /// The runners of one script, or of one cluster.
 #[derive(Debug, Clone)]
-pub struct Group {
+pub struct RunnerGroup {
     /// The name of the script or the cluster.
     pub name: String,
     /// How many of these runners started.
@@ -19,12 +19,12 @@ pub struct Group {
 }
 
 /// A group for each script. Empty if all runners have the same one.
-pub fn groups_by_script(runners: &[RunnerRow], results: &[RunnerResult]) -> Vec<Group> {
+pub fn groups_by_script(runners: &[RunnerRow], results: &[RunnerResult]) -> Vec<RunnerGroup> {
     groups(runners, results, |runner| runner.script.as_deref())
 }
 
 /// A group for each cluster. Empty if all runners are in one.
-pub fn groups_by_cluster(runners: &[RunnerRow], results: &[RunnerResult]) -> Vec<Group> {
+pub fn groups_by_cluster(runners: &[RunnerRow], results: &[RunnerResult]) -> Vec<RunnerGroup> {
     groups(runners, results, |runner| runner.cluster.as_deref())
 }
 
@@ -36,7 +36,7 @@ fn groups(
     runners: &[RunnerRow],
     results: &[RunnerResult],
     group_name_of: impl Fn(&RunnerRow) -> Option<&str>,
-) -> Vec<Group> {
+) -> Vec<RunnerGroup> {
     let mut runners_by_name: BTreeMap<&str, Vec<&RunnerRow>> = BTreeMap::new();
     for runner in runners {
         if let Some(name) = group_name_of(runner) {
@@ -46,7 +46,7 @@ fn groups(
     let mut groups = Vec::new();
     for (name, members) in runners_by_name {
         let started = members.iter().filter(|runner| runner.has_started);
-        groups.push(Group {
+        groups.push(RunnerGroup {
             name: name.to_owned(),
             started: started.count(),
             merged: MergedResult::new(&results_of(&members, results)),

@@ -6,7 +6,7 @@
 use protocol::LoadPart;
 
 use super::bounds::Bounds;
-use super::{Search, Trial, Verdict, Weakness};
+use super::{Search, Trial, TrialVerdict, Weakness};
 use crate::ExitReason;
 
 /// Why a search ended.
@@ -46,7 +46,7 @@ pub struct Answer {
 pub struct Bound {
     /// In requests/s, iterations/s or VUs, depending on the script.
     pub load: f64,
-    pub verdict: Verdict,
+    pub verdict: TrialVerdict,
 }
 
 impl Search {
@@ -54,7 +54,7 @@ impl Search {
     pub fn best_trial(&self) -> Option<&Trial> {
         let lower_bound = Bounds::of(&self.trials).low;
         // The lower bound may also be a trial that was too small to generate any load, which does not count.
-        lower_bound.filter(|trial| trial.verdict == Verdict::Holds)
+        lower_bound.filter(|trial| trial.verdict == TrialVerdict::Holds)
     }
 
     /// The scenarios that were missing from the highest load that holds, because their share of it was less than a VU.
@@ -115,7 +115,8 @@ impl Search {
     /// The highest load that holds, if the search is complete, and the runners were not what limited it.
     pub fn limit(&self) -> Option<f64> {
         let Answer { holds, fails, .. } = self.answer();
-        let is_conclusive = fails.is_none_or(|fails| matches!(fails.verdict, Verdict::Fails(_)));
+        let is_conclusive =
+            fails.is_none_or(|fails| matches!(fails.verdict, TrialVerdict::Fails(_)));
         let is_complete = self.ending == Some(Ending::Complete);
         Some(holds?.load).filter(|_| is_complete && is_conclusive && !self.holds_unchecked())
     }
@@ -142,7 +143,7 @@ impl Search {
     /// A search passes if it found the limit, or if the full load holds.
     fn reason_of_complete_search(&self) -> ExitReason {
         let answer = self.answer();
-        if let Some(Bound { verdict: Verdict::RunnersTooWeak(_), .. }) = answer.fails {
+        if let Some(Bound { verdict: TrialVerdict::RunnersTooWeak(_), .. }) = answer.fails {
             // The runners reached their limit before the target did.
             return ExitReason::Incomplete;
         }
@@ -162,6 +163,6 @@ impl Search {
 fn would_more_runners_help(failed_trial: &Trial) -> bool {
     matches!(
         failed_trial.verdict,
-        Verdict::RunnersTooWeak(Weakness::Shortage(_) | Weakness::Loss(_))
+        TrialVerdict::RunnersTooWeak(Weakness::Shortage(_) | Weakness::Loss(_))
     )
 }

@@ -8,7 +8,7 @@
 
 use std::cmp::Ordering;
 
-use super::{Trial, Verdict};
+use super::{Trial, TrialVerdict};
 
 /// If the target answers less than this share of the requests, the load was far too much. A hiccup would not
 /// leave so many unanswered.
@@ -58,7 +58,7 @@ fn compare_loads(a: &&Trial, b: &&Trial) -> Ordering {
 
 /// Whether a trial's load is no larger than the limit: it holds, or was too small to give a VU anything to do.
 pub fn is_within_limit(trial: &Trial) -> bool {
-    matches!(trial.verdict, Verdict::Holds | Verdict::NoLoad)
+    matches!(trial.verdict, TrialVerdict::Holds | TrialVerdict::NoLoad)
 }
 
 /// Whether the last of these trials certainly had too much load. Call this only if that trial did not hold.
@@ -99,7 +99,7 @@ fn has_failed_twice(trials: &[Trial]) -> bool {
 
 /// Whether a load failed because of the target, not the runners.
 fn is_due_to_target(trial: &Trial) -> bool {
-    matches!(trial.verdict, Verdict::Fails(_))
+    matches!(trial.verdict, TrialVerdict::Fails(_))
 }
 
 /// The trial with the largest load that holds. It is the best basis for estimating the rates of other trials, because
@@ -114,7 +114,7 @@ pub fn lightest_that_holds(trials: &[Trial]) -> Option<&Trial> {
 }
 
 fn holds(trial: &&Trial) -> bool {
-    trial.verdict == Verdict::Holds
+    trial.verdict == TrialVerdict::Holds
 }
 
 #[cfg(test)]
@@ -122,16 +122,16 @@ mod tests {
     use protocol::LoadPart;
 
     use super::*;
-    use crate::search::Failure;
+    use crate::search::TrialFailure;
     use crate::search::calculated_targets::{answers, trial};
 
     #[test]
     fn a_low_rate_does_not_tell_how_large_others_are() {
         let part = |denominator| LoadPart { numerator: 1, denominator };
         // With a sixteenth of 200 requests per second, k6 sends 20 instead of 12.5.
-        let light = trial(part(16), answers(20.0, 20.0), Verdict::Holds);
-        let larger = trial(part(2), answers(100.0, 20.0), Verdict::Holds);
-        let too_slow = Verdict::Fails(Failure::Hangs);
+        let light = trial(part(16), answers(20.0, 20.0), TrialVerdict::Holds);
+        let larger = trial(part(2), answers(100.0, 20.0), TrialVerdict::Holds);
+        let too_slow = TrialVerdict::Fails(TrialFailure::Hangs);
         for (answered, expected) in [(190.0, false), (120.0, true)] {
             let last = trial(part(1), answers(answered, 900.0), too_slow.clone());
             let trials = [light.clone(), larger.clone(), last];

@@ -5,7 +5,7 @@ use serde_json::Value;
 
 use super::judge::judge_all;
 use super::next::{Step, next_step};
-use super::{Ending, Failure, LoadUnit, Measurements, Search, Trial, Verdict};
+use super::{Ending, LoadUnit, Measurements, Search, Trial, TrialFailure, TrialVerdict};
 
 pub const PRECISION: f64 = 0.05;
 /// The script's full load, in requests per second.
@@ -42,13 +42,15 @@ pub fn search_on(target: Target) -> Search {
         let second = search.trials.len() as f64 * TRIAL;
         let sent_rate = part.share() * WHOLE_LOAD;
         let measured = Measurements { sent_rate, ..target(sent_rate, second) };
-        search.trials.push(trial(part, measured, Verdict::NoLoad));
+        search
+            .trials
+            .push(trial(part, measured, TrialVerdict::NoLoad));
         judge_all(&mut search.trials);
     }
     search
 }
 
-pub fn trial(part: LoadPart, measured: Measurements, verdict: Verdict) -> Trial {
+pub fn trial(part: LoadPart, measured: Measurements, verdict: TrialVerdict) -> Trial {
     Trial {
         number: 1,
         part,
@@ -72,7 +74,7 @@ pub fn answers(rate: f64, p95: f64) -> Measurements {
         has_requests: true,
         median: Some(p95 / 2.0),
         p95: Some(p95),
-        failed_test: has_failed.then(|| Failure::Thresholds(vec![threshold])),
+        failed_test: has_failed.then(|| TrialFailure::Thresholds(vec![threshold])),
         ..Measurements::default()
     }
 }

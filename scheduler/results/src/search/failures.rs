@@ -21,7 +21,7 @@ const NEARLY_NOTHING: f64 = 0.005;
 
 /// Why a load is too much for the target.
 #[derive(Debug, Clone, PartialEq)]
-pub enum Failure {
+pub enum TrialFailure {
     /// These thresholds failed, such as `http_req_duration p(95)<500`.
     Thresholds(Vec<String>),
     /// The thresholds pass overall, but a runner failed on its own: a threshold with abortOnFail stopped it, or its
@@ -67,7 +67,7 @@ pub struct FailedShares {
 
 impl FailedShares {
     /// Finds a share that is too high compared with the `usual` one. `None` if there is none.
-    pub fn failure_due_to_load(&self, usual: &Self) -> Option<Failure> {
+    pub fn failure_due_to_load(&self, usual: &Self) -> Option<TrialFailure> {
         failure_of_kind(Failing::Requests, self.requests, usual.requests)
             .or(failure_of_kind(Failing::Checks, self.checks, usual.checks))
             .or(failure_of_kind(Failing::Iterations, self.iterations, usual.iterations))
@@ -78,7 +78,7 @@ impl FailedShares {
 ///
 /// - `share`: what failed under this load.
 /// - `usual_share`: what fails under any load.
-fn failure_of_kind(kind: Failing, share: f64, usual_share: f64) -> Option<Failure> {
+fn failure_of_kind(kind: Failing, share: f64, usual_share: f64) -> Option<TrialFailure> {
     let has_risen = share > usual_share + SMALL_SHARE;
     let is_share_acceptable = !has_risen && share <= NEARLY_ALL;
     if is_share_acceptable {
@@ -86,7 +86,7 @@ fn failure_of_kind(kind: Failing, share: f64, usual_share: f64) -> Option<Failur
     }
     let is_usual_share_worth_showing = has_risen && usual_share >= NEARLY_NOTHING;
     let usual = is_usual_share_worth_showing.then_some(usual_share);
-    Some(Failure::Share { of: kind, share, usual })
+    Some(TrialFailure::Share { of: kind, share, usual })
 }
 
 /// What fails under any load.
@@ -149,7 +149,7 @@ mod tests {
 
     use super::*;
     use crate::search::calculated_targets::{answers, trial};
-    use crate::search::{Measurements, Verdict};
+    use crate::search::{Measurements, TrialVerdict};
 
     #[test]
     fn only_failures_that_a_light_load_does_not_have_are_due_to_the_load() {
@@ -177,14 +177,18 @@ mod tests {
                     let part = LoadPart { numerator: 1, denominator: *denominator };
                     let failed = FailedShares { requests: *requests, ..FailedShares::default() };
                     let rate = (800.0 * part.share()).max(1.0);
-                    trial(part, Measurements { failed, ..answers(rate, 20.0) }, Verdict::NoLoad)
+                    trial(
+                        part,
+                        Measurements { failed, ..answers(rate, 20.0) },
+                        TrialVerdict::NoLoad,
+                    )
                 })
                 .collect();
             let found = usual_failures(&trials);
             assert_eq!(found.requests, usual, "{failure:?}");
             let last = trials.last().expect("there are some");
             let of = Failing::Requests;
-            let expected = failure.map(|(share, usual)| Failure::Share { of, share, usual });
+            let expected = failure.map(|(share, usual)| TrialFailure::Share { of, share, usual });
             assert_eq!(last.measured.failed.failure_due_to_load(&found), expected);
             assert_eq!(nothing_works(&trials), usual == 1.0);
         }

@@ -5,7 +5,7 @@ use protocol::LoadPart;
 
 use super::bounds::lightest_that_holds;
 use super::failures::usual_failures;
-use super::{FailedShares, Failure, Measurements, Trial, Verdict, Weakness};
+use super::{FailedShares, Measurements, Trial, TrialFailure, TrialVerdict, Weakness};
 
 /// This share of the iterations may be dropped, or hang.
 const MAX_DROPPED_SHARE: f64 = 0.001;
@@ -53,7 +53,7 @@ fn add_missed_minimums(trials: &mut [Trial]) {
             }
         }
         if measured.failed_test.is_none() && !missed.is_empty() {
-            measured.failed_test = Some(Failure::Thresholds(missed));
+            measured.failed_test = Some(TrialFailure::Thresholds(missed));
         }
     }
 }
@@ -64,10 +64,10 @@ fn judge(
     measured: &Measurements,
     light: Option<&Measurements>,
     usual_failures: &FailedShares,
-) -> Verdict {
+) -> TrialVerdict {
     // Part of the load was missing, so the trial shows nothing about the target.
     if let Some(missing_runner) = &measured.missing_runner {
-        return Verdict::RunnersTooWeak(Weakness::Loss(missing_runner.clone()));
+        return TrialVerdict::RunnersTooWeak(Weakness::Loss(missing_runner.clone()));
     }
     let has_used_all_vus = measured.left_out_share > MAX_DROPPED_SHARE;
     let has_dropped_iterations =
@@ -78,14 +78,14 @@ fn judge(
         let has_vus = measured.users > 0.0;
         let got_no_response = measured.interrupted_share > 0.0 && !measured.has_responses;
         if (light_load_had_iterations && has_vus) || got_no_response {
-            return Verdict::Fails(Failure::Hangs);
+            return TrialVerdict::Fails(TrialFailure::Hangs);
         }
         // A script may fail the test before its first iteration ends, as with `exec.test.abort()`. That shows that it
         // ran, so it counts as load even without requests.
-        let has_runner_failed_test = matches!(measured.failed_test, Some(Failure::Runners(_)));
+        let has_runner_failed_test = matches!(measured.failed_test, Some(TrialFailure::Runners(_)));
         let has_generated_load = measured.has_responses || has_runner_failed_test;
         if !has_generated_load {
-            return Verdict::NoLoad;
+            return TrialVerdict::NoLoad;
         }
         // The iterations are longer than the trial, so evaluate it by its requests.
     }
@@ -95,44 +95,44 @@ fn judge(
         .or(unfinished_work(measured, light.unwrap_or(measured)));
     if failure.is_none() && !has_dropped_iterations {
         // The load holds even if the runners were short of resources, because that only makes the target look worse.
-        return Verdict::Holds;
+        return TrialVerdict::Holds;
     }
     // Check for a shortage before blaming the target, because it may be the cause of any failure.
     if let Some(shortage) = measured.shortage {
-        return Verdict::RunnersTooWeak(Weakness::Shortage(shortage));
+        return TrialVerdict::RunnersTooWeak(Weakness::Shortage(shortage));
     }
     if let Some(failure) = failure {
-        return Verdict::Fails(failure);
+        return TrialVerdict::Fails(failure);
     }
     if !has_used_all_vus {
-        return Verdict::RunnersTooWeak(Weakness::PreAllocatedVus);
+        return TrialVerdict::RunnersTooWeak(Weakness::PreAllocatedVus);
     }
     // The only problem left is that k6 dropped iterations, because no VU was free. If responses are as fast as under a
     // light load, the script has too few VUs. Otherwise, or if no load has held yet, the target counts as the cause.
     if let Some(light) = light
         && !is_slower(measured, light)
     {
-        return Verdict::RunnersTooWeak(Weakness::Vus);
+        return TrialVerdict::RunnersTooWeak(Weakness::Vus);
     }
-    Verdict::Fails(Failure::LeftOut(measured.left_out_share))
+    TrialVerdict::Fails(TrialFailure::LeftOut(measured.left_out_share))
 }
 
 /// Finds waits that no threshold on `http_req_duration` notices, because they leave no sample, or are in another metric.
-fn unfinished_work(measured: &Measurements, light: &Measurements) -> Option<Failure> {
+fn unfinished_work(measured: &Measurements, light: &Measurements) -> Option<TrialFailure> {
     let have_interruptions_risen =
         measured.interrupted_share > light.interrupted_share + MAX_RISE_OF_INTERRUPTIONS;
     if measured.stuck_share > MAX_DROPPED_SHARE || have_interruptions_risen {
-        return Some(Failure::Interrupted(measured.interrupted_share));
+        return Some(TrialFailure::Interrupted(measured.interrupted_share));
     }
     let long_wait = f64::max(LONG_WAIT_SHARE * measured.planned_seconds, 1.0);
     if measured.connection_wait > 1e3 * long_wait {
-        return Some(Failure::SlowConnections(measured.connection_wait));
+        return Some(TrialFailure::SlowConnections(measured.connection_wait));
     }
     // The last iterations always end late, and with random think times by more or less. A backlog slows most of them.
     let has_ended_late = measured.overrun > light.overrun + long_wait;
     let has_backlog =
         has_ended_late && has_latency_risen(measured.median_iteration, light.median_iteration);
-    has_backlog.then_some(Failure::Backlog(measured.overrun))
+    has_backlog.then_some(TrialFailure::Backlog(measured.overrun))
 }
 
 /// Whether responses took clearly longer than under a light load.
@@ -169,57 +169,63 @@ mod tests {
             p95: Some(30.0),
             ..Measurements::default()
         };
-        let threshold = Failure::Thresholds(vec!["http_req_duration p(95)<200".to_owned()]);
+        let threshold = TrialFailure::Thresholds(vec!["http_req_duration p(95)<200".to_owned()]);
         let too_slow = Measurements { failed_test: Some(threshold.clone()), ..fine.clone() };
         let left_out = Measurements { left_out_share: 0.25, ..fine.clone() };
         let shortage = Some(Shortage::NoCpuLeft);
         let loss = MissingRunner::NotStarted { started: 1, wanted: 2 };
-        let too_weak = Verdict::RunnersTooWeak(Weakness::Shortage(Shortage::NoCpuLeft));
-        let no_free_vu = Failure::LeftOut(0.25);
+        let too_weak = TrialVerdict::RunnersTooWeak(Weakness::Shortage(Shortage::NoCpuLeft));
+        let no_free_vu = TrialFailure::LeftOut(0.25);
         let usual = FailedShares::default();
         let refused = FailedShares { requests: 0.5, ..usual };
-        let half_refused = Failure::Share { of: Failing::Requests, share: 0.5, usual: None };
+        let half_refused = TrialFailure::Share { of: Failing::Requests, share: 0.5, usual: None };
         for (measured, expected) in [
-            (fine.clone(), Verdict::Holds),
-            (Measurements { failed: refused, ..fine.clone() }, Verdict::Fails(half_refused)),
+            (fine.clone(), TrialVerdict::Holds),
+            (
+                Measurements { failed: refused, ..fine.clone() },
+                TrialVerdict::Fails(half_refused),
+            ),
             (
                 Measurements { failed: refused, ..too_slow.clone() },
-                Verdict::Fails(threshold.clone()),
+                TrialVerdict::Fails(threshold.clone()),
             ),
-            (Measurements { shortage, ..fine.clone() }, Verdict::Holds),
-            (Measurements { left_out_share: 0.0005, ..fine.clone() }, Verdict::Holds),
-            (Measurements { share_lost_to_new_vus: 0.05, ..fine.clone() }, Verdict::Holds),
+            (Measurements { shortage, ..fine.clone() }, TrialVerdict::Holds),
+            (Measurements { left_out_share: 0.0005, ..fine.clone() }, TrialVerdict::Holds),
+            (
+                Measurements { share_lost_to_new_vus: 0.05, ..fine.clone() },
+                TrialVerdict::Holds,
+            ),
             (
                 Measurements { share_lost_to_new_vus: 0.5, ..fine.clone() },
-                Verdict::RunnersTooWeak(Weakness::PreAllocatedVus),
+                TrialVerdict::RunnersTooWeak(Weakness::PreAllocatedVus),
             ),
-            (too_slow.clone(), Verdict::Fails(threshold.clone())),
+            (too_slow.clone(), TrialVerdict::Fails(threshold.clone())),
             (Measurements { shortage, ..too_slow.clone() }, too_weak.clone()),
             // Other programs used the CPUs.
             (
                 Measurements { had_busy_neighbours: true, ..too_slow.clone() },
-                Verdict::Fails(threshold),
+                TrialVerdict::Fails(threshold),
             ),
             (
                 Measurements { missing_runner: Some(loss.clone()), ..too_slow },
-                Verdict::RunnersTooWeak(Weakness::Loss(loss)),
+                TrialVerdict::RunnersTooWeak(Weakness::Loss(loss)),
             ),
             // All VUs are active, although responses are as fast as ever.
-            (left_out.clone(), Verdict::RunnersTooWeak(Weakness::Vus)),
+            (left_out.clone(), TrialVerdict::RunnersTooWeak(Weakness::Vus)),
             (
                 Measurements { p95: Some(400.0), ..left_out.clone() },
-                Verdict::Fails(no_free_vu.clone()),
+                TrialVerdict::Fails(no_free_vu.clone()),
             ),
             (Measurements { shortage, ..left_out.clone() }, too_weak.clone()),
-            (Measurements::default(), Verdict::NoLoad),
+            (Measurements::default(), TrialVerdict::NoLoad),
             (
                 Measurements { users: 8.0, ..Measurements::default() },
-                Verdict::Fails(Failure::Hangs),
+                TrialVerdict::Fails(TrialFailure::Hangs),
             ),
         ] {
             assert_eq!(judge(&measured, Some(&fine), &usual), expected, "{measured:?}");
         }
-        assert_eq!(judge(&left_out, None, &usual), Verdict::Fails(no_free_vu));
+        assert_eq!(judge(&left_out, None, &usual), TrialVerdict::Fails(no_free_vu));
     }
 
     #[test]
@@ -239,18 +245,20 @@ mod tests {
                 judged.push(trial(
                     LoadPart { numerator: 1, denominator },
                     measured,
-                    Verdict::NoLoad,
+                    TrialVerdict::NoLoad,
                 ));
             }
             judge_all(&mut judged);
-            let holds = judged.iter().map(|trial| trial.verdict == Verdict::Holds);
+            let holds = judged
+                .iter()
+                .map(|trial| trial.verdict == TrialVerdict::Holds);
             assert_eq!(Vec::from_iter(holds), expected, "{trials:?}");
         }
     }
 
     #[test]
     fn a_load_that_is_not_served_in_time_does_not_hold() {
-        use Failure::{Backlog, Interrupted, SlowConnections};
+        use TrialFailure::{Backlog, Interrupted, SlowConnections};
         let quick = Measurements {
             planned_seconds: 20.0,
             median_iteration: Some(100.0),
@@ -286,12 +294,12 @@ mod tests {
     #[test]
     fn iterations_that_are_longer_than_a_trial_are_judged_by_their_requests() {
         let fine = Measurements { users: 8.0, has_responses: true, ..Measurements::default() };
-        let threshold = Failure::Thresholds(vec!["http_req_duration p(95)<200".to_owned()]);
+        let threshold = TrialFailure::Thresholds(vec!["http_req_duration p(95)<200".to_owned()]);
         let too_slow = Measurements { failed_test: Some(threshold.clone()), ..fine.clone() };
         let usual = FailedShares::default();
         for light in [None, Some(&fine)] {
-            assert_eq!(judge(&fine, light, &usual), Verdict::Holds);
-            assert_eq!(judge(&too_slow, light, &usual), Verdict::Fails(threshold.clone()));
+            assert_eq!(judge(&fine, light, &usual), TrialVerdict::Holds);
+            assert_eq!(judge(&too_slow, light, &usual), TrialVerdict::Fails(threshold.clone()));
         }
     }
 }

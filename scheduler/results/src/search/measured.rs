@@ -3,7 +3,7 @@
 use protocol::measurements::{Scenario, peak_rate};
 use protocol::{Attempts, ExitMeaning, Kind, Protocol, RunnerName, Shortage, exit};
 
-use super::failures::{FailedShares, Failure};
+use super::failures::{FailedShares, TrialFailure};
 use crate::merge::scenario_rows::idle_scenarios;
 use crate::{
     EventKind, Finding, MeasuredByRunner, RunnerFinding, RunnerRow, Summary, TargetActivity,
@@ -36,7 +36,7 @@ pub struct Measurements {
     /// The 95th percentile of the same durations.
     pub p95: Option<f64>,
     /// Why the test failed according to its thresholds or the script itself. `None` if it passed.
-    pub failed_test: Option<Failure>,
+    pub failed_test: Option<TrialFailure>,
     /// The failed thresholds that `failed_test` leaves out, because a part of the load cannot be expected to reach them.
     pub missed_minimums: Vec<Minimum>,
     /// The scenarios that did not run, although others did.
@@ -294,7 +294,7 @@ fn served(scenario: &Scenario, has_requests: bool) -> f64 {
 
 /// Why the test failed: the thresholds that failed because of the target, or else runners that were stopped by a
 /// threshold or whose script marked the test as failed. `None` if there are neither.
-fn failed_test(summary: &Summary) -> Option<Failure> {
+fn failed_test(summary: &Summary) -> Option<TrialFailure> {
     let mut failed = Vec::new();
     for threshold in &summary.thresholds {
         if threshold.has_failed() && !needs_full_load(summary, threshold) {
@@ -302,7 +302,7 @@ fn failed_test(summary: &Summary) -> Option<Failure> {
         }
     }
     if !failed.is_empty() {
-        return Some(Failure::Thresholds(failed));
+        return Some(TrialFailure::Thresholds(failed));
     }
     // The thresholds pass over all runners together, but the test may have failed in a single runner. Any other
     // problem, such as a late start, says nothing about the target.
@@ -314,7 +314,7 @@ fn failed_test(summary: &Summary) -> Option<Failure> {
             failed_runners.push((runner.clone(), finding.clone()));
         }
     }
-    (!failed_runners.is_empty()).then_some(Failure::Runners(failed_runners))
+    (!failed_runners.is_empty()).then_some(TrialFailure::Runners(failed_runners))
 }
 
 fn missed_minimums(summary: &Summary) -> Vec<Minimum> {

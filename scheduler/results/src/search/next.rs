@@ -10,7 +10,7 @@ use protocol::LoadPart;
 
 use super::bounds::{Bounds, is_last_above_limit, is_within_limit};
 use super::failures::nothing_works;
-use super::{LoadUnit, Search, Trial, Verdict};
+use super::{LoadUnit, Search, Trial, TrialVerdict};
 
 /// The part of the load that a search begins with.
 const FIRST_SHARE: f64 = 1.0 / 16.0;
@@ -125,7 +125,7 @@ fn confirm_bounds(trials: &[Trial], low: &Trial, high: &Trial) -> Step {
     }
     let was_low_tried_last = trials.last().is_some_and(|last| last.part == low.part);
     // If the load was too small to give any VU something to do, there is nothing to confirm.
-    let was_too_small = low.verdict == Verdict::NoLoad;
+    let was_too_small = low.verdict == TrialVerdict::NoLoad;
     if was_low_tried_last || was_too_small {
         Step::Stop
     } else {
@@ -185,7 +185,7 @@ mod tests {
 
     use super::*;
     use crate::search::calculated_targets::{PRECISION, Target, answers, search_on, trial};
-    use crate::search::{Failure, Measurements, Weakness};
+    use crate::search::{Measurements, TrialFailure, Weakness};
 
     /// Answers this many requests per second. With more, a queue grows for 10 s.
     fn queue(load: f64, capacity: f64) -> Measurements {
@@ -300,7 +300,7 @@ mod tests {
         for (most_vus, measured) in [(Some(4), too_slow), (None, one_iteration)] {
             let mut search = Search { most_vus, trials: Vec::new(), ..search_on(takes_nothing) };
             while let Step::Try(part) | Step::TryAgain(part) = next_step(&search, PRECISION) {
-                let verdict = Verdict::Fails(Failure::Hangs);
+                let verdict = TrialVerdict::Fails(TrialFailure::Hangs);
                 search.trials.push(trial(part, measured.clone(), verdict));
             }
             assert_eq!(search.trials.len(), 2, "{most_vus:?}");
@@ -317,8 +317,11 @@ mod tests {
                 while let Step::Try(part) | Step::TryAgain(part) = next_step(&search, PRECISION) {
                     let users = (12 * part.numerator / part.denominator) as f64;
                     let holds = users <= f64::from(most_that_hold);
-                    let verdict =
-                        if holds { Verdict::Holds } else { Verdict::Fails(Failure::Hangs) };
+                    let verdict = if holds {
+                        TrialVerdict::Holds
+                    } else {
+                        TrialVerdict::Fails(TrialFailure::Hangs)
+                    };
                     let measured = Measurements { users, ..answers(users, 20.0) };
                     search.trials.push(trial(part, measured, verdict));
                 }
@@ -344,7 +347,7 @@ mod tests {
         let answer = search_on(weak_runners).answer();
         let fails = answer.fails.expect("there is an upper bound");
         let weakness = Weakness::Shortage(Shortage::NoCpuLeft);
-        assert_eq!(fails.verdict, Verdict::RunnersTooWeak(weakness));
+        assert_eq!(fails.verdict, TrialVerdict::RunnersTooWeak(weakness));
         // Two of them send about 185 of 800 requests per second.
         assert_eq!(answer.runners_needed, Some(9));
     }

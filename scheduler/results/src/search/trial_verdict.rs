@@ -2,15 +2,15 @@
 
 use protocol::Shortage;
 
-use super::{Failure, MissingRunner};
+use super::{MissingRunner, TrialFailure};
 
 /// What a trial shows about its load.
 #[derive(Debug, Clone, PartialEq)]
-pub enum Verdict {
+pub enum TrialVerdict {
     /// The target sustains the load.
     Holds,
     /// The target was too slow, or responded with errors.
-    Fails(Failure),
+    Fails(TrialFailure),
     /// The runners could not generate or measure this load. That says nothing about the target.
     RunnersTooWeak(Weakness),
     /// The trial used such a small part of the script's load that no VU had anything to do.

@@ -17,7 +17,7 @@ const IDLE_SECONDS: i64 = 30;
 
 /// Times are in seconds after the start of the test.
 #[derive(Debug, Clone, Default)]
-pub struct Series {
+pub struct UsageSeries {
     /// Each pod's readings during the test, and the last one before it.
     pub by_pod: BTreeMap<String, Vec<Reading>>,
 }
@@ -45,7 +45,7 @@ impl Reading {
     }
 }
 
-impl Series {
+impl UsageSeries {
     /// Adds a pod's readings. Their times and `test` are in Unix time.
     pub fn add(&mut self, pod: &str, readings: &[Reading], test: &Range<i64>) {
         let last_before = readings.iter().rfind(|reading| reading.to <= test.start);

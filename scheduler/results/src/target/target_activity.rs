@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 
 use crate::target::target_notes::{are_all_events_known, target_notes};
-use crate::{ObservedPods, Reading, Recording, Series, TargetNote, Workload};
+use crate::{ObservedPods, Reading, Recording, TargetNote, UsageSeries, Workload};
 
 #[derive(Debug, Default)]
 pub struct TargetActivity {
@@ -26,7 +26,7 @@ pub struct Query {
     /// With several clusters, the cluster's name comes first.
     pub text: String,
     /// Each time series with its labels. The one with the highest value comes first.
-    pub series: Vec<(String, Series)>,
+    pub series: Vec<(String, UsageSeries)>,
 }
 
 impl TargetActivity {
@@ -73,7 +73,7 @@ impl Query {
     pub fn new(text: String, answer: Vec<(String, Vec<Reading>)>, test: &Range<i64>) -> Self {
         let mut all = Vec::new();
         for (labels, readings) in answer {
-            let mut series = Series::default();
+            let mut series = UsageSeries::default();
             series.add(&labels, &readings, test);
             if let Some(peak) = series.peak() {
                 all.push((peak.value, labels, series));

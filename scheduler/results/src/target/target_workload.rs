@@ -6,7 +6,8 @@ use std::iter::once;
 use std::ops::Range;
 
 use crate::{
-    EventKind, PodEvent, PodHistory, PodId, PodRecord, SAME_MOMENT_SECONDS, Series, UsageRecord,
+    EventKind, PodEvent, PodHistory, PodId, PodRecord, SAME_MOMENT_SECONDS, UsageRecord,
+    UsageSeries,
 };
 
 /// A container is crash-looping after this many restarts, for as long as it never runs for `CRASH_LOOP_SECONDS`.
@@ -23,13 +24,13 @@ pub struct Workload {
     /// Empty for a container.
     pub pods: PodHistory,
     /// In cores.
-    pub cpu: Series,
+    pub cpu: UsageSeries,
     /// In bytes.
-    pub memory: Series,
+    pub memory: UsageSeries,
     /// The share of the kernel's scheduling periods in which it was throttled.
-    pub throttling: Series,
+    pub throttling: UsageSeries,
     /// Sorted by time, without those of a crash loop that began before the test.
-    pub events: Vec<Event>,
+    pub events: Vec<WorkloadEvent>,
     /// How often containers stopped during the test, including those in `containers` and those in a crash loop.
     pub restarts: usize,
     /// If it was crash-looping before the test, how often it had been restarted by then.
@@ -39,7 +40,7 @@ pub struct Workload {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Event {
+pub struct WorkloadEvent {
     /// Negative if a pod became unready before the test, and still was at the start.
     pub second: i64,
     pub kind: EventKind,
@@ -74,7 +75,7 @@ impl Workload {
     }
 
     /// The events during the test, without those that only show scaling or redeploying.
-    pub fn unexplained_events(&self) -> Vec<&Event> {
+    pub fn unexplained_events(&self) -> Vec<&WorkloadEvent> {
         let explains_removals = self.pods.redeployed.is_some() || self.pods.counts.len() > 1;
         let mut events = Vec::from_iter(self.events.iter().filter(|event| event.second >= 0));
         events.retain(|event| match event.kind {
@@ -120,7 +121,7 @@ impl Workload {
             };
             if is_shown {
                 let events = &mut self.part(&event.container).events;
-                events.push(Event {
+                events.push(WorkloadEvent {
                     second: event.at - test.start,
                     kind: event.kind,
                     pod: pod_name.to_owned(),

@@ -10,7 +10,7 @@ use crate::job_objects;
 use crate::job_objects::PodContainer;
 
 /// A stage, and the container that runs it.
-pub struct Stage<'a> {
+pub struct StageContainer<'a> {
     pub name: StageName,
     pub container: PodContainer<'a>,
 }
@@ -21,12 +21,12 @@ pub struct Stage<'a> {
 pub fn find_stages<'a>(
     containers: Vec<PodContainer<'a>>,
     named_by_user: &[(StageName, String)],
-) -> Result<Vec<Stage<'a>>, Error> {
+) -> Result<Vec<StageContainer<'a>>, Error> {
     let mut stages = Vec::new();
     let mut unassigned_containers = Vec::new();
     for container in containers {
         if let Some(name) = stage_of(&container, named_by_user) {
-            stages.push(Stage { name, container });
+            stages.push(StageContainer { name, container });
         } else if !container.is_init {
             unassigned_containers.push(container);
         }
@@ -36,7 +36,7 @@ pub fn find_stages<'a>(
     let has_main_stage = stages.iter().any(|stage| !stage.container.is_init);
     if !has_main_stage && unassigned_containers.len() == 1 {
         let container = unassigned_containers.remove(0);
-        stages.push(Stage { name: StageName::main(), container });
+        stages.push(StageContainer { name: StageName::main(), container });
     }
     if stages.is_empty() {
         return Err(Error::Usage(
@@ -48,7 +48,7 @@ pub fn find_stages<'a>(
 }
 
 /// Warns of containers that run k6 but are not stages, for example if the user chose one of two with `--stage`.
-pub fn warn_of_other_tests(job: &Job, stages: &[Stage]) {
+pub fn warn_of_other_tests(job: &Job, stages: &[StageContainer]) {
     for container in job_objects::containers_of_job(job) {
         let name = &container.spec.name;
         let is_stage = stages

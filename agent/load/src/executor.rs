@@ -5,7 +5,7 @@ use serde::{Deserialize, Deserializer};
 use serde_json::Value;
 
 /// k6's default for `gracefulStop`.
-pub(super) const DEFAULT_GRACE: Seconds = Seconds(30.0);
+pub(crate) const DEFAULT_GRACE: Seconds = Seconds(30.0);
 const DEFAULT_MAX_DURATION: Seconds = Seconds(600.0);
 const DEFAULT_TIME_UNIT: Seconds = Seconds(1.0);
 /// A number of iterations that is this close to a whole number differs from it only by a rounding error.
@@ -18,7 +18,7 @@ const ROUNDING_ERROR: f64 = 1e-6;
     rename_all = "kebab-case",
     rename_all_fields = "camelCase"
 )]
-pub(super) enum Executor {
+pub(crate) enum Executor {
     SharedIterations {
         vus: Option<u64>,
         iterations: Option<u64>,
@@ -36,7 +36,7 @@ pub(super) enum Executor {
     RampingVus {
         #[serde(rename = "startVUs")]
         start_vus: Option<u64>,
-        stages: Vec<Stage>,
+        stages: Vec<RampStage>,
     },
     ConstantArrivalRate {
         rate: u64,
@@ -48,7 +48,7 @@ pub(super) enum Executor {
     RampingArrivalRate {
         start_rate: Option<u64>,
         time_unit: Option<Seconds>,
-        stages: Vec<Stage>,
+        stages: Vec<RampStage>,
         #[serde(flatten)]
         pool: VuPool,
     },
@@ -65,14 +65,14 @@ pub(super) enum Executor {
 }
 
 #[derive(Debug, Clone, Deserialize)]
-pub(super) struct Stage {
+pub(crate) struct RampStage {
     duration: Option<Seconds>,
     target: Option<u64>,
 }
 
 /// The VUs of an arrival rate.
 #[derive(Debug, Clone, Copy, Deserialize)]
-pub(super) struct VuPool {
+pub(crate) struct VuPool {
     #[serde(rename = "preAllocatedVUs")]
     pre_allocated: Option<u64>,
     #[serde(rename = "maxVUs")]
@@ -80,11 +80,11 @@ pub(super) struct VuPool {
 }
 
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Seconds(pub f64);
+pub(crate) struct Seconds(pub f64);
 
 /// How many iterations a scenario plans.
 #[derive(Debug, Clone, Copy, PartialEq)]
-pub(super) struct PlannedIterations {
+pub(crate) struct PlannedIterations {
     pub count: f64,
     /// Whether the last one is due just when the time is over. It is chance whether k6 starts it.
     pub is_last_due_at_end: bool,
@@ -124,7 +124,7 @@ impl Executor {
                 Some(duration.0)
             }
             Self::RampingVus { stages, .. } | Self::RampingArrivalRate { stages, .. } => {
-                Some(stages.iter().map(Stage::seconds).sum())
+                Some(stages.iter().map(RampStage::seconds).sum())
             }
             Self::ExternallyControlled { duration, .. } => (duration.0 > 0.0).then_some(duration.0),
             Self::SharedIterations { .. } | Self::PerVuIterations { .. } | Self::Unknown => None,
@@ -256,13 +256,13 @@ impl Executor {
     }
 }
 
-impl Stage {
+impl RampStage {
     fn seconds(&self) -> f64 {
         self.duration.map_or(0.0, |duration| duration.0)
     }
 }
 
-fn peak_within(start: u64, stages: &[Stage], mut seconds_left: f64) -> f64 {
+fn peak_within(start: u64, stages: &[RampStage], mut seconds_left: f64) -> f64 {
     let mut level = start as f64;
     let mut peak = level;
     for stage in stages {
@@ -277,7 +277,7 @@ fn peak_within(start: u64, stages: &[Stage], mut seconds_left: f64) -> f64 {
     peak
 }
 
-fn average_of_peak(start: u64, stages: &[Stage]) -> f64 {
+fn average_of_peak(start: u64, stages: &[RampStage]) -> f64 {
     let mut level = start as f64;
     let mut area = 0.0;
     let mut seconds = 0.0;
@@ -291,7 +291,7 @@ fn average_of_peak(start: u64, stages: &[Stage]) -> f64 {
     if area_at_peak > 0.0 { area / area_at_peak } else { 1.0 }
 }
 
-fn highest_target(stages: &[Stage]) -> Option<u64> {
+fn highest_target(stages: &[RampStage]) -> Option<u64> {
     stages.iter().filter_map(|stage| stage.target).max()
 }
 

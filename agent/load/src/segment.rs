@@ -6,7 +6,7 @@ const ROUNDING_ERROR: f64 = 1e-9;
 
 /// The segment that the user set, among those that share the rest of the load.
 #[derive(Debug, Clone)]
-pub(super) struct Segment {
+pub(crate) struct Segment {
     /// The lengths of all segments, which add up to 1.
     lengths: Vec<f64>,
     /// The position of the user's segment.

@@ -2,21 +2,12 @@
 
 use std::time::Duration;
 
-use serde::{Deserialize, Serialize};
+use protocol::RampFoot;
 
-use super::{ScenarioLoad, ScriptLoad};
+use crate::{ScenarioLoad, ScriptLoad};
 
 /// From this share of its peak on, a ramp has warmed the target up as the user meant it to.
 const NEAR_PEAK: f64 = 0.9;
-
-/// How far a ramp gets before it is stopped. Both numbers are VUs, or for a rate, iterations per minute.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
-pub struct RampFoot {
-    pub reached: u64,
-    pub peak: u64,
-    pub is_rate: bool,
-}
 
 impl ScriptLoad {
     /// The ramp that stays furthest below its peak within this time. None if all come close to theirs.

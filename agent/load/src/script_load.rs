@@ -3,11 +3,12 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use protocol::vus_in_part;
 use serde::Deserialize;
 use serde_json::Value;
 
-use super::executor::{DEFAULT_GRACE, Executor, Seconds, Stage};
-use super::segment::Segment;
+use crate::executor::{DEFAULT_GRACE, Executor, RampStage, Seconds};
+use crate::segment::Segment;
 
 /// The name of the scenario of a script without `scenarios`.
 const DEFAULT_SCENARIO: &str = "default";
@@ -32,7 +33,7 @@ pub struct ScenarioLoad {
     /// Whether the test's own tag `scenario` has its name. The samples of setup() and teardown() then have it too.
     pub is_named_by_test_tag: bool,
     graceful_stop_seconds: f64,
-    pub(super) executor: Executor,
+    pub(crate) executor: Executor,
 }
 
 #[derive(Deserialize)]
@@ -42,7 +43,7 @@ struct LoadOptions {
     vus: Option<u64>,
     iterations: Option<u64>,
     duration: Option<Seconds>,
-    stages: Option<Vec<Stage>>,
+    stages: Option<Vec<RampStage>>,
     execution_segment: Option<String>,
     execution_segment_sequence: Option<String>,
 }
@@ -159,7 +160,7 @@ impl ScriptLoad {
     }
 
     /// The part of the load that the option `executionSegment` makes k6 generate.
-    pub(super) fn users_segment(&self) -> Option<Segment> {
+    pub(crate) fn users_segment(&self) -> Option<Segment> {
         Segment::parse(self.segment.as_ref()?, self.segment_sequence.as_deref())
     }
 }
@@ -230,17 +231,6 @@ impl ScenarioLoad {
     pub fn share_in_part(&self, part: f64) -> f64 {
         let all_vus = self.most_vus() as f64;
         vus_in_part(all_vus, part) / all_vus
-    }
-}
-
-/// How many of these VUs k6 gives to an execution segment of this size, if one other segment has the rest.
-pub fn vus_in_part(all_vus: f64, part: f64) -> f64 {
-    // The larger segment gets the first VU, and the others are dealt out evenly. The margin covers rounding errors.
-    let share_of_other_vus = (all_vus - 1.0) * part;
-    if part >= 0.5 {
-        1.0 + (share_of_other_vus + 1e-9).floor()
-    } else {
-        (share_of_other_vus - 1e-9).ceil().abs()
     }
 }
 
