@@ -13,6 +13,7 @@ mod request;
 mod request_sums;
 mod sample_meaning;
 mod scenario_counts;
+mod scenario_event;
 mod selection;
 mod series_count;
 mod stuck_iterations;
@@ -32,8 +33,9 @@ pub use over_time::{OverTime, RECENT_SECONDS};
 use request::Request;
 use request_sums::Requests;
 use sample_meaning::Meaning;
+use scenario_counts::ScenarioCounts;
 pub use scenario_counts::{SampleSource, TestTime};
-use scenario_counts::{ScenarioCounts, ScenarioEvent};
+use scenario_event::ScenarioEvent;
 pub use selection::{Selection, Tags};
 use series_count::SeriesCount;
 

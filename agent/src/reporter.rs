@@ -10,7 +10,8 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use program::warn_once;
-use protocol::store::retry::{Patience, with_jitter};
+use protocol::store::jitter::with_jitter;
+use protocol::store::retry::Patience;
 use protocol::{
     Phase, Plan, Published, RENEW_EVERY, Report, Start, Store, StoreError,
     report_interval_during_load,

@@ -7,6 +7,7 @@
 //! - A report is a runner's status report to the scheduler.
 
 pub mod directory;
+pub mod jitter;
 pub mod kubernetes;
 mod messages;
 pub mod retry;
@@ -149,7 +150,7 @@ impl Store {
             if !reader.has_plan() {
                 return error;
             }
-            tokio::time::sleep(retry::with_jitter(READ_AGAIN_AFTER)).await;
+            tokio::time::sleep(jitter::with_jitter(READ_AGAIN_AFTER)).await;
         }
     }
 

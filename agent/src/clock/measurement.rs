@@ -8,18 +8,14 @@ use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use chrono::{DateTime, TimeDelta, Utc};
-use nix::time::{ClockId, clock_gettime};
+use nix::time::ClockId;
 
 use super::error_parts::{ErrorPart, ErrorParts};
-use super::steady::steady_now;
+use super::steady::{read_clock, read_with_machine_time, steady_now};
 
 /// How much too fast or too slow the raw clock can run, in parts per million. This is the largest drift that Linux is
 /// designed to correct (`MAXFREQ`).
 const DRIFT_PPM: i32 = 500;
-/// Two clock readings count as simultaneous if they are at most this far apart. Usually they are 0.1 µs apart.
-const SAME_MOMENT: TimeDelta = TimeDelta::microseconds(5);
-/// How many times to try for simultaneous readings. An emulated processor is too slow to ever get them.
-const MAX_ATTEMPTS: usize = 10;
 
 /// What time it was in UTC when the raw clock was at zero: the earliest and the latest possible time.
 pub type ZeroTime = RangeInclusive<DateTime<Utc>>;
@@ -188,27 +184,6 @@ pub fn raw_now() -> TimeDelta {
 /// What the raw clock and this machine's own clock show at the same moment.
 pub fn read_both_clocks() -> (TimeDelta, DateTime<Utc>) {
     read_with_machine_time(ClockId::CLOCK_MONOTONIC_RAW)
-}
-
-/// What `clock` and this machine's own clock show at the same moment.
-pub fn read_with_machine_time(clock: ClockId) -> (TimeDelta, DateTime<Utc>) {
-    let mut attempts = 1;
-    loop {
-        let reading = read_clock(clock);
-        // Avoid `Utc::now`, because it panics if the clock is set to a time before 1970.
-        let machine_time = DateTime::UNIX_EPOCH + read_clock(ClockId::CLOCK_REALTIME);
-        // If the thread was interrupted between the two readings, they are not from the same moment.
-        let was_interrupted = read_clock(clock) - reading > SAME_MOMENT;
-        if !was_interrupted || attempts == MAX_ATTEMPTS {
-            return (reading, machine_time);
-        }
-        attempts += 1;
-    }
-}
-
-pub fn read_clock(clock: ClockId) -> TimeDelta {
-    let time = clock_gettime(clock).expect("Linux has this clock");
-    TimeDelta::seconds(time.tv_sec()) + TimeDelta::nanoseconds(time.tv_nsec())
 }
 
 #[cfg(test)]

@@ -17,7 +17,7 @@ use serde_json::Value;
 use super::named_files::value_with_name;
 use super::script::script_facts::is_older_than;
 use super::script::script_thresholds::selections;
-use crate::agent_options::{RunOptions, Setup, Variables};
+use crate::agent_options::{RunOptions, Setup};
 
 /// The part of the script's load that a runner generates, if not all of it.
 ///
@@ -92,17 +92,6 @@ pub struct AddedArguments<'a> {
     /// The runner's name, if it must be added to the names of k6's output files so that runners do not overwrite each
     /// other's files.
     pub name_in_files: Option<&'a str>,
-}
-
-/// Returns a command whose script can read the agent's `variables`. They usually reach it through the environment. If
-/// the user hides that with `--include-system-env-vars=false`, they are added as `--env` flags.
-pub fn with_variables(k6: &K6Command, variables: &Variables) -> K6Command {
-    let sees_environment = k6.switch("include-system-env-vars") != Some(false);
-    if sees_environment {
-        k6.clone()
-    } else {
-        k6.clone().with_env_flags(variables)
-    }
 }
 
 impl AddedArguments<'_> {

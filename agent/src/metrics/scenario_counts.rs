@@ -4,6 +4,7 @@ use load::PlannedScenario;
 use protocol::error_message::shortened;
 use protocol::measurements::{ALL_SCENARIOS, Scenario, Scenarios};
 
+use super::scenario_event::ScenarioEvent;
 use super::selection::Tags;
 use super::stuck_iterations::Progress;
 
@@ -42,21 +43,6 @@ pub enum SampleSource {
     Scenario(usize),
     UnnamedScenario,
     Teardown,
-}
-
-/// What a sample shows about its part of the test.
-#[derive(Debug, Clone, Copy)]
-pub enum ScenarioEvent {
-    /// An iteration, setup() or teardown() ended in any way.
-    Ended,
-    IterationCompleted {
-        milliseconds: f64,
-    },
-    IterationsDropped(u64),
-    Request,
-    /// A session is a WebSocket or a gRPC stream.
-    SessionOpened,
-    SessionRefused,
 }
 
 /// When a runner's test ran.

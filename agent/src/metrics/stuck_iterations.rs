@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use super::scenario_counts::ScenarioEvent;
+use super::scenario_event::ScenarioEvent;
 
 const NANOSECONDS_PER_SECOND: i64 = 1_000_000_000;
 /// "Far more" is this many times as many, and "shortly before" this many times as long as an iteration may take.

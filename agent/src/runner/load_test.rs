@@ -19,13 +19,13 @@ use tracing::info;
 use crate::agent_options::{RunOptions, Setup, Variables};
 use crate::end::EndReason;
 use crate::health::{Cgroup, available_cpus, usable_memory};
-use crate::k6::arguments::with_variables;
 use crate::k6::flags;
 use crate::k6::known_metrics::KnownMetrics;
 use crate::k6::named_files::name_in_files;
 use crate::k6::script::archive::literal;
 use crate::k6::script::script_facts;
 use crate::k6::script::script_facts::Script;
+use crate::k6::script::script_facts::with_variables;
 use crate::k6::script::script_thresholds::{
     ScriptThreshold, keep_only_aborting_thresholds, thresholds,
 };

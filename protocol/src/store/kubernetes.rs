@@ -24,7 +24,8 @@ use program::warn_if_it_lasts;
 use serde_json::json;
 use tokio::time::{Instant, sleep, timeout};
 
-use super::retry::{Patience, RETRY_AFTER, retry_while_away, with_jitter};
+use super::jitter::with_jitter;
+use super::retry::{Patience, RETRY_AFTER, retry_while_away};
 use super::{DataKey, Entries, MessageReader, StoreError};
 use crate::{Report, RunnerName, StageName};
 pub use connection::{client, in_short, pause_after_watch_error, watch_config};

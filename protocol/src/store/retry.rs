@@ -14,6 +14,7 @@ use program::warn_if_it_lasts;
 use tokio::time::{Instant, sleep};
 
 use super::StoreError;
+use super::jitter::with_jitter;
 use super::kubernetes::connection::{in_short, is_tls_error};
 
 /// The longest pause between two attempts.
@@ -132,12 +133,6 @@ where
         warn_if_it_lasts(error);
         sleep(with_jitter(RETRY_AFTER)).await;
     }
-}
-
-/// A random pause between half of `longest` and all of it. An outage hits all runners at the same moment, and with
-/// equal pauses, they would all come back at the same moment too.
-pub fn with_jitter(longest: Duration) -> Duration {
-    rand::random_range(longest / 2..=longest)
 }
 
 /// Decides when to give up, because the API server rejects every request.

@@ -1,6 +1,7 @@
 //! The result as text, in one layout for terminals and logs. People read its end first, so the verdict comes last.
 
 mod like_k6;
+mod metric_names;
 pub(crate) mod over_time;
 pub(crate) mod table_lines;
 #[cfg(test)]

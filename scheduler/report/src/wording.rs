@@ -6,6 +6,7 @@ pub mod event_lines;
 pub mod findings;
 pub mod marks;
 pub mod obstacle_text;
+pub mod phrases;
 pub mod request_names;
 pub mod runner_text;
 pub mod runners_line;

@@ -187,7 +187,7 @@ fn all_files_name_the_same_version_of_k6() {
         "docker/agent.Dockerfile",
         "examples/job.yaml",
         "scheduler/kubernetes/src/job_options.rs",
-        "scheduler/kubernetes/src/manifest/script.rs",
+        "scheduler/kubernetes/src/manifest/input/script.rs",
     ] {
         let text = fs::read_to_string(project().join(path)).expect("it can be read");
         let (_, after) = text.split_once("grafana/k6:").expect("it names the image");

@@ -26,7 +26,6 @@ use super::added_thresholds::{add_thresholds, thresholds_on_metrics};
 use super::archive::{Archive, MAIN_MODULE, METADATA};
 use super::number_uses::picks_by;
 use crate::agent_options::Variables;
-use crate::k6::arguments::with_variables;
 use crate::k6::log::log_entry::logged_message;
 
 /// The variable that decides whether a script can read k6's environment variables. By default, it can in `k6 run`, and
@@ -358,6 +357,17 @@ fn read_all(mut entry: Entry<impl Read>) -> io::Result<Vec<u8>> {
 
 fn contains(code: &[u8], word: &[u8]) -> bool {
     code.windows(word.len()).any(|part| part == word)
+}
+
+/// Returns a command whose script can read the agent's `variables`. They usually reach it through the environment. If
+/// the user hides that with `--include-system-env-vars=false`, they are added as `--env` flags.
+pub fn with_variables(k6: &K6Command, variables: &Variables) -> K6Command {
+    let sees_environment = k6.switch("include-system-env-vars") != Some(false);
+    if sees_environment {
+        k6.clone()
+    } else {
+        k6.clone().with_env_flags(variables)
+    }
 }
 
 #[cfg(test)]

@@ -13,9 +13,9 @@ use protocol::{Published, Report, RunnerResult, ScriptSummary};
 use tokio::time::timeout;
 use tracing::{info, warn};
 
-use crate::k6::arguments::with_variables;
 use crate::k6::named_files::name_in_files;
 use crate::k6::own_metrics::metrics_for_script;
+use crate::k6::script::script_facts::with_variables;
 use crate::k6::whole_test::{self, SummaryOf, WholeTest};
 use crate::runner::Runner;
 

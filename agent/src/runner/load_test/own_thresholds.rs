@@ -10,9 +10,9 @@ use tracing::warn;
 use super::LoadTest;
 use crate::agent_options::RunOptions;
 use crate::end::EndReason;
-use crate::k6::arguments::with_variables;
 use crate::k6::known_metrics::{command_for_kinds, kinds_in_log};
 use crate::k6::script::archive::Archive;
+use crate::k6::script::script_facts::with_variables;
 use crate::k6::script::script_thresholds::{ScriptThreshold, remove_thresholds, thresholds};
 
 impl LoadTest {

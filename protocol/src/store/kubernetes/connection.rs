@@ -12,7 +12,7 @@ use tokio::time::sleep;
 
 use super::client_key;
 use crate::StoreError;
-use crate::store::retry::with_jitter;
+use crate::store::jitter::with_jitter;
 
 /// The API server ends each watch after this time, and a new watch begins. So the API server sends something at least
 /// this often.

@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use super::connection::SILENT_FOR;
-use crate::store::retry::with_jitter;
+use crate::store::jitter::with_jitter;
 
 /// This and the time limits of [`IDLE_CONNECTIONS`] polls must add up to less than the default `--lead`.
 const INTERVAL_BEFORE_PLAN: Duration = Duration::from_millis(2500);

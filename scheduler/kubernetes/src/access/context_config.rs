@@ -13,7 +13,6 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
-use crate::access::kubeconfig::no_cluster;
 use crate::access::proxy::proxy_for;
 
 pub fn config_of_context(kubeconfig: &Kubeconfig, name: &str) -> Result<Config, Error> {
@@ -113,6 +112,10 @@ fn certificates_in(pem: &[u8]) -> Result<Vec<Vec<u8>>, Error> {
         return Err(no_cluster("the kubeconfig's certificate authority has no PEM certificate"));
     }
     Ok(certificates)
+}
+
+pub fn no_cluster(why: &str) -> Error {
+    Error::Cluster(format!("no cluster is configured: {why}"))
 }
 
 #[cfg(test)]

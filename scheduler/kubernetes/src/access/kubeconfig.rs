@@ -9,7 +9,7 @@ use kube::Config;
 use kube::config::{Kubeconfig, KubeconfigError};
 use model::Error;
 
-use crate::access::context_config::config_of_context;
+use crate::access::context_config::{config_of_context, no_cluster};
 
 /// The address of an API server, and the user's credentials for it.
 pub struct Access {
@@ -45,10 +45,6 @@ fn in_cluster_access() -> Result<Access, Error> {
             Err(no_cluster("there is no KUBECONFIG, and no current context in ~/.kube/config"))
         }
     }
-}
-
-pub fn no_cluster(why: &str) -> Error {
-    Error::Cluster(format!("no cluster is configured: {why}"))
 }
 
 /// Reads the kubeconfig. It is empty if there is none.

@@ -10,8 +10,7 @@ use results::{ExitReason, Summary, Verdict};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use crate::document::{Document, VerdictKind};
-use crate::document::{run_document, search_document};
+use crate::document::{Document, VerdictKind, run_document, search_document};
 use crate::junit::junit_file::Suite;
 use crate::limit::{answer_text, search_json, search_junit};
 use crate::verdict;

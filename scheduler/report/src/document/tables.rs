@@ -18,8 +18,7 @@ use screen::LongNames;
 pub use comparison_table::comparison;
 use load_parts::{REQUEST_COLUMNS, request_cells, time_cell};
 
-use crate::document::{REMARK_COLUMN, Row, Table, shown_count};
-use crate::document::{errors, threshold_limits};
+use crate::document::{REMARK_COLUMN, Row, Table, errors, shown_count, threshold_limits};
 use crate::wording::marks::{FAILED, PASSED, threshold_mark};
 use crate::wording::request_names::{shared_origin, without_origin};
 use crate::wording::stretches::stretches_text;

@@ -7,15 +7,12 @@
 use program::units::percent_text;
 use protocol::{Kind, checks};
 use results::Summary;
-use screen::fit::{shorten_middle, width};
 use screen::{Line, Tone, Window};
 
+use super::metric_names::{INDENT, name_line, with_dots};
 use super::{MetricForm, like_k6, trends};
 use crate::document::key_metrics::key_metrics;
 
-pub(super) const INDENT: &str = "    ";
-/// The width of the column with the metric names.
-pub(super) const NAME_WIDTH: usize = 23;
 /// A terminal does without these lines, because the charts and the tables show the same.
 const REPEATED_METRICS: [&str; 3] = ["http_req_failed", "vus", "vus_max"];
 
@@ -112,14 +109,4 @@ fn fitted_lines(total: &Total, columns: usize) -> Vec<Line> {
         numbers = total_line("", &Total::new("", total.value.clone(), String::new()));
     }
     vec![name_line(&total.name, columns), numbers]
-}
-
-pub(super) fn name_line(name: &str, columns: usize) -> Line {
-    let room = columns.saturating_sub(INDENT.len());
-    Line::new(Tone::Plain, INDENT).and(Tone::Plain, shorten_middle(name, room))
-}
-
-/// Pads a name with dots, as k6 does.
-pub(super) fn with_dots(name: &str) -> String {
-    format!("{name}{}", ".".repeat(NAME_WIDTH.saturating_sub(width(name))))
 }

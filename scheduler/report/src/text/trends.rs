@@ -10,7 +10,7 @@ use results::Summary;
 use screen::fit::width;
 use screen::{Line, Tone, Window};
 
-use super::totals::{INDENT, NAME_WIDTH, name_line, with_dots};
+use super::metric_names::{INDENT, NAME_WIDTH, name_line, with_dots};
 use crate::wording::values::{GOOD_REQUESTS, failed_share};
 
 /// A column is wider if its heading or a value needs more room.

@@ -9,10 +9,10 @@ use results::{Medians, Summary, TestEvent, Trouble};
 
 use crate::document::Line;
 use crate::wording::marks::NOTE;
+use crate::wording::phrases::first_and_count;
 use crate::wording::request_names::{shared_origin, without_origin};
 use crate::wording::stretches::stretches_text;
 use crate::wording::target_lines::{Change, timed_changes};
-use crate::wording::warnings::first_and_count;
 
 const MOST_SENTENCES: usize = 5;
 

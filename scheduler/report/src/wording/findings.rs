@@ -5,9 +5,9 @@ use protocol::{RunnerName, exit};
 use results::{ENOUGH_RUNS, ExitReason, Finding, RunnerFinding, Summary};
 
 use crate::wording::obstacle_text::{not_evaluated_text, ruled_out_text, target_note_text};
+use crate::wording::phrases::{options_not_applied_text, with_name};
 use crate::wording::runner_text::{line_of_finding, runner_lines};
 use crate::wording::verdict::verdict;
-use crate::wording::warnings::with_name;
 
 /// The problems, as lines for people to read. An error of the whole stage is omitted if the runners' problems already
 /// explain it.
@@ -184,19 +184,6 @@ fn line(summary: &Summary, finding: &Finding, names_stage: bool) -> Option<Strin
         | Finding::Event(_)
         | Finding::TargetDisrupted => return None,
     })
-}
-
-/// `--threshold was not applied, because it is only for the last stage`
-pub(crate) fn options_not_applied_text(options: &[&str]) -> String {
-    let (was, it_is) = if options.len() == 1 {
-        ("was", "it is")
-    } else {
-        ("were", "they are")
-    };
-    format!(
-        "{} {was} not applied, because {it_is} only for the last stage",
-        options.join(", ")
-    )
 }
 
 #[cfg(test)]

@@ -11,8 +11,9 @@ use results::{
 };
 
 use crate::wording::findings::line_of;
+use crate::wording::phrases::{load_text, regression_text};
 use crate::wording::values::change_text;
-use crate::wording::warnings::{load_text, warnings_text};
+use crate::wording::warnings::warnings_text;
 
 /// The verdict cuts off a problem's text after this many characters. The list of problems shows the full text.
 const MAX_PROBLEM_LENGTH: usize = 240;
@@ -205,12 +206,6 @@ fn regressions_text(regressions: &[&Difference]) -> Option<String> {
     Some(format!(
         "{count} values are worse than before, most of all {statistic} of {metric}: {change}"
     ))
-}
-
-/// `p(95) of http_req_duration is worse than before: +40%`
-pub(crate) fn regression_text(difference: &Difference) -> String {
-    let Difference { statistic, metric, .. } = difference;
-    format!("{statistic} of {metric} is worse than before: {}", change_text(difference))
 }
 
 /// Returns a text such as `2 of 3 thresholds failed, on checks, http_req_duration`. `failed` must not be empty.

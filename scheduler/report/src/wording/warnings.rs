@@ -1,15 +1,16 @@
 //! The end of a verdict's sentence: what does not fail the run, but may make its result worthless.
 
 use chrono::{DateTime, Utc};
-use program::units::{counted, number_text};
-use results::{Finding, PartOfLoad, RunnerFinding, Severity, Summary};
+use program::units::counted;
+use results::{Finding, RunnerFinding, Severity, Summary};
 
 use crate::wording::event_lines::event_warning;
-use crate::wording::findings::options_not_applied_text;
 use crate::wording::obstacle_text::ruled_out_text;
+use crate::wording::phrases::{
+    first_and_count, load_text, options_not_applied_text, regression_text, with_name,
+};
 use crate::wording::target_lines::target_warning;
 use crate::wording::values::date_text;
-use crate::wording::verdict::regression_text;
 
 const SHORT_OF_CPU: &str = "a runner was short of CPU";
 
@@ -159,33 +160,9 @@ fn failed_check_text(summary: &Summary) -> Option<String> {
     first_and_count(&texts, "more failing check")
 }
 
-/// The first text, and how many follow it: `… (2 more events)`. None if there are none.
-pub fn first_and_count(texts: &[String], noun: &str) -> Option<String> {
-    let (first, others) = texts.split_first()?;
-    if others.is_empty() {
-        return Some(first.clone());
-    }
-    Some(format!("{first} ({})", counted(others.len(), noun)))
-}
-
 pub fn old_result_text(start_at: DateTime<Utc>) -> String {
     let time = date_text(start_at);
     format!("this is an old result, from {time}: the test was not run again")
-}
-
-/// `completed 29.7% of the planned iterations`, after the name of the script or scenario if it is about one.
-pub fn load_text(part: &PartOfLoad) -> String {
-    // Round down to one decimal, because 94.99% must not look like 95%.
-    let percent = (1000.0 * part.iterations.made_share()).floor() / 10.0;
-    let text = format!("completed {}% of the planned iterations", number_text(percent));
-    with_name(part.name.as_deref(), text)
-}
-
-pub fn with_name(name: Option<&str>, text: String) -> String {
-    match name {
-        Some(name) => format!("{name}: {text}"),
-        None => text,
-    }
 }
 
 #[cfg(test)]

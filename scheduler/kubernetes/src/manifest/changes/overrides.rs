@@ -7,15 +7,12 @@ use serde_json::{Value, json};
 
 use super::prepare::override_variable;
 use super::resources::change_resources;
-use super::variables::{env_flags, passed_options_of_k6};
+use super::variables::{env_flags, escape, passed_options_of_k6};
 use crate::job_objects::PodContainer;
 use crate::manifest::Manifest;
 use crate::manifest::input::stage_containers::find_stages;
 use crate::manifest::lists::{append, insert};
 use crate::{JobOptions, job_objects};
-
-/// Stands for the pod's name in the user's flags for k6, so that each runner can write a file of its own.
-pub const POD_NAME: &str = "$(HOSTNAME)";
 
 impl Manifest {
     /// Applies options such as `--image`, `-e` and k6's flags to each test stage: the warm-ups and the main test.
@@ -91,13 +88,6 @@ fn add_flags_for_k6(container: &PodContainer, json: &mut Value, flags: Vec<Strin
     let (field, position) = container.place_of_word(command.position_for_flags());
     let escaped_flags = flags.iter().map(|flag| json!(escape(flag)));
     insert(&mut json[field], position, escaped_flags);
-}
-
-/// Escapes a text for a container's arguments and variables, where Kubernetes replaces `$(NAME)` with a variable, and
-/// `$$` with `$`. Only [`POD_NAME`] is left for Kubernetes to replace.
-pub fn escape(text: &str) -> String {
-    let parts = text.split(POD_NAME).map(|part| part.replace('$', "$$"));
-    Vec::from_iter(parts).join(POD_NAME)
 }
 
 #[cfg(test)]

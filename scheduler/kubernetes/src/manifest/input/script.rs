@@ -15,9 +15,8 @@ use crate::JobOptions;
 use crate::access::kubeconfig::files_with_access;
 use crate::manifest::apply::printed::DIRECTORY_OF_CONFIG_MAP;
 use crate::manifest::changes::agent_in_pods::FILES_DIRECTORY;
-use crate::manifest::changes::overrides::escape;
 use crate::manifest::changes::resources;
-use crate::manifest::changes::variables::{env_flags, variables_set_here};
+use crate::manifest::changes::variables::{env_flags, escape, variables_set_here};
 use crate::manifest::{Manifest, ScriptFile};
 
 /// The default image for a script or a TestRun. Keep it the same as in `docker/agent.Dockerfile`.

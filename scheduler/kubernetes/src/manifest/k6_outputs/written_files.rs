@@ -17,7 +17,7 @@ use serde_json::{Value, json};
 
 use crate::JobOptions;
 use crate::job_objects::{self, PodContainer};
-use crate::manifest::changes::overrides::POD_NAME;
+use crate::manifest::changes::variables::POD_NAME;
 use crate::manifest::input::stage_containers::find_stages;
 use crate::manifest::lists::{insert, items, remove_items};
 use crate::manifest::{Manifest, ScriptFile};

@@ -1,0 +1,49 @@
+//! Parts of sentences that findings, warnings and the verdict share.
+
+use program::units::{counted, number_text};
+use results::{Difference, PartOfLoad};
+
+use crate::wording::values::change_text;
+
+/// The first text, and how many follow it: `… (2 more events)`. None if there are none.
+pub fn first_and_count(texts: &[String], noun: &str) -> Option<String> {
+    let (first, others) = texts.split_first()?;
+    if others.is_empty() {
+        return Some(first.clone());
+    }
+    Some(format!("{first} ({})", counted(others.len(), noun)))
+}
+
+pub fn with_name(name: Option<&str>, text: String) -> String {
+    match name {
+        Some(name) => format!("{name}: {text}"),
+        None => text,
+    }
+}
+
+/// `completed 29.7% of the planned iterations`, after the name of the script or scenario if it is about one.
+pub fn load_text(part: &PartOfLoad) -> String {
+    // Round down to one decimal, because 94.99% must not look like 95%.
+    let percent = (1000.0 * part.iterations.made_share()).floor() / 10.0;
+    let text = format!("completed {}% of the planned iterations", number_text(percent));
+    with_name(part.name.as_deref(), text)
+}
+
+/// `p(95) of http_req_duration is worse than before: +40%`
+pub(crate) fn regression_text(difference: &Difference) -> String {
+    let Difference { statistic, metric, .. } = difference;
+    format!("{statistic} of {metric} is worse than before: {}", change_text(difference))
+}
+
+/// `--threshold was not applied, because it is only for the last stage`
+pub(crate) fn options_not_applied_text(options: &[&str]) -> String {
+    let (was, it_is) = if options.len() == 1 {
+        ("was", "it is")
+    } else {
+        ("were", "they are")
+    };
+    format!(
+        "{} {was} not applied, because {it_is} only for the last stage",
+        options.join(", ")
+    )
+}
