@@ -6,6 +6,9 @@
 mod alone;
 mod api_server_away;
 mod arm64;
+mod lesson;
+#[path = "../both/lesson_page.rs"]
+mod lesson_page;
 mod lost_events;
 mod manifests;
 mod permissions;

@@ -21,6 +21,9 @@ mod home_directory;
 mod interleaving;
 mod journeys;
 mod killed_runner;
+mod lesson;
+#[path = "../both/lesson_page.rs"]
+mod lesson_page;
 mod live_screen;
 mod long_tests;
 mod manual;

@@ -1,0 +1,45 @@
+#!/usr/bin/env python3
+"""A web shop on 127.0.0.1 to try load tests on. Usage: shop.py [PORT]
+
+It answers 200 to everything. After a request for /plant-slowdown, /search becomes slow 10 s into the next test.
+"""
+
+import sys
+import time
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+
+
+class Shop(BaseHTTPRequestHandler):
+    protocol_version = "HTTP/1.1"
+    disable_nagle_algorithm = True
+    is_planted: bool = False
+    slow_from: float | None = None
+
+    def respond(self) -> None:
+        self.rfile.read(int(self.headers.get("Content-Length", 0)))
+        if self.path == "/plant-slowdown":
+            Shop.is_planted, Shop.slow_from = True, None
+        time.sleep(self.search_seconds() if self.path.startswith("/search") else 0.005)
+        self.send_response(200)
+        self.send_header("Content-Length", "3")
+        self.end_headers()
+        self.wfile.write(b"ok\n")
+
+    do_GET = do_POST = do_DELETE = respond
+
+    def search_seconds(self) -> float:
+        if not Shop.is_planted:
+            return 0.03
+        if Shop.slow_from is None:
+            Shop.slow_from = time.monotonic() + 10
+        return 0.4 if time.monotonic() >= Shop.slow_from else 0.03
+
+    def log_message(self, format: str, *args: object) -> None:
+        """Logs nothing, because the shop shares its terminal with the test."""
+
+
+if __name__ == "__main__":
+    ThreadingHTTPServer.request_queue_size = 128
+    server = ThreadingHTTPServer(("127.0.0.1", int(sys.argv[1]) if sys.argv[1:] else 8080), Shop)
+    print(f"http://127.0.0.1:{server.server_port}", flush=True)
+    server.serve_forever()

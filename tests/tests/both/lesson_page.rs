@@ -1,0 +1,51 @@
+//! The script and the commands of docs/lesson.md, for the suites that run them.
+
+use std::process::Command;
+use std::{env, fs};
+
+use tempfile::TempDir;
+use tminus_tests::{Process, k6, program, project};
+
+pub struct Lesson {
+    page: String,
+    directory: TempDir,
+}
+
+impl Lesson {
+    /// Saves the page's script in a new directory.
+    pub fn begin() -> Self {
+        let page = fs::read_to_string(project().join("docs/lesson.md")).expect("it is shipped");
+        let directory = TempDir::new().expect("there is room");
+        let (_, rest) = page.split_once("```js\n").expect("it has a script");
+        let (script, _) = rest.split_once("```").expect("the script ends");
+        fs::write(directory.path().join("shop.js"), script).expect("there is room");
+        let examples = directory.path().join("examples");
+        std::os::unix::fs::symlink(project().join("examples"), examples).expect("there is room");
+        Self { page, directory }
+    }
+
+    /// The commands under the heading with this number.
+    pub fn commands<const N: usize>(&self, step: u32) -> [&str; N] {
+        let number = format!("{step}. ");
+        let mut sections = self.page.split("\n## ");
+        let section = sections.find(|section| section.starts_with(&number));
+        let lines = section.expect("the page has this step").lines();
+        let commands = Vec::from_iter(lines.filter_map(|line| line.strip_prefix("$ ")));
+        commands.try_into().expect("the test runs each command")
+    }
+
+    pub fn start(&self, command: &str) -> Process {
+        let mut directories = vec![program("tminus"), k6()];
+        for directory in &mut directories {
+            directory.pop();
+        }
+        directories.extend(env::split_paths(&env::var_os("PATH").expect("it is set")));
+        Process::start(
+            Command::new("bash")
+                .args(["-o", "pipefail", "-c", command])
+                .current_dir(self.directory.path())
+                .env("no_proxy", "127.0.0.1")
+                .env("PATH", env::join_paths(directories).expect("they are paths")),
+        )
+    }
+}
