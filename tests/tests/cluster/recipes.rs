@@ -118,12 +118,13 @@ fn the_recipes_work_as_they_stand() {
     assert_eq!(target.requests("/nightly").len(), 6);
 
     let steps = steps(&page);
-    // Three runs, what follows them, and two messages.
-    assert_eq!(steps.len(), 9, "{steps:#?}");
+    // Three runs, what follows them, and three messages.
+    assert_eq!(steps.len(), 10, "{steps:#?}");
     let path = |name: &str| directory.join(name).to_string_lossy().into_owned();
     let (kubeconfig, job_summary) = (path("pipeline.kubeconfig"), path("job-summary.md"));
     let content = fs::read_to_string(&kubeconfig).expect("the first lines have written it");
     let webhook = format!("{}/chat", target.url);
+    let teams_webhook = format!("{}/teams", target.url);
     let variables = [
         ("KUBECONFIG", &*kubeconfig),
         ("CONTENT", &content),
@@ -134,11 +135,12 @@ fn the_recipes_work_as_they_stand() {
         ("CI_PROJECT_ID", "7"),
         ("CI_MERGE_REQUEST_IID", "8"),
         ("CHAT_WEBHOOK", &webhook),
+        ("TEAMS_WEBHOOK", &teams_webhook),
     ];
     for step in &steps {
         run(step, directory, &variables);
     }
-    for path in ["/projects/7/merge_requests/8/notes", "/chat"] {
+    for path in ["/projects/7/merge_requests/8/notes", "/chat", "/teams"] {
         assert_eq!(target.requests(path).len(), 1, "{path}");
     }
     let summary = fs::read_to_string(&job_summary).expect("a step has written it");
