@@ -13,7 +13,7 @@
 
 use std::path::Path;
 
-use program::units::short_duration_text;
+use program::units::{counted, short_duration_text};
 use protocol::Interval;
 use screen::fit::width;
 use screen::{Column, Grid, GridRow, Line, LongNames, Need, Point, Sparkline, Tone, Window};
@@ -153,7 +153,7 @@ fn charts(view: &LiveView, columns: usize) -> Vec<Line> {
     let vus = Sparkline::new(&points(|it| Point::Value(it.vus as f64)));
     let details = match newest.dropped {
         0 => scale_text(&vus, rounded_text),
-        dropped => format!("dropping {dropped} iterations/s"),
+        dropped => format!("dropping {}/s", counted(dropped as usize, "iteration")),
     };
     lines.push(line("VUs", &vus, newest.vus.to_string(), details));
     lines

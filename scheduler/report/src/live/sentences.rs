@@ -101,7 +101,7 @@ pub(super) fn short_parts(view: &LiveView) -> Vec<String> {
                 format!("{when} {}/s with p(95) {p95}", newest.requests)
             }
             None if view.requests_so_far().requests > 0 => format!("{when} no response"),
-            None => format!("{when} {} iterations/s", newest.iterations),
+            None => format!("{when} {}/s", counted(newest.iterations as usize, "iteration")),
         });
         parts.push(counted(newest.vus as usize, "VU"));
     }
