@@ -142,6 +142,18 @@ impl BackendOptions {
         Ok(jobs)
     }
 
+    /// These options for another command, each with a space before it.
+    pub fn options_to_find(&self) -> String {
+        if let Some((path, run)) = self.directory() {
+            return format!(" --store dir:{} --run {run}", path.display());
+        }
+        let mut options = String::new();
+        for name in &self.jobs {
+            options += &format!(" --job {name}");
+        }
+        options + &self.clusters.options_to_find()
+    }
+
     /// The total number of runners that `--runners` asks for, over all Jobs and clusters.
     pub fn count_runners(&self, counts: &RunnerCounts) -> Result<usize, Error> {
         let mut names: Vec<&str> = self.jobs.iter().map(String::as_str).collect();
@@ -176,6 +188,9 @@ pub struct StatusOptions {
     /// Test stages to show [default: the pods' warm-ups and main test]
     #[arg(value_name = "NAME", long = "stage", value_delimiter = ',')]
     pub stages: Vec<StageName>,
+    /// Show the live numbers until the test ends. This changes nothing, and Ctrl-C leaves the test running
+    #[arg(long)]
+    pub watch: bool,
     #[command(flatten)]
     pub backend: BackendOptions,
 }

@@ -23,6 +23,7 @@ const LOG_ALERT_EVERY: Duration = Duration::from_secs(10);
 /// A search repeats the same failures in each of its trials, and tells of them only once.
 static NEWS_OF_SEARCH: LazyLock<Mutex<NewsDesk>> = LazyLock::new(Mutex::default);
 
+#[derive(Default)]
 struct Screens {
     page: Option<LivePage>,
     progress: Progress,
@@ -43,16 +44,26 @@ pub fn progress_hook(
     target: &Observation,
     is_in_command: bool,
 ) -> ProgressHook {
-    let mut test = LiveTest::default();
     let trial = run.supervisor.as_ref().map(|supervisor| supervisor.title());
-    let mut screens = Screens {
+    let screens = Screens {
         page: directory.map(|directory| LivePage::new(directory, target.clone())),
         progress: Progress::after_a_line(),
         news_desk: NewsDesk::default(),
-        trial: trial.clone(),
+        trial,
         is_in_command,
         has_printed_path: false,
     };
+    hook_of(screens, LiveTest::default())
+}
+
+/// The same for `status --watch`, which writes no report.
+pub fn onlooker_hook() -> ProgressHook {
+    // Its log gets the first numbers at once.
+    hook_of(Screens::default(), LiveTest::for_onlooker())
+}
+
+fn hook_of(mut screens: Screens, mut test: LiveTest) -> ProgressHook {
+    let trial = screens.trial.clone();
     Box::new(move |outcome, activity| match activity {
         Activity::Waiting(line) => screens.update_page(outcome, || vec![line.to_owned()]),
         Activity::Running { since_start, are_reports_current } => {
@@ -64,17 +75,18 @@ pub fn progress_hook(
 impl Screens {
     fn show(&mut self, view: &LiveView) {
         let problems = self.new_problems(view.outcome);
-        let losses = self.news_desk.new_losses(view);
+        let mut about_runners = self.news_desk.new_returns(view);
+        about_runners.extend(self.news_desk.new_losses(view));
         let alerts = alerts(view);
         if let Some(page) = &mut self.page {
-            page.add_news(problems.iter().chain(&losses));
+            page.add_news(problems.iter().chain(&about_runners));
         }
         self.update_page(view.outcome, || [vec![log_line(view)], alerts.clone()].concat());
         if coordinator::hides_progress(view.outcome, self.trial.is_some()) {
             return;
         }
         let shown_problems = if self.is_in_command { &[][..] } else { &problems };
-        for news in shown_problems.iter().chain(&losses) {
+        for news in shown_problems.iter().chain(&about_runners) {
             Stream::Error.print(&news.lines(Stream::Error.window()));
         }
         self.show_progress(view, &alerts);

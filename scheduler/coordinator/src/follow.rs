@@ -112,7 +112,7 @@ impl<P: Backend> Run<P> {
     }
 
     /// `since_start`: None if there is no start time, or if the runners' time is not known yet.
-    fn show_activity(&mut self, since_start: Option<TimeDelta>) {
+    pub(super) fn show_activity(&mut self, since_start: Option<TimeDelta>) {
         let Some(since_start) = since_start.filter(|_| self.stopped_at.is_none()) else {
             self.show_progress(&progress::status_of_all(&self.outcome.runners), LOG_EVERY);
             return;
@@ -136,7 +136,7 @@ impl<P: Backend> Run<P> {
     }
 
     /// Prints the start time, except with `--find-limit`, which would repeat the line for each of its runs.
-    fn say_start_time(&mut self) {
+    pub(super) fn say_start_time(&mut self) {
         if let Some(plan) = &self.outcome.plan
             && !self.is_trial()
         {

@@ -15,6 +15,7 @@ mod handle_summary;
 mod interleave;
 mod machine_time;
 mod memory_notes;
+mod onlooker;
 mod poll_runners;
 pub mod progress;
 mod publish;
@@ -53,6 +54,7 @@ use simulation::SilentProgress as Progress;
 
 pub use backend::{Backend, Messages, Publishing, Snapshot};
 pub use machine_time::machine_now;
+pub use onlooker::{Onlooker, WatchEnd};
 pub use quorum::Quorum;
 pub use stage_options::{Others, StageOptions};
 
@@ -114,6 +116,8 @@ pub struct Run<P> {
     pub skip_first: Option<Duration>,
     /// Whether the main test must plan a number of iterations (`--min-load`).
     pub needs_planned_iterations: bool,
+    /// The reason that the runners and any other scheduler get when a signal stops this program.
+    pub reason_after_signal: String,
     quorum: Quorum,
     signals: Signals,
     /// When this program received the first signal to stop.
@@ -149,6 +153,7 @@ impl<P: Backend> Run<P> {
             rules: None,
             skip_first: None,
             needs_planned_iterations: false,
+            reason_after_signal: STOPPED_BY_SIGNAL.to_owned(),
             quorum,
             signals,
             stopped_at: None,
@@ -177,12 +182,7 @@ impl<P: Backend> Run<P> {
         wait_for: WaitFor,
         progress_hook: ProgressHook,
     ) {
-        self.outcome = outcome_before_start(&self.backend, stage, self.quorum.wanted);
-        self.progress_hook = progress_hook;
-        self.published = Published::default();
-        self.time = RunnersTime::default();
-        self.slots = RunnerSlots::default();
-        self.absences = Absences::default();
+        self.begin_stage(stage, progress_hook);
 
         // Wait until enough runners are ready and publish the start plan. Then send it to all other clusters.
         let plan_or_error = match self.wait_for_plan(wait_for).await {
@@ -208,6 +208,16 @@ impl<P: Backend> Run<P> {
         };
         self.outcome.error = stage_result.err();
         erase_block();
+    }
+
+    /// Forgets the stage before.
+    fn begin_stage(&mut self, stage: &Stage, progress_hook: ProgressHook) {
+        self.outcome = outcome_before_start(&self.backend, stage, self.quorum.wanted);
+        self.progress_hook = progress_hook;
+        self.published = Published::default();
+        self.time = RunnersTime::default();
+        self.slots = RunnerSlots::default();
+        self.absences = Absences::default();
     }
 
     /// Whether more runners have failed or were lost in the last stage than `--min-runners` can spare. Those that

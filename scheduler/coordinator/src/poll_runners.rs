@@ -9,7 +9,7 @@ use tokio::time::{Instant, sleep};
 use tracing::info;
 
 use crate::runners_time::LONGEST_WRITE;
-use crate::{Backend, POLL_EVERY, Run, STOPPED_BY_SIGNAL, STOPPED_WITHIN, machine_now};
+use crate::{Backend, POLL_EVERY, Run, STOPPED_WITHIN, machine_now};
 
 /// If waiting for `POLL_EVERY` takes longer than this, this process was suspended, for example on a sleeping laptop.
 const SUSPENDED_AFTER: Duration = Duration::from_secs(3);
@@ -18,8 +18,22 @@ const SUSPENDED_AFTER: Duration = Duration::from_secs(3);
 const CAUGHT_UP_WITHIN: Duration = Duration::from_secs(3);
 
 impl<P: Backend> Run<P> {
-    /// Checks all runners and messages. Updates `outcome.runners`, `published` and `time`.
+    /// Checks all runners and messages, and passes an abort on.
     pub(super) async fn update_runners_and_messages(&mut self) -> Result<(), Error> {
+        self.read_runners_and_messages().await?;
+        if let Some(reason) = &self.published.abort
+            && !self.has_forwarded_abort
+            && !P::IS_ONE_MACHINE
+        {
+            // Publish the abort everywhere, because it may have reached only one of several clusters.
+            self.has_forwarded_abort = true;
+            self.notify_in_background(RunMessage::Abort(reason.clone()));
+        }
+        Ok(())
+    }
+
+    /// Updates `outcome.runners`, `published` and `time`.
+    pub(super) async fn read_runners_and_messages(&mut self) -> Result<(), Error> {
         let snapshot = self.backend.poll(&self.outcome.stage).await?;
         let mut runners = snapshot.runners;
         // Learn from the timestamps of new reports what time it is on the runners' clocks.
@@ -64,14 +78,6 @@ impl<P: Backend> Run<P> {
         self.published = snapshot.published;
         self.is_queued = snapshot.is_queued;
         self.are_reports_current = snapshot.is_current;
-        if let Some(reason) = &self.published.abort
-            && !self.has_forwarded_abort
-            && !P::IS_ONE_MACHINE
-        {
-            // Publish the abort everywhere, because it may have reached only one of several clusters.
-            self.has_forwarded_abort = true;
-            self.notify_in_background(RunMessage::Abort(reason.clone()));
-        }
         Ok(())
     }
 
@@ -104,15 +110,8 @@ impl<P: Backend> Run<P> {
         {
             return Err(Error::NotStopped);
         }
-        let began = Instant::now();
         tokio::select! {
-            () = sleep(POLL_EVERY) => {
-                let was_suspended = began.elapsed() > SUSPENDED_AFTER;
-                if was_suspended {
-                    // Wait for fresh reports. The current ones are old, so their runners would look lost.
-                    sleep(CAUGHT_UP_WITHIN).await;
-                }
-            }
+            () = sleep_until_next_poll() => {}
             _signal = self.signals.next() => {
                 if self.stopped_at.is_none() {
                     self.stopped_at = Some(Instant::now());
@@ -141,12 +140,22 @@ impl<P: Backend> Run<P> {
                 "stopping {runners}, up to 20 s for teardown(); press Ctrl-C again to stop immediately"
             ));
         }
-        self.notify_in_background(RunMessage::Abort(STOPPED_BY_SIGNAL.to_owned()));
+        self.notify_in_background(RunMessage::Abort(self.reason_after_signal.clone()));
     }
 
     /// Makes each runner kill k6, after another signal.
     fn kill_runners(&mut self) {
         self.progress.say("killing them now");
         self.notify_in_background(RunMessage::Kill);
+    }
+}
+
+pub(super) async fn sleep_until_next_poll() {
+    let began = Instant::now();
+    sleep(POLL_EVERY).await;
+    let was_suspended = began.elapsed() > SUSPENDED_AFTER;
+    if was_suspended {
+        // Wait for fresh reports. The current ones are old, so their runners would look lost.
+        sleep(CAUGHT_UP_WITHIN).await;
     }
 }

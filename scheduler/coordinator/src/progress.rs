@@ -5,6 +5,7 @@ use std::time::Duration;
 use chrono::TimeDelta;
 use model::{GroupedRunners, Runner, Status, Waiting};
 use program::units::counted;
+use protocol::{Published, StageName};
 
 pub const OVERLOAD_WARNING: &str = "a runner is overloaded: k6 cannot write its samples in time, so live metrics and \
     abortOnFail are late, and the test ends early if memory gets short. Use more runners, with less load on each";
@@ -46,6 +47,18 @@ pub fn status_of_all(runners: &[Runner]) -> String {
         all.add(runner, runner.status.to_string());
     }
     all.lines().join("; ")
+}
+
+/// `main: start time 2030-01-31 12:00:00 UTC; 6 runners on node1, node2: running`
+pub fn status_of_stage(stage: &StageName, published: &Published, runners: &[Runner]) -> String {
+    let start = if let Some(reason) = &published.abort {
+        format!("aborted: {reason}")
+    } else if let Some(plan) = &published.plan {
+        format!("start time {}", plan.start_at)
+    } else {
+        "no start time yet".to_owned()
+    };
+    format!("{stage}: {start}; {}", status_of_all(runners))
 }
 
 /// `starts in 3 s`

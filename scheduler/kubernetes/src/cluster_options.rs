@@ -28,6 +28,18 @@ pub struct ClusterOptions {
 }
 
 impl ClustersOptions {
+    /// These options for another command, each with a space before it.
+    pub fn options_to_find(&self) -> String {
+        let mut options = String::new();
+        if let Some(namespace) = &self.namespace {
+            options += &format!(" -n {namespace}");
+        }
+        for context in &self.contexts {
+            options += &format!(" --context {context}");
+        }
+        options
+    }
+
     /// The options of each cluster, sorted by context. Fails if the user named a context twice.
     pub fn each(&self) -> Result<Vec<ClusterOptions>, Error> {
         if self.contexts.is_empty() {

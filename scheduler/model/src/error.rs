@@ -63,7 +63,7 @@ pub enum Error {
     #[error("aborted: {0}")]
     Aborted(String),
     #[error(
-        "no reports from the runners for {0:?}: run `tminus start --wait` to follow the run again"
+        "no reports from the runners for {0:?}: run `tminus start --wait` to get the result later"
     )]
     Silent(Duration),
     #[error("some runners have not confirmed that they stopped: run `tminus abort` to try again")]

@@ -30,6 +30,8 @@ const CORRECTED_SECONDS: u32 = 3;
 pub struct LiveTest {
     /// The first second after the start time is 0. A second is missing if a runner's report of it never arrived.
     seconds: BTreeMap<u32, Interval>,
+    /// Whether the test goes on if this program is stopped.
+    is_for_onlooker: bool,
 }
 
 /// A running test at one moment.
@@ -41,9 +43,14 @@ pub struct LiveView<'a> {
     /// False while the API server is unreachable.
     pub are_reports_current: bool,
     seconds: &'a BTreeMap<u32, Interval>,
+    is_for_onlooker: bool,
 }
 
 impl LiveTest {
+    pub fn for_onlooker() -> Self {
+        Self { is_for_onlooker: true, ..Self::default() }
+    }
+
     pub fn update<'a>(
         &'a mut self,
         outcome: &'a Outcome,
@@ -56,7 +63,14 @@ impl LiveTest {
             // A forged report must not move the charts into the future.
             self.add_seconds_before(reported.min(elapsed.as_secs() as u32 + 2), outcome);
         }
-        LiveView { outcome, trial, elapsed, are_reports_current, seconds: &self.seconds }
+        LiveView {
+            outcome,
+            trial,
+            elapsed,
+            are_reports_current,
+            seconds: &self.seconds,
+            is_for_onlooker: self.is_for_onlooker,
+        }
     }
 
     fn add_seconds_before(&mut self, end: u32, outcome: &Outcome) {

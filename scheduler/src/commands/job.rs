@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
-use coordinator::{Quorum, Run, STOPPED_BY_SIGNAL, StageOptions, Supervisor};
+use coordinator::{Quorum, Run, StageOptions, Supervisor};
 use futures_util::future::join_all;
 use kubernetes::jobs::{Jobs, Member};
 use kubernetes::observe::{Observation, ObservedCluster};
@@ -36,13 +36,15 @@ pub struct JobStart {
     pub target: ObserveOptions,
     /// The hooks with which `--find-limit` controls a trial. `None` for an ordinary run.
     pub supervisor: Option<Rc<dyn Supervisor>>,
+    /// Why the run was aborted, if a signal stops this program.
+    pub reason_after_signal: String,
 }
 
 /// Waits until the Jobs exist, starts their stages, and ends each Job that does not end by itself.
 pub async fn start_jobs(mut start: JobStart, mut signals: Signals) -> Result<RunEnd, Error> {
     let jobs = tokio::select! {
         connected = connect_to_whole_run(&mut start) => connected?,
-        _signal = signals.next() => return Err(Error::Aborted(STOPPED_BY_SIGNAL.to_owned())),
+        _signal = signals.next() => return Err(Error::Aborted(start.reason_after_signal)),
     };
     let stages = choose_stages(&start.stages, jobs.stages()?)?;
     let mut pods_at_once = 0;
@@ -64,6 +66,7 @@ pub async fn start_jobs(mut start: JobStart, mut signals: Signals) -> Result<Run
     let mut run = Run::new(jobs, quorum, start.options.stage, signals);
     run.rules = Some(rules.to_json());
     run.supervisor = start.supervisor;
+    run.reason_after_signal = start.reason_after_signal;
     let options = &start.options.result;
     let mut ended = start_stages(&mut run, options, &stages, start.wait, &target).await?;
 
@@ -73,7 +76,8 @@ pub async fn start_jobs(mut start: JobStart, mut signals: Signals) -> Result<Run
         // `run.backend` contains the Jobs, and this returns the command-line options that select them.
         let to_find = run.backend.options_to_find();
         print_error_line(format_args!(
-            "to follow the run: tminus start{to_find} --wait\n\
+            "to watch the run: tminus status{to_find} --watch\n\
+             to get its result: tminus start{to_find} --wait\n\
              to abort it: tminus abort{to_find}"
         ));
         return Ok(ended.show(options));
@@ -310,7 +314,7 @@ pub fn accept_missing_cluster(
 }
 
 /// The stages with these names, or all of them if there are no names.
-fn choose_stages(names: &[StageName], stages_of_job: Vec<Stage>) -> Result<Vec<Stage>, Error> {
+pub fn choose_stages(names: &[StageName], stages_of_job: Vec<Stage>) -> Result<Vec<Stage>, Error> {
     if names.is_empty() {
         return Ok(stages_of_job);
     }

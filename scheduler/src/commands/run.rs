@@ -323,6 +323,7 @@ impl LoadTest {
             options: self.options.test,
             target: self.options.target,
             supervisor,
+            reason_after_signal: STOPPED_BY_SIGNAL.to_owned(),
         };
         let ended = start_jobs(start, signals).await;
         if let Err(error) = &ended {

@@ -5,6 +5,7 @@ use std::env;
 use coordinator::{Others, Quorum, Run};
 use kubernetes::observe::Observation;
 use model::{Error, Stage, check};
+use nix::unistd::gethostname;
 use program::Signals;
 use program::terminal::print_error_line;
 use protocol::StageName;
@@ -34,6 +35,10 @@ pub async fn start(options: StartOptions) -> Result<ExitReason, Error> {
         check(is_in_cluster, "--observe and --prometheus need --job")?;
     }
 
+    print_error_line(format_args!(
+        "Ctrl-C aborts the test for everyone. To only look: tminus status{} --watch",
+        options.backend.options_to_find()
+    ));
     let signals = Signals::listen();
     let runners = match &options.runners {
         Some(counts) => Some(options.backend.count_runners(counts)?),
@@ -57,6 +62,7 @@ pub async fn start(options: StartOptions) -> Result<ExitReason, Error> {
         let quorum = Quorum::new(&test.stage, runners)?;
         let mut run = Run::new(machine, quorum, test.stage, signals);
         run.rules = Some(rules.to_json());
+        run.reason_after_signal = reason_after_signal();
         let no_target = Observation::default();
         // There is no Job that lists the runners' stages, so assume that they have none besides these.
         let stages = Stage::named(&stages);
@@ -74,6 +80,7 @@ pub async fn start(options: StartOptions) -> Result<ExitReason, Error> {
         target: options.target,
         // Only the trials of `--find-limit` have a supervisor.
         supervisor: None,
+        reason_after_signal: reason_after_signal(),
     };
     let started = start_jobs(start, signals).await;
     if let Err(error @ (Error::TimedOut(_) | Error::Aborted(_))) = &started {
@@ -81,6 +88,14 @@ pub async fn start(options: StartOptions) -> Result<ExitReason, Error> {
         end_unstarted_jobs(&jobs, error).await;
     }
     Ok(started?.verdict().reason())
+}
+
+/// Names this command, because the `tminus` of a pipeline shows this reason too.
+fn reason_after_signal() -> String {
+    match gethostname() {
+        Ok(host) => format!("`tminus start` was stopped on {}", host.display()),
+        Err(_) => "`tminus start` was stopped".to_owned(),
+    }
 }
 
 /// Warns about options that have no effect without `--wait`. This is not an error, because older versions accepted it.

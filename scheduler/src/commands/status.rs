@@ -1,36 +1,71 @@
-//! `status`: prints the current status of the runners in each test stage (a warm-up, or the main test).
+//! `status`: prints the current status of the runners in each test stage (a warm-up, or the main test). With
+//! `--watch`, it follows them. It never changes anything.
 
 use std::time::Duration;
 
-use coordinator::{Backend, Snapshot, progress};
-use kubernetes::WatchedJob;
+use coordinator::{Backend, Onlooker, Snapshot, WatchEnd, progress};
 use kubernetes::jobs::{Jobs, Member};
-use model::Error;
-use program::terminal;
-use protocol::{Published, StageName};
+use kubernetes::{WatchedJob, job_objects};
+use model::{Error, Stage};
+use program::{Signals, terminal};
+use protocol::StageName;
 use results::ExitReason;
 use tokio::time::sleep;
 
-use crate::cli::BackendOptions;
+use super::job::choose_stages;
+use crate::cli::{BackendOptions, StatusOptions};
+use crate::live_view;
 use crate::machine::Machine;
 
 /// The time allowed for reading the messages that were published for the runners, such as the start time.
 const TIME_TO_READ_MESSAGES: Duration = Duration::from_secs(1);
 
-/// `stages`: the stages to show. If it is empty, all of them are shown.
-pub async fn status(backend: &BackendOptions, stages: &[StageName]) -> Result<ExitReason, Error> {
+pub async fn status(options: &StatusOptions) -> Result<ExitReason, Error> {
+    let StatusOptions { stages, backend, .. } = options;
     if let Some((path, run_id)) = backend.directory() {
         // The runners are on this machine, and report through a directory (`--store`).
         let machine = Machine::open_existing(path, run_id)?;
         // Unlike a Job, a directory has no list of stages. Assume the usual case: a main test without warm-ups.
         let all_stages = [StageName::main()];
-        show(machine, if stages.is_empty() { &all_stages } else { stages }).await?;
+        let names = if stages.is_empty() { &all_stages[..] } else { stages };
+        if options.watch {
+            let wanted_runners = None;
+            watch(machine, wanted_runners, &Stage::named(names)).await?;
+        } else {
+            show(machine, names).await?;
+        }
     } else {
         let jobs = open_jobs(backend).await?;
-        let all_stages = Vec::from_iter(jobs.stages()?.into_iter().map(|stage| stage.name));
-        show(jobs, if stages.is_empty() { &all_stages } else { stages }).await?;
+        if options.watch {
+            let chosen_stages = choose_stages(stages, jobs.stages()?)?;
+            let members = jobs.members().iter();
+            let pods = members
+                .map(|member| job_objects::pods_at_once(&member.watched.job))
+                .sum();
+            watch(jobs, Some(pods), &chosen_stages).await?;
+        } else {
+            let all_stages = Vec::from_iter(jobs.stages()?.into_iter().map(|stage| stage.name));
+            show(jobs, if stages.is_empty() { &all_stages } else { stages }).await?;
+        }
     }
     Ok(ExitReason::Passed)
+}
+
+/// Shows each stage while it runs, and then prints its line. Returns after the last one, or after a signal.
+async fn watch(
+    backend: impl Backend,
+    wanted_runners: Option<usize>,
+    stages: &[Stage],
+) -> Result<(), Error> {
+    tokio::spawn(screen::pause_on_ctrl_z());
+    let mut onlooker = Onlooker::new(backend, wanted_runners, Signals::listen());
+    for stage in stages {
+        match onlooker.watch(stage, live_view::onlooker_hook()).await? {
+            WatchEnd::StageIsOver(line) => terminal::print_text(&format!("{line}\n")),
+            WatchEnd::UserLeft => break,
+        }
+    }
+    Ok(())
 }
 
 /// Connects to all Jobs of the run: one for each script in each cluster.
@@ -56,9 +91,8 @@ async fn show(mut backend: impl Backend, stages: &[StageName]) -> Result<(), Err
             let lost_if_reported_before = None;
             runner.update_status(lost_if_reported_before);
         }
-        let start = describe_start(&snapshot.published);
-        let runners = progress::status_of_all(&snapshot.runners);
-        terminal::print_text(&format!("{stage}: {start}; {runners}\n"));
+        let line = progress::status_of_stage(stage, &snapshot.published, &snapshot.runners);
+        terminal::print_text(&format!("{line}\n"));
     }
     Ok(())
 }
@@ -72,14 +106,4 @@ pub async fn complete_snapshot(
     backend.poll(stage).await?;
     sleep(TIME_TO_READ_MESSAGES).await;
     backend.poll(stage).await
-}
-
-fn describe_start(published: &Published) -> String {
-    if let Some(reason) = &published.abort {
-        format!("aborted: {reason}")
-    } else if let Some(plan) = &published.plan {
-        format!("start time {}", plan.start_at)
-    } else {
-        "no start time yet".to_owned()
-    }
 }

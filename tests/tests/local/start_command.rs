@@ -272,3 +272,52 @@ fn a_shell_completes_the_name_by_which_the_program_was_asked() {
         assert!(completion.contains(&format!(" default {name}\n")), "{completion}");
     }
 }
+
+#[test]
+fn an_onlooker_sees_the_numbers_and_leaves_the_test_alone() {
+    let run = Run::default();
+    let mut scheduler =
+        run.start(&["--runners", "2", "--lead", "1s", "--late-tolerance", "1m", "--wait"]);
+    let _agents = ["a", "b"].map(|runner| run.agent(runner, &["DURATION=until-enough"]));
+    run.wait_for("a", "running");
+
+    // Both use the command that `start` advises.
+    let announcement = scheduler.output();
+    let (_before, advice) = announcement
+        .split_once("To only look: tminus ")
+        .expect("it says so first");
+    let words = advice.lines().next().unwrap_or_default().split(' ');
+    let [mut leaves, mut stays] = [(); 2].map(|()| {
+        let onlooker = Process::start(Command::new(program("tminus")).args(words.clone()));
+        until("the numbers", || {
+            onlooker
+                .output()
+                .contains(" requests, 0 failed")
+                .then_some(())
+        });
+        onlooker
+    });
+    leaves.signal(Signal::SIGINT);
+    leaves.ends_with(0);
+    let requests = run.load_of("a");
+    until("more load", || (run.load_of("a") > requests + 20).then_some(()));
+
+    run.target.end_load();
+    scheduler.ends_with(0);
+    let output = stays.ends_with(0);
+    assert!(output.contains("a, b: finished"), "{output}");
+}
+
+#[test]
+fn an_abort_by_a_second_start_names_that_command() {
+    let run = Run::default();
+    let options = ["--runners", "1", "--lead", "1s", "--wait"];
+    let mut first = run.start(&options);
+    let _agent = run.agent("a", &["DURATION=until-enough"]);
+    run.wait_for("a", "running");
+    let second = run.start(&options);
+    until("the start time", || second.output().contains("starts at").then_some(()));
+    second.signal(Signal::SIGINT);
+    let output = first.ends_with(76);
+    assert!(output.contains("aborted: `tminus start` was stopped on "), "{output}");
+}

@@ -153,8 +153,8 @@ pub fn still_runs(job: &Job, cluster: &ClusterOptions) -> Error {
     // Such as ` -n load-test --context eu`, with a leading space.
     let options = job_objects::options_to_find(job, cluster);
     Error::Usage(format!(
-        "the Job {name} is still running: follow it with `tminus start --job {name}{options} --wait`, stop it with \
-         --replace, or give the new one another name with --name"
+        "the Job {name} is still running: watch it with `tminus status --job {name}{options} --watch`, stop it \
+         with --replace, or give the new one another name with --name"
     ))
 }
 

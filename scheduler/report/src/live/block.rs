@@ -40,6 +40,7 @@ const VALUE_WIDTH: usize = 8;
 const DETAILS_WIDTH: usize = 26;
 const SHORTEST_CHART: usize = 10;
 const STOP_HINT: &str = "Ctrl-C stops the test";
+const LEAVE_HINT: &str = "Ctrl-C leaves the test running";
 
 /// `report`: the path of the HTML report, if there is one.
 pub fn block_lines(view: &LiveView, report: Option<&Path>, room: Window) -> Vec<Line> {
@@ -52,7 +53,11 @@ pub fn block_lines(view: &LiveView, report: Option<&Path>, room: Window) -> Vec<
         lines.extend(marked_sentence(NOTE, &alert, room));
     }
     lines.extend(charts(view, room.columns));
-    let footer = footer(report, room.columns);
+    let footer = if view.is_for_onlooker {
+        vec![Line::new(Tone::Faint, LEAVE_HINT)]
+    } else {
+        footer(report, room.columns)
+    };
     // The cursor rests on an empty line, where a key that the user presses overwrites nothing.
     let free_rows = room.rows.saturating_sub(lines.len() + footer.len() + 1);
     lines.extend(requests(view, Window { rows: free_rows, ..room }));

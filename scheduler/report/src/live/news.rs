@@ -1,6 +1,6 @@
 //! Finds what has gone wrong for the first time: a kind of failure or error, or a runner.
 
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 
 use model::{GroupedRunners, Outcome, Status};
 use program::units::clock_text;
@@ -49,6 +49,8 @@ impl News {
 pub struct NewsDesk {
     kinds: HashSet<(ProblemSource, String)>,
     runners: HashSet<RunnerName>,
+    /// How often each runner has come back.
+    returns: HashMap<RunnerName, usize>,
 }
 
 impl NewsDesk {
@@ -80,6 +82,26 @@ impl NewsDesk {
             }
         }
         news
+    }
+
+    /// The lost runners that have come back since the last call.
+    pub fn new_returns(&mut self, view: &LiveView) -> Vec<News> {
+        let mut runners = GroupedRunners::default();
+        for runner in &view.outcome.runners {
+            let told = self.returns.get(&runner.name).copied().unwrap_or(0);
+            if runner.absences.len() > told {
+                self.returns
+                    .insert(runner.name.clone(), runner.absences.len());
+                // If it is lost again, that is news.
+                self.runners.remove(&runner.name);
+                runners.add(runner, "reporting again");
+            }
+        }
+        let second = view.elapsed.as_secs() as i64;
+        let lines = runners.lines().into_iter();
+        lines
+            .map(|text| News { second, mark: NOTE, text })
+            .collect()
     }
 
     /// The runners that were lost or have failed since the last call.

@@ -1,0 +1,121 @@
+//! Follows a run that another scheduler starts and judges. It publishes nothing, so it cannot affect the run.
+
+use clap::{Args, Command, FromArgMatches};
+use model::{Error, Runner, Stage, Status};
+use program::Signals;
+use program::terminal::erase_block;
+use protocol::Published;
+
+use crate::follow::LAST_REPORT_WITHIN;
+use crate::poll_runners::sleep_until_next_poll;
+use crate::{Backend, ConditionTimer, ProgressHook, Quorum, Run, StageOptions, progress};
+
+pub struct Onlooker<P> {
+    run: Run<P>,
+    /// None if that is unknown.
+    wanted: Option<usize>,
+}
+
+/// Why an [`Onlooker`] no longer follows a stage.
+#[derive(Debug, PartialEq, Eq)]
+pub enum WatchEnd {
+    /// Contains the stage's last status, as a line for the user.
+    StageIsOver(String),
+    /// A signal such as Ctrl-C arrived.
+    UserLeft,
+}
+
+impl<P: Backend> Onlooker<P> {
+    /// `wanted`: how many runners the run should have. None if that is unknown.
+    pub fn new(backend: P, wanted: Option<usize>, signals: Signals) -> Self {
+        let options = default_options();
+        let any_number = Quorum::new(&options, usize::MAX).expect("there is no --min-runners");
+        Self { run: Run::new(backend, any_number, options, signals), wanted }
+    }
+
+    pub async fn watch(&mut self, stage: &Stage, hook: ProgressHook) -> Result<WatchEnd, Error> {
+        self.run.begin_stage(stage, hook);
+        let end = self.follow().await;
+        erase_block();
+        end
+    }
+
+    async fn follow(&mut self) -> Result<WatchEnd, Error> {
+        let run = &mut self.run;
+        let mut over_timer = ConditionTimer::default();
+        loop {
+            run.read_runners_and_messages().await?;
+            let runners = &run.outcome.runners;
+            run.outcome.wanted = self.wanted.unwrap_or(runners.len());
+            let is_over = !run.is_queued && is_stage_over(&run.published, runners);
+            if over_timer.update(is_over) > LAST_REPORT_WITHIN {
+                let line = progress::status_of_stage(&run.outcome.stage, &run.published, runners);
+                return Ok(WatchEnd::StageIsOver(line));
+            }
+            if !is_over {
+                if run.outcome.plan.is_none() && run.published.plan.is_some() {
+                    run.outcome.plan = run.published.plan.clone();
+                    run.time.keep_reference(runners);
+                    run.say_start_time();
+                }
+                run.show_activity(run.since_start());
+            }
+            tokio::select! {
+                () = sleep_until_next_poll() => {}
+                _signal = run.signals.next() => return Ok(WatchEnd::UserLeft),
+            }
+        }
+    }
+}
+
+/// Only a scheduler that publishes reads these.
+fn default_options() -> StageOptions {
+    let matches = StageOptions::augment_args(Command::new("")).get_matches_from([""]);
+    StageOptions::from_arg_matches(&matches).expect("all of them are optional")
+}
+
+/// Whether nothing more will happen in a stage. Its scheduler may have exited, so this does not rely on its messages
+/// alone.
+fn is_stage_over(published: &Published, runners: &[Runner]) -> bool {
+    if published.is_over {
+        return true;
+    }
+    let mut statuses = runners.iter().map(|runner| &runner.status);
+    if published.plan.is_some() || published.abort.is_some() {
+        return !statuses
+            .any(|status| matches!(status, Status::Ready | Status::Armed | Status::Running));
+    }
+    !runners.is_empty()
+        && statuses.all(|status| matches!(status, Status::Ended(_) | Status::Lost(_)))
+}
+
+#[cfg(test)]
+mod tests {
+    use model::{RunnerEnd, Waiting, samples};
+
+    use super::*;
+
+    #[test]
+    fn a_stage_is_over_when_no_runner_can_do_more() {
+        let nothing = Published::default();
+        let started = Published { plan: samples::outcome(Vec::new()).plan, ..nothing.clone() };
+        let aborted = Published { abort: Some("why".to_owned()), ..nothing.clone() };
+        let ended = || Status::Ended(RunnerEnd::killed(None));
+        let waiting = || Status::Waiting(Waiting::Starting);
+        for (published, statuses, expected) in [
+            (&nothing, vec![], false),
+            (&nothing, vec![ended(), waiting()], false),
+            (&nothing, vec![ended(), ended()], true),
+            (&started, vec![ended(), Status::Running], false),
+            (&started, vec![Status::Lost(samples::start_at()), waiting()], true),
+            (&aborted, vec![Status::Running], false),
+            (&aborted, vec![waiting()], true),
+        ] {
+            let runners = statuses
+                .iter()
+                .map(|status| samples::with_status("a", status.clone()));
+            let is_over = is_stage_over(published, &Vec::from_iter(runners));
+            assert_eq!(is_over, expected, "{published:?}, {statuses:?}");
+        }
+    }
+}
