@@ -112,6 +112,12 @@ pub fn is_over(job: &Job) -> bool {
     true_condition(job, ["Complete", "Failed"]).is_some()
 }
 
+/// In Unix seconds. `None` unless the Job is over.
+pub(crate) fn finished_at(job: &Job) -> Option<i64> {
+    let condition = true_condition(job, ["Complete", "Failed"])?;
+    Some(condition.last_transition_time.as_ref()?.0.as_second())
+}
+
 /// The label selector for a Job's pods. It leaves out those of an earlier Job with the same name.
 pub(crate) fn pod_selector(job: &Job) -> String {
     let uid = job.metadata.uid.as_deref().unwrap_or_default();

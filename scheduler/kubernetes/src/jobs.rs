@@ -28,6 +28,8 @@ pub struct Jobs {
     has_several_scripts: bool,
     /// The position in `members` of each runner's Job. `poll` adds each runner that it sees.
     member_of_runner: HashMap<RunnerName, usize>,
+    /// Whether `poll` keeps finished Jobs from expiring.
+    keeps_finished_jobs: bool,
 }
 
 /// A Job that takes part in the load test.
@@ -72,6 +74,7 @@ impl Jobs {
             members,
             has_several_scripts,
             member_of_runner: HashMap::new(),
+            keeps_finished_jobs: false,
         })
     }
 
@@ -96,6 +99,32 @@ impl Jobs {
         }
         options.extend(context_options);
         options
+    }
+
+    /// From now on, no Job expires while another one is active.
+    pub fn keep_finished_jobs(&mut self) {
+        self.keeps_finished_jobs = self.members.len() > 1;
+    }
+
+    /// Undoes [`keep_finished_jobs`](Self::keep_finished_jobs). Call this when the run is over.
+    pub async fn let_jobs_expire(&mut self) {
+        self.keeps_finished_jobs = false;
+        join_all(
+            self.members
+                .iter_mut()
+                .map(|member| member.watched.restore_expiry()),
+        )
+        .await;
+    }
+
+    fn postpone_expiry(&mut self, plan: Option<&Plan>) {
+        let is_any_active = self.members.iter().any(|member| member.watched.is_active());
+        if self.keeps_finished_jobs && is_any_active {
+            let longest_load = plan.and_then(|plan| plan.longest_load).unwrap_or_default();
+            for member in &mut self.members {
+                member.watched.postpone_expiry(longest_load);
+            }
+        }
     }
 
     pub fn members(&self) -> &[Member] {
@@ -338,6 +367,7 @@ impl Backend for Jobs {
         });
 
         let published = Published { abort, ..messages_of_first_job.unwrap_or_default() };
+        self.postpone_expiry(published.plan.as_ref());
         Ok(Snapshot { runners, published, is_current, is_queued })
     }
 

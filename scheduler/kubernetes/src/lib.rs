@@ -6,6 +6,7 @@
 
 mod cluster_options;
 mod context_config;
+mod job_expiry;
 pub mod job_objects;
 mod job_options;
 pub mod jobs;

@@ -27,6 +27,7 @@ use serde_json::json;
 use tokio::time::{Instant, sleep};
 
 use super::runner_status::{self, ClusterState};
+use crate::job_expiry::JobExpiry;
 use crate::known_pods::KnownPods;
 use crate::reports::Reports;
 use crate::{JobAddress, client, job_objects};
@@ -52,6 +53,7 @@ pub struct WatchedJob {
     /// All pods that the Job has had, including deleted ones, to tell real reports from forged ones.
     known_pods: KnownPods,
     last_outage: LastOutage,
+    expiry: JobExpiry,
 }
 
 /// The last time that a watch could not start, because the API server was unreachable or rejected it.
@@ -122,6 +124,7 @@ impl WatchedJob {
             // This is filled in below, once the watch has delivered the pods.
             known_pods: KnownPods::default(),
             last_outage,
+            expiry: JobExpiry::default(),
             job,
             client,
         };
@@ -145,6 +148,26 @@ impl WatchedJob {
         Ok(end_job(&self.client, &self.job).await?)
     }
 
+    /// Whether the Job has neither finished nor been deleted.
+    pub(crate) fn is_active(&self) -> bool {
+        self.current_job()
+            .is_ok_and(|job| !job_objects::is_over(&job))
+    }
+
+    /// See [`JobExpiry::postpone`].
+    pub(crate) fn postpone_expiry(&mut self, longest_load: Duration) {
+        if let Ok(job) = self.current_job() {
+            self.expiry.postpone(&job, longest_load, &self.client);
+        }
+    }
+
+    /// See [`JobExpiry::restore`].
+    pub(crate) async fn restore_expiry(&mut self) {
+        if let Ok(job) = self.current_job() {
+            self.expiry.restore(&job, &self.client).await;
+        }
+    }
+
     /// Whether Kubernetes ended the pods because of the Job's deadline.
     pub fn is_past_deadline(&self) -> bool {
         self.current_job()
@@ -158,7 +181,7 @@ impl WatchedJob {
                 return Ok(job);
             }
         }
-        Err(Error::JobDeleted)
+        Err(Error::JobDeleted(self.job.name_any()))
     }
 
     /// Returns the current state of a stage in this Job.

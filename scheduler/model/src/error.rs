@@ -54,8 +54,8 @@ pub enum Error {
         "the clusters' clocks disagree ({0}): set the same NTP servers for all of them with --ntp"
     )]
     DifferentClocks(String),
-    #[error("the Job was deleted")]
-    JobDeleted,
+    #[error("the Job {0} was deleted")]
+    JobDeleted(String),
     /// The start time from `--at` came too soon. Contains that time, and how long before it the runners must be ready.
     #[error("the runners were not ready in time for --at {0}: they must be ready {1:?} before it")]
     TooSoon(DateTime<Utc>, Duration),

@@ -114,7 +114,7 @@ impl ExitReason {
             // Any other reason why the test did not start gets the same exit code.
             Error::TimedOut(_)
             | Error::DifferentClocks(_)
-            | Error::JobDeleted
+            | Error::JobDeleted(_)
             | Error::TooSoon(..) => Self::NoQuorum,
             // `NotStopped` means that some runners did not confirm an abort.
             Error::Aborted(_) | Error::NotStopped => Self::Aborted,
@@ -129,7 +129,7 @@ impl ExitReason {
         let unwrapped_error = error.in_any_cluster();
         match unwrapped_error {
             // The runners were deleted with their Job, perhaps during the test.
-            Error::JobDeleted if had_start_time => Self::Incomplete,
+            Error::JobDeleted(_) if had_start_time => Self::Incomplete,
             Error::Impossible | Error::Stuck => Self::of_missing_quorum(runners),
             _ => Self::of_error(unwrapped_error),
         }

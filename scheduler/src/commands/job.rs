@@ -42,7 +42,7 @@ pub struct JobStart {
 
 /// Waits until the Jobs exist, starts their stages, and ends each Job that does not end by itself.
 pub async fn start_jobs(mut start: JobStart, mut signals: Signals) -> Result<RunEnd, Error> {
-    let jobs = tokio::select! {
+    let mut jobs = tokio::select! {
         connected = connect_to_whole_run(&mut start) => connected?,
         _signal = signals.next() => return Err(Error::Aborted(start.reason_after_signal)),
     };
@@ -63,6 +63,7 @@ pub async fn start_jobs(mut start: JobStart, mut signals: Signals) -> Result<Run
     let clusters = observed_clusters(&jobs).await?;
     let target = Observation::start(&start.target, &clusters).await;
     let rules = Rules::of_jobs(&jobs, start.runners, &start.options);
+    jobs.keep_finished_jobs();
     let mut run = Run::new(jobs, quorum, start.options.stage, signals);
     run.rules = Some(rules.to_json());
     run.supervisor = start.supervisor;
@@ -84,6 +85,9 @@ pub async fn start_jobs(mut start: JobStart, mut signals: Signals) -> Result<Run
     }
     // The user may have started only the stages before the main test.
     let has_followed_main_test = start.wait && ended.last.summary.kind == StageKind::Main;
+    if has_followed_main_test || run.outcome.error.is_some() {
+        run.backend.let_jobs_expire().await;
+    }
     if run.outcome.error.is_some() {
         // The error alone decides the verdict, and a pipeline that was cancelled has no time to wait for the pods.
         let end = ended.show(options);

@@ -310,8 +310,8 @@ async fn abort_waiting_runners(run: &Run<impl Backend>, error: &Error) {
     match error {
         // The runners were already told to stop.
         Error::Aborted(_) | Error::NotStopped => return,
-        // The runners are gone.
-        Error::JobDeleted => return,
+        // The runners are gone, unless other scripts have Jobs of their own.
+        Error::JobDeleted(_) if run.outcome.scripts.is_empty() => return,
         // No reports arrive, but the runners may still be running the test, and the user can follow it again.
         Error::Silent(_) => return,
         _ => {}

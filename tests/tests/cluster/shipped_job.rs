@@ -243,7 +243,7 @@ fn a_pod_that_is_missing_is_named_with_the_reason() {
     kubectl(&["-n", &job.name, "delete", "job", &job.name]);
     let mut scheduler = scheduler;
     let output = scheduler.ends_with(75);
-    assert!(output.contains("the Job was deleted"), "{output}");
+    assert!(output.contains(" was deleted"), "{output}");
 }
 
 #[test]
@@ -418,10 +418,7 @@ fn a_deleted_job_leaves_the_figures_up_to_then() {
     until("the first figures", || page().contains("<svg").then_some(()));
     kubectl(&["-n", &job.name, "delete", "job", &job.name, "--wait=false"]);
     let output = scheduler.ends_with(78);
-    assert!(
-        output.contains("the Job was deleted") && output.contains("http_reqs"),
-        "{output}"
-    );
+    assert!(output.contains(" was deleted") && output.contains("http_reqs"), "{output}");
     assert!(output.contains("only its requests, failures, latencies"), "{output}");
     assert!(page().contains("<svg"), "{}", page());
 }
