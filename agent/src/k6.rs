@@ -1,25 +1,16 @@
 //! Starts k6 paused, and waits for it to exit. In between, the agent talks to k6 through its REST API.
 
-mod added_thresholds;
 pub mod api;
-pub mod archive;
 pub mod arguments;
-mod errors_in_log;
 pub mod flags;
 pub mod go_runtime;
-mod k6_terminal;
 pub mod known_metrics;
 mod log;
-mod log_entry;
 pub mod named_files;
-mod number_uses;
 pub mod own_metrics;
 pub mod results;
-mod sample_rows;
-mod sample_times;
 pub mod samples;
-pub mod script_facts;
-pub mod script_thresholds;
+pub mod script;
 pub mod whole_test;
 
 use std::collections::BTreeMap;
@@ -41,8 +32,9 @@ use tokio::task::JoinHandle;
 use tokio::time::timeout;
 
 pub use api::Api;
-use errors_in_log::{ErrorsInLog, NewestErrors};
 use log::StdoutReader;
+use log::errors_in_log::{ErrorsInLog, NewestErrors};
+use log::k6_terminal;
 
 use crate::clock::ResumedAt;
 use named_files::value_with_name;
@@ -58,7 +50,7 @@ const PORTS_TO_TRY: usize = 100;
 /// A k6 process that was started.
 pub struct Process {
     child: Child,
-    pub group: Group,
+    pub group: ProcessGroup,
     /// Keeps other programs from taking the port of k6's API, see [`reserve_port`]. None if the user chose the port.
     _api_port: Option<TcpSocket>,
     /// The task that copies k6's output to the agent's output, and returns the errors that it found there.
@@ -70,14 +62,14 @@ pub struct Process {
 /// k6's process group. Signals go to the whole group, because k6 v2 may start another k6 process that does the work,
 /// and does not pass signals on to that one.
 #[derive(Debug, Clone, Copy)]
-pub struct Group {
+pub struct ProcessGroup {
     id: Pid,
     /// Whether k6 has the flag `--linger`. If so, its API still responds after the test, and k6 exits only when it gets
     /// a signal.
     pub lingers: bool,
 }
 
-impl Group {
+impl ProcessGroup {
     pub fn signal(self, signal: Signal) {
         // An error means that the whole group has exited already.
         let _ = killpg(self.id, signal);
@@ -210,7 +202,7 @@ pub fn start(start: Start, standard_input: Stdio) -> io::Result<(Process, Api)> 
 
     // `end_with_parent` gave k6 a process group of its own, which has the same ID as k6.
     let group_id = child.id().expect("k6 was not waited for yet");
-    let group = Group { id: Pid::from_raw(group_id.cast_signed()), lingers: start.lingers };
+    let group = ProcessGroup { id: Pid::from_raw(group_id.cast_signed()), lingers: start.lingers };
 
     let has_secrets = start
         .command

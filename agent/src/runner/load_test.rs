@@ -19,13 +19,16 @@ use tracing::info;
 use crate::agent_options::{RunOptions, Setup, Variables};
 use crate::end::EndReason;
 use crate::health::{Cgroup, available_cpus, usable_memory};
-use crate::k6::archive::literal;
 use crate::k6::arguments::with_variables;
+use crate::k6::flags;
 use crate::k6::known_metrics::KnownMetrics;
 use crate::k6::named_files::name_in_files;
-use crate::k6::script_facts::Script;
-use crate::k6::script_thresholds::{Threshold, keep_only_aborting_thresholds, thresholds};
-use crate::k6::{flags, script_facts};
+use crate::k6::script::archive::literal;
+use crate::k6::script::script_facts;
+use crate::k6::script::script_facts::Script;
+use crate::k6::script::script_thresholds::{
+    ScriptThreshold, keep_only_aborting_thresholds, thresholds,
+};
 use kept_samples::{Resources, samples_fit};
 use setup_and_teardown::when_setup_runs;
 use users_variables::with_users_variables;
@@ -40,7 +43,7 @@ pub struct LoadTest {
     /// The user's command.
     pub command: K6Command,
     pub script: Script,
-    pub thresholds: Vec<Threshold>,
+    pub thresholds: Vec<ScriptThreshold>,
     /// What k6 reads from its standard input: a script, an archive, or by default the agent's own input.
     pub standard_input: StandardInput,
     /// Environment variables that identify the runner to the script.

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use super::{Kind, RunnerResult, is_zero};
-use crate::clean::{clean_count, clean_number};
+use crate::report::clean::{clean_count, clean_number};
 
 /// Scenarios by name.
 pub type Scenarios = BTreeMap<String, Scenario>;
@@ -198,6 +198,26 @@ fn seconds_of_rate(scenario: &Scenario) -> f64 {
     match scenario.planned_seconds {
         Some(_) => scenario.sending_seconds(),
         None => scenario.sending_seconds().max(1.0),
+    }
+}
+
+/// What versions 0.4 to 0.6 know of a script's plan.
+#[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize)]
+pub struct PlannedLoad {
+    /// How many iterations this runner should run.
+    pub iterations: f64,
+    /// Whether the script also has scenarios whose number of iterations is unknown.
+    pub has_other_scenarios: bool,
+}
+
+impl PlannedLoad {
+    /// None if no scenario plans a number of iterations.
+    pub fn of(scenarios: &Scenarios) -> Option<Self> {
+        let plans = || scenarios.values().map(|scenario| scenario.planned);
+        Some(Self {
+            iterations: plans().flatten().reduce(|a, b| a + b)?,
+            has_other_scenarios: plans().any(|planned| planned.is_none()),
+        })
     }
 }
 

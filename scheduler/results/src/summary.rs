@@ -1,6 +1,7 @@
 //! Evaluates a test stage (a warm-up or the main test), and collects everything that the reports show about it.
 
 mod by_script;
+pub mod run_metadata;
 
 use std::ops::Range;
 use std::rc::Rc;
@@ -10,19 +11,19 @@ use chrono::{DateTime, SubsecRound, Utc};
 use model::{Error, Outcome, StageKind};
 use protocol::{AddedThreshold, RunnerResult, StageName};
 
-use crate::demands::check_demands;
-use crate::doubts::doubts;
-use crate::group::{groups_by_cluster, groups_by_script};
+use crate::findings::option_checks::check_demands;
+use crate::findings::quality_checks::doubts;
+use crate::findings::unfinished::UnfinishedRunner;
 use crate::history::Baselines;
-use crate::run_metadata::unreachable_localhost;
-use crate::start_spread::{Spread, spread};
+use crate::merge::group::{groups_by_cluster, groups_by_script};
+use crate::merge::start_spread::{Spread, spread};
+use crate::summary::run_metadata::unreachable_localhost;
 use crate::thresholds::judge_own_thresholds;
-use crate::unfinished::UnfinishedRunner;
 use crate::verdict::deciding_finding;
 use crate::{
-    Assessment, CompletedIterations, Difference, ExitReason, Finding, Group, MeasuredByRunner,
-    MergedResult, Pipeline, RunMetadata, RunnerRow, ScenarioRow, StageProblem, TargetActivity,
-    TestEvent, Threshold, Verdict,
+    Assessment, CompletedIterations, Difference, ExitReason, Finding, MeasuredByRunner,
+    MergedResult, Pipeline, RunMetadata, RunnerGroup, RunnerRow, ScenarioRow, StageProblem,
+    TargetActivity, TestEvent, Threshold, Verdict,
 };
 
 #[derive(Debug)]
@@ -48,9 +49,9 @@ pub struct Summary {
     pub started: usize,
     pub runners: Vec<RunnerRow>,
     /// What the runners of each cluster measured. Empty if there is only one cluster, or the stage is still running.
-    pub clusters: Vec<Group>,
+    pub clusters: Vec<RunnerGroup>,
     /// What the runners of each script measured. Empty if all have the same one.
-    pub scripts: Vec<Group>,
+    pub scripts: Vec<RunnerGroup>,
     /// How far from their plans the runners started. None if no runner reported its start.
     pub spread: Option<Spread>,
     /// Whether offsets spread the runners' arrivals.
@@ -116,7 +117,7 @@ impl Summary {
                 .iter()
                 .any(|it| it.metric == metric)
         };
-        let is_covered = |script: &Group| {
+        let is_covered = |script: &RunnerGroup| {
             is_in(Some(script.name.as_str())) || script.merged.kind(metric).is_none()
         };
         is_in(None) || (!self.scripts.is_empty() && self.scripts.iter().all(is_covered))

@@ -1,15 +1,15 @@
 //! A `--find-limit` search as text: a table that gets a new line after each trial, and the answer in the last line.
 
 use program::units::short_duration_text;
-use results::search::{LoadUnit, Search, Trial, Verdict};
+use results::search::{LoadUnit, Search, Trial, TrialVerdict};
 use screen::{Line, Tone, Window, sentence};
 
 use super::answer_text::{
     amount_text, answer_text, note, share_text, target_text, trial_mark, trial_text,
 };
-use crate::marks::{NOTE, mark_prefix};
-use crate::search_document::verdict_kind;
+use crate::document::search_document::verdict_kind;
 use crate::text::{marked_sentence, verdict_lines};
+use crate::wording::marks::{NOTE, mark_prefix};
 
 /// The table row for the latest trial. For the first trial, this includes the table's header.
 pub fn trial_lines(search: &Search, window: Window) -> Vec<Line> {
@@ -37,7 +37,7 @@ pub fn trial_lines(search: &Search, window: Window) -> Vec<Line> {
 
     let mut text = trial_text(trial) + &target_text(search, trial);
     // A load that does not hold is tried a second time, to confirm the result.
-    if trial.verdict != Verdict::Holds && repeats_earlier_result(trial, earlier) {
+    if trial.verdict != TrialVerdict::Holds && repeats_earlier_result(trial, earlier) {
         text += " (twice)";
     }
     lines.extend(sentence(&numbers, Tone::Plain, &text, window.columns));
