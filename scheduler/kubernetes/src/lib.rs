@@ -6,6 +6,7 @@
 
 mod access;
 mod cluster_options;
+mod job_expiry;
 pub mod job_objects;
 mod job_options;
 pub mod jobs;
