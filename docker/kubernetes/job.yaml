@@ -1,6 +1,17 @@
 # Six k6 runners. Each warms the target up at a quarter of the load (z-warmup), then makes all of it (main), if the script reads
 # LOAD, as examples/checkout.js does. What a Job needs for tminus is marked.
 #
+# A Job for `tminus start` needs:
+#
+# - an image with the agent inside, and no `command:`, which would replace the agent;
+# - the service account tminus-agent;
+# - TMINUS_RUN in each container that runs k6, from the pod's label batch.kubernetes.io/controller-uid, and a
+#   TMINUS_STAGE of your choice in each such init container;
+# - `completionMode: Indexed` and `backoffLimitPerIndex: 0`, or one failure ends all pods;
+# - the restartPolicy Never, because restarts do not repeat the test, but count towards backoffLimit;
+# - a podFailurePolicy that ignores DisruptionTarget, to replace evicted pods;
+# - a termination grace period above the agent's --grace of 20 s, for teardown().
+#
 # Write the address of your image in place of tminus-k6:1, such as registry.example.com/tminus-agent:VERSION.
 #
 #   kubectl -n load-test create configmap load-test-script --from-file script.js
