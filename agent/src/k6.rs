@@ -36,7 +36,7 @@ use log::StdoutReader;
 use log::errors_in_log::{ErrorsInLog, NewestErrors};
 use log::k6_terminal;
 
-use crate::clock::ResumedAt;
+use crate::clock::{ResumedAt, SteadyTime};
 use named_files::value_with_name;
 
 /// How long to read k6's output after k6 exits. A process that k6 started may keep the output open for longer.
@@ -115,8 +115,8 @@ pub struct K6Exit {
     pub is_marked_as_failed: bool,
     /// How many iterations threw an exception, as far as k6's log shows it. None if k6's output did not end.
     pub exceptions: Option<u64>,
-    /// The same for each tenth of a second since 1970.
-    pub exceptions_by_time: BTreeMap<i64, u64>,
+    /// The same for each tenth of a second, by its beginning.
+    pub exceptions_by_time: BTreeMap<SteadyTime, u64>,
     /// The most frequent errors in k6's log. Their times are the steady time, in seconds since 1970.
     pub logged_errors: LoggedErrors,
 }

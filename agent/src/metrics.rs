@@ -39,9 +39,10 @@ use scenario_event::ScenarioEvent;
 pub use selection::{Selection, Tags};
 use series_count::SeriesCount;
 
+use crate::clock::SteadyTime;
+
 /// The one submetric that k6's summary shows even if no threshold uses it.
 const EXPECTED_RESPONSES: &str = "http_req_duration{expected_response:true}";
-const NANOSECONDS_PER_MILLISECOND: i64 = 1_000_000;
 
 /// What k6 has measured so far.
 pub struct Metrics {
@@ -58,7 +59,7 @@ pub struct Metrics {
     /// The latest request, while a further sample may still say that it failed.
     open_request: Option<Request>,
     /// The time of the previous sample, if that was one of `data_sent`, and the part of the test that it is from.
-    data_sent: Option<(i64, SampleSource)>,
+    data_sent: Option<(SteadyTime, SampleSource)>,
     /// The totals for each second of the test.
     pub over_time: OverTime,
     /// When k6 sent its first request, and when it got its first response.
@@ -77,8 +78,8 @@ pub struct MetricTotals {
     /// The metric or submetric that these numbers belong to.
     pub selection: Selection,
     pub last: f64,
-    /// When `last` was measured, in ns since 1970.
-    pub last_at: i64,
+    /// When `last` was measured.
+    pub last_at: SteadyTime,
     pub min: f64,
     pub max: f64,
     /// How many samples are not 0. For a Rate, these are the true ones.
@@ -95,10 +96,10 @@ pub struct Series {
     judged: Option<JudgedSeries>,
 }
 
-/// When k6 measured a sample, by this machine's clock.
+/// When k6 measured a sample.
 #[derive(Debug, Clone, Copy)]
 pub struct SampleTime {
-    pub nanoseconds_since_1970: i64,
+    pub at: SteadyTime,
     /// False for old k6 versions, which write times in whole seconds.
     pub is_precise: bool,
 }
@@ -187,7 +188,7 @@ impl Metrics {
     }
 
     fn add_meaning(&mut self, meaning: &Meaning, time: SampleTime, value: f64) {
-        let at = time.nanoseconds_since_1970;
+        let at = time.at;
         let data_sent = self.data_sent.take();
         // k6 writes the samples of a request together, with the same time, and the one about its failure last.
         if let Some(mut request) = self.open_request.take() {
@@ -208,10 +209,7 @@ impl Metrics {
                 }
             }
             Meaning::GroupDuration(group) => self.requests.add_group_duration(group, at, value),
-            Meaning::Check(position) => {
-                let time = at / NANOSECONDS_PER_MILLISECOND;
-                self.groups.count_check(*position, value != 0.0, time);
-            }
+            Meaning::Check(position) => self.groups.count_check(*position, value != 0.0, at),
             Meaning::DataSent(part) => self.data_sent = Some((at, *part)),
             // k6 has no metric for interrupted iterations, but it writes these two at the end of every iteration.
             Meaning::DataReceived => {
@@ -231,31 +229,27 @@ impl Metrics {
             }
             Meaning::Iterations => {
                 self.iterations += 1;
-                if let Some(second) = self.over_time.second_of(at / NANOSECONDS_PER_MILLISECOND) {
+                if let Some(second) = self.over_time.second_of(at) {
                     second.iterations += 1;
                 }
             }
             Meaning::DroppedIterations(part) => {
                 self.scenarios
                     .add(*part, ScenarioEvent::IterationsDropped(value as u64), at);
-                if let Some(second) = self.over_time.second_of(at / NANOSECONDS_PER_MILLISECOND) {
+                if let Some(second) = self.over_time.second_of(at) {
                     second.dropped += value as u64;
                 }
             }
             Meaning::StreamOpened(part) => {
                 self.scenarios.add(*part, ScenarioEvent::SessionOpened, at)
             }
-            Meaning::Vus => self
-                .over_time
-                .set_vus(at / NANOSECONDS_PER_MILLISECOND, value as u64),
+            Meaning::Vus => self.over_time.set_vus(at, value as u64),
             Meaning::InitializedVus => self.scenarios.set_initialized_vus(value),
         }
     }
 
     fn add_request(&mut self, request: &Request) {
-        let second = self
-            .over_time
-            .second_of(request.at / NANOSECONDS_PER_MILLISECOND);
+        let second = self.over_time.second_of(request.at);
         self.requests.add(request, second);
     }
 
@@ -276,8 +270,7 @@ impl Metrics {
         if let Some(sample) = sample
             && time.is_precise
         {
-            self.first_load
-                .add(sample, time.nanoseconds_since_1970, value);
+            self.first_load.add(sample, time.at, value);
         }
     }
 
@@ -334,7 +327,7 @@ impl MetricTotals {
         Self {
             selection,
             last: 0.0,
-            last_at: 0,
+            last_at: SteadyTime::EPOCH,
             min: f64::INFINITY,
             max: f64::NEG_INFINITY,
             nonzero: 0,
@@ -344,7 +337,7 @@ impl MetricTotals {
 
     fn add(&mut self, value: f64, time: SampleTime) {
         self.last = value;
-        self.last_at = time.nanoseconds_since_1970;
+        self.last_at = time.at;
         self.min = self.min.min(value);
         self.max = self.max.max(value);
         self.nonzero += u64::from(value != 0.0);

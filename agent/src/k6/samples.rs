@@ -31,7 +31,7 @@ use super::log::errors_in_log::NewestErrors;
 use super::samples::sample_rows::RowReader;
 use super::samples::sample_times::SampleTimes;
 use super::script::script_facts::is_older_than;
-use crate::clock::{steady_now, sum_of_steps};
+use crate::clock::{Nanoseconds, SteadyTime, sum_of_steps};
 use crate::lock;
 use crate::metrics::Metrics;
 
@@ -189,8 +189,7 @@ fn read_all(
 }
 
 fn add_batch(bytes: &[u8], rows: &mut RowReader, metrics: &mut Metrics, times: &mut SampleTimes) {
-    let now = steady_now().timestamp_nanos_opt().unwrap_or_default();
-    times.begin_batch(now, nanoseconds_of_steps());
+    times.begin_batch(SteadyTime::now(), nanoseconds_of_steps());
     rows.read(bytes, metrics, times);
     times.end_batch();
 }
@@ -203,6 +202,6 @@ fn end_of_measuring(times: &SampleTimes) -> Instant {
     now.checked_sub(time_to_catch_up).unwrap_or(now)
 }
 
-fn nanoseconds_of_steps() -> i64 {
+fn nanoseconds_of_steps() -> Nanoseconds {
     sum_of_steps().num_nanoseconds().unwrap_or_default()
 }

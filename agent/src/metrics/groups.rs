@@ -5,6 +5,8 @@ use std::collections::{HashMap, HashSet};
 use protocol::OTHERS;
 use serde_json::{Value, json};
 
+use crate::clock::SteadyTime;
+
 /// The checks of any further groups are in one group, [`OTHERS`]. A name with an ID makes any number of groups.
 const MOST_GROUPS: usize = 1000;
 /// Any further checks are added up as [`OTHERS`].
@@ -26,8 +28,8 @@ struct CheckCounts {
     name: String,
     passes: u64,
     fails: u64,
-    /// In ms since 1970. None if it has not failed.
-    first_failed_at: Option<i64>,
+    /// None if it has not failed.
+    first_failed_at: Option<SteadyTime>,
 }
 
 impl Default for Groups {
@@ -91,8 +93,8 @@ impl Groups {
         position
     }
 
-    /// Counts a result of the check at this position. `at`: in ms since 1970.
-    pub fn count_check(&mut self, position: usize, has_passed: bool, at: i64) {
+    /// Counts a result of the check at this position.
+    pub fn count_check(&mut self, position: usize, has_passed: bool, at: SteadyTime) {
         let check = &mut self.checks[position];
         if has_passed {
             check.passes += 1;
@@ -102,8 +104,8 @@ impl Groups {
         }
     }
 
-    /// The name of each check that has failed, with the time of its first failure in ms since 1970.
-    pub fn first_failures(&self) -> impl Iterator<Item = (&str, i64)> {
+    /// The name of each check that has failed, with the time of its first failure.
+    pub fn first_failures(&self) -> impl Iterator<Item = (&str, SteadyTime)> {
         let checks = self.checks.iter();
         checks.filter_map(|check| Some((check.name.as_str(), check.first_failed_at?)))
     }

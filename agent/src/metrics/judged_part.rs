@@ -7,17 +7,18 @@ use protocol::measurements::{Breakdown, Scenario, Scenarios};
 
 use super::scenario_counts::{SampleSource, ScenarioCounts};
 use super::{MetricTotals, Metrics, SampleTime, Selection, Series, Tags};
+use crate::clock::SteadyTime;
 
 pub struct JudgedPart {
     pub metrics: Metrics,
-    /// In ns since 1970, by this machine's clock. Until the start time is known, all samples are before it.
-    pub cut: i64,
+    /// Until the start time is known, all samples are before it.
+    pub cut: SteadyTime,
     /// What the thresholds use.
     selections: Vec<Selection>,
     /// Their samples on both sides of the cut, for each scenario, setup() and teardown(). These show what the cut hides.
     pub totals_by_part: Vec<(SampleSource, MetricTotals)>,
     /// The time of the latest request or iteration that began before the cut. All its samples have this time.
-    skipped_at: i64,
+    skipped_at: SteadyTime,
     /// A sample of `http_reqs`, which comes right before the one that tells when its request began.
     held_back: Option<(Arc<Series>, SampleTime, f64)>,
 }
@@ -57,10 +58,10 @@ impl JudgedPart {
     pub fn new(metrics: Metrics, selections: Vec<Selection>) -> Self {
         Self {
             metrics,
-            cut: i64::MAX,
+            cut: SteadyTime::MAX,
             selections,
             totals_by_part: Vec::new(),
-            skipped_at: 0,
+            skipped_at: SteadyTime::EPOCH,
             held_back: None,
         }
     }
@@ -104,11 +105,11 @@ impl JudgedPart {
         for position in positions_by_part {
             self.totals_by_part[*position].1.add(value, time);
         }
-        let ended_at = time.nanoseconds_since_1970;
+        let ended_at = time.at;
         if ended_at < self.cut {
             return;
         }
-        if *role == Role::Duration && ended_at.saturating_sub((1e6 * value) as i64) < self.cut {
+        if *role == Role::Duration && ended_at.minus_milliseconds(value) < self.cut {
             self.skipped_at = ended_at;
         }
         if let Some((series, time, value)) = self.held_back.take() {
@@ -122,7 +123,7 @@ impl JudgedPart {
     }
 
     fn add_unless_skipped(&mut self, series: &Series, time: SampleTime, value: f64) {
-        if time.nanoseconds_since_1970 != self.skipped_at {
+        if time.at != self.skipped_at {
             self.metrics.add(series, time, value);
         }
     }

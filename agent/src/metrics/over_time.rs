@@ -5,6 +5,7 @@ use std::ops::Range;
 
 use protocol::{Interval, Timeline};
 
+use crate::clock::SteadyTime;
 use crate::health::ResourceWatch;
 
 /// How many seconds of metrics a status report contains at most. A runner reports at least every 12 s.
@@ -12,8 +13,8 @@ pub const RECENT_SECONDS: u32 = 12;
 
 #[derive(Default)]
 pub struct OverTime {
-    /// The start time in ms since 1970, by this machine's clock. None before it is known.
-    start: Option<i64>,
+    /// The start time. None before it is known.
+    start: Option<SteadyTime>,
     /// The seconds that may still get samples. The key counts the seconds since the start time, from 0.
     open_seconds: BTreeMap<u32, Interval>,
     /// The complete seconds, for the result.
@@ -27,24 +28,24 @@ pub struct OverTime {
 }
 
 impl OverTime {
-    pub fn set_start(&mut self, milliseconds_since_1970: i64) {
-        self.start = Some(milliseconds_since_1970);
+    pub fn set_start(&mut self, start: SteadyTime) {
+        self.start = Some(start);
     }
 
     /// How long after the start time this time is, in seconds. Negative if it is earlier. 0 without a start time.
-    pub fn seconds_after_start(&self, milliseconds_since_1970: i64) -> f64 {
-        let start = self.start.unwrap_or(milliseconds_since_1970);
-        (milliseconds_since_1970 - start) as f64 / 1e3
+    pub fn seconds_after_start(&self, time: SteadyTime) -> f64 {
+        let start = self.start.unwrap_or(time);
+        time.whole_milliseconds_since(start) as f64 / 1e3
     }
 
     /// The totals of the second that contains this time. None if the start time is unknown, or if this time is before
     /// it, as for the samples of setup().
-    pub fn second_of(&mut self, milliseconds_since_1970: i64) -> Option<&mut Interval> {
-        let since_start = milliseconds_since_1970 - self.start?;
-        if since_start < 0 {
+    pub fn second_of(&mut self, time: SteadyTime) -> Option<&mut Interval> {
+        let milliseconds = time.whole_milliseconds_since(self.start?);
+        if milliseconds < 0 {
             return None;
         }
-        let second = (since_start / 1000) as u32;
+        let second = (milliseconds / 1000) as u32;
         if !self.open_seconds.contains_key(&second) {
             self.begin_second(second);
         }
@@ -73,9 +74,9 @@ impl OverTime {
     }
 
     /// Records a sample of the metric `vus`. Each second keeps its highest value.
-    pub fn set_vus(&mut self, milliseconds_since_1970: i64, vus: u64) {
+    pub fn set_vus(&mut self, time: SteadyTime, vus: u64) {
         self.vus = vus;
-        if let Some(totals) = self.second_of(milliseconds_since_1970) {
+        if let Some(totals) = self.second_of(time) {
             totals.vus = totals.vus.max(vus);
         }
     }

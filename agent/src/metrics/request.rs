@@ -7,6 +7,7 @@ use protocol::measurements::GroupPath;
 use protocol::{Protocol, Shortage};
 
 use super::Tags;
+use crate::clock::SteadyTime;
 use crate::health::shortage_of_error;
 use crate::url_text::{without_ids, without_url_secrets};
 
@@ -18,8 +19,8 @@ const TAGS_OF_CALL: [&str; 3] = ["name", "url", "method"];
 /// A request that has finished.
 pub struct Request {
     pub tags: Arc<RequestTags>,
-    /// The time of its samples, in ns since 1970.
-    pub at: i64,
+    /// The time of its samples.
+    pub at: SteadyTime,
     pub milliseconds: f64,
     pub has_failed: bool,
 }
@@ -49,7 +50,7 @@ pub struct RequestFailure {
 }
 
 impl Request {
-    pub fn new(tags: &Arc<RequestTags>, at: i64, milliseconds: f64) -> Self {
+    pub fn new(tags: &Arc<RequestTags>, at: SteadyTime, milliseconds: f64) -> Self {
         Self {
             tags: Arc::clone(tags),
             at,

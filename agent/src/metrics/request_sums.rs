@@ -10,6 +10,7 @@ use protocol::{
 use super::by_name::{ByName, MOST_NAMES, Sums};
 use super::request::Request;
 use super::{Distribution, TestTime};
+use crate::clock::SteadyTime;
 use crate::health::MissingConnections;
 
 /// How many failure reasons are kept for one name.
@@ -47,14 +48,13 @@ struct NameTotals {
 #[derive(Clone, Copy)]
 struct Failures {
     count: u64,
-    /// In ms since 1970.
-    first_at: i64,
+    first_at: SteadyTime,
 }
 
 #[derive(Default)]
 struct GroupTotals {
-    /// When a VU first entered the group, in ns since 1970.
-    first_at: Option<i64>,
+    /// When a VU first entered the group.
+    first_at: Option<SteadyTime>,
     durations: Distribution,
     requests: Totals,
 }
@@ -92,10 +92,10 @@ impl Requests {
         }
     }
 
-    /// Counts that a VU left a group at this time, in ns since 1970.
-    pub fn add_group_duration(&mut self, group: &str, at: i64, milliseconds: f64) {
+    /// Counts that a VU left a group at this time.
+    pub fn add_group_duration(&mut self, group: &str, at: SteadyTime, milliseconds: f64) {
         self.by_group.change(group, |totals| {
-            totals.enter(began_at(at, milliseconds));
+            totals.enter(at.minus_milliseconds(milliseconds));
             totals.durations.add(milliseconds);
         });
     }
@@ -116,8 +116,8 @@ impl Requests {
         names.map(|(name, totals)| (name, &totals.counts)).collect()
     }
 
-    /// Each name and reason with which requests have failed, and when that first happened, in ms since 1970.
-    pub fn first_failures(&self) -> Vec<(String, i64)> {
+    /// Each name and reason with which requests have failed, and when that first happened.
+    pub fn first_failures(&self) -> Vec<(String, SteadyTime)> {
         let mut first_failures = Vec::new();
         for (name, totals) in self.by_name.all() {
             for (reason, failures) in &totals.failures {
@@ -135,9 +135,11 @@ impl Requests {
     }
 
     /// Fills in the requests, the most frequent failures, and whether the runner was short of connections.
-    ///
-    /// `seconds_after_start`: converts a time in ms since 1970.
-    pub fn write_to(&self, live: &mut LiveMetrics, seconds_after_start: impl Fn(i64) -> f64) {
+    pub fn write_to(
+        &self,
+        live: &mut LiveMetrics,
+        seconds_after_start: impl Fn(SteadyTime) -> f64,
+    ) {
         for (name, totals) in self.by_name.all() {
             live.requests.insert(name.clone(), totals.counts.clone());
             for (reason, failures) in &totals.failures {
@@ -188,10 +190,6 @@ impl Requests {
     }
 }
 
-fn began_at(ended_at: i64, milliseconds: f64) -> i64 {
-    ended_at.saturating_sub((1e6 * milliseconds) as i64)
-}
-
 impl Totals {
     fn precise() -> Self {
         Self { failed: 0, durations: Distribution::precise() }
@@ -235,8 +233,7 @@ impl NameTotals {
         self.durations.add(request.milliseconds);
         if let Some(failure) = request.failure() {
             self.counts.failed += 1;
-            let first_at = request.at / 1_000_000;
-            self.add_failures(&failure.reason, Failures { count: 1, first_at });
+            self.add_failures(&failure.reason, Failures { count: 1, first_at: request.at });
         }
     }
 
@@ -275,7 +272,7 @@ impl Sums for NameTotals {
 }
 
 impl GroupTotals {
-    fn enter(&mut self, at: i64) {
+    fn enter(&mut self, at: SteadyTime) {
         self.first_at = Some(self.first_at.map_or(at, |first_at| first_at.min(at)));
     }
 

@@ -7,19 +7,20 @@ use protocol::measurements::{ALL_SCENARIOS, Scenario, Scenarios};
 use super::scenario_event::ScenarioEvent;
 use super::selection::Tags;
 use super::stuck_iterations::Progress;
+use crate::clock::{Nanoseconds, SteadyTime};
 
 /// How many characters of a script's own tag `scenario` are kept.
 const LONGEST_NAME: usize = 100;
 
-/// What the samples show about the parts of a test. Times are in ns since 1970, by this machine's clock.
+/// What the samples show about the parts of a test.
 #[derive(Debug, Default)]
 pub struct ScenarioCounts {
     /// The script's scenarios.
     named: Vec<(PlannedScenario, Counts)>,
     /// The samples whose tag `scenario` is missing, or names none of them.
     unnamed: Counts,
-    setup_ended_at: i64,
-    teardown_ended_at: i64,
+    setup_ended_at: SteadyTime,
+    teardown_ended_at: SteadyTime,
     /// The highest value of the metric `vus_max`.
     initialized_vus: f64,
 }
@@ -32,7 +33,7 @@ struct Counts {
     dropped: u64,
     requests: u64,
     progress: Progress,
-    last_sample_at: i64,
+    last_sample_at: SteadyTime,
 }
 
 /// The part of the test that a sample comes from.
@@ -48,8 +49,8 @@ pub enum SampleSource {
 /// When a runner's test ran.
 #[derive(Debug, Clone, Copy)]
 pub struct TestTime {
-    /// When k6 was resumed, in ns since 1970.
-    pub resumed_at: i64,
+    /// When k6 was resumed.
+    pub resumed_at: SteadyTime,
     /// How many seconds later the agent saw that it was over. The test ended no later than that, but a busy k6 takes
     /// seconds to write its last samples.
     pub seen_over_after: f64,
@@ -57,8 +58,8 @@ pub struct TestTime {
 
 impl TestTime {
     /// How many seconds after the start a sample was measured.
-    pub fn seconds_until(self, time: i64) -> f64 {
-        let seconds = time.saturating_sub(self.resumed_at) as f64 / 1e9;
+    pub fn seconds_until(self, time: SteadyTime) -> f64 {
+        let seconds = time.seconds_since(self.resumed_at);
         seconds.clamp(0.0, self.seen_over_after)
     }
 }
@@ -101,7 +102,7 @@ impl ScenarioCounts {
         }
     }
 
-    pub fn add(&mut self, part: SampleSource, event: ScenarioEvent, time: i64) {
+    pub fn add(&mut self, part: SampleSource, event: ScenarioEvent, time: SteadyTime) {
         match part {
             SampleSource::Setup => self.setup_ended_at = self.setup_ended_at.max(time),
             SampleSource::Scenario(position) => self.named[position].1.add(event, time),
@@ -174,7 +175,7 @@ impl ScenarioCounts {
 }
 
 impl Counts {
-    fn add(&mut self, event: ScenarioEvent, time: i64) {
+    fn add(&mut self, event: ScenarioEvent, time: SteadyTime) {
         self.last_sample_at = self.last_sample_at.max(time);
         self.progress.add(event, time);
         match event {
@@ -196,9 +197,7 @@ impl Counts {
         scenario.requests += self.requests;
         scenario.completed += self.completed;
         scenario.dropped += self.dropped;
-        let started_at = time
-            .resumed_at
-            .saturating_add((1e9 * scenario.start) as i64);
+        let started_at = time.resumed_at.plus((1e9 * scenario.start) as Nanoseconds);
         let stuck = scenario.stuck_iterations() + self.progress.count_stuck(started_at);
         scenario.interrupted += self.ended.saturating_sub(self.completed);
         scenario.stuck = Some(stuck.min(scenario.interrupted));

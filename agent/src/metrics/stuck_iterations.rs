@@ -6,8 +6,8 @@
 use std::collections::BTreeMap;
 
 use super::scenario_event::ScenarioEvent;
+use crate::clock::{SECOND, SteadyTime};
 
-const NANOSECONDS_PER_SECOND: i64 = 1_000_000_000;
 /// "Far more" is this many times as many, and "shortly before" this many times as long as an iteration may take.
 const MARGIN: u64 = 2;
 /// Only this many of the latest seconds with samples are kept.
@@ -16,12 +16,11 @@ const MOST_SECONDS: usize = 1000;
 /// How a scenario's iterations have been getting on.
 #[derive(Debug, Default)]
 pub struct Progress {
-    /// By the second since 1970.
-    seconds: BTreeMap<i64, EndsInSecond>,
+    /// By the beginning of the second.
+    seconds: BTreeMap<SteadyTime, EndsInSecond>,
     completed: u64,
     longest_iteration_seconds: f64,
-    /// In ns since 1970.
-    last_completed_at: Option<i64>,
+    last_completed_at: Option<SteadyTime>,
     /// The time between the last two iterations that completed. At a low rate, it is longer than they are.
     last_gap_seconds: f64,
     /// Whether a WebSocket or a gRPC stream was opened.
@@ -38,12 +37,8 @@ struct EndsInSecond {
 }
 
 impl Progress {
-    /// `time`: in ns since 1970.
-    pub fn add(&mut self, event: ScenarioEvent, time: i64) {
-        let second = self
-            .seconds
-            .entry(time / NANOSECONDS_PER_SECOND)
-            .or_default();
+    pub fn add(&mut self, event: ScenarioEvent, time: SteadyTime) {
+        let second = self.seconds.entry(time.truncated_to(SECOND)).or_default();
         match event {
             ScenarioEvent::Ended => second.iterations += 1,
             ScenarioEvent::Request => second.requests += 1,
@@ -60,16 +55,16 @@ impl Progress {
         }
     }
 
-    fn add_completed(&mut self, seconds: f64, time: i64) {
+    fn add_completed(&mut self, seconds: f64, time: SteadyTime) {
         self.completed += 1;
         self.longest_iteration_seconds = self.longest_iteration_seconds.max(seconds);
         if let Some(previous) = self.last_completed_at.replace(time) {
-            self.last_gap_seconds = (time - previous) as f64 / 1e9;
+            self.last_gap_seconds = time.seconds_since(previous);
         }
     }
 
-    /// How many of the interrupted iterations hung. `started_at`: when the scenario began, in ns since 1970.
-    pub fn count_stuck(&self, started_at: i64) -> u64 {
+    /// How many of the interrupted iterations hung. `started_at`: when the scenario began.
+    pub fn count_stuck(&self, started_at: SteadyTime) -> u64 {
         // Such a scenario is there to hold its connections until the end.
         let have_sessions_never_ended =
             self.has_sessions && self.completed <= self.refused_sessions;
@@ -85,19 +80,18 @@ impl Progress {
         stuck
     }
 
-    fn are_too_many_cut_off(&self, second: i64, started_at: i64) -> bool {
+    fn are_too_many_cut_off(&self, second: SteadyTime, started_at: SteadyTime) -> bool {
         let usual_seconds = self.longest_iteration_seconds.max(self.last_gap_seconds);
         let mut recent_seconds = ((MARGIN as f64 * usual_seconds).ceil() as i64).max(1);
         if self.completed < 2 {
             // Nothing is usual yet, so look at the second half of the scenario's time.
-            recent_seconds = recent_seconds.max((second - started_at / NANOSECONDS_PER_SECOND) / 2);
+            let seconds_so_far = second.nanoseconds_since(started_at.truncated_to(SECOND)) / SECOND;
+            recent_seconds = recent_seconds.max(seconds_so_far / 2);
         }
+        let first_recent_second = second.minus(recent_seconds.saturating_mul(SECOND));
         let mut interrupted = 0;
         let mut ended_normally = 0;
-        for (_second, ends) in self
-            .seconds
-            .range(second.saturating_sub(recent_seconds)..=second)
-        {
+        for (_second, ends) in self.seconds.range(first_recent_second..=second) {
             interrupted += ends.interrupted();
             ended_normally += ends.completed + ends.requests;
         }
@@ -180,10 +174,10 @@ mod tests {
             for (event, count, from, to) in events.concat() {
                 for number in 1..=count {
                     let second = from + (to - from) * f64::from(number) / f64::from(count);
-                    progress.add(event, (1e9 * second) as i64);
+                    progress.add(event, SteadyTime::after_1970((1e9 * second) as i64));
                 }
             }
-            assert_eq!(progress.count_stuck(0), stuck, "{what}");
+            assert_eq!(progress.count_stuck(SteadyTime::EPOCH), stuck, "{what}");
         }
     }
 }

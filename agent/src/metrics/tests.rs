@@ -9,14 +9,15 @@ use serde_json::{Value, json};
 
 use super::by_name::MOST_NAMES;
 use super::*;
+use crate::clock::MILLISECOND;
 
-const TIME: TestTime = TestTime { resumed_at: 0, seen_over_after: 100.0 };
+const TIME: TestTime = TestTime { resumed_at: SteadyTime::EPOCH, seen_over_after: 100.0 };
 
 /// The metrics of a script with these scenarios.
 fn metrics_of(scenarios: Value) -> Metrics {
     let load = ScriptLoad::of_options(&json!({"scenarios": scenarios}));
     let mut metrics = Metrics::new([], load.plan(1.0, 1), false);
-    metrics.over_time.set_start(0);
+    metrics.over_time.set_start(SteadyTime::EPOCH);
     metrics
 }
 
@@ -30,7 +31,7 @@ fn add(metrics: &mut Metrics, at_ms: i64, tags: &str, samples: &[(&str, f64)]) {
     for (name, value) in tags.split(',').filter_map(|tag| tag.split_once('=')) {
         by_name.insert(name.to_owned(), value.to_owned());
     }
-    let time = SampleTime { nanoseconds_since_1970: at_ms * 1_000_000, is_precise: true };
+    let time = SampleTime { at: SteadyTime::after_1970(at_ms * MILLISECOND), is_precise: true };
     for (metric, value) in samples {
         let used_tags = if metrics.uses_tags(metric) { &by_name } else { &BTreeMap::new() };
         let series = metrics.series(metric, used_tags);

@@ -9,7 +9,7 @@ use protocol::{
     NEWEST_PROBLEMS, Problem, ProblemSource, Report,
 };
 
-use crate::clock::steady_now;
+use crate::clock::{MILLISECOND, SteadyTime};
 use crate::k6::samples::{Samples, VUS_SAMPLE_EVERY};
 use crate::lock;
 use crate::metrics::{Metrics, RECENT_SECONDS};
@@ -27,12 +27,10 @@ pub fn add_live_numbers(
     reported_seconds: u32,
 ) {
     report.lag = samples.times().lasting_lag();
-    let newest_sample = samples.times().latest() / 1_000_000;
+    let newest_sample = samples.times().latest();
     let metrics = samples.metrics();
     let complete = complete_seconds(
-        metrics
-            .over_time
-            .seconds_after_start(steady_now().timestamp_millis()),
+        metrics.over_time.seconds_after_start(SteadyTime::now()),
         metrics.over_time.seconds_after_start(newest_sample),
         report.lag,
     );
@@ -53,7 +51,7 @@ pub fn add_live_numbers(
 
 /// How long it takes until another second of the test is complete.
 pub fn time_until_next_second(samples: &Samples) -> Duration {
-    let now = steady_now().timestamp_millis();
+    let now = SteadyTime::now();
     let since_start = samples.metrics().over_time.seconds_after_start(now);
     // The margin keeps rounding from putting the report just before that moment.
     let settled = (since_start - SAMPLES_ARRIVE_WITHIN - 0.01).max(0.0);
@@ -85,7 +83,7 @@ fn highlights(metrics: &Metrics, errors: &[LoggedError], most_requests: usize) -
         highlights.requests.insert(name.clone(), totals.clone());
     }
 
-    let mut add_problem = |source, text: &str, at: i64| {
+    let mut add_problem = |source, text: &str, at: SteadyTime| {
         let first_at = metrics.over_time.seconds_after_start(at);
         let problem = Problem { source, text: text.to_owned(), first_at };
         highlights.problems.push(problem);
@@ -101,7 +99,7 @@ fn highlights(metrics: &Metrics, errors: &[LoggedError], most_requests: usize) -
             ErrorSource::Exception => ProblemSource::Exception,
             ErrorSource::Console | ErrorSource::K6 => ProblemSource::Log,
         };
-        add_problem(source, &error.message, (1e3 * error.first_at) as i64);
+        add_problem(source, &error.message, SteadyTime::from_seconds_since_1970(error.first_at));
     }
     highlights
 }
@@ -113,8 +111,8 @@ fn importance(totals: &Interval) -> (bool, u32) {
 }
 
 /// `problems`: each with the time at which it first happened.
-fn newest<T>(mut problems: Vec<(T, i64)>) -> Vec<(T, i64)> {
-    problems.sort_by_key(|(_problem, first_at)| Reverse(*first_at));
+fn newest<T>(mut problems: Vec<(T, SteadyTime)>) -> Vec<(T, SteadyTime)> {
+    problems.sort_by_key(|(_problem, first_at)| Reverse(first_at.truncated_to(MILLISECOND)));
     problems.truncate(NEWEST_PROBLEMS);
     problems
 }

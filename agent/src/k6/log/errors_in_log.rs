@@ -9,7 +9,7 @@ use protocol::{
 };
 
 use super::log_entry::{Entry, logged_message, start_of_fields};
-use crate::clock::steady_now;
+use crate::clock::{SteadyTime, TENTH_OF_SECOND};
 use crate::k6::K6Exit;
 use crate::lock;
 
@@ -45,8 +45,8 @@ pub struct ErrorsInLog {
     has_part_of_load: bool,
     counter: ErrorCounter,
     newest_kinds: NewestErrors,
-    /// How many iterations threw an exception in each tenth of a second since 1970.
-    exceptions_by_time: BTreeMap<i64, u64>,
+    /// How many iterations threw an exception in each tenth of a second, by its beginning.
+    exceptions_by_time: BTreeMap<SteadyTime, u64>,
     /// The newest of k6's own errors. It is not counted yet, because it may be the reason why k6 exits.
     newest_of_k6: Option<LoggedError>,
     /// On a terminal, an error can take several lines, and only the last one shows its source.
@@ -64,8 +64,7 @@ pub struct ErrorsInLog {
 #[derive(Debug)]
 struct UnfinishedEntry {
     text: String,
-    /// In seconds since 1970.
-    logged_at: f64,
+    logged_at: SteadyTime,
 }
 
 impl ErrorsInLog {
@@ -104,7 +103,7 @@ impl ErrorsInLog {
             && let Some(entry) = Entry::read_line(line)
             && entry.is_error()
         {
-            self.count(&entry, now());
+            self.count(&entry, SteadyTime::now());
             return true;
         }
         false
@@ -115,7 +114,8 @@ impl ErrorsInLog {
             self.end_entry_without_fields();
         }
         if line.starts_with(ERROR_ON_TERMINAL) {
-            self.unfinished = Some(UnfinishedEntry { text: String::new(), logged_at: now() });
+            self.unfinished =
+                Some(UnfinishedEntry { text: String::new(), logged_at: SteadyTime::now() });
         }
         let Some(unfinished) = &mut self.unfinished else {
             return;
@@ -136,25 +136,27 @@ impl ErrorsInLog {
         }
     }
 
-    fn count_on_terminal(&mut self, text: &str, logged_at: f64) {
+    fn count_on_terminal(&mut self, text: &str, logged_at: SteadyTime) {
         if let Some(entry) = Entry::read_error_on_terminal(text) {
             self.count(&entry, logged_at);
         }
     }
 
-    fn count(&mut self, entry: &Entry, logged_at: f64) {
+    /// `logged_at`: when the agent read it. The times in k6's log are whole seconds, which do not show the order of
+    /// errors.
+    fn count(&mut self, entry: &Entry, logged_at: SteadyTime) {
         let error = LoggedError {
             source: entry.source(),
             message: entry.message(),
             place: entry.place(),
             count: 1,
-            first_at: logged_at,
+            first_at: logged_at.to_seconds_since_1970(),
         };
         match error.source {
             ErrorSource::Exception => {
                 *self
                     .exceptions_by_time
-                    .entry((10.0 * logged_at) as i64)
+                    .entry(logged_at.truncated_to(TENTH_OF_SECOND))
                     .or_default() += 1;
                 self.add(error);
             }
@@ -215,11 +217,6 @@ impl ErrorsInLog {
             logged_errors: self.counter.most_frequent(MOST_ERRORS_OF_RUNNER),
         }
     }
-}
-
-/// The steady time in seconds since 1970. The times in k6's log are whole seconds, which do not show the order of errors.
-fn now() -> f64 {
-    steady_now().timestamp_millis() as f64 / 1e3
 }
 
 /// Whether a line has a message of k6 itself, and not of the script, that begins with these words.

@@ -7,6 +7,7 @@ use std::str;
 use rustc_hash::FxHashMap;
 
 use super::sample_times::SampleTimes;
+use crate::clock::{Nanoseconds, SECOND};
 use crate::metrics::{Metrics, SampleTime, Series, Tags};
 
 /// Each row begins with the metric's name, the time and the value.
@@ -58,9 +59,9 @@ impl RowReader {
         let Some(row) = columns.split(line) else {
             return;
         };
-        let nanoseconds_since_1970 = times.place(row.time.nanoseconds_since_1970);
-        let time = SampleTime { nanoseconds_since_1970, ..row.time };
-        let value = times.without_steps(row.metric, nanoseconds_since_1970, row.value);
+        let at = times.place(row.stamp.since_1970);
+        let time = SampleTime { at, is_precise: row.stamp.is_precise };
+        let value = times.without_steps(row.metric, at, row.value);
         metrics.series_count.add(row.metric, row.tags);
 
         match self.untagged_series.get(row.metric) {
@@ -136,10 +137,17 @@ fn values(columns: &[u8]) -> Vec<Vec<u8>> {
 /// A sample as k6 wrote it.
 struct Row<'a> {
     metric: &'a [u8],
-    time: SampleTime,
+    stamp: Stamp,
     value: f64,
     /// The columns with tags, as they are in the file.
     tags: &'a [u8],
+}
+
+/// What the machine's clock showed when k6 measured a sample. [`SampleTimes::place`] converts it to the steady time.
+struct Stamp {
+    since_1970: Nanoseconds,
+    /// False if k6 wrote it in whole seconds.
+    is_precise: bool,
 }
 
 /// The layout of the CSV file, which depends on the script's option `systemTags`.
@@ -165,7 +173,7 @@ impl Columns {
         let mut columns = line.splitn(COLUMNS_BEFORE_TAGS + 1, |byte| *byte == b',');
         let metric = columns.next()?;
         let timestamp: i64 = text(columns.next()?).parse().ok()?;
-        let time = sample_time(timestamp);
+        let stamp = stamp_of(timestamp);
         let value = text(columns.next()?).parse().ok()?;
         let mut tags = columns.next()?;
         if self.has_metadata {
@@ -174,7 +182,7 @@ impl Columns {
             let end_of_tags = tags.iter().rposition(|byte| *byte == b',')?;
             tags = &tags[..end_of_tags];
         }
-        Some(Row { metric, time, value, tags })
+        Some(Row { metric, stamp, value, tags })
     }
 
     /// Reads the columns with tags.
@@ -184,14 +192,10 @@ impl Columns {
 }
 
 /// Converts k6's timestamp, which is in either seconds or nanoseconds since 1970.
-fn sample_time(timestamp: i64) -> SampleTime {
+fn stamp_of(timestamp: i64) -> Stamp {
     let is_precise = timestamp >= LOWEST_TIMESTAMP_IN_NANOSECONDS;
-    let nanoseconds_since_1970 = if is_precise {
-        timestamp
-    } else {
-        timestamp.saturating_mul(1_000_000_000)
-    };
-    SampleTime { nanoseconds_since_1970, is_precise }
+    let since_1970 = if is_precise { timestamp } else { timestamp.saturating_mul(SECOND) };
+    Stamp { since_1970, is_precise }
 }
 
 /// The bytes as text. Empty if they are not UTF-8, which a script can put into its tags.
@@ -238,13 +242,16 @@ mod tests {
     use protocol::Protocol;
 
     use super::*;
+    use crate::clock::SteadyTime;
     use crate::metrics::Selection;
 
     /// The numbers after these rows.
     fn metrics_of(rows: &str, thresholds: &[&str]) -> Metrics {
         let selections = thresholds.iter().map(|name| Selection::parse(name));
         let mut metrics = Metrics::new(selections, Vec::new(), false);
-        metrics.over_time.set_start(1_000_000_000_000);
+        metrics
+            .over_time
+            .set_start(SteadyTime::after_1970(1_000_000_000 * SECOND));
         let mut reader = RowReader::default();
         let mut times = SampleTimes::new(0);
         // The pipe delivers the rows in pieces of any size.
@@ -295,7 +302,7 @@ orders,10000000";
             let mut metrics = Metrics::new([], Vec::new(), false);
             let mut times = SampleTimes::new(0);
             // The clock has been set, so that any time must also be placed.
-            times.begin_batch(2_000_000_000, -1_000_000_000);
+            times.begin_batch(SteadyTime::after_1970(2 * SECOND), -SECOND);
             RowReader::default().read(&[&header[..], rows].concat(), &mut metrics, &mut times);
         });
     }

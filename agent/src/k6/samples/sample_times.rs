@@ -3,19 +3,19 @@
 //! k6 stamps its samples with the machine's clock, which a time daemon may set at any moment. Between two such steps
 //! lies a *period*, in which that clock is a constant time ahead of the steady one. After a step back, the clock shows
 //! the same times again, so a stamp may fit two periods. But samples arrive nearly in order, which tells them apart.
-//!
-//! All times here are in nanoseconds, and moments count from 1970.
 
 use std::time::Duration;
 
 use protocol::ClockSteps;
 
+use crate::clock::{Nanoseconds, SECOND, SteadyTime};
+
 /// Smaller steps are ignored until they add up to this.
-const SMALLEST_STEP: u64 = 10_000_000;
+const SMALLEST_STEP_IN_NANOSECONDS: u64 = 10_000_000;
 /// How far the time of a sample is at most from that of the samples that arrive with it.
-const USUAL_DISORDER: u64 = 500_000_000;
+const USUAL_DISORDER_IN_NANOSECONDS: u64 = 500_000_000;
 /// A gap between two batches adds at most this to the lasting lag. A longer one may be a pause of the whole runner.
-const LONGEST_COUNTED_GAP: i64 = 500_000_000;
+const LONGEST_COUNTED_GAP: Nanoseconds = 500_000_000;
 /// Only this many periods are kept, in case the clock is set again and again.
 const MOST_PERIODS: usize = 32;
 
@@ -23,18 +23,18 @@ pub struct SampleTimes {
     /// The oldest first, and never empty.
     periods: Vec<Period>,
     /// When the last batch of samples arrived.
-    now: i64,
+    now: SteadyTime,
     /// The time of the newest sample, and what it was before the last batch.
-    latest: i64,
-    latest_before_batch: i64,
+    latest: SteadyTime,
+    latest_before_batch: SteadyTime,
     /// How old the newest sample was when it arrived.
-    lag: i64,
+    lag: Nanoseconds,
     /// The part of `lag` that has built up while samples kept arriving, and the most that it can be after this batch.
-    lasting_lag: i64,
-    lasting_lag_limit: i64,
+    lasting_lag: Nanoseconds,
+    lasting_lag_limit: Nanoseconds,
     /// The start time of the test. Until it is known, all samples are before it.
-    start: i64,
-    longest_lag: i64,
+    start: SteadyTime,
+    longest_lag: Nanoseconds,
     steps: u64,
     largest_step: Step,
     unplaced_samples: u64,
@@ -44,30 +44,36 @@ pub struct SampleTimes {
 #[derive(Debug, Clone, Copy)]
 struct Period {
     /// How far the machine's clock is ahead of the steady one.
-    ahead: i64,
-    from: i64,
-    until: i64,
+    ahead: Nanoseconds,
+    from: SteadyTime,
+    until: SteadyTime,
+}
+
+impl Period {
+    fn time_of(&self, stamp: Nanoseconds) -> SteadyTime {
+        SteadyTime::after_1970(stamp).minus(self.ahead)
+    }
 }
 
 #[derive(Debug, Clone, Copy, Default)]
 struct Step {
     /// Negative if the clock was set back.
-    size: i64,
-    noticed_at: i64,
+    size: Nanoseconds,
+    noticed_at: SteadyTime,
 }
 
 impl SampleTimes {
     /// `ahead`: how far the machine's clock is ahead of the steady one, before k6 starts.
-    pub fn new(ahead: i64) -> Self {
+    pub fn new(ahead: Nanoseconds) -> Self {
         Self {
-            periods: vec![Period { ahead, from: i64::MIN, until: i64::MAX }],
-            now: 0,
-            latest: 0,
-            latest_before_batch: 0,
+            periods: vec![Period { ahead, from: SteadyTime::MIN, until: SteadyTime::MAX }],
+            now: SteadyTime::EPOCH,
+            latest: SteadyTime::EPOCH,
+            latest_before_batch: SteadyTime::EPOCH,
             lag: 0,
             lasting_lag: 0,
             lasting_lag_limit: 0,
-            start: i64::MAX,
+            start: SteadyTime::MAX,
             longest_lag: 0,
             steps: 0,
             largest_step: Step::default(),
@@ -75,16 +81,16 @@ impl SampleTimes {
         }
     }
 
-    pub fn set_start(&mut self, start: i64) {
+    pub fn set_start(&mut self, start: SteadyTime) {
         self.start = start;
     }
 
     /// Call this when samples have arrived. `ahead`: how far the machine's clock is ahead of the steady one now.
-    pub fn begin_batch(&mut self, now: i64, ahead: i64) {
+    pub fn begin_batch(&mut self, now: SteadyTime, ahead: Nanoseconds) {
         let period = self.periods.last_mut().expect("it is never empty");
         period.until = now;
         let size = ahead - period.ahead;
-        if size.unsigned_abs() >= SMALLEST_STEP {
+        if size.unsigned_abs() >= SMALLEST_STEP_IN_NANOSECONDS {
             self.periods
                 .push(Period { ahead, from: self.now, until: now });
             self.count_step(Step { size, noticed_at: now });
@@ -92,7 +98,9 @@ impl SampleTimes {
         if self.periods.len() > MOST_PERIODS {
             self.periods.remove(0);
         }
-        self.lasting_lag_limit += (now - self.now).clamp(0, LONGEST_COUNTED_GAP);
+        self.lasting_lag_limit += now
+            .nanoseconds_since(self.now)
+            .clamp(0, LONGEST_COUNTED_GAP);
         self.now = now;
         self.latest_before_batch = self.latest;
     }
@@ -106,20 +114,20 @@ impl SampleTimes {
         }
     }
 
-    /// The steady time of a sample that has this stamp.
-    pub fn place(&mut self, stamp: i64) -> i64 {
+    /// The steady time of a sample that has this stamp, which counts from 1970 by the machine's clock.
+    pub fn place(&mut self, stamp: Nanoseconds) -> SteadyTime {
         let time = match self.periods[..] {
-            [only_period] => stamp.saturating_sub(only_period.ahead),
+            [only_period] => only_period.time_of(stamp),
             _ => self.place_in_likeliest_period(stamp),
         };
         self.latest = self.latest.max(time);
         time
     }
 
-    fn place_in_likeliest_period(&mut self, stamp: i64) -> i64 {
-        let expected = self.now - self.lag;
-        let time_in = |period: &Period| stamp.saturating_sub(period.ahead);
-        let distance = |time: &i64| time.abs_diff(expected);
+    fn place_in_likeliest_period(&mut self, stamp: Nanoseconds) -> SteadyTime {
+        let expected = self.now.minus(self.lag);
+        let time_in = |period: &Period| period.time_of(stamp);
+        let distance = |time: &SteadyTime| time.nanoseconds_apart(expected);
         let fitting_periods = self
             .periods
             .iter()
@@ -128,7 +136,7 @@ impl SampleTimes {
         let closest_fit = fitting_periods.map(time_in).min_by_key(distance);
         let closest_of_all = self.periods.iter().map(time_in).min_by_key(distance);
         let likeliest = closest_fit.or(closest_of_all).expect("it is never empty");
-        let is_certain = has_one_fit || distance(&likeliest) <= USUAL_DISORDER;
+        let is_certain = has_one_fit || distance(&likeliest) <= USUAL_DISORDER_IN_NANOSECONDS;
         if !is_certain {
             self.unplaced_samples += 1;
         }
@@ -140,7 +148,7 @@ impl SampleTimes {
     /// k6 measures the phases of an HTTP request with the machine's clock too, so a request that is under way when the
     /// clock goes forward an hour seems to take an hour. If it goes back, k6 writes a negative time, or 0. Only the
     /// latter cannot be corrected.
-    pub fn without_steps(&self, metric: &[u8], time: i64, milliseconds: f64) -> f64 {
+    pub fn without_steps(&self, metric: &[u8], time: SteadyTime, milliseconds: f64) -> f64 {
         if self.periods.len() == 1 || !is_phase_of_http_request(metric) {
             return milliseconds;
         }
@@ -148,7 +156,7 @@ impl SampleTimes {
         for pair in self.periods.windows(2).rev() {
             let step = (pair[1].ahead - pair[0].ahead) as f64 / 1e6;
             let has_ended_after_step = time >= pair[1].from;
-            let began_at = time.saturating_sub((1e6 * duration) as i64);
+            let began_at = time.minus_milliseconds(duration);
             let contains_step = if step > 0.0 {
                 duration >= step && began_at <= pair[0].until
             } else {
@@ -168,7 +176,7 @@ impl SampleTimes {
         if self.latest == self.latest_before_batch {
             return;
         }
-        self.lag = self.now.saturating_sub(self.latest).max(0);
+        self.lag = self.now.nanoseconds_since(self.latest).max(0);
         self.lasting_lag = self.lag.min(self.lasting_lag_limit);
         self.lasting_lag_limit = self.lasting_lag;
         if self.latest >= self.start {
@@ -177,7 +185,7 @@ impl SampleTimes {
     }
 
     /// The steady time of the newest sample.
-    pub fn latest(&self) -> i64 {
+    pub fn latest(&self) -> SteadyTime {
         self.latest
     }
 
@@ -199,11 +207,11 @@ impl SampleTimes {
     /// None if the clock was never set.
     pub fn clock_steps(&self) -> Option<ClockSteps> {
         let Step { size, noticed_at } = self.largest_step;
-        let since_start = noticed_at.saturating_sub(self.start);
+        let since_start = noticed_at.nanoseconds_since(self.start);
         let steps = ClockSteps {
             count: self.steps,
             largest_milliseconds: (size as f64 / 1e6).round() as i64,
-            largest_at_second: since_start.div_euclid(1_000_000_000),
+            largest_at_second: since_start.div_euclid(SECOND),
             unplaced_samples: self.unplaced_samples,
         };
         (self.steps > 0).then_some(steps)
@@ -217,9 +225,10 @@ fn is_phase_of_http_request(metric: &[u8]) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::clock::MILLISECOND;
 
-    const MILLISECOND: i64 = 1_000_000;
-    const START: i64 = 5_000_000 * MILLISECOND;
+    const START_SINCE_1970: Nanoseconds = 5_000_000 * MILLISECOND;
+    const START: SteadyTime = SteadyTime::after_1970(START_SINCE_1970);
 
     /// How far a clock with these steps is ahead at a time. All in ms, and times count from the start.
     fn ahead_at(time: i64, steps: &[(i64, i64)]) -> i64 {
@@ -229,10 +238,11 @@ mod tests {
 
     /// Delivers a sample that k6 measured at one time and that arrives at another. Returns where it is placed.
     fn deliver(times: &mut SampleTimes, measured: i64, arrives: i64, steps: &[(i64, i64)]) -> i64 {
-        times.begin_batch(START + arrives * MILLISECOND, ahead_at(arrives, steps));
-        let placed = times.place(START + measured * MILLISECOND + ahead_at(measured, steps));
+        times.begin_batch(START.plus(arrives * MILLISECOND), ahead_at(arrives, steps));
+        let stamp = START_SINCE_1970 + measured * MILLISECOND + ahead_at(measured, steps);
+        let placed = times.place(stamp);
         times.end_batch();
-        (placed - START) / MILLISECOND
+        placed.nanoseconds_since(START) / MILLISECOND
     }
 
     fn at_start() -> SampleTimes {
@@ -320,7 +330,7 @@ mod tests {
             for measured in [9_900, 10_000] {
                 deliver(&mut times, measured, measured + 50, &[(10_000, step)]);
             }
-            let time = START + at * MILLISECOND;
+            let time = START.plus(at * MILLISECOND);
             let corrected = times.without_steps(metric.as_bytes(), time, value);
             assert_eq!(corrected, expected, "{metric} at {at}, step {step}");
         }

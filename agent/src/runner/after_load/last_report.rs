@@ -8,6 +8,7 @@ use protocol::{ExitMeaning, Report, RunnerResult, exit};
 use tokio::time::Instant;
 use tracing::{info, warn};
 
+use crate::clock::{SteadyTime, TENTH_OF_SECOND};
 use crate::end::EndReason;
 use crate::end::decision::{End, EndFacts, decide_end};
 use crate::health::cpu_use_of_k6;
@@ -22,7 +23,6 @@ const TIMEOUT_AFTER_TEST: Duration = Duration::from_secs(120);
 /// How long to try to publish the last report of a runner that was stopped. If Kubernetes stopped the pod, it kills it
 /// after 30 s, of which k6 may have used 20 s (`--grace`).
 const TIMEOUT_AFTER_STOP: Duration = Duration::from_secs(5);
-const NANOSECONDS_PER_TENTH: i64 = 100_000_000;
 
 impl Runner<'_> {
     /// Reports to the scheduler how this runner ended, with its result, and returns the agent's exit code.
@@ -150,7 +150,8 @@ impl Runner<'_> {
             live.errors = k6_exit.logged_errors.clone();
             let over_time = &self.samples.metrics().over_time;
             for error in &mut live.errors.most_frequent {
-                error.first_at = over_time.seconds_after_start((1e3 * error.first_at) as i64);
+                let first_at = SteadyTime::from_seconds_since_1970(error.first_at);
+                error.first_at = over_time.seconds_after_start(first_at);
             }
         }
         if self.has_unknown_thresholds.get() {
@@ -185,7 +186,7 @@ impl Runner<'_> {
         result.setup_seconds -= self.setup_took.get().as_secs_f64();
         let judged_exceptions = k6_exit
             .exceptions_by_time
-            .range(judged.cut / NANOSECONDS_PER_TENTH..);
+            .range(judged.cut.truncated_to(TENTH_OF_SECOND)..);
         let exceptions: u64 = judged_exceptions.map(|(_, count)| count).sum();
         // An iteration that began before the cut may have thrown after it.
         let exceptions = exceptions.min(judged.metrics.iterations);
@@ -200,9 +201,7 @@ impl Runner<'_> {
         let time_since_start = self.time_since_start().unwrap_or_default();
         let seen_over_after = time_since_start.saturating_sub(seen_over_at.elapsed());
         TestTime {
-            resumed_at: resumed_at
-                .and_then(|at| at.timestamp_nanos_opt())
-                .unwrap_or_default(),
+            resumed_at: resumed_at.map_or(SteadyTime::EPOCH, SteadyTime::from_date_time),
             seen_over_after: seen_over_after.as_secs_f64(),
         }
     }

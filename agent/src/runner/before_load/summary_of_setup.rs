@@ -3,10 +3,10 @@
 
 use std::fs::File;
 
-use chrono::Utc;
 use protocol::RunnerResult;
 use tracing::warn;
 
+use crate::clock::SteadyTime;
 use crate::k6::named_files::name_in_files;
 use crate::k6::own_metrics::metrics_for_script;
 use crate::k6::results::runner_result;
@@ -48,7 +48,7 @@ impl Runner<'_> {
     }
 
     fn result_of_setup(&self) -> RunnerResult {
-        let now = Utc::now().timestamp_nanos_opt().unwrap_or_default();
+        let now = SteadyTime::now();
         let mut metrics = self.samples.metrics();
         // `--skip-first` would leave nothing.
         metrics.judged = None;

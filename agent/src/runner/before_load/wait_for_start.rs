@@ -7,7 +7,7 @@ use protocol::{LatePolicy, Plan, Published};
 use rand::random_range;
 use tokio::time::{sleep, timeout};
 
-use crate::clock::ClockError;
+use crate::clock::{ClockError, Nanoseconds, SteadyTime};
 use crate::end::EndReason;
 use crate::metrics::FirstLoad;
 use crate::runner::Runner;
@@ -140,17 +140,17 @@ impl Runner<'_> {
         trigger.fire().await
     }
 
-    /// Makes `start` the beginning of the time series. It must be in steady time.
-    fn count_metrics_from(&self, start: DateTime<Utc>) {
-        let start_in_nanoseconds = start.timestamp_nanos_opt().unwrap_or_default();
-        self.samples.times().set_start(start_in_nanoseconds);
+    /// Makes `start_at` the beginning of the time series. It must be in steady time.
+    fn count_metrics_from(&self, start_at: DateTime<Utc>) {
+        let start = SteadyTime::from_date_time(start_at);
+        self.samples.times().set_start(start);
         let mut metrics = self.samples.metrics();
-        metrics.over_time.set_start(start.timestamp_millis());
+        metrics.over_time.set_start(start);
         if let (Some(judged), Some(skipped)) =
             (&mut metrics.judged, self.options.settings.skipped())
         {
-            let skipped = i64::try_from(skipped.as_nanos()).unwrap_or(i64::MAX);
-            judged.cut = start_in_nanoseconds.saturating_add(skipped);
+            let skipped = Nanoseconds::try_from(skipped.as_nanos()).unwrap_or(Nanoseconds::MAX);
+            judged.cut = start.plus(skipped);
         }
         // k6 is still paused, so any requests so far came from setup(), and none of them is the test's first.
         metrics.first_load = FirstLoad::new(self.test.first_iteration_due(self.options));
