@@ -12,7 +12,7 @@ BUILD_STATIC := RUSTFLAGS='-C target-feature=+crt-static' cargo build $(LOCKED) 
 CARGO_TEST := cargo test $(LOCKED) --workspace
 # Most tests wait for k6 most of the time, so more of them run at once than there are cores.
 TEST_THREADS ?= 8
-# The released versions that `make test-compatibility` tests. CI takes the oldest and the newest.
+# The released versions that `make test-compatibility` tests. CI takes the newest.
 RELEASES ?= $(shell tools/get.sh list-releases)
 # Runs the command that follows it in a test cluster, whose images have the static programs.
 IN_CLUSTER := TMINUS_PROGRAMS=target/$(HOST)/debug tests/cluster.sh
@@ -82,15 +82,14 @@ test-compatibility: ## Runs today's programs with released ones, built from the 
 test-cluster: ## Runs the tests on a real Kubernetes, as root; with another version: KUBERNETES=1.29.4
 	@tools/get.sh metrics-server prometheus >/dev/null
 	$(BUILD_STATIC)
+	cargo build $(LOCKED) --workspace --bins --test cluster --test faults
+	TMINUS_PROGRAMS=target/$(HOST)/debug tests/cluster-suites.sh
+
+.PHONY: test-search
+test-search: ## Searches for a target's limit on a real Kubernetes and on this machine, as root
+	$(BUILD_STATIC)
 	cargo build $(LOCKED) --workspace --bins --test cluster
-	@# These tests start dozens of pods at once on one node, so any runner can be seconds late.
-	TMINUS_LATE_TOLERANCE=1m $(IN_CLUSTER) $(CARGO_TEST) --test cluster --offline -- --test-threads 4 \
-		--skip alone:: --skip api_server_away:: --skip target:: --skip two_clusters:: --skip arm64::
-	$(IN_CLUSTER) $(CARGO_TEST) --test cluster --offline -- --test-threads 3 target::
-	$(IN_CLUSTER) $(CARGO_TEST) --test cluster --offline -- api_server_away::
-	$(IN_CLUSTERS) $(CARGO_TEST) --test cluster --offline -- --test-threads 3 two_clusters::
-	$(IN_CLUSTERS) $(CARGO_TEST) --test cluster --offline -- --test-threads 1 alone::
-	$(MAKE) faults
+	$(IN_CLUSTER) $(CARGO_TEST) --test cluster --offline -- target::search::
 
 .PHONY: test-nodes
 test-nodes: ## Runs one load test in pods for amd64 and, emulated, for arm64, on a real Kubernetes, as root
@@ -118,6 +117,12 @@ fuzz: ## Looks for input that makes a program panic: SECONDS=60 of each kind
 		$$(tools/get.sh cargo-bolero) bolero test --sanitizer NONE -T $(or $(SECONDS),60)s \
 			--package tminus-$${test%%/*} $${test#*/} || exit; \
 	done
+
+.PHONY: nightly
+nightly: ## Runs what is too long for each change, as root: all releases, searches, many faults, fuzzing, arm64, Kubernetes 1.29
+	$(MAKE) test-compatibility test-slow test-search fuzz test-nodes
+	TMINUS_ROUNDS=100 $(MAKE) faults
+	KUBERNETES=1.29.4 $(MAKE) test-cluster
 
 .PHONY: bench
 bench: build ## Measures on a real Kubernetes, as root: tests of minutes next to plain k6, starts of six pods, and a thousand runners

@@ -18,7 +18,7 @@ jobs:
         with:
           path: .tools
           key: tools-${{ hashFiles('tools/**') }}
-      - run: .github/scripts/test.sh
+      - run: .github/scripts/as-root.sh bash .ci/run
       - run: .github/scripts/test-with-k6-of-image.sh
         env: {GH_TOKEN: "${{ github.token }}"}
 

@@ -21,6 +21,10 @@ jobs:
     needs: version
     uses: ./.github/workflows/ci.yaml
 
+  nightly:
+    needs: version
+    uses: ./.github/workflows/nightly.yaml
+
   build:
     strategy:
       matrix:
@@ -54,7 +58,7 @@ jobs:
           path: tminus-scheduler-darwin-*
 
   publish:
-    needs: [test, build, macos]
+    needs: [test, nightly, build, macos]
     runs-on: ubuntu-24.04
     permissions:
       contents: write # for the release

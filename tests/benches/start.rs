@@ -7,8 +7,9 @@ use std::process::Command;
 use std::thread::available_parallelism;
 use std::time::Duration;
 
+use tminus_tests::node::spread_over;
 use tminus_tests::run::summary;
-use tminus_tests::{Job, Process, Run, number, program, project, script, until};
+use tminus_tests::{Job, Node, Process, Run, number, program, project, script, until};
 
 const PODS: usize = 6;
 const ROUNDS: usize = 10;
@@ -33,8 +34,8 @@ fn main() {
     let mut by_loop = Vec::new();
     for round in 1..=ROUNDS {
         eprintln!("round {round} of {ROUNDS}");
-        by_today.push(spread(&tminus, || run_with(&today, &tminus)));
-        by_release.push(spread(&tminus, || run_with(&released, &tminus)));
+        by_today.push(spread(&tminus, || run_with(&today, &tminus, &[])));
+        by_release.push(spread(&tminus, || run_with(&released, &tminus, &[])));
         by_loop.push(spread(&plain, || {
             plain.create();
             resume_one_by_one(&plain);
@@ -49,6 +50,16 @@ fn main() {
     print_row("tminus", by_today);
     print_row("its last release", by_release);
     print_row("loop of kubectl exec … k6 resume", by_loop);
+
+    let nodes = [Node::add(2, 7), Node::add(3, -11)];
+    let pod = spread_over(&nodes);
+    let mut on_three_nodes = Vec::new();
+    for _ in 0..ROUNDS {
+        on_three_nodes.push(spread(&tminus, || run_with(&today, &tminus, &["--pod", &pod])));
+    }
+    drop(nodes);
+    println!("The same on three nodes that share these cores, with clocks off by 0, +7 and -11 s");
+    print_row("tminus", on_three_nodes);
 
     println!("From the start time to the first request of a single runner");
     println!("{:36} {:>8} {:>8} {:>8}", "ms", "median", "least", "most");
@@ -72,7 +83,7 @@ fn delay_of_first_request(vus: &str) -> Duration {
 }
 
 /// Runs a script without an arrival rate, with both programs from this directory.
-fn run_with(programs: &Path, job: &Job) {
+fn run_with(programs: &Path, job: &Job, options: &[&str]) {
     let mut command = Command::new(programs.join("tminus-scheduler"));
     command
         .arg("run")
@@ -80,6 +91,7 @@ fn run_with(programs: &Path, job: &Job) {
         .args(["--name", &job.name, "-n", &job.name, "--runners", &PODS.to_string()])
         .args(["--ntp", "10.89.0.1", "--requests", "cpu=250m"])
         .args(["-e", "DURATION=2s", "-e", &format!("TARGET={}", job.target.url)])
+        .args(options)
         .env("TMINUS_AGENT", programs.join("tminus-agent"));
     Process::start(&mut command).ends_with(0);
 }

@@ -56,6 +56,10 @@ impl Process {
         String::from_utf8_lossy(&output).into_owned()
     }
 
+    pub fn has_ended(&mut self) -> bool {
+        matches!(self.child.try_wait(), Ok(Some(_)))
+    }
+
     /// Waits for its end. 128 + n stands for a signal, as in a shell.
     #[track_caller]
     pub fn code(&mut self) -> i32 {

@@ -13,7 +13,7 @@ const MOST_ROUNDS: usize = 25;
 /// The unit of the times in `/proc/stat`.
 const TICK: Duration = Duration::from_millis(10);
 
-/// Calls `run_round` until it has five starts of each way. It starts runners in one or more ways, and returns for each the
+/// Calls `run_round` until the median of five starts of each way is decided. It starts runners in one or more ways, and returns for each the
 /// time from the first runner's first request to the last runner's. Nothing else may be using the CPUs.
 ///
 /// The host of a virtual machine can stop its CPUs for a tenth of a second. A start that was too wide only by such time
@@ -39,17 +39,27 @@ pub fn assert_median_start_is_together<const WAYS: usize>(
                 spreads.push(spread);
             }
         }
+        if spreads_by_way
+            .iter()
+            .all(|spreads| has_narrow_median(spreads))
+        {
+            return;
+        }
         if spreads_by_way.iter().all(|spreads| spreads.len() == STARTS) {
             break;
         }
     }
-    for (way, spreads) in spreads_by_way.iter_mut().enumerate() {
-        spreads.sort();
+    for (way, spreads) in spreads_by_way.iter().enumerate() {
         let seen =
             format!("way {way}: {spreads:?}; disturbed by the machine's host: {disturbed:?}");
-        assert_eq!(spreads.len(), STARTS, "{seen}");
-        assert!(spreads[STARTS / 2] < WIDEST_MEDIAN, "{seen}");
+        assert!(has_narrow_median(spreads), "{seen}");
     }
+}
+
+/// Three narrow starts decide the median of five, whatever the other two are.
+fn has_narrow_median(spreads: &[Duration]) -> bool {
+    let narrow = spreads.iter().filter(|spread| **spread < WIDEST_MEDIAN);
+    narrow.count() > STARTS / 2
 }
 
 /// Readings of the steal time so far: how long the host has paused this machine's CPUs.

@@ -4,8 +4,9 @@ use std::collections::BTreeSet;
 
 use nix::sys::signal::Signal;
 use tminus_tests::job::{apply, kubectl};
+use tminus_tests::node::spread_over;
 use tminus_tests::run::summary;
-use tminus_tests::{Clusters, Job, Process, assert_median_start_is_together, script, until};
+use tminus_tests::{Clusters, Job, Node, Process, assert_median_start_is_together, script, until};
 
 /// `tminus run` for a script of the tests. `options` are separated by spaces.
 fn run(job: &Job, name: &str, options: &str) -> Process {
@@ -28,6 +29,29 @@ fn six_pods_with_a_spike_and_a_rate_reach_the_target_together_in_each_stage() {
 }
 
 #[test]
+#[cfg_attr(not(target_arch = "x86_64"), ignore = "tests/skew.c needs x86-64")]
+fn six_pods_on_three_nodes_with_wrong_clocks_reach_the_target_together() {
+    let nodes = [Node::add(2, 7), Node::add(3, -11)];
+    let job = Job::new("wrong-clocks", 0);
+    let pod = spread_over(&nodes);
+    assert_median_start_is_together(|| {
+        job.target.forget();
+        run(&job, "pack.js", &format!("--runners 6 --pod {pod}")).ends_with(0);
+        [job.target.start_of_spike("main", 6)]
+    });
+
+    // The clocks are wrong indeed: without NTP, nobody starts.
+    job.target.forget();
+    let script = script("pack.js");
+    let target = format!("TARGET={}", job.target.url);
+    let mut words = vec!["run", script.to_str().expect("it is text"), "-e", &target];
+    words.extend(["--ntp", "none", "--runners", "3", "--pod", &pod]);
+    let output = job.command(&words).ends_with(75);
+    assert!(output.contains("clock"), "{output}");
+    assert_eq!(job.target.all_requests(), []);
+}
+
+#[test]
 fn the_pods_of_two_clusters_reach_the_target_together() {
     let clusters = Clusters::new("together-in-two");
     assert_median_start_is_together(|| {
@@ -37,6 +61,15 @@ fn the_pods_of_two_clusters_reach_the_target_together() {
             .ends_with(0);
         [Clusters::target().start_of_spike("main", 4)]
     });
+}
+
+#[test]
+fn the_runners_of_both_clusters_take_turns() {
+    let clusters = Clusters::new("turns");
+    let options = ["--runners", "2", "--env", "DURATION=4s"];
+    let output = clusters.run("arrivals.js", &options).ends_with(0);
+    let share = Clusters::target().share_in_bursts("/1", 4.0);
+    assert!(share < 0.3, "{share} of the requests came in bursts: {output}");
 }
 
 #[test]

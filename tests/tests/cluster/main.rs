@@ -1,11 +1,13 @@
 //! Load tests in the pods of a real Kubernetes: `make test-cluster`.
 //!
-//! The Makefile runs five of these modules by themselves: `api_server_away` stops the API server, `alone` and `target`
-//! need the CPUs, `two_clusters` needs a second cluster, and `arm64` an emulator (`make test-nodes`).
+//! `tests/cluster-suites.sh` says which modules run side by side. `api_server_away` stops the API server, `alone` needs
+//! the CPUs, `cut_off` adds nodes, and `two_clusters` needs a second cluster. `arm64` and `target::search` are part of
+//! `make nightly`.
 
 mod alone;
 mod api_server_away;
 mod arm64;
+mod cut_off;
 mod lost_events;
 mod manifests;
 mod permissions;

@@ -315,7 +315,9 @@ fn output_without_a_pod(name: &str, lose: fn(&Job, &str)) -> String {
     lose(&job, pod);
     until("the end of the pod", || (!job.pods().contains(pod)).then_some(()));
     job.target.end_load();
-    assert_ne!(scheduler.code(), 0, "{}", scheduler.output());
+    // The warm-up lacks a runner, or the main stage does.
+    let code = scheduler.code();
+    assert!([75, 78].contains(&code), "{code}: {}", scheduler.output());
     scheduler.output()
 }
 

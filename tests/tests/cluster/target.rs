@@ -1,4 +1,4 @@
-//! Tests that overload a target on a real cluster. They mostly wait, so they run at the same time.
+//! Tests that overload a target on a real cluster.
 
 mod observe;
 mod search;

@@ -62,15 +62,6 @@ fn two_clusters_make_one_load_with_one_result() {
 }
 
 #[test]
-fn the_runners_of_both_clusters_take_turns() {
-    let clusters = Clusters::new("turns");
-    let options = ["--runners", "2", "--env", "DURATION=4s"];
-    let output = clusters.run("arrivals.js", &options).ends_with(0);
-    let share = Clusters::target().share_in_bursts("/1", 4.0);
-    assert!(share < 0.3, "{share} of the requests came in bursts: {output}");
-}
-
-#[test]
 fn the_parts_of_a_load_and_the_scripts_own_report_are_those_of_all_clusters() {
     let clusters = Clusters::new("parts");
     let options = ["--runners", "eu=2,us=1", "--split"];

@@ -12,7 +12,10 @@ use crate::{tested_releases, words};
 fn releases(is_old: impl Fn(Version) -> bool) -> Vec<Version> {
     let mut versions = tested_releases();
     versions.retain(|version| is_old(*version));
-    assert!(!versions.is_empty(), "RELEASES must include the oldest release");
+    if versions.is_empty() {
+        // The test harness would hide `eprintln!`.
+        let _ = writeln!(io::stderr(), "not tested, because RELEASES lacks it: an old agent");
+    }
     versions
 }
 

@@ -15,6 +15,9 @@ use std::time::{Duration, Instant, SystemTime};
 use chrono::{DateTime, TimeDelta, Utc};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
+use protocol::exit::{
+    CANNOT_RUN, CLOCK, INCOMPLETE, K6_FAILED, NO_ACCESS, NO_PLAN, NOT_READY, SIGKILLED,
+};
 use tminus_tests::{Daemon, Process, Random, random, until};
 
 use place::Place;
@@ -28,28 +31,55 @@ const CLOCK_ERROR: TimeDelta = TimeDelta::milliseconds(50);
 const STARTS_AT: &str = "main: starts at ";
 const FIRST_POD: &str = "pod --wait=false -l batch.kubernetes.io/job-completion-index=0";
 
-type Fault = (&'static str, fn(&mut Round));
+/// Returns whether it has hit. It misses if what it aims at is not there.
+type Strike = fn(&mut Round) -> bool;
+/// A name, what happens, and the exit codes that `tminus` may have after it. It may also pass, if the load is whole.
+type Fault = (&'static str, Strike, &'static [u8]);
+
+/// A runner is missing before the start, or after it.
+const RUNNER_MISSING: &[u8] = &[NO_PLAN, INCOMPLETE];
+const RUNNER_KILLED: &[u8] = &[NO_PLAN, INCOMPLETE, SIGKILLED];
+/// The runner may miss its start, or have no clock that it trusts.
+const RUNNER_DELAYED: &[u8] = &[NO_PLAN, INCOMPLETE, CLOCK, NOT_READY];
+const DISK_FULL: &[u8] = &[NO_PLAN, INCOMPLETE, NO_ACCESS, NOT_READY, CANNOT_RUN, K6_FAILED];
+const API_SERVER_AWAY: &[u8] = &[NO_ACCESS, NO_PLAN, INCOMPLETE];
 
 const ANYWHERE: [Fault; 7] = [
-    ("k6 is killed", Round::kill_k6),
-    ("k6 is stopped for a while", |round| round.pause("k6")),
-    ("an agent is killed", Round::kill_agent),
-    ("an agent is stopped for a while", |round| round.pause("tminus-agent")),
-    ("the scheduler is killed", |round| round.scheduler.signal(Signal::SIGKILL)),
-    ("the scheduler is killed and run again", Round::run_scheduler_again),
-    ("the scheduler is stopped for a while", |round| round.pause("tminus")),
+    ("k6 is killed", Round::kill_k6, RUNNER_KILLED),
+    ("k6 is stopped for a while", |round| round.pause("k6"), RUNNER_DELAYED),
+    ("an agent is killed", Round::kill_agent, RUNNER_KILLED),
+    (
+        "an agent is stopped for a while",
+        |round| round.pause("tminus-agent"),
+        RUNNER_DELAYED,
+    ),
+    ("the scheduler is killed", Round::kill_scheduler, &[SIGKILLED]),
+    (
+        "the scheduler is killed and run again",
+        Round::run_scheduler_again,
+        RUNNER_MISSING,
+    ),
+    (
+        "the scheduler is stopped for a while",
+        |round| round.pause("tminus"),
+        RUNNER_MISSING,
+    ),
 ];
 const IN_PODS: [Fault; 5] = [
-    ("a pod is deleted", |round| round.delete(FIRST_POD)),
-    ("a pod is evicted", |round| drop(round.place.evict_pod())),
-    ("the Leases are deleted", |round| round.delete("lease --all")),
-    ("the ConfigMap is deleted", |round| round.delete("configmap tminus-RUN")),
-    ("a pod's shared memory is full", Round::fill_disk),
+    ("a pod is deleted", |round| round.delete(FIRST_POD), RUNNER_KILLED),
+    ("a pod is evicted", |round| round.place.evict_pod().is_some(), RUNNER_KILLED),
+    ("the Leases are deleted", |round| round.delete("lease --all"), RUNNER_MISSING),
+    (
+        "the ConfigMap is deleted",
+        |round| round.delete("configmap tminus-RUN"),
+        RUNNER_MISSING,
+    ),
+    ("a pod's shared memory is full", Round::fill_disk, DISK_FULL),
 ];
 const ON_THIS_MACHINE: [Fault; 3] = [
-    ("an agent is killed and run again", Round::run_agent_again),
-    ("a clock is set", Round::set_clock),
-    ("the disk is full", Round::fill_disk),
+    ("an agent is killed and run again", Round::run_agent_again, RUNNER_KILLED),
+    ("a clock is set", Round::set_clock, RUNNER_DELAYED),
+    ("the disk is full", Round::fill_disk, DISK_FULL),
 ];
 
 struct Round {
@@ -69,8 +99,12 @@ impl Round {
         let place = if random.below(4) == 0 {
             Place::machine()
         } else {
-            Place::pods(seed)
+            Place::pods(&format!("fault-{seed}"))
         };
+        Self::at(place, seed, random)
+    }
+
+    fn at(place: Place, seed: u64, random: Random) -> Self {
         Self {
             seed,
             random,
@@ -82,7 +116,18 @@ impl Round {
         }
     }
 
-    fn run(mut self) {
+    fn run_without_faults(mut self) {
+        self.scheduler.ends_with(0);
+        self.check(0);
+    }
+
+    /// Returns whether a fault has hit.
+    fn run(mut self, is_api_server_disturbed: bool) -> bool {
+        let mut allowed = vec![0];
+        if is_api_server_disturbed && matches!(self.place, Place::Pods(..)) {
+            allowed.extend(API_SERVER_AWAY);
+        }
+        let mut has_any_hit = false;
         let here = if let Place::Pods(..) = self.place {
             &IN_PODS[..]
         } else {
@@ -91,16 +136,30 @@ impl Round {
         let faults = [&ANYWHERE, here].concat();
         self.wait_for_a_moment();
         for _ in 0..=self.random.below(2) {
-            let (name, happens) = faults[self.random.below(faults.len())];
+            let (name, strike, codes) = faults[self.random.below(faults.len())];
+            // A fault that misses is tried again for as long as the run lasts.
+            let has_hit = until("a hit, or the end of the run", || {
+                if self.scheduler.has_ended() {
+                    return Some(false);
+                }
+                strike(&mut self).then_some(true)
+            });
+            let outcome = if has_hit { "hit" } else { "too late" };
             self.faults
-                .push(format!("{name} after {:.1?}", self.began.elapsed()));
-            happens(&mut self);
+                .push(format!("{name} ({outcome}) after {:.1?}", self.began.elapsed()));
+            if has_hit {
+                has_any_hit = true;
+                allowed.extend(codes);
+            }
             sleep(self.random.seconds(6));
         }
         let code = self.scheduler.code();
+        let is_allowed = allowed.iter().any(|allowed| i32::from(*allowed) == code);
+        assert!(is_allowed, "the exit code is {code}, and not one of {allowed:?}");
         self.check(code);
         let (faults, lasted) = (self.faults.join(", "), self.began.elapsed());
         println!("round {}: {faults}; exit code {code} after {lasted:.1?}", self.seed);
+        has_any_hit
     }
 
     /// What holds whatever has happened.
@@ -172,56 +231,69 @@ impl Round {
             .copied()
     }
 
-    fn kill_k6(&mut self) {
-        let _ = self.pick("k6").map(|k6| kill(k6, Signal::SIGKILL));
+    fn kill_k6(&mut self) -> bool {
+        self.pick("k6")
+            .is_some_and(|k6| kill(k6, Signal::SIGKILL).is_ok())
     }
 
     /// First it stops its k6, which could end by itself otherwise before anybody sees that it has outlived its agent.
-    fn kill_agent(&mut self) {
+    fn kill_agent(&mut self) -> bool {
         let Some(agent) = self.pick("tminus-agent") else {
-            return;
+            return false;
         };
         let children = fs::read_to_string(format!("/proc/{agent}/task/{agent}/children"));
         for child in children.unwrap_or_default().split_whitespace() {
             let _ = kill(Pid::from_raw(child.parse().expect("it is a number")), Signal::SIGSTOP);
         }
-        let _ = kill(agent, Signal::SIGKILL);
+        kill(agent, Signal::SIGKILL).is_ok()
     }
 
-    fn pause(&mut self, program: &str) {
-        if let Some(process) = self.pick(program) {
-            let _ = kill(process, Signal::SIGSTOP);
-            sleep(self.random.seconds(15));
-            let _ = kill(process, Signal::SIGCONT);
-        }
+    fn pause(&mut self, program: &str) -> bool {
+        let Some(process) = self.pick(program) else {
+            return false;
+        };
+        let is_stopped = kill(process, Signal::SIGSTOP).is_ok();
+        sleep(self.random.seconds(15));
+        let _ = kill(process, Signal::SIGCONT);
+        is_stopped
     }
 
-    fn run_scheduler_again(&mut self) {
+    fn kill_scheduler(&mut self) -> bool {
+        kill(self.scheduler.id(), Signal::SIGKILL).is_ok()
+    }
+
+    fn run_scheduler_again(&mut self) -> bool {
         self.scheduler.signal(Signal::SIGKILL);
         let killed = mem::replace(&mut self.scheduler, self.place.scheduler());
         self.output += &killed.output();
+        true
     }
 
-    fn run_agent_again(&mut self) {
+    fn run_agent_again(&mut self) -> bool {
         let number = self.random.below(RUNNERS);
         self.place.run_agent_again(number);
+        true
     }
 
-    fn set_clock(&mut self) {
+    fn set_clock(&mut self) -> bool {
         let (number, ahead) = (self.random.below(RUNNERS + 1), self.random.below(600) as i64 - 300);
         self.place.set_clock(number, ahead);
+        true
     }
 
-    fn fill_disk(&mut self) {
+    fn fill_disk(&mut self) -> bool {
         let Some(agent) = self.pick("tminus-agent") else {
-            return;
+            return false;
         };
         let file = File::create(self.place.disk(agent).join("full"));
-        let _ = file.and_then(|mut file| io::copy(&mut io::repeat(0).take(100 << 20), &mut file));
+        let written =
+            file.and_then(|mut file| io::copy(&mut io::repeat(0).take(100 << 20), &mut file));
+        written.is_err_and(|error| error.kind() == io::ErrorKind::StorageFull)
     }
 
-    fn delete(&mut self, what: &str) {
-        self.place.kubectl(&format!("delete {what}"));
+    fn delete(&mut self, what: &str) -> bool {
+        let answer = self.place.kubectl(&format!("delete {what}"));
+        answer.is_some_and(|answer| answer.contains(" deleted"))
     }
 }
 
@@ -251,8 +323,8 @@ fn disturb_api_server(signal: Signal, after: Duration, lasting: Duration) {
     }
 }
 
-/// Returns how many of them have failed.
-fn side_by_side(seeds: &[u64]) -> usize {
+/// Returns for each round whether a fault has hit, or its panic.
+fn side_by_side(seeds: &[u64]) -> Vec<thread::Result<bool>> {
     println!("TMINUS_SEED={} TMINUS_ROUNDS={}:", seeds[0], seeds.len());
     let mut random = Random::new(!seeds[0]);
     let signal = [None, Some(Signal::SIGKILL), Some(Signal::SIGSTOP)][random.below(3)];
@@ -264,7 +336,7 @@ fn side_by_side(seeds: &[u64]) -> usize {
             scope.spawn(move || {
                 let round = Round::new(seed);
                 drop(setting_up);
-                round.run();
+                round.run(signal.is_some())
             })
         };
         let rounds: Vec<_> = seeds.iter().map(start).collect();
@@ -275,10 +347,7 @@ fn side_by_side(seeds: &[u64]) -> usize {
             println!("the API server gets {signal} in {after:.1?}, for {lasting:.1?}");
             disturb_api_server(signal, after, lasting);
         }
-        rounds
-            .into_iter()
-            .filter_map(|round| round.join().err())
-            .count()
+        rounds.into_iter().map(|round| round.join()).collect()
     })
 }
 
@@ -286,6 +355,16 @@ fn side_by_side(seeds: &[u64]) -> usize {
 fn whatever_happens_the_load_is_made_once_and_on_time_or_not_at_all() {
     let seeds = random::seeds(10);
     let rounds = seeds.len();
-    let failed: usize = seeds.chunks(SIDE_BY_SIDE).map(side_by_side).sum();
+    let clean_rounds = [Place::machine(), Place::pods("no-fault")]
+        .map(|place| Round::at(place, 0, Random::new(0)));
+    clean_rounds.into_iter().for_each(Round::run_without_faults);
+
+    let outcomes = Vec::from_iter(seeds.chunks(SIDE_BY_SIDE).flat_map(side_by_side));
+    let failed = outcomes.iter().filter(|outcome| outcome.is_err()).count();
     assert_eq!(failed, 0, "so many of {rounds} rounds have failed");
+    let hit = outcomes
+        .iter()
+        .filter(|outcome| matches!(outcome, Ok(true)))
+        .count();
+    assert!(hit >= rounds / 2, "a fault has hit in only {hit} of {rounds} rounds");
 }

@@ -7,9 +7,11 @@ use std::time::SystemTime;
 
 use chrono::{DateTime, TimeDelta, Utc};
 use nix::sys::signal::Signal;
+use protocol::exit::{INCOMPLETE, NO_ACCESS, NO_PLAN};
 use serde_json::Value;
 use tminus_tests::{Clusters, Random, random, until};
 
+const SIDE_BY_SIDE: usize = 5;
 /// With a larger one, no runner starts.
 const CLOCK_ERROR: TimeDelta = TimeDelta::milliseconds(50);
 const STARTS_AT: &str = "main: starts at ";
@@ -27,7 +29,8 @@ fn run_round(seed: u64) {
             .contains("us: created the Job")
             .then_some(())
     });
-    sleep(random.seconds(20));
+    sleep(random.seconds(10));
+    let outcome = if scheduler.has_ended() { "too late" } else { "hit" };
     if fault != 0 {
         clusters.way_to_us.cut();
     }
@@ -41,7 +44,13 @@ fn run_round(seed: u64) {
     clusters.way_to_us.mend();
     let code = scheduler.code();
     output += &scheduler.output();
-    println!("round {seed}: fault {fault}; exit code {code}");
+    println!("round {seed}: fault {fault} ({outcome}); exit code {code}");
+    let allowed: &[u8] = match fault {
+        0 => &[0, NO_PLAN, INCOMPLETE],
+        _ => &[0, NO_PLAN, INCOMPLETE, NO_ACCESS],
+    };
+    let is_allowed = allowed.iter().any(|allowed| i32::from(*allowed) == code);
+    assert!(is_allowed, "the exit code is {code}, and not one of {allowed:?}\n{output}");
 
     let mut starts = BTreeSet::new();
     let mut loads = Vec::new();
@@ -73,11 +82,29 @@ fn run_round(seed: u64) {
     assert!(is_whole || code != 0, "the exit code is 0, and load is missing\n{output}");
 }
 
+fn run_round_without_faults() {
+    let clusters = Clusters::new("no-fault");
+    let output = clusters
+        .run("load.js", &["-e", "K6_ITERATIONS=20", "-e", "K6_DURATION=60s"])
+        .ends_with(0);
+    for cluster in ["eu", "us"] {
+        let requests = Vec::from_iter(clusters.loads(cluster).iter().map(Vec::len));
+        assert_eq!(requests, [20], "{cluster}: {output}");
+    }
+}
+
 #[test]
 fn whatever_happens_the_runners_of_both_clusters_have_one_start_time() {
+    run_round_without_faults();
     let seeds = random::seeds(3);
     println!("TMINUS_SEED={} TMINUS_ROUNDS={}:", seeds[0], seeds.len());
-    let failed = thread::scope(|scope| {
+    let failed: usize = seeds.chunks(SIDE_BY_SIDE).map(side_by_side).sum();
+    assert_eq!(failed, 0, "so many rounds have failed");
+}
+
+/// Returns how many of them have failed.
+fn side_by_side(seeds: &[u64]) -> usize {
+    thread::scope(|scope| {
         let start = |seed: &u64| {
             let seed = *seed;
             scope.spawn(move || run_round(seed))
@@ -87,6 +114,5 @@ fn whatever_happens_the_runners_of_both_clusters_have_one_start_time() {
             .into_iter()
             .filter_map(|round| round.join().err())
             .count()
-    });
-    assert_eq!(failed, 0, "so many rounds have failed");
+    })
 }

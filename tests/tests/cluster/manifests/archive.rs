@@ -57,8 +57,9 @@ fn an_archive_brings_modules_and_files_to_pods_without_internet() {
 
     let mut without_archive = run(&[&path("load.js"), "-n", "archive"]);
     // The exit code depends on k6's version.
-    assert_ne!(without_archive.code(), 0);
+    let code = without_archive.code();
     let output = without_archive.output();
+    assert!([107, 255].contains(&code), "{code}: {output}");
     for advice in ["may be incomplete", "cannot reach this module, pack it with `k6 archive"] {
         assert!(output.contains(advice), "{output}");
     }

@@ -158,7 +158,7 @@ fn run(pipeline: &NamedTempFile, name: &str, results: &Path) -> Command {
         .arg("--agent")
         .arg(env::var_os("TMINUS_AGENT").expect("run `make test-cluster`"));
     command.env("KUBECONFIG", pipeline.path());
-    // The target and a search in another test keep the node's CPUs busy.
+    // The target and other tests keep the node's CPUs busy.
     command.env("TMINUS_LATE_TOLERANCE", "1m");
     command
 }

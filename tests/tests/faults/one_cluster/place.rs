@@ -30,13 +30,13 @@ pub enum Place {
 use Place::{Machine, Pods};
 
 impl Place {
-    pub fn pods(seed: u64) -> Self {
+    pub fn pods(name: &str) -> Self {
         let variables = format!(
             "- {{name: K6_ITERATIONS, value: '{REQUESTS}'}}\n            \
              - {{name: K6_DURATION, value: {LONGEST_LOAD}}}\n            \
              - {{name: TMINUS_DEADLINE, value: {DEADLINE}}}\n            - {{name: DURATION"
         );
-        let job = Job::new(&format!("fault-{seed}"), 0)
+        let job = Job::new(name, 0)
             .without_warm_up()
             .with("parallelism: 6", &format!("parallelism: {RUNNERS}"))
             .with("completions: 6", &format!("completions: {RUNNERS}"))

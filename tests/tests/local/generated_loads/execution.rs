@@ -64,11 +64,14 @@ impl Execution {
         let common = ["--runners", &runners, "--lead", "1s", "--wait"];
         let mut first = plan.options_of_test();
         first.extend(plan.skip_first());
-        run.start(&[&common, &words(&first)[..]].concat()).code();
+        let mut first = run.start(&[&common, &words(&first)[..]].concat());
+        let code_of_first = first.code();
 
         let results: PathBuf = run.directory.path().join("out");
         let second = run.start(&[&common[..], &["--results", &results.to_string_lossy()]].concat());
-        Self::collect(second, &run.target, &results.join("main"))
+        let execution = Self::collect(second, &run.target, &results.join("main"));
+        assert_eq!(code_of_first, execution.code, "{}\n{}", first.output(), execution.output);
+        execution
     }
 
     fn collect(mut tminus: Process, target: &Target, results: &Path) -> Self {

@@ -1,0 +1,59 @@
+#!/usr/bin/env bash
+# Runs the suites `cluster` and `faults` on three clusters, each of which starts once: `make test-cluster`.
+# Tests that mostly wait run side by side. Those that need the CPUs follow.
+set -euo pipefail
+
+# suite NAME [OPTION OF THE TEST HARNESS]…: prints the output in one piece, because suites run side by side.
+suite() {
+    local output code=0
+    output=$(cargo test --workspace --offline --test "$1" -- "${@:2}" 2>&1) || code=$?
+    printf '== %s\n%s\n' "$*" "$output"
+    return $code
+}
+
+# These stop the API server, so they have a cluster of their own.
+without_api_server() {
+    suite cluster api_server_away::
+    suite faults --nocapture one_cluster::
+}
+
+in_two_clusters() {
+    suite cluster --test-threads 3 two_clusters::
+    suite faults --nocapture two_clusters::
+}
+
+# One after the other, because metrics-server would wait for a node that is cut off.
+with_target_or_nodes() {
+    suite cluster target::observe::
+    suite cluster --test-threads 2 cut_off::
+}
+
+with_api_server() {
+    local lane
+    with_target_or_nodes &
+    lane=$!
+    in_two_clusters
+    wait $lane
+    # Waits for the end of the third cluster.
+    flock "$TMINUS_THIRD_CLUSTER" true
+    suite cluster --test-threads 4 --skip alone:: --skip api_server_away:: --skip target:: --skip two_clusters:: \
+        --skip cut_off:: --skip arm64::
+    unset TMINUS_LATE_TOLERANCE
+    suite cluster --test-threads 1 alone::
+}
+
+if (($# > 0)); then
+    "$1"
+    exit
+fi
+
+tests=$(dirname "$0")
+# With dozens of pods on one machine, any runner can be seconds late.
+export TMINUS_LATE_TOLERANCE=1m
+TMINUS_THIRD_CLUSTER=$(mktemp)
+export TMINUS_THIRD_CLUSTER
+flock --no-fork "$TMINUS_THIRD_CLUSTER" "$tests/cluster.sh" "$0" without_api_server &
+third=$!
+trap 'kill $third 2>/dev/null || true; wait; rm "$TMINUS_THIRD_CLUSTER"' EXIT
+"$tests/clusters.sh" "$0" with_api_server
+wait $third
