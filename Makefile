@@ -141,7 +141,7 @@ check: ## Checks formatting, lints of the code, the scripts and the workflows, a
 		$$cargo clippy --workspace --all-targets $(LOCKED) -- --deny warnings && \
 		$$cargo clippy --workspace --test '*' $(LOCKED) -- --deny warnings
 	linters=$$(tools/get.sh linters) && \
-		$$linters/shellcheck .ci/run .github/scripts/*.sh tests/*.sh tools/*.sh && \
+		$$linters/shellcheck .ci/run .github/scripts/*.sh tests/*.sh tools/*.sh examples/*.sh && \
 		$$linters/actionlint -shellcheck $$linters/shellcheck .github/workflows/*.yaml
 	$$(tools/get.sh cargo-deny) $(LOCKED) check bans licenses sources
 

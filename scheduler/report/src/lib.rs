@@ -110,6 +110,9 @@ pub fn print_result(summary: &Summary, pages: &Pages, destination: Destination) 
     stream.print(&text.measurements);
     // The paths belong on the last screen, but the verdict stays the last line.
     pages.print();
+    if pages.report.is_some() || pages.history.is_some() {
+        print_error_line("");
+    }
     stream.print(&text.outcome);
 }
 
