@@ -13,6 +13,7 @@ use super::line_chart::{
 };
 use super::target_charts::{marks, target_charts};
 use crate::document::threshold_limits::{LimitedMetric, is_named, limit};
+use crate::wording::request_names::{shared_origin, without_origin};
 use crate::wording::values::whole_number_text;
 
 /// The last interval still counts as complete if the test ended at most this share of an interval too early.
@@ -189,6 +190,10 @@ fn latency_by_request(summary: &Summary, timeline: &Timeline) -> Option<Chart> {
             None => Placement::Elsewhere,
         }
     });
+    let origin = shared_origin(summary.merged.requests.iter().map(|row| row.name.as_str()));
+    for line in &mut lines {
+        line.name = without_origin(&line.name, origin.as_deref());
+    }
     let title = "95th percentile by request";
     Some(Chart { limits, ..Chart::of_requests(title, timeline, lines, duration_text) })
 }
