@@ -205,6 +205,21 @@ fn a_pod_without_a_node_is_removed_and_the_one_that_ran_keeps_its_log() {
 }
 
 #[test]
+fn no_job_of_a_pack_expires_before_the_run_is_over_and_all_do_then() {
+    let namespace = "short-lived";
+    kubectl(&["create", "namespace", namespace]);
+    let output = run_edge("short-lived", namespace, &[]).ends_with(0);
+    assert!(output.contains(r#""iterations":{"count":2"#), "{output}");
+
+    until("both Jobs to expire", || {
+        kubectl(&["-n", namespace, "get", "jobs", "-o", "name"])
+            .is_empty()
+            .then_some(())
+    });
+    kubectl(&["delete", "namespace", namespace, "--wait=false"]);
+}
+
+#[test]
 fn rare_manifests_run_and_leave_no_pod_that_waits() {
     // Rows with the same manifest run one after another.
     let rows_by_manifest = EDGES.chunk_by(|edge, next| edge.manifest == next.manifest);
