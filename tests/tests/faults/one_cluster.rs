@@ -181,10 +181,10 @@ impl Round {
         for (runner, requests) in &loads {
             assert!(requests.len() <= REQUESTS, "{runner} has made its load twice");
             let first = DateTime::<Utc>::from(SystemTime::now() - requests[0].elapsed());
-            let ended_by_threshold = starts
+            let is_too_early = starts
                 .first()
                 .is_some_and(|start| first < *start - CLOCK_ERROR);
-            assert!(!ended_by_threshold, "{runner} has made load at {first}, before {starts:?}");
+            assert!(!is_too_early, "{runner} has made load at {first}, before {starts:?}");
         }
         let is_whole = loads.len() == RUNNERS && loads.values().all(|it| it.len() == REQUESTS);
         assert!(is_whole || code != 0, "the exit code is 0, and load is missing");
