@@ -22,12 +22,13 @@ pub fn without_stop_by_agent(log: &[u8]) -> Vec<u8> {
     without_lines(log, |line| is_about_k6(line) && line.contains("test run stopped from REST API"))
 }
 
-/// Removes k6's own errors, such as a syntax error in the script, which the result tells. Those with a stack trace stay,
-/// because the result has only their first line.
+/// Removes k6's own errors, such as a syntax error in the script, which the result tells. That of setup() stays,
+/// because the result lacks its stack trace.
 pub fn without_errors_of_k6(log: &[u8]) -> Vec<u8> {
     let is_error =
         |line: &str| line.contains("\" level=error ") || line.contains(r#""level":"error""#);
-    without_lines(log, |line| is_about_k6(line) && is_error(line) && !line.contains(r"\n\tat "))
+    let is_of_setup = |line: &str| line.contains("Error executing setup");
+    without_lines(log, |line| is_about_k6(line) && is_error(line) && !is_of_setup(line))
 }
 
 fn without_lines(log: &[u8], is_unwanted: impl Fn(&str) -> bool) -> Vec<u8> {

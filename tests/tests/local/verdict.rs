@@ -229,6 +229,7 @@ fn the_last_lines_say_what_the_result_is_worth() {
 fn an_error_before_the_start_is_told_once_and_by_the_verdict() {
     for (source, error) in [
         ("export default function () { let x = ; }", "a.js:1:"),
+        ("open('./users.csv');\nexport default function () {}", "users.csv"),
         (
             "export function setup() { throw new Error('login refused'); }\nexport default function () {}",
             "login refused",
@@ -245,7 +246,7 @@ fn an_error_before_the_start_is_told_once_and_by_the_verdict() {
         assert!(verdict.contains(error) && !output.contains("REST API"), "{output}");
         let copies = output
             .lines()
-            .filter(|line| line.contains(error) && !line.contains(r"\n\tat "));
+            .filter(|line| line.contains(error) && !line.contains(r"\n\tat setup"));
         assert_eq!(copies.count(), 1, "{output}");
     }
 }
