@@ -1,8 +1,10 @@
 //! Takes out of URLs what differs from request to request: IDs, and the values in query strings, which may be secrets.
 //! The rules look at one URL at a time, so that all runners give a request the same name.
 
+use std::borrow::Cow;
 use std::ops::RangeInclusive;
 
+use percent_encoding::percent_decode_str;
 use program::secret_names::may_be_name_of_secret;
 
 /// Replaces an ID in a path.
@@ -43,13 +45,23 @@ pub fn without_ids(name: &str) -> String {
     let mut url = format!("{scheme}://{host}");
     for segment in segments {
         url.push('/');
-        url += &segment_without_id(segment);
+        url += &segment_without_id(&with_letters_decoded(segment));
     }
     if !query.is_empty() {
         url.push('?');
         url += &without_values(query, names_operation);
     }
     url
+}
+
+/// `café` for `caf%C3%A9`, whose code would look like an ID. A segment in which anything else is encoded stays as it is.
+fn with_letters_decoded(segment: &str) -> Cow<'_, str> {
+    let is_plain_or_letter =
+        |char: char| segment.contains(char) || (!char.is_ascii() && char.is_alphabetic());
+    match percent_decode_str(segment).decode_utf8() {
+        Ok(decoded) if decoded == segment || decoded.chars().all(is_plain_or_letter) => decoded,
+        _ => Cow::Borrowed(segment),
+    }
 }
 
 /// `{id}` for `12`, and `main.{id}.js` for `main.3f2a9c1b.js`.
@@ -293,6 +305,11 @@ mod tests {
             (
                 "http://a/9b1deb4d-bbad-4bad/sku-7/a3f2c9/xKq7PzRw",
                 "http://a/{id}/sku-{id}/{id}/{id}",
+            ),
+            ("http://a/caf%C3%A9/%E5%95%86%E5%93%81/12", "http://a/café/商品/{id}"),
+            (
+                "http://a/%E5%95%86-12/%E2%80%AE/%1B%E5%95%86/%FF%11",
+                "http://a/{id}/{id}/{id}/{id}",
             ),
             ("http://a/img/12.jpg", "http://a/img/{id}.jpg"),
             ("http://a/main.3f2a9c1b.js", "http://a/main.{id}.js"),
