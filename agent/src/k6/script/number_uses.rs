@@ -95,9 +95,14 @@ fn is_list_of_data(code: &str, before: &str) -> bool {
     let is_written_at = |position: usize| {
         let index_and_rest = code[position + list.len()..].strip_prefix('[');
         let after_index = index_and_rest.and_then(|rest| rest.split_once(']'));
-        after_index.is_some_and(|(_index, rest)| rest.starts_with(" = "))
+        after_index.is_some_and(|(_index, rest)| begins_with_assignment(rest))
     };
     !positions_of(code, list).any(is_written_at)
+}
+
+fn begins_with_assignment(code: &str) -> bool {
+    let operator = code.trim_start().trim_start_matches(['|', '?', '+']);
+    operator.starts_with('=') && !operator.starts_with("==")
 }
 
 /// The name of a function's parameter, counted from 0. None if the code does not define the function.
@@ -167,6 +172,9 @@ mod tests {
             ("if (__VU === 1) prepare(users[0]); sleep(__VU % 3)", false),
             ("const pair = [__VU, __ITER]; send(pair[0])", false),
             ("tokens[__VU] = login(); get(tokens[__VU])", false),
+            ("if (!tokens[__VU]) tokens[__VU]=login()", false),
+            ("tokens[__VU] ??= login()", false),
+            ("if (users[__VU] === undefined) fail()", true),
             ("function log(n, i) { texts[i] } log(__VU, 0)", false),
             ("users[MAX__VUS]", false),
         ] {
