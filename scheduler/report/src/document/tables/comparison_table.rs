@@ -60,7 +60,8 @@ fn is_regression(difference: &Difference) -> bool {
     let has_no_range = difference.before.lowest == difference.before.highest;
     let stands_out = difference.meaning != Meaning::Usual
         || (has_no_range && difference.change.abs() >= NOTICEABLE_CHANGE);
-    difference.fails || (stands_out && (difference.is_for_the_worse || is_slower_request))
+    let misses_gate = difference.fails || difference.is_excused;
+    misses_gate || (stands_out && (difference.is_for_the_worse || is_slower_request))
 }
 
 /// The number that people look for first.
