@@ -3,6 +3,8 @@
 use std::fmt;
 use std::str::FromStr;
 
+use crate::Condition;
+
 /// In `--threshold`, the iterations that threw an exception, unless the script has a metric of this name.
 pub const SCRIPT_EXCEPTIONS: &str = "script_exceptions";
 
@@ -13,6 +15,21 @@ pub struct AddedThreshold {
     pub metric: String,
     /// `p(95)<500`
     pub expression: String,
+}
+
+impl AddedThreshold {
+    /// Why it cannot be evaluated over the exceptions that the runners count. None if it can, or has another metric.
+    pub fn mistake_with_exceptions(&self) -> Option<&'static str> {
+        let tags = self.metric.strip_prefix(SCRIPT_EXCEPTIONS)?;
+        let statistic = Condition::parse(&self.expression)?.statistic;
+        if tags.starts_with('{') {
+            Some("exceptions are counted without tags: leave out the braces")
+        } else if tags.is_empty() && statistic != "count" {
+            Some("exceptions have only `count`, as in count==0")
+        } else {
+            None
+        }
+    }
 }
 
 impl FromStr for AddedThreshold {
@@ -70,6 +87,20 @@ fn without_quotes(text: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn exceptions_have_only_a_count_without_tags() {
+        for (text, is_wrong) in [
+            ("script_exceptions: count==0", false),
+            ("script_exceptions: rate==0", true),
+            ("script_exceptions{scenario:a}: count==0", true),
+            ("script_exceptions_seen: rate==0", false),
+            ("checks{scenario:a}: rate==1", false),
+        ] {
+            let threshold: AddedThreshold = text.parse().expect("it is a threshold");
+            assert_eq!(threshold.mistake_with_exceptions().is_some(), is_wrong, "{text}");
+        }
+    }
 
     #[test]
     fn the_tags_of_a_metric_may_have_colons() {

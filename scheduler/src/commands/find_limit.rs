@@ -249,8 +249,8 @@ where
         }
         options.part_of_load = Some(trial.part);
         trial
-            .has_threshold_on_target
-            .set(options.result.has_threshold_on_target());
+            .has_added_threshold
+            .set(!options.result.thresholds.is_empty());
         let supervisor = trial.clone();
         let end_or_error = (self.run_test)(options, supervisor, name).await;
         // `--at` sets only the first trial's start time.

@@ -70,3 +70,14 @@ fn a_threshold_on_exceptions_fails_a_script_that_throws() {
         );
     }
 }
+
+#[test]
+fn a_threshold_on_exceptions_that_cannot_work_is_refused_before_the_load() {
+    for threshold in ["script_exceptions: rate==0", "script_exceptions{scenario:a}: count==0"] {
+        let local = Local::default();
+        let mut command = local.command(&[&script("three-requests.js")], "--runners 2");
+        let output = Process::start(command.args(["--threshold", threshold])).ends_with(104);
+        assert!(output.contains("cannot be evaluated: exceptions "), "{output}");
+        assert!(local.target.is_idle(), "{output}");
+    }
+}

@@ -28,8 +28,8 @@ pub struct TrialRun {
     pub has_arrival_rate: Cell<bool>,
     /// How many VUs the largest scenario has. `None` if unknown. `check_runners` sets this too.
     pub most_vus: Cell<Option<u64>>,
-    /// Whether there is a threshold on the target's restarts, which the runners do not know about.
-    pub has_threshold_on_target: Cell<bool>,
+    /// Whether there is a `--threshold`. The runners do not know of those on restarts and exceptions.
+    pub has_added_threshold: Cell<bool>,
 }
 
 impl TrialRun {
@@ -42,7 +42,7 @@ impl TrialRun {
             has_recovered: Cell::new(false),
             has_arrival_rate: Cell::new(false),
             most_vus: Cell::new(None),
-            has_threshold_on_target: Cell::new(false),
+            has_added_threshold: Cell::new(false),
         }
     }
 
@@ -90,7 +90,7 @@ impl Supervisor for TrialRun {
         // Only the main test is judged, so a warm-up needs no thresholds.
         check(
             !outcome.is_main_test()
-                || self.has_threshold_on_target.get()
+                || self.has_added_threshold.get()
                 || loads.iter().any(|load| load.has_thresholds),
             "the script has no thresholds to show when a load is too high: add one, such as --threshold \
              'http_req_duration: p(95)<500'",
