@@ -137,6 +137,7 @@ async fn run_k6(
         report.planned_duration = test.planned_duration(options);
         report.planned_iterations = test.planned_iterations(options);
         report.plans_iterations = test.script.load.plans_iterations();
+        report.script_file = test.script.file_name.clone();
         // If k6 runs setup() itself, the scenarios start whenever that ends.
         report.script_duration = test
             .script

@@ -116,6 +116,9 @@ pub struct Report {
     /// Whether any of the script's scenarios plans a number of iterations. None if that is unknown.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub plans_iterations: Option<bool>,
+    /// The name of the script's file. None if that is unknown.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub script_file: Option<String>,
     /// What k6 measured in each of the last seconds. The key 0 is the first second after the start time.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub recent: BTreeMap<u32, Interval>,
@@ -365,6 +368,7 @@ impl Report {
         self.failed_requests = clean_count(self.failed_requests);
         self.iterations = self.iterations.map(clean_count);
         clean_texts(self.max_duration.as_mut());
+        clean_texts(self.script_file.as_mut());
         let longest_test = Duration::from_secs(IMPOSSIBLE_SECOND.into());
         self.planned_duration = self.planned_duration.filter(|time| *time < longest_test);
         self.planned_iterations = self.planned_iterations.map(clean_count);

@@ -19,7 +19,7 @@
 //! | | `setup_timeout`, `repeated_number` | setup() does not wait for `--at`; no warning |
 //! | | `has_setup_failed` | derived from the reason |
 //! | 0.9 | `highlights`, `planned_duration`, a report each second | the live view has only totals, and shows their age |
-//! | | `script_duration`, `plans_iterations` | `--skip-first` and `--min-load` are checked only in the end |
+//! | | `script_duration`, `plans_iterations`, `script_file` | `--skip-first`, `--min-load` and `--baseline` are checked only in the end |
 //! | | the script's name, a scenario's `average_of_peak` | they rule out no comparison |
 //! | | a scenario's `stuck` | all interrupted iterations, unless `has_long_iterations` |
 //! | | `failed_by_name`, `successes_by_second` | events name no failing request; a stall must fill an interval |

@@ -22,6 +22,7 @@ mod simulation;
 mod stage_options;
 mod start;
 
+use std::collections::BTreeSet;
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -104,6 +105,8 @@ pub struct Run<P> {
     pub skip_first: Option<Duration>,
     /// Whether the main test must plan a number of iterations (`--min-load`).
     pub needs_planned_iterations: bool,
+    /// The scripts of each earlier run that may judge the main test (`--baseline-fail`). Empty if any script will do.
+    pub scripts_of_baselines: Vec<BTreeSet<String>>,
     /// The reason that the runners and any other scheduler get when a signal stops this program.
     pub reason_after_signal: String,
     quorum: Quorum,
@@ -141,6 +144,7 @@ impl<P: Backend> Run<P> {
             rules: None,
             skip_first: None,
             needs_planned_iterations: false,
+            scripts_of_baselines: Vec::new(),
             reason_after_signal: STOPPED_BY_SIGNAL.to_owned(),
             quorum,
             signals,

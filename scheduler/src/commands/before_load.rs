@@ -1,6 +1,7 @@
 //! Refuses what cannot work, before there is any load. What depends on the script is checked once the runners have read
 //! it, in the coordinator's `settings_check.rs`.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use coordinator::{Backend, Run};
@@ -82,6 +83,15 @@ pub fn check_baselines_of_search(options: &ResultOptions, stage: &str) -> Result
         "--baseline has no maximum load: --baseline-fail needs the summary.json of an earlier --find-limit",
     )?;
     check_baselines(options, stage, Some(options.skip_first.unwrap_or_default()))
+}
+
+/// The scripts of each run of `--baseline`, if `--baseline-fail` needs one of them. Empty if any script will do.
+pub fn scripts_of_baselines(options: &ResultOptions) -> Vec<BTreeSet<String>> {
+    let mut scripts = Vec::from_iter(options.baselines.iter().map(Baseline::scripts));
+    if options.baseline_fail.is_none() || scripts.iter().any(BTreeSet::is_empty) {
+        scripts.clear();
+    }
+    scripts
 }
 
 fn has_gate_with_baselines(options: &ResultOptions) -> bool {

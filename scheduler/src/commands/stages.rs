@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use coordinator::{Backend, Others, Run, WaitFor, outcome_before_start};
 use kubernetes::observe::Observation;
-use model::{Error, Outcome, Stage, on_file};
+use model::{Error, Outcome, Stage, StageKind, on_file};
 use program::terminal::print_error_line;
 use program::warn_once;
 use protocol::{RunMessage, ScriptSummary, StageName};
@@ -17,7 +17,7 @@ use results::{
 };
 use tokio::time::timeout;
 
-use super::before_load::check_gates;
+use super::before_load::{check_gates, scripts_of_baselines};
 use super::stage_result::{Course, Extras, StageResult, results_directory, write_files};
 use crate::live_view;
 
@@ -85,6 +85,7 @@ pub async fn start_stages(
     check_gates(run, options, stages, target)?;
     run.skip_first = options.skip_first;
     run.needs_planned_iterations = options.min_load.is_some() && wait;
+    run.scripts_of_baselines = scripts_of_baselines(options);
     // Remove an earlier run's results. `prepare_results` does that only for stages that are known in advance.
     for stage in stages {
         if let Some(directory) = results_directory(options, &stage.name, run.backend.names(stage)) {
@@ -284,16 +285,17 @@ fn context<'a>(
     let pipeline = Pipeline::of_environment();
     let mut context = Context { baselines, earlier_stages, pipeline, ..Context::default() };
     // The user's requirements apply only to the main test.
-    if !outcome.is_main_test() {
-        context.options_not_applied = options.gates();
-        context
-            .options_not_applied
-            .extend(options.skip_first.map(|_| "--skip-first"));
-    } else {
+    if outcome.is_main_test() {
         context.allowed_change = options.baseline_fail;
         context.min_load = options.min_load;
         context.skip_first = options.skip_first;
         context.thresholds = &options.thresholds;
+    } else if outcome.kind != StageKind::AddedWarmUp {
+        // Nobody expects them in the stage of `--warm-up`.
+        context.options_not_applied = options.gates();
+        context
+            .options_not_applied
+            .extend(options.skip_first.map(|_| "--skip-first"));
     }
     context
 }

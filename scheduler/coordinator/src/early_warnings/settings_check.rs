@@ -1,10 +1,12 @@
-//! What users must know before the start about how the runners apply `--warm-up`, `--skip-first` and
-//! `--min-load`.
+//! What users must know before the start about how the runners apply `--warm-up`, `--skip-first`,
+//! `--min-load` and `--baseline-fail`.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
-use model::{Error, GroupedRunners, Runner, StageKind, Status, Waiting, check};
+use model::{Error, GroupedRunners, Outcome, Runner, StageKind, Status, Waiting, check};
 use protocol::RampFoot;
+use protocol::clean::clean_text;
 use protocol::{Feature, Report, SKIP_VARIABLE};
 
 /// For the stage of `--warm-up`.
@@ -67,6 +69,23 @@ pub fn check_planned_iterations(runners: &[Runner], kind: StageKind) -> Result<(
     )
 }
 
+/// Fails if the runners of this stage have other scripts than each of the earlier runs.
+pub fn check_scripts(outcome: &Outcome, of_baselines: &[BTreeSet<String>]) -> Result<(), Error> {
+    let files = prepared(&outcome.runners).map(|(_, report)| report.script_file.clone());
+    let (Some(now), Some(before)) = (Option::from_iter(files), of_baselines.first()) else {
+        return Ok(());
+    };
+    let list = |files: &BTreeSet<String>| clean_text(&Vec::from_iter(files.clone()).join(", "));
+    check(
+        of_baselines.contains(&now) || !has_script_of_main_test(outcome.kind),
+        format!(
+            "--baseline is of {}, and this test runs {}: --baseline-fail needs a summary.json of the same script",
+            list(before),
+            list(&now)
+        ),
+    )
+}
+
 /// The stage of `--warm-up` has the main test's agent and script, but not its settings.
 fn has_script_of_main_test(kind: StageKind) -> bool {
     matches!(kind, StageKind::Main | StageKind::AddedWarmUp)
@@ -126,6 +145,24 @@ mod tests {
             let runner = ready(|report| report.script_duration = seconds.map(Duration::from_secs));
             let checked = check_cut(&[runner], StageKind::AddedWarmUp, Duration::from_secs(30));
             assert_eq!(checked.is_err(), is_refused, "{seconds:?}");
+        }
+    }
+
+    #[test]
+    fn a_baseline_of_another_script_is_refused() {
+        for (script, of_baselines, is_refused) in [
+            (Some("a.js"), &["b.js"][..], true),
+            (Some("a.js"), &["b.js", "a.js"], false),
+            (Some("a.js"), &[], false),
+            (None, &["b.js"], false),
+        ] {
+            let runner = ready(|report| report.script_file = script.map(str::to_owned));
+            let sets = of_baselines
+                .iter()
+                .map(|name| BTreeSet::from([(*name).to_owned()]));
+            let checked =
+                check_scripts(&model::samples::outcome(vec![runner]), &Vec::from_iter(sets));
+            assert_eq!(checked.is_err(), is_refused, "{script:?} {of_baselines:?}");
         }
     }
 

@@ -103,6 +103,7 @@ impl<P: Backend> Run<P> {
                         self.outcome.kind,
                     )?;
                 }
+                settings_check::check_scripts(&self.outcome, &self.scripts_of_baselines)?;
                 repeated_numbers::warnings(&self.outcome)
                     .into_iter()
                     .chain(split_warnings::warnings(&self.outcome))

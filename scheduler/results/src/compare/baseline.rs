@@ -55,8 +55,13 @@ impl Baseline {
         self.summary["tminus"]["subject"] == name
     }
 
+    /// The names of the scripts' files. Empty if they are unknown.
+    pub fn scripts(&self) -> BTreeSet<String> {
+        saved_summary::scripts(&self.summary)
+    }
+
     pub fn has_other_scripts(&self, scripts: &BTreeSet<String>) -> bool {
-        saved_summary::are_other_scripts(&saved_summary::scripts(&self.summary), scripts)
+        saved_summary::are_other_scripts(&self.scripts(), scripts)
     }
 
     /// Empty before 0.7, and for k6's own files.
