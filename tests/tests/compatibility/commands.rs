@@ -178,7 +178,9 @@ fn command_lines_of_released_versions_work() {
             let what =
                 format!("`{line}` of {version:?}, run by the program of {program:?}: {text}");
             assert_eq!(output.status.code(), Some(code), "{what}");
-            let printed_first = text.lines().next().unwrap_or_default();
+            // `start` first says what Ctrl-C does.
+            let mut lines = text.lines().skip_while(|line| line.starts_with("Ctrl-C"));
+            let printed_first = lines.next().unwrap_or_default();
             assert!(printed_first.contains(first_line), "{what}");
         }
     }

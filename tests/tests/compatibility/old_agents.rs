@@ -3,7 +3,7 @@
 use std::io::{self, Write};
 
 use tminus_tests::run::summary;
-use tminus_tests::{Local, Process, Run, script};
+use tminus_tests::{Local, Process, Run, script, until};
 
 use crate::Version::{self, V0_2, V0_3, V0_4, V0_6, V0_7};
 use crate::{tested_releases, words};
@@ -119,4 +119,21 @@ fn an_agent_that_does_not_know_the_warm_up_is_named() {
         let note = format!("tminus-agent {number} does not know --warm-up");
         assert_eq!(output.matches(&note).count(), 1, "{output}");
     }
+}
+
+/// A scheduler of 0.2.0 does not choose an agent to run setup(), so the agents wait until somebody aborts the run.
+#[test]
+fn a_scheduler_of_0_2_0_shows_that_its_agents_wait_for_setup() {
+    if is_left_out(V0_2, "--setup once with an old scheduler") {
+        return;
+    }
+    let run = Run { scheduler: V0_2.program("tminus-scheduler"), ..Run::default() };
+    let mut scheduler = run.start(&words("--runners 1"));
+    let mut agent = run.agent("a", &words("--setup once"));
+    until("the scheduler to name setup()", || {
+        scheduler.output().contains("setup()").then_some(())
+    });
+    run.abort().ends_with(0);
+    scheduler.ends_with(76);
+    agent.ends_with(76);
 }

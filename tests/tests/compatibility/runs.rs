@@ -4,8 +4,8 @@ use std::fs;
 use std::path::PathBuf;
 
 use serde_json::Value;
+use tminus_tests::Run;
 use tminus_tests::run::summary;
-use tminus_tests::{Run, until};
 
 use crate::Version::{self, Today, V0_2, V0_3, V0_4, V0_5, V0_6, V0_7, V0_8};
 use crate::{tested_releases, words};
@@ -134,18 +134,4 @@ fn setup_runs_once_for_agents_of_several_versions() {
             assert!(ended.run.load_of(runner) > 0, "{versions}: {runner} has no data");
         }
     }
-}
-
-/// A scheduler of 0.2.0 does not choose an agent to run setup(), so the agents wait until somebody aborts the run.
-#[test]
-fn a_scheduler_of_0_2_0_shows_that_its_agents_wait_for_setup() {
-    let run = Run { scheduler: V0_2.program("tminus-scheduler"), ..Run::default() };
-    let mut scheduler = run.start(&words("--runners 1"));
-    let mut agent = run.agent("a", &words("--setup once"));
-    until("the scheduler to name setup()", || {
-        scheduler.output().contains("setup()").then_some(())
-    });
-    run.abort().ends_with(0);
-    scheduler.ends_with(76);
-    agent.ends_with(76);
 }
