@@ -315,6 +315,7 @@ mod tests {
             ("http_req_duration{name:a}: p(99.9) < 1_000", true),
             ("checks: rate>0.9", true),
             ("checks: rat>0.9", false),
+            ("took: q(95)<1", false),
             ("checks: rate", false),
             ("rate>0.9", false),
         ] {
@@ -414,5 +415,104 @@ mod tests {
         };
         let thresholds = judge_thresholds(&[&runner(0), &runner(3), &runner(9)]);
         assert_eq!(thresholds[0].failing_runners, 2);
+    }
+
+    fn result(json: serde_json::Value) -> RunnerResult {
+        serde_json::from_value(json).expect("it is a result")
+    }
+
+    #[test]
+    fn an_added_threshold_says_why_it_cannot_be_evaluated() {
+        let one = result(json!({"metrics": {
+            "orders": {"count": 9, "rate": 3},
+            "refunds": {"count": 0, "rate": 0},
+            "paid": {"passes": 0, "fails": 0, "value": 0},
+            "stock": {"count": 2, "rate": 1},
+        }}));
+        let other = result(json!({"metrics": {"stock": {"value": 1, "min": 1, "max": 1}}}));
+        for (text, selects_nothing, expected) in [
+            ("refunds: count==0", false, None),
+            ("orders: count>0", true, None),
+            ("refunds: count==0", true, Some(Obstacle::NoSamples)),
+            ("paid: rate>0.9", false, Some(Obstacle::NoSamples)),
+            ("orders: avg<1", false, Some(Obstacle::NoSuchStatistic)),
+            ("stock: count>0", false, Some(Obstacle::MixedTypes)),
+            ("orders{page:a}: count>0", false, Some(Obstacle::TagsNotMeasured)),
+            ("typo: count>0", false, Some(Obstacle::NotMeasured)),
+        ] {
+            let added = parse_threshold(text).expect("it is a threshold");
+            let (threshold, obstacle) =
+                judge_added_threshold(&[&one, &other], &added, selects_nothing);
+            let has_passed = threshold.is_some_and(|threshold| !threshold.has_failed());
+            assert_eq!((has_passed, obstacle), (expected.is_none(), expected), "{text}");
+        }
+    }
+
+    #[test]
+    fn a_failure_in_k6_is_confirmed_only_by_the_reported_values() {
+        for (thresholds, is_confirmed) in [
+            (json!({"count>5": true, "count>1": false}), true),
+            (json!({"count>1": false}), false),
+            (json!({"count>5": true, "count>1": true}), false),
+        ] {
+            let orders = json!({"count": 3, "rate": 1, "thresholds": thresholds});
+            let runner = result(json!({"metrics": {"orders": orders}}));
+            assert_eq!(confirms_failed_threshold(&runner), is_confirmed, "{thresholds}");
+        }
+    }
+
+    #[test]
+    fn only_a_failed_threshold_with_abort_on_fail_has_stopped_a_runner() {
+        let thresholds = json!({"count>1": false, "count>5": true, "count>7": true});
+        let mut runner = result(
+            json!({"metrics": {"orders": {"count": 3, "rate": 1, "thresholds": thresholds}}}),
+        );
+        let names = |runner: &RunnerResult| {
+            Vec::from_iter(
+                failed_aborting_thresholds(runner)
+                    .iter()
+                    .map(Threshold::name),
+            )
+        };
+        // An old agent does not list them.
+        assert_eq!(names(&runner), ["orders count>5", "orders count>7"]);
+        let aborting = ["count>1", "count>7"].map(str::to_owned);
+        runner
+            .aborting_thresholds
+            .insert("orders".to_owned(), aborting.into());
+        assert_eq!(names(&runner), ["orders count>7"]);
+    }
+
+    #[test]
+    fn a_scripts_threshold_is_judged_by_itself_even_if_it_is_added_too() {
+        let metrics = json!({"orders": {"count": 3, "rate": 1, "thresholds": {"count>5": true}}});
+        let runners = ["a", "b"].map(|name| samples::finished(name, 0, metrics.clone()));
+        let mut outcome = samples::outcome_of_scripts(runners.into());
+        let mut results = outcome.reported.results.values_mut().flatten();
+        results.next().expect("there are two").repeated_thresholds =
+            vec!["orders: count>5".to_owned()];
+        let added = parse_threshold("orders: count>5").expect("it is a threshold");
+        let summary =
+            samples::summary_in(&Context { thresholds: &[added], ..Context::default() }, &outcome);
+        let judged = summary
+            .thresholds
+            .iter()
+            .map(|threshold| (threshold.name(), threshold.has_failed()));
+        let expected =
+            [("a: orders count>5".to_owned(), true), ("orders count>5".to_owned(), false)];
+        assert_eq!(Vec::from_iter(judged), expected);
+    }
+
+    #[test]
+    fn a_limit_between_the_bounds_of_the_estimate_is_close() {
+        let measured = Estimate { low: 9.0, value: 10.0, high: 11.0 };
+        for (expression, is_close) in
+            [("p(95)<8", false), ("p(95)<9", true), ("p(95)<11", true), ("p(95)<12", false)]
+        {
+            let condition = Condition::parse(expression).expect("it is a condition");
+            let threshold =
+                Threshold::new("took", expression, &condition, measured, ThresholdVerdict::Passed);
+            assert_eq!(threshold.is_close_to_limit(), is_close, "{expression}");
+        }
     }
 }

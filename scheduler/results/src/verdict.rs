@@ -91,6 +91,8 @@ mod tests {
     use model::{RunnerEnd, Stage};
 
     use super::*;
+    use crate::history::Mismatch;
+    use crate::search::calculated_targets::{answers, search_on};
     use crate::{RunnerFinding, StageProblem, samples};
 
     fn runner_fails(code: u8) -> Finding {
@@ -145,5 +147,14 @@ mod tests {
             assert_eq!(Verdict::of_findings(&findings), expected, "{findings:?}");
             assert_eq!(deciding_finding(&findings).is_some(), expected.has_failed());
         }
+    }
+
+    #[test]
+    fn a_search_that_could_not_be_compared_is_amber() {
+        let mut search =
+            search_on(|load, _second| answers(load, if load < 100.0 { 10.0 } else { 900.0 }));
+        assert_eq!(Verdict::of_search(&search), Verdict::Passed);
+        search.history_ruled_out.push(Mismatch::OtherUnit);
+        assert_eq!(Verdict::of_search(&search), Verdict::Doubtful);
     }
 }

@@ -226,4 +226,17 @@ mod tests {
             assert_eq!(difference.is_excused, is_excused, "{difference:?}");
         }
     }
+
+    #[test]
+    fn a_share_changes_by_points_from_the_median_of_the_earlier_runs() {
+        let compared = ComparedMetric {
+            metric: "checks".to_owned(),
+            statistic: "rate",
+            worse: Worse::MoreFailures,
+        };
+        let difference = Difference::new(compared, 0.25, vec![1.0, 0.5, 0.75], None).with_points();
+        assert_eq!(difference.points, Some(-50.0));
+        assert_eq!(<[f64; 3]>::from(difference.before), [0.5, 0.75, 1.0]);
+        assert!(difference.is("checks", "rate") && !difference.is("checks", "count"));
+    }
 }

@@ -282,4 +282,11 @@ mod tests {
             assert_eq!(finding.severity(), severity, "{finding:?}");
         }
     }
+
+    #[test]
+    fn a_failure_of_a_runner_is_no_failed_gate() {
+        let missing = super::Finding::NeverAppeared { runners: 1 };
+        assert!(missing.is_failure() && !missing.fails_gate());
+        assert!(!super::Finding::EmptyHistory.is_failure());
+    }
 }

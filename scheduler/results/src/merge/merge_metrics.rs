@@ -269,6 +269,10 @@ fn add_tree(sum: &mut Value, tree: &Value) {
 
 #[cfg(test)]
 mod tests {
+    use std::time::Duration;
+
+    use protocol::Interval;
+
     use super::*;
 
     #[test]
@@ -367,5 +371,66 @@ mod tests {
                 assert_eq!(merged.map(|merged| merged.value), expected, "{metric} {statistic}");
             }
         }
+    }
+
+    /// A runner with so many VUs in each second.
+    fn runner_with_vus(vus: &[u64]) -> RunnerResult {
+        let intervals = Vec::from_iter(
+            vus.iter()
+                .map(|vus| Interval { vus: *vus, ..Interval::default() }),
+        );
+        let timeline = Timeline { intervals, ..Timeline::default() };
+        let gauge = json!({"value": vus.last(), "min": vus.iter().min(), "max": vus.iter().max()});
+        RunnerResult {
+            metrics: serde_json::from_value(json!({"vus": gauge})).expect("they are metrics"),
+            load_seconds: Some(vus.len() as f64),
+            live: Some(LiveMetrics { timeline, ..LiveMetrics::default() }),
+            ..RunnerResult::default()
+        }
+    }
+
+    #[test]
+    fn only_vus_that_are_active_at_the_same_time_add_up() {
+        let [early, late, last] = [&[9, 3][..], &[1, 1, 1, 5], &[1, 1, 2]].map(runner_with_vus);
+        let value = |runners: &[&RunnerResult], statistic| {
+            merged_value(runners, "vus", statistic).map(|it| it.value)
+        };
+        assert_eq!(value(&[&early, &late, &last], "max"), Some(11.0));
+        assert_eq!(value(&[&early, &late, &last], "value"), Some(7.0));
+        let mut of_old_agent = early.clone();
+        of_old_agent.live = runner_with_vus(&[0, 0]).live;
+        assert_eq!(value(&[&of_old_agent], "max"), Some(9.0));
+    }
+
+    #[test]
+    fn a_rate_counts_the_time_of_setup_but_not_the_skipped_beginning() {
+        let mut runner = RunnerResult { setup_seconds: 3.0, ..runner_with_vus(&[1; 10]) };
+        runner.live.as_mut().expect("it has some").timeline.skipped = Duration::from_secs(2);
+        assert_eq!(seconds_of_counters(&[&runner]), 11.0);
+        assert_eq!(merged_live_metrics(&[&runner]).timeline.skipped, Duration::from_secs(2));
+    }
+
+    #[test]
+    fn what_differs_between_scripts_is_not_merged() {
+        let runner = |unit: &str, stock: Value| RunnerResult {
+            metrics: serde_json::from_value(json!({"stock": stock})).expect("they are metrics"),
+            time_unit: Some(unit.to_owned()),
+            ..RunnerResult::default()
+        };
+        let counts = runner("ms", json!({"count": 2, "rate": 1}));
+        let sets = runner("s", json!({"value": 1, "min": 1, "max": 1}));
+        for (runners, mixed, unit) in
+            [([&counts, &counts], 0, Some("ms")), ([&counts, &sets], 1, None)]
+        {
+            assert_eq!(metrics_of_mixed_types(&runners).len(), mixed);
+            assert_eq!(common_setting(&runners, |runner| &runner.time_unit).as_deref(), unit);
+        }
+    }
+
+    #[test]
+    fn a_gauge_has_the_highest_value_of_its_last_second() {
+        let gauge = |value, set_at| Metric::with_fields(&[("value", value), (SET_AT, set_at)]);
+        let last = last_value(&[&gauge(50.0, 7.0), &gauge(9.0, 9.5), &gauge(4.0, 10.0)]);
+        assert_eq!(last, Estimate { low: 4.0, value: 9.0, high: 9.0 });
     }
 }

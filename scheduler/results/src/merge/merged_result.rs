@@ -192,3 +192,41 @@ fn statistics(kind: Kind, chosen: &[String]) -> Vec<&str> {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn values_are_written_as_k6_writes_them() {
+        let metrics = serde_json::json!({
+            "http_req_duration": {"count": 2, "avg": 1500, "min": 1500, "med": 1500, "max": 1500},
+            "items": {"count": 2, "avg": 1500, "min": 1500, "med": 1500, "max": 1500},
+            "data_sent": {"count": 2000, "rate": 200},
+            "orders": {"count": 20, "rate": 2},
+            "checks": {"passes": 1, "fails": 1, "value": 0.5},
+        });
+        let units = serde_json::json!({"http_req_duration": "time", "data_sent": "data"});
+        for (metric, statistic, time_unit, expected) in [
+            ("http_req_duration", "med", None, "1.5s"),
+            ("http_req_duration", "max", Some("s"), "1.50s"),
+            ("http_req_duration", "max", Some("ms"), "1500.00ms"),
+            ("http_req_duration", "max", Some("us"), "1500000.00µs"),
+            ("http_req_duration", "count", None, "2"),
+            ("items", "max", None, "1500"),
+            ("data_sent", "count", None, "2 kB"),
+            ("orders", "rate", None, "2/s"),
+            ("checks", "rate", None, "50.00%"),
+            ("checks", "passes", None, "1"),
+        ] {
+            let runner = RunnerResult {
+                metrics: serde_json::from_value(metrics.clone()).expect("they are metrics"),
+                load_seconds: Some(10.0),
+                time_unit: time_unit.map(str::to_owned),
+                units: serde_json::from_value(units.clone()).expect("they are texts"),
+                ..RunnerResult::default()
+            };
+            assert_eq!(MergedResult::new(&[&runner]).text(metric, statistic), expected);
+        }
+    }
+}

@@ -169,4 +169,31 @@ mod tests {
             assert_eq!(worse.or_worse(better), worse);
         }
     }
+
+    #[test]
+    fn of_two_reasons_that_are_equally_bad_the_first_stays() {
+        assert_eq!(ExitReason::Runner(107).or_worse(ExitReason::NoQuorum), ExitReason::Runner(107));
+    }
+
+    #[test]
+    fn a_stage_that_fails_has_the_code_of_its_cause() {
+        use ExitReason::{AgentCannotRun, AgentNotFound, Incomplete, NoQuorum};
+        let deleted = || Error::JobDeleted("load".to_owned());
+        let agent = |kind: ErrorKind| Error::Agent { program: "agent".into(), error: kind.into() };
+        for (error, had_start_time, code_of_runner, expected) in [
+            (deleted(), false, 0, NoQuorum),
+            (deleted(), true, 0, Incomplete),
+            (agent(ErrorKind::NotFound), false, 0, AgentNotFound),
+            (agent(ErrorKind::PermissionDenied), false, 0, AgentCannotRun),
+            (Error::Impossible, false, 107, ExitReason::Runner(107)),
+            (Error::Stuck, false, 107, ExitReason::Runner(107)),
+            (Error::Impossible, false, 0, NoQuorum),
+            (Error::Impossible, false, exit::ABORTED, NoQuorum),
+        ] {
+            let end = model::RunnerEnd { code: code_of_runner, reason: None, at: None };
+            let runner = model::samples::with_status("a", Status::Ended(end));
+            let reason = ExitReason::of_stage(&error, had_start_time, &[runner]);
+            assert_eq!(reason, expected, "{error:?} {code_of_runner}");
+        }
+    }
 }
