@@ -5,8 +5,8 @@ LOCKED := $(if $(CI),--locked)
 HOST := $(shell rustc --print host-tuple)
 
 # Statically linked programs run in any image, so releases and test clusters have them.
-BUILD_STATIC := RUSTFLAGS='-C target-feature=+crt-static' cargo build $(LOCKED) --target $(HOST) \
-	--package tminus-agent --package tminus-scheduler
+CARGO_STATIC := RUSTFLAGS='-C target-feature=+crt-static' cargo build $(LOCKED) --target $(HOST)
+BUILD_STATIC := $(CARGO_STATIC) --package tminus-agent --package tminus-scheduler
 
 # With --package instead of --workspace, cargo would build many dependencies a second time, with fewer features.
 CARGO_TEST := cargo test $(LOCKED) --workspace
@@ -14,10 +14,10 @@ CARGO_TEST := cargo test $(LOCKED) --workspace
 TEST_THREADS ?= 8
 # The released versions that `make test-compatibility` tests. CI takes the newest.
 RELEASES ?= $(shell tools/get.sh list-releases)
-# Runs the command that follows it in a test cluster, whose images have the static programs.
-IN_CLUSTER := TMINUS_PROGRAMS=target/$(HOST)/debug tests/cluster.sh
+# Runs the command that follows it in a test cluster, whose images have the programs of `cluster-programs`.
+IN_CLUSTER := TMINUS_PROGRAMS=target/cluster tests/cluster.sh
 # The same beside a second cluster.
-IN_CLUSTERS := TMINUS_PROGRAMS=target/$(HOST)/debug tests/clusters.sh
+IN_CLUSTERS := TMINUS_PROGRAMS=target/cluster tests/clusters.sh
 
 # The tests that `make fuzz` calls with random input, each as CRATE/TEST.
 FUZZ_TESTS := agent/clock::ntp::tests::any_answer_is_read_or_refused \
@@ -78,17 +78,24 @@ test-compatibility: ## Runs today's programs with released ones, built from the 
 	cargo build $(LOCKED) --workspace --bins --test compatibility
 	TMINUS_RELEASES="$(RELEASES)" $(CARGO_TEST) --test compatibility -- --test-threads 4
 
-.PHONY: test-cluster
-test-cluster: ## Runs the tests on a real Kubernetes, as root; with another version: KUBERNETES=1.29.4
-	@tools/get.sh metrics-server prometheus >/dev/null
-	$(BUILD_STATIC)
+# Each test sends the agent to its pods. A debug build is three times as large, and would take most of the tests' time.
+.PHONY: cluster-tools
+cluster-tools:
+	@tools/get.sh containerd metrics-server prometheus >/dev/null
+	$(CARGO_STATIC) --package tminus-agent --release
+
+.PHONY: cluster-programs
+cluster-programs: cluster-tools
 	cargo build $(LOCKED) --workspace --bins --test cluster --test faults
-	TMINUS_PROGRAMS=target/$(HOST)/debug tests/cluster-suites.sh
+	mkdir -p target/cluster
+	ln -f target/$(HOST)/release/tminus-agent target/debug/tminus-scheduler target/cluster
+
+.PHONY: test-cluster
+test-cluster: cluster-programs ## Runs the tests on a real Kubernetes, as root; with another version: KUBERNETES=1.29.4
+	TMINUS_PROGRAMS=target/cluster tests/cluster-suites.sh
 
 .PHONY: test-search
-test-search: ## Searches for a target's limit on a real Kubernetes and on this machine, as root
-	$(BUILD_STATIC)
-	cargo build $(LOCKED) --workspace --bins --test cluster
+test-search: cluster-programs ## Searches for a target's limit on a real Kubernetes and on this machine, as root
 	$(IN_CLUSTER) $(CARGO_TEST) --test cluster --offline -- target::search::
 
 .PHONY: test-nodes
@@ -105,9 +112,7 @@ test-nodes: ## Runs one load test in pods for amd64 and, emulated, for arm64, on
 		tests/cluster.sh $(CARGO_TEST) --test cluster --offline -- arm64::
 
 .PHONY: faults
-faults: ## Runs load tests under random faults on a real Kubernetes, as root: TMINUS_ROUNDS=10, TMINUS_SEED=…
-	$(BUILD_STATIC)
-	cargo build $(LOCKED) --workspace --bins --test faults
+faults: cluster-programs ## Runs load tests under random faults on a real Kubernetes, as root: TMINUS_ROUNDS=10, TMINUS_SEED=…
 	$(IN_CLUSTER) $(CARGO_TEST) --test faults --offline -- --nocapture one_cluster::
 	$(IN_CLUSTERS) $(CARGO_TEST) --test faults --offline -- --nocapture two_clusters::
 
