@@ -81,7 +81,7 @@ test-compatibility: ## Runs today's programs with released ones, built from the 
 # Each test sends the agent to its pods. A debug build is three times as large, and would take most of the tests' time.
 .PHONY: cluster-tools
 cluster-tools:
-	@tools/get.sh containerd metrics-server prometheus >/dev/null
+	@tools/get.sh containerd >/dev/null
 	$(CARGO_STATIC) --package tminus-agent --release
 
 .PHONY: cluster-programs
@@ -94,9 +94,10 @@ cluster-programs: cluster-tools
 test-cluster: cluster-programs ## Runs the tests on a real Kubernetes, as root; with another version: KUBERNETES=1.29.4
 	TMINUS_PROGRAMS=target/cluster tests/cluster-suites.sh
 
-.PHONY: test-search
-test-search: cluster-programs ## Searches for a target's limit on a real Kubernetes and on this machine, as root
-	$(IN_CLUSTER) $(CARGO_TEST) --test cluster --offline -- target::search::
+.PHONY: test-target
+test-target: cluster-programs ## Observes a target and searches for its limit, on a real Kubernetes, as root
+	@tools/get.sh metrics-server prometheus >/dev/null
+	$(IN_CLUSTER) $(CARGO_TEST) --test cluster --offline -- --test-threads 3 target::
 
 .PHONY: test-nodes
 test-nodes: ## Runs one load test in pods for amd64 and, emulated, for arm64, on a real Kubernetes, as root
@@ -125,7 +126,7 @@ fuzz: ## Looks for input that makes a program panic: SECONDS=60 of each kind
 
 .PHONY: nightly
 nightly: ## Runs what is too long for each change, as root: all releases, searches, many faults, fuzzing, arm64, Kubernetes 1.29
-	$(MAKE) test-compatibility test-slow test-search fuzz test-nodes
+	$(MAKE) test-compatibility test-slow test-target fuzz test-nodes
 	TMINUS_ROUNDS=100 $(MAKE) faults
 	KUBERNETES=1.29.4 $(MAKE) test-cluster
 

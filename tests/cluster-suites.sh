@@ -22,15 +22,9 @@ in_two_clusters() {
     suite faults --nocapture two_clusters::
 }
 
-# One after the other, because metrics-server would wait for a node that is cut off.
-with_target_or_nodes() {
-    suite cluster target::observe::
-    suite cluster --test-threads 2 cut_off::
-}
-
 with_api_server() {
     local lane
-    with_target_or_nodes &
+    suite cluster --test-threads 2 cut_off:: &
     lane=$!
     in_two_clusters
     wait $lane

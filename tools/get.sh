@@ -113,8 +113,7 @@ containerd() {
 
 chronyd() { unpack "$1" chrony; }
 terminal() { unpack "$1" tmux; }
-# It has little to do, so it is not optimized, which takes much of the time of its build.
-metrics_server() { build metrics-server "$1/" -gcflags 'all=-N -l' -ldflags '-s -w' tool; }
+metrics_server() { build metrics-server "$1/" -ldflags '-s -w' tool; }
 prometheus() { unpack "$1" prometheus; }
 etcd() { unpack "$1" etcd-server; }
 node() { unpack "$1" runc containernetworking-plugins buildah busybox-static iproute2; }

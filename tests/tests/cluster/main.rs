@@ -1,7 +1,7 @@
 //! Load tests in the pods of a real Kubernetes: `make test-cluster`.
 //!
 //! `tests/cluster-suites.sh` says which modules run side by side. `api_server_away` stops the API server, `alone` needs
-//! the CPUs, `cut_off` adds nodes, and `two_clusters` needs a second cluster. `arm64` and `target::search` are part of
+//! the CPUs, `cut_off` adds nodes, and `two_clusters` needs a second cluster. `arm64` and `target` are part of
 //! `make nightly`.
 
 mod alone;
