@@ -4,7 +4,7 @@
 #   tests/node.sh 2 -11 &
 #
 # This is node-2 at 10.89.0.2, and the clocks of its pods are 11 s behind, which needs x86-64. Numbers go from 2 to 9.
-# Only pods that tolerate the taint `added` run there. `ip link set to-node-2 type bridge_slave state 0` cuts it off.
+# Only pods that tolerate the taint `added` run there. `ip link set to-node-2 down` cuts it off.
 set -euo pipefail
 (($# == 2)) || { echo "usage: tests/node.sh NUMBER SECONDS_AHEAD" >&2 && exit 2; }
 name=node-$1 address=10.89.0.$1 pods=10.$((100 + $1)).0.0/16

@@ -8,10 +8,6 @@ use serde_json::json;
 use crate::job::try_kubectl;
 use crate::{Process, project, until};
 
-/// States of a bridge's port. If the port left the bridge instead, the first node would still get its packets.
-const DISABLED: &str = "0";
-const FORWARDING: &str = "3";
-
 /// It leaves the cluster when this is dropped.
 pub struct Node {
     pub name: String,
@@ -36,17 +32,17 @@ impl Node {
 
     /// From now on, no packet reaches it or leaves it.
     pub fn cut_off(&self) {
-        self.set_bridge_port(DISABLED);
+        self.set_link("down");
     }
 
     pub fn reconnect(&self) {
-        self.set_bridge_port(FORWARDING);
+        self.set_link("up");
     }
 
-    fn set_bridge_port(&self, state: &str) {
+    fn set_link(&self, state: &str) {
         let mut ip = Command::new("ip");
         ip.args(["link", "set", &format!("to-{}", self.name)]);
-        Process::start(ip.args(["type", "bridge_slave", "state", state])).ends_with(0);
+        Process::start(ip.arg(state)).ends_with(0);
     }
 }
 
