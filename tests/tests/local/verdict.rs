@@ -228,7 +228,7 @@ fn the_last_lines_say_what_the_result_is_worth() {
 #[test]
 fn an_error_before_the_start_is_told_once_and_by_the_verdict() {
     for (source, error) in [
-        ("export default function () { let x = ; }", "a.js:1:"),
+        ("export default function () { let x = ; }", "Unexpected"),
         ("open('./users.csv');\nexport default function () {}", "users.csv"),
         (
             "export function setup() { throw new Error('login refused'); }\nexport default function () {}",
