@@ -244,6 +244,10 @@ fn an_error_before_the_start_is_told_once_and_by_the_verdict() {
         assert!([107, 255].contains(&code), "{code}: {output}");
         let verdict = output.lines().last().unwrap_or_default();
         assert!(verdict.contains(error) && !output.contains("REST API"), "{output}");
+        if error == "Unexpected" {
+            // How the position is written depends on k6's version.
+            assert!(verdict.contains("a.js:1:") || verdict.contains("a.js: Line 1:"), "{output}");
+        }
         let copies = output
             .lines()
             .filter(|line| line.contains(error) && !line.contains(r"\n\tat setup"));
