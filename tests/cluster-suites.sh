@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Runs the suites `cluster` and `faults` on three clusters, each of which starts once: `make test-cluster`.
+# Runs the suites `cluster` and `faults` on three shared clusters: `make test-cluster`.
 # Tests that mostly wait run side by side. Those that need the CPUs follow.
 set -euo pipefail
 

@@ -54,7 +54,7 @@ pub use script_errors::logged_errors::{
 pub use stage_settings::{LOAD_VARIABLE, SKIP_VARIABLE, StageSettings, WARM_UP_VARIABLE};
 pub use store::{Message, Published, RunMessage, Store, StoreError};
 pub use thresholds::added_threshold::{
-    AddedThreshold, SCRIPT_EXCEPTIONS, tag_list, tags_of_metric,
+    AddedThreshold, SCRIPT_EXCEPTIONS, tag_list, tags_of_metric, without_tags,
 };
 pub use thresholds::built_in_metrics::{BUILT_IN_METRICS, built_in_kind};
 pub use thresholds::condition::{Condition, has_failed};

@@ -15,7 +15,7 @@ pub struct Node {
 }
 
 impl Node {
-    /// Returns when it takes pods. Their clocks are ahead by so many seconds.
+    /// Returns once the node accepts pods. Their clocks are `seconds_ahead` ahead.
     ///
     /// # Panics
     /// If it does not become ready.

@@ -1,7 +1,7 @@
 //! One runner's metrics for the script's handleSummary(), where neither k6 nor the scheduler provides them.
 
 use protocol::measurements::USUAL_STATS;
-use protocol::{Kind, Metric, RunnerResult};
+use protocol::{Kind, Metric, RunnerResult, without_tags};
 use serde_json::{Map, Value, json};
 
 /// The form in which the scheduler would send the metrics of all runners.
@@ -10,10 +10,9 @@ use serde_json::{Map, Value, json};
 pub fn metrics_for_script(result: &RunnerResult, seconds: f64) -> Value {
     let mut metrics = Map::new();
     for (name, metric) in &result.metrics {
-        let name_without_tags = name.split('{').next().unwrap_or_default();
         let unit = result
             .units
-            .get(name_without_tags)
+            .get(without_tags(name))
             .map_or("default", String::as_str);
         let (type_name, values) = type_and_values(metric, result.trend_stats.as_deref(), seconds);
         let mut entry = json!({"type": type_name, "contains": unit, "values": values});

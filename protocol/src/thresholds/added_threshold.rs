@@ -60,6 +60,11 @@ impl fmt::Display for AddedThreshold {
     }
 }
 
+/// Removes the tags from a metric's name: `http_req_duration{status:200}` becomes `http_req_duration`.
+pub fn without_tags(metric: &str) -> &str {
+    metric.split('{').next().unwrap_or(metric)
+}
+
 /// `status:200` for `http_reqs{ status:200 }`.
 pub fn tag_list(metric: &str) -> &str {
     let (_name, tags_and_brace) = metric.split_once('{').unwrap_or_default();

@@ -1,6 +1,6 @@
 //! The metrics that each k6 has.
 
-use crate::Kind;
+use crate::{Kind, without_tags};
 
 /// k6's built-in metrics. Each row lists a type, what its values are, and names separated by spaces.
 pub const BUILT_IN_METRICS: [(Kind, &str, &str); 5] = [
@@ -28,9 +28,9 @@ pub const BUILT_IN_METRICS: [(Kind, &str, &str); 5] = [
 
 /// The type of one of k6's own metrics, which may have tags. None for any other metric.
 pub fn built_in_kind(metric: &str) -> Option<Kind> {
-    let without_tags = metric.split('{').next()?;
+    let base_name = without_tags(metric);
     for (kind, _contains, names) in BUILT_IN_METRICS {
-        if names.split_whitespace().any(|name| name == without_tags) {
+        if names.split_whitespace().any(|name| name == base_name) {
             return Some(kind);
         }
     }

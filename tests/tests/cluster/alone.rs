@@ -40,7 +40,7 @@ fn six_pods_on_three_nodes_with_wrong_clocks_reach_the_target_together() {
         [job.target.start_of_spike("main", 6)]
     });
 
-    // The clocks are wrong indeed: without NTP, nobody starts.
+    // Confirm that the clocks are wrong: without NTP, no runner starts.
     job.target.forget();
     let script = script("pack.js");
     let target = format!("TARGET={}", job.target.url);

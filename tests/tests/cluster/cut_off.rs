@@ -1,4 +1,4 @@
-//! Load tests on two nodes, one of which loses its network during the load.
+//! Load tests on two nodes. One node loses its network during the load.
 
 use std::slice;
 use std::thread::sleep;

@@ -121,7 +121,7 @@ fn an_agent_that_does_not_know_the_warm_up_is_named() {
     }
 }
 
-/// A scheduler of 0.2.0 does not choose an agent to run setup(), so the agents wait until somebody aborts the run.
+/// A scheduler of 0.2.0 does not choose an agent to run setup(), so the agents wait until the run is aborted.
 #[test]
 fn a_scheduler_of_0_2_0_shows_that_its_agents_wait_for_setup() {
     if is_left_out(V0_2, "--setup once with an old scheduler") {

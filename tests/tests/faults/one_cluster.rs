@@ -361,7 +361,7 @@ fn whatever_happens_the_load_is_made_once_and_on_time_or_not_at_all() {
 
     let outcomes = Vec::from_iter(seeds.chunks(SIDE_BY_SIDE).flat_map(side_by_side));
     let failed = outcomes.iter().filter(|outcome| outcome.is_err()).count();
-    assert_eq!(failed, 0, "so many of {rounds} rounds have failed");
+    assert_eq!(failed, 0, "{failed} of {rounds} rounds failed");
     let hit = outcomes
         .iter()
         .filter(|outcome| matches!(outcome, Ok(true)))

@@ -99,7 +99,7 @@ fn whatever_happens_the_runners_of_both_clusters_have_one_start_time() {
     let seeds = random::seeds(3);
     println!("TMINUS_SEED={} TMINUS_ROUNDS={}:", seeds[0], seeds.len());
     let failed: usize = seeds.chunks(SIDE_BY_SIDE).map(side_by_side).sum();
-    assert_eq!(failed, 0, "so many rounds have failed");
+    assert_eq!(failed, 0, "{failed} rounds failed");
 }
 
 /// Returns how many of them have failed.

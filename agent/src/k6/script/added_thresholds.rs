@@ -6,7 +6,7 @@
 use std::io;
 
 use program::K6Command;
-use protocol::{AddedThreshold, SCRIPT_EXCEPTIONS};
+use protocol::{AddedThreshold, SCRIPT_EXCEPTIONS, without_tags};
 use serde_json::{Value, json};
 
 use super::archive::Archive;
@@ -20,7 +20,7 @@ pub fn thresholds_on_metrics(
     archive: Option<&Archive>,
 ) -> Vec<AddedThreshold> {
     let mut on_metrics = added.to_vec();
-    on_metrics.retain(|threshold| threshold.metric.split('{').next() != Some(SCRIPT_EXCEPTIONS));
+    on_metrics.retain(|threshold| without_tags(&threshold.metric) != SCRIPT_EXCEPTIONS);
     // If k6 cannot tell, the script's metric still wins as soon as it has a sample.
     let has_own_metric = on_metrics.len() < added.len()
         && archive

@@ -82,7 +82,7 @@ impl LoadTest {
         }
         for added in &options.settings.thresholds {
             let is_on_metric = self.thresholds.iter().any(|threshold| threshold.is(added));
-            // Without an archive, nobody knows whether the script has a metric of that name.
+            // Without an archive, the agent cannot tell whether the script has a metric of that name.
             let means_exceptions = !is_on_metric && self.script.archive.is_some();
             if means_exceptions && let Some(mistake) = added.mistake_with_exceptions() {
                 let threshold = format!("{} {}", added.metric, added.expression);

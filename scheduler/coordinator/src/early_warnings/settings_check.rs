@@ -69,21 +69,32 @@ pub fn check_planned_iterations(runners: &[Runner], kind: StageKind) -> Result<(
     )
 }
 
-/// Fails if the runners of this stage have other scripts than each of the earlier runs.
+/// Fails if no baseline ran the same scripts as this stage's runners.
 pub fn check_scripts(outcome: &Outcome, of_baselines: &[BTreeSet<String>]) -> Result<(), Error> {
-    let files = prepared(&outcome.runners).map(|(_, report)| report.script_file.clone());
-    let (Some(now), Some(before)) = (Option::from_iter(files), of_baselines.first()) else {
+    let Some(of_first_baseline) = of_baselines.first() else {
         return Ok(());
     };
-    let list = |files: &BTreeSet<String>| clean_text(&Vec::from_iter(files.clone()).join(", "));
+    let mut of_runners = BTreeSet::new();
+    for (_runner, report) in prepared(&outcome.runners) {
+        let Some(file) = &report.script_file else {
+            // This runner may have any script.
+            return Ok(());
+        };
+        of_runners.insert(file.clone());
+    }
     check(
-        of_baselines.contains(&now) || !has_script_of_main_test(outcome.kind),
+        of_baselines.contains(&of_runners) || !has_script_of_main_test(outcome.kind),
         format!(
             "--baseline is of {}, and this test runs {}: --baseline-fail needs a summary.json of the same script",
-            list(before),
-            list(&now)
+            file_list(of_first_baseline),
+            file_list(&of_runners)
         ),
     )
+}
+
+fn file_list(files: &BTreeSet<String>) -> String {
+    let names = Vec::from_iter(files.iter().map(String::as_str));
+    clean_text(&names.join(", "))
 }
 
 /// The stage of `--warm-up` has the main test's agent and script, but not its settings.

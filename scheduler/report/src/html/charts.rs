@@ -12,8 +12,9 @@ use super::line_chart::{
     BLUE, COLOURS, Chart, GREY, LimitLine, Line, Mark, RED, Shade, VIOLET, YELLOW,
 };
 use super::target_charts::{marks, target_charts};
+use crate::document::tables::origin_of_requests;
 use crate::document::threshold_limits::{LimitedMetric, is_named, limit};
-use crate::wording::request_names::{shared_origin, without_origin};
+use crate::wording::request_names::without_origin;
 use crate::wording::values::whole_number_text;
 
 /// The last interval still counts as complete if the test ended at most this share of an interval too early.
@@ -190,7 +191,7 @@ fn latency_by_request(summary: &Summary, timeline: &Timeline) -> Option<Chart> {
             None => Placement::Elsewhere,
         }
     });
-    let origin = shared_origin(summary.merged.requests.iter().map(|row| row.name.as_str()));
+    let origin = origin_of_requests(summary);
     for line in &mut lines {
         line.name = without_origin(&line.name, origin.as_deref());
     }

@@ -7,7 +7,7 @@
 //! ```
 
 use program::units::duration_text;
-use protocol::Kind;
+use protocol::{Kind, without_tags};
 use results::{MergedResult, Unit};
 use screen::{Line, Tone};
 
@@ -17,7 +17,7 @@ const FEWEST_DOTS: usize = 3;
 pub fn lines(merged: &MergedResult) -> Vec<Line> {
     let mut metrics = Vec::from_iter(merged.metrics());
     // A submetric comes right after its metric.
-    metrics.sort_by_key(|(name, _kind)| name.split('{').next());
+    metrics.sort_by_key(|(name, _kind)| without_tags(name));
     let mut lines = lines_of_checks(merged);
     for (name, kind) in metrics {
         lines.push((shown_name(name), values(merged, name, kind)));

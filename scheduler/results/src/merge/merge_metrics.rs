@@ -373,7 +373,7 @@ mod tests {
         }
     }
 
-    /// A runner with so many VUs in each second.
+    /// A runner with the given VU count for each second.
     fn runner_with_vus(vus: &[u64]) -> RunnerResult {
         let intervals = Vec::from_iter(
             vus.iter()

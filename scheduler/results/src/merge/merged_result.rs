@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use program::units::{bytes_text, duration_text, number_text, percent_text};
 use protocol::measurements::USUAL_STATS;
-use protocol::{Kind, LiveMetrics, RunnerResult};
+use protocol::{Kind, LiveMetrics, RunnerResult, without_tags};
 use serde_json::Value;
 
 use group_rows::{GroupRow, group_rows};
@@ -19,7 +19,7 @@ use crate::merge::merge_metrics::{
     common_setting, load_seconds, merged_live_metrics, merged_value, metric_kind, metric_names,
     root_group, seconds_of_counters,
 };
-use crate::merge::unit::{Unit, metric_unit, without_tags};
+use crate::merge::unit::{Unit, metric_unit};
 
 /// The statistics of a Trend that each result contains, in addition to those that the user chose.
 pub const TREND_STATISTICS: [&str; 9] =

@@ -1,6 +1,6 @@
 //! Whether the values of a metric are times, sizes or plain numbers.
 
-use protocol::RunnerResult;
+use protocol::{RunnerResult, without_tags};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Unit {
@@ -23,9 +23,4 @@ pub fn metric_unit(runners: &[&RunnerResult], metric: &str) -> Unit {
         Some("data") => Unit::Data,
         _ => Unit::Plain,
     }
-}
-
-/// Removes the tags from a metric's name: `http_req_duration{status:200}` becomes `http_req_duration`.
-pub fn without_tags(metric: &str) -> &str {
-    metric.split('{').next().unwrap_or(metric)
 }

@@ -1,9 +1,8 @@
 //! `--threshold 'target_restarts: count==0'`. tminus measures this metric itself, so k6 never sees such a threshold.
 
-use protocol::{AddedThreshold, Condition};
+use protocol::{AddedThreshold, Condition, without_tags};
 
 use crate::merge::percentile::Estimate;
-use crate::merge::unit::without_tags;
 use crate::{Obstacle, TargetActivity, Threshold, ThresholdVerdict};
 
 const TARGET_RESTARTS: &str = "target_restarts";

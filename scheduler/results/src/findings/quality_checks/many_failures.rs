@@ -1,10 +1,9 @@
 //! One rule for failed requests and checks: from 1% on, they are worth a warning, unless a threshold sets how many may
 //! fail. Each script, scenario and check is looked at by itself, because a small one hides in the sum.
 
-use protocol::measurements::ALL_SCENARIOS;
 use protocol::{Attempts, Protocol, checks, tags_of_metric};
+use protocol::{measurements::ALL_SCENARIOS, without_tags};
 
-use crate::merge::unit::without_tags;
 use crate::{Finding, MergedResult, Summary};
 
 /// A few failures are normal. From this share on, they are worth a warning.
