@@ -32,4 +32,12 @@ impl Daemon {
         let started = Command::new(self.file("sh")).status();
         assert!(started.expect("it is a script").success());
     }
+
+    /// After an outage, these wait for up to a minute before they ask again, in which no new pod would start.
+    pub fn restart_clients_of_api_server() {
+        for daemon in ["kube-controller-manager", "kube-scheduler", "kubelet"].map(Self) {
+            daemon.signal(Signal::SIGKILL);
+            daemon.start();
+        }
+    }
 }

@@ -105,7 +105,9 @@ fn waiting_because(why: String) -> Status {
 /// `why`: the message from Kubernetes. Only its wording shows that an object is missing, because it has no error code.
 fn waiting_or_stuck(why: String) -> Status {
     let is_object_missing = why.ends_with("not found");
-    if is_object_missing {
+    // Kubernetes itself puts this into each new namespace, which can take a while.
+    let is_about_to_exist = why.contains(r#"configmap "kube-root-ca.crt""#);
+    if is_object_missing && !is_about_to_exist {
         Status::Stuck(Stuck::NeedsChange(why))
     } else {
         waiting_because(why)
@@ -261,6 +263,12 @@ mod tests {
             (json!({}), json!(null), "container not started yet", false),
             (json!({}), json!("exceeded quota"), "exceeded quota", false),
             (json!({}), json!("configmap \"a\" not found"), "configmap \"a\" not found", true),
+            (
+                json!({}),
+                json!("configmap \"kube-root-ca.crt\" not found"),
+                "configmap \"kube-root-ca.crt\" not found",
+                false,
+            ),
             (unscheduled, json!(null), "0/3 nodes are available", false),
             (
                 without_volume,

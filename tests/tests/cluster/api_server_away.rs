@@ -38,4 +38,5 @@ fn a_minute_without_the_api_server_costs_no_run() {
         let output = scheduler.ends_with(code);
         assert!(output.contains("2 of "), "{output}");
     }
+    Daemon::restart_clients_of_api_server();
 }

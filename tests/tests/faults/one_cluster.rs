@@ -316,11 +316,7 @@ fn disturb_api_server(signal: Signal, after: Duration, lasting: Duration) {
         Signal::SIGSTOP => server.signal(Signal::SIGCONT),
         _ => server.start(),
     }
-    // These wait for up to a minute before they ask again, in which no pod of the next rounds would start.
-    for daemon in ["kube-controller-manager", "kube-scheduler", "kubelet"].map(Daemon) {
-        daemon.signal(Signal::SIGKILL);
-        daemon.start();
-    }
+    Daemon::restart_clients_of_api_server();
 }
 
 /// Returns for each round whether a fault has hit, or its panic.
