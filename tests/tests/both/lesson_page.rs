@@ -1,5 +1,6 @@
 //! The script and the commands of docs/lesson.md, for the suites that run them.
 
+use std::os::unix::fs::symlink;
 use std::process::Command;
 use std::{env, fs};
 
@@ -20,7 +21,9 @@ impl Lesson {
         let (script, _) = rest.split_once("```").expect("the script ends");
         fs::write(directory.path().join("shop.js"), script).expect("there is room");
         let examples = directory.path().join("examples");
-        std::os::unix::fs::symlink(project().join("examples"), examples).expect("there is room");
+        symlink(project().join("examples"), examples).expect("there is room");
+        // The tested k6 may have another name.
+        symlink(k6(), directory.path().join("k6")).expect("there is room");
         Self { page, directory }
     }
 
@@ -35,10 +38,8 @@ impl Lesson {
     }
 
     pub fn start(&self, command: &str) -> Process {
-        let mut directories = vec![program("tminus"), k6()];
-        for directory in &mut directories {
-            directory.pop();
-        }
+        let mut directories =
+            vec![program("tminus").with_file_name(""), self.directory.path().to_owned()];
         directories.extend(env::split_paths(&env::var_os("PATH").expect("it is set")));
         Process::start(
             Command::new("bash")
