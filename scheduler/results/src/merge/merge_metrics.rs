@@ -79,19 +79,20 @@ fn share(passes: f64, count: f64) -> Estimate {
 /// Only the VUs that are active at the same time add up.
 fn vus_value(runners: &[&RunnerResult], statistic: &str) -> f64 {
     let of_all = sum(&metrics_with_samples(runners, "vus"), statistic);
+    let live_metrics = runners.iter().filter_map(|runner| runner.live.as_ref());
+    let timeline = Timeline::of_all(&Vec::from_iter(live_metrics.map(|live| &live.timeline)));
+    let vus_over_time = timeline.intervals.iter().map(|interval| interval.vus);
+    // Agents of version 0.2 report no VUs over time.
+    let peak = vus_over_time.filter(|vus| *vus > 0).max();
+    let up_to_peak = peak.map_or(of_all, |peak| of_all.min(peak as f64));
     if statistic == "max" {
-        let live_metrics = runners.iter().filter_map(|runner| runner.live.as_ref());
-        let timeline = Timeline::of_all(&Vec::from_iter(live_metrics.map(|live| &live.timeline)));
-        let vus_over_time = timeline.intervals.iter().map(|interval| interval.vus);
-        // Agents of version 0.2 report no VUs over time.
-        let peak = vus_over_time.filter(|vus| *vus > 0).max();
-        return peak.map_or(of_all, |peak| of_all.min(peak as f64));
+        return up_to_peak;
     }
     // k6 counts its VUs once a second, so its last count includes the runners that end in the last second.
     let last_second = load_seconds(runners) - 1.0;
     let mut last_runners = runners.to_vec();
     last_runners.retain(|runner| runner.load_seconds() >= last_second);
-    of_all.min(sum(&metrics_with_samples(&last_runners, "vus"), "value"))
+    up_to_peak.min(sum(&metrics_with_samples(&last_runners, "vus"), "value"))
 }
 
 fn gauge_value(by_runner: &[&Metric], statistic: &str) -> Option<Estimate> {
@@ -397,6 +398,8 @@ mod tests {
         };
         assert_eq!(value(&[&early, &late, &last], "max"), Some(11.0));
         assert_eq!(value(&[&early, &late, &last], "value"), Some(7.0));
+        let one_after_the_other = [&[0, 2][..], &[0, 1, 2]].map(runner_with_vus);
+        assert_eq!(value(&one_after_the_other.each_ref(), "value"), Some(3.0));
         let mut of_old_agent = early.clone();
         of_old_agent.live = runner_with_vus(&[0, 0]).live;
         assert_eq!(value(&[&of_old_agent], "max"), Some(9.0));
