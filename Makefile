@@ -10,6 +10,7 @@ BUILD_STATIC := $(CARGO_STATIC) --package tminus-agent --package tminus-schedule
 
 # With --package instead of --workspace, cargo would build many dependencies a second time, with fewer features.
 CARGO_TEST := cargo test $(LOCKED) --workspace
+CARGO_BENCH := cargo bench $(LOCKED) --package tminus-tests
 # Most tests wait for k6 most of the time, so more of them run at once than there are cores.
 TEST_THREADS ?= 8
 # The released versions that `make test-compatibility` tests. CI takes the newest.
@@ -131,14 +132,14 @@ nightly: ## Runs what is too long for each change, as root: all releases, search
 	KUBERNETES=1.29.4 $(MAKE) test-cluster
 
 .PHONY: bench
-bench: build ## Measures on a real Kubernetes, as root: tests of minutes next to plain k6, starts of six pods, and a thousand runners
-	cargo bench $(LOCKED) --package tminus-tests --bench '*' --no-run
-	TMINUS_PROGRAMS=target/$(HOST)/release cargo bench $(LOCKED) --package tminus-tests --bench percentiles --bench interleaving --bench limit
-	TMINUS_LAST_RELEASE=$$(tools/get.sh last-release-optimized) TMINUS_PROGRAMS=target/$(HOST)/release tests/cluster.sh \
-		cargo bench $(LOCKED) --package tminus-tests --bench long_test --bench start --bench scale --offline
+bench: export TMINUS_PROGRAMS := target/$(HOST)/release
+bench: build ## Measures on a real Kubernetes, as root: starts of six pods, tests of minutes next to plain k6, and a thousand runners
+	$(CARGO_BENCH) --bench '*' --no-run
 	cargo build $(LOCKED) --workspace --bins --tests
-	TMINUS_PROGRAMS=target/$(HOST)/release tests/clusters.sh \
-		cargo bench $(LOCKED) --package tminus-tests --bench clusters --offline
+	TMINUS_LAST_RELEASE=$$(tools/get.sh last-release-optimized) tests/cluster.sh $(CARGO_BENCH) --offline --bench start
+	tests/clusters.sh $(CARGO_BENCH) --offline --bench clusters
+	tests/cluster.sh $(CARGO_BENCH) --offline --bench long_test --bench scale
+	$(CARGO_BENCH) --bench percentiles --bench interleaving --bench limit
 
 .PHONY: check
 check: ## Checks formatting, lints of the code, the scripts and the workflows, and the licences and sources of the dependencies
