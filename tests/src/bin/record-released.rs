@@ -4,8 +4,8 @@
 //! The run has two runners, figures over time, and one setup() for both. As root:
 //!
 //! ```console
-//! $ tools/get.sh released-VERSION && cargo build --workspace
-//! $ TMINUS_PROGRAMS=.tools/released-VERSION tests/cluster.sh target/debug/record-released tests/released/VERSION
+//! $ tools/get.sh last-release-optimized && cargo build --workspace
+//! $ TMINUS_PROGRAMS=.tools/optimized-VERSION tests/cluster.sh target/debug/record-released tests/released/VERSION
 //! ```
 
 use std::error::Error;
