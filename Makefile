@@ -98,7 +98,7 @@ test-cluster: cluster-programs ## Runs the tests on a real Kubernetes, as root; 
 .PHONY: test-target
 test-target: cluster-programs ## Observes a target and searches for its limit, on a real Kubernetes, as root
 	@tools/get.sh metrics-server prometheus >/dev/null
-	$(IN_CLUSTER) $(CARGO_TEST) --test cluster --offline -- --test-threads 3 target::
+	$(IN_CLUSTER) $(CARGO_TEST) --test cluster --offline -- --test-threads 3 observed::
 
 .PHONY: test-nodes
 test-nodes: ## Runs one load test in pods for amd64 and, emulated, for arm64, on a real Kubernetes, as root

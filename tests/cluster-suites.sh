@@ -30,7 +30,7 @@ with_api_server() {
     wait $lane
     # Waits for the end of the third cluster.
     flock "$TMINUS_THIRD_CLUSTER" true
-    suite cluster --test-threads 4 --skip alone:: --skip api_server_away:: --skip target:: --skip two_clusters:: \
+    suite cluster --test-threads 4 --skip alone:: --skip api_server_away:: --skip observed:: --skip two_clusters:: \
         --skip cut_off:: --skip arm64::
     unset TMINUS_LATE_TOLERANCE
     suite cluster --test-threads 1 alone::

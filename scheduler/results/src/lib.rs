@@ -8,13 +8,13 @@ mod events;
 mod findings;
 pub mod history;
 mod merge;
+mod observed;
 mod output_directory;
 mod result_options;
 #[cfg(any(test, feature = "samples"))]
 pub mod samples;
 pub mod search;
 mod summary;
-mod target;
 mod thresholds;
 mod verdict;
 
@@ -33,19 +33,19 @@ pub use merge::runner_row::{MeasuredByRunner, RunnerRow};
 pub use merge::scenario_rows::{CompletedIterations, PartOfLoad, ScenarioRow};
 pub use merge::script_data::metrics_for_script;
 pub use merge::unit::Unit;
+pub use observed::recording::{
+    Allowance, EventKind, ObservedPods, PodEvent, PodId, PodRecord, Reading, Recording, UsageRecord,
+};
+pub use observed::series::{AtLimit, UsageSeries};
+pub use observed::target_activity::{Query, TargetActivity};
+pub use observed::target_notes::TargetNote;
+pub use observed::target_pods::{PodCount, PodHistory, SAME_MOMENT_SECONDS};
+pub use observed::target_threshold::is_about_target;
+pub use observed::target_workload::{Workload, WorkloadEvent};
 pub use output_directory::OutputDirectory;
 pub use result_options::{ResultOptions, parse_percent};
 pub use summary::run_metadata::{Pipeline, RunMetadata};
 pub use summary::{Context, State, Summary, judge, summarize_not_started, summarize_so_far};
-pub use target::recording::{
-    Allowance, EventKind, ObservedPods, PodEvent, PodId, PodRecord, Reading, Recording, UsageRecord,
-};
-pub use target::series::{AtLimit, UsageSeries};
-pub use target::target_activity::{Query, TargetActivity};
-pub use target::target_notes::TargetNote;
-pub use target::target_pods::{PodCount, PodHistory, SAME_MOMENT_SECONDS};
-pub use target::target_threshold::is_about_target;
-pub use target::target_workload::{Workload, WorkloadEvent};
 pub use thresholds::{Threshold, ThresholdVerdict};
 pub use verdict::Verdict;
 pub use verdict::exit_reason::ExitReason;

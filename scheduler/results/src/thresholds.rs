@@ -8,7 +8,7 @@ use serde::Serialize;
 
 use crate::merge::merge_metrics::{merged_value, metric_kind, metrics_with_samples};
 use crate::merge::percentile::Estimate;
-use crate::target::target_threshold::check_target_threshold;
+use crate::observed::target_threshold::check_target_threshold;
 use crate::{Assessment, Obstacle};
 
 /// The statistics for thresholds in k6, except percentiles.

@@ -13,10 +13,10 @@ mod lesson;
 mod lesson_page;
 mod lost_events;
 mod manifests;
+mod observed;
 mod permissions;
 mod recipes;
 mod shipped_job;
 #[path = "../both/stage_failures.rs"]
 mod stage_failures;
-mod target;
 mod two_clusters;

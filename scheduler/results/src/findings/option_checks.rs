@@ -9,7 +9,7 @@ use protocol::{AddedThreshold, Feature, RunnerResult, tags_of_metric};
 
 use crate::compare::compare_run::compare;
 use crate::merge::scenario_rows::too_small_parts;
-use crate::target::target_threshold::judge_target_threshold;
+use crate::observed::target_threshold::judge_target_threshold;
 use crate::thresholds::judge_added_threshold;
 use crate::{
     CompletedIterations, Context, Demand, Finding, Obstacle, Summary, Threshold, ThresholdVerdict,

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-use crate::target::target_notes::{are_all_events_known, target_notes};
+use crate::observed::target_notes::{are_all_events_known, target_notes};
 use crate::{ObservedPods, Reading, Recording, TargetNote, UsageSeries, Workload};
 
 #[derive(Debug, Default)]
