@@ -7,6 +7,7 @@
 mod arrivals;
 mod breakdown;
 mod checks;
+mod load_shape;
 mod made_with;
 mod packing;
 mod received;
@@ -23,6 +24,7 @@ use serde_json::Value;
 pub use arrivals::{Arrivals, MAX_OFFSET_BESIDE_OTHER_SCENARIOS};
 pub use breakdown::{Breakdown, GroupPath, GroupSums, RequestSums};
 pub use checks::{Check, checks, in_one_group, is_in_one_group, keep_worst_checks};
+pub use load_shape::{Corners, LoadShape};
 pub use made_with::MadeWith;
 pub use packing::{deflate, inflate};
 pub use scenario::{ALL_SCENARIOS, PlannedLoad, Scenario, Scenarios, peak_rate};
@@ -58,6 +60,9 @@ pub struct RunnerResult {
     pub time_unit: Option<String>,
     /// What each scenario planned and did.
     pub scenarios: Scenarios,
+    /// The load that its scenarios plan over time. None if that is unknown, and in results up to version 0.9.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub load_shape: Option<LoadShape>,
     /// The durations of each kind of request in `live`, as Trends.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub request_durations: BTreeMap<String, Metric>,

@@ -1,5 +1,6 @@
 //! What each of k6's executors does with its options. No other file knows them.
 
+use protocol::measurements::Corners;
 use serde::de::Error;
 use serde::{Deserialize, Deserializer};
 use serde_json::Value;
@@ -183,6 +184,24 @@ impl Executor {
         }
     }
 
+    /// Its VUs or iterations per second over time. Empty if that is not planned, as with a number of iterations.
+    pub fn corners(&self) -> Corners {
+        let constant = |load, duration: &Seconds| Corners(vec![(0.0, load), (duration.0, load)]);
+        match self {
+            Self::ConstantVus { vus, duration } => constant(vus.unwrap_or(1) as f64, duration),
+            Self::ConstantArrivalRate { rate, time_unit, duration, .. } => {
+                constant(per_second(*rate, *time_unit), duration)
+            }
+            Self::RampingVus { start_vus, stages, .. } => {
+                corners(start_vus.unwrap_or(1), stages, 1.0)
+            }
+            Self::RampingArrivalRate { start_rate, time_unit, stages, .. } => {
+                corners(start_rate.unwrap_or(0), stages, per_second(1, *time_unit))
+            }
+            _ => Corners::default(),
+        }
+    }
+
     pub fn is_ramping_rate(&self) -> bool {
         matches!(self, Self::RampingArrivalRate { .. })
     }
@@ -260,6 +279,17 @@ impl RampStage {
     fn seconds(&self) -> f64 {
         self.duration.map_or(0.0, |duration| duration.0)
     }
+}
+
+/// `unit`: the load that a target of 1 stands for.
+fn corners(start: u64, stages: &[RampStage], unit: f64) -> Corners {
+    let mut second = 0.0;
+    let mut corners = vec![(second, unit * start as f64)];
+    for stage in stages {
+        second += stage.seconds();
+        corners.push((second, unit * stage.target.unwrap_or(0) as f64));
+    }
+    Corners(corners)
 }
 
 fn peak_within(start: u64, stages: &[RampStage], mut seconds_left: f64) -> f64 {

@@ -1,6 +1,6 @@
 //! What a runner should do in each scenario: its part of the script's load.
 
-use protocol::measurements::Scenario;
+use protocol::measurements::{LoadShape, Scenario};
 
 use crate::{ScenarioLoad, ScriptLoad};
 
@@ -18,6 +18,17 @@ impl PlannedScenario {
     /// How many of the planned iterations are due in its first seconds. None without an arrival rate.
     pub fn arrivals_within(&self, seconds: f64) -> Option<f64> {
         Some(self.share * self.load.executor.arrivals_within(seconds)?)
+    }
+
+    /// This runner's load over time.
+    pub fn shape(&self) -> LoadShape {
+        let corners = self.load.executor.corners();
+        let whole = if self.load.has_rate() {
+            LoadShape { rate: corners, ..LoadShape::default() }
+        } else {
+            LoadShape { vus: corners, ..LoadShape::default() }
+        };
+        whole.scaled(self.share).delayed(self.load.start_seconds)
     }
 
     /// Finds out which of a scenario's dropped iterations made k6 add VUs. It adds one whenever an iteration finds no
@@ -103,6 +114,33 @@ mod tests {
     use serde_json::{Value, json};
 
     use super::*;
+
+    #[test]
+    fn one_of_two_runners_has_half_of_a_scenarios_shape() {
+        let stages = json!([{"duration": "5s", "target": 120}]);
+        for (scenario, vus, rate) in [
+            (json!({"executor": "shared-iterations", "vus": 4}), &[][..], &[][..]),
+            (
+                json!({"executor": "constant-vus", "vus": 4, "duration": "3s", "startTime": "2s"}),
+                &[(2.0, 2.0), (5.0, 2.0)],
+                &[],
+            ),
+            (
+                json!({"executor": "ramping-vus", "stages": stages}),
+                &[(0.0, 0.5), (5.0, 60.0)],
+                &[],
+            ),
+            (
+                json!({"executor": "ramping-arrival-rate", "timeUnit": "1m0s", "stages": stages}),
+                &[],
+                &[(0.0, 0.0), (5.0, 1.0)],
+            ),
+        ] {
+            let script = ScriptLoad::of_options(&json!({"scenarios": {"a": scenario}}));
+            let shape = script.plan(1.0, 2)[0].shape();
+            assert_eq!((&shape.vus.0[..], &shape.rate.0[..]), (vus, rate), "{scenario}");
+        }
+    }
 
     #[test]
     fn each_kind_of_scenario_has_its_plan() {

@@ -62,6 +62,7 @@ impl RunnerResult {
         while self.scenarios.len() > MOST_SCENARIOS {
             self.scenarios.pop_last();
         }
+        self.load_shape.take_if(|shape| !shape.is_sound());
         clean_texts(&mut self.repeated_thresholds);
         clean_texts(&mut self.skipped_metrics);
         clean_texts(&mut self.teardown_metrics);
@@ -234,6 +235,9 @@ impl RunnerResult {
                 + map_memory(&breakdown.scenarios, RequestSums::memory)
                 + map_memory(&breakdown.groups, GroupSums::memory)
                 + texts_memory(&breakdown.late_names);
+        }
+        if let Some(shape) = &self.load_shape {
+            sum += size_of_val(&shape.vus.0[..]) + size_of_val(&shape.rate.0[..]);
         }
         if let Some(unknown) = &self.unknown_types {
             sum += texts_memory(&unknown.metrics);

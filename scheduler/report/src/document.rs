@@ -6,6 +6,7 @@ pub mod facts;
 pub mod key_metrics;
 pub mod run_document;
 pub mod search_document;
+pub mod steps_table;
 pub mod tables;
 pub mod target_table;
 pub mod threshold_limits;
@@ -89,6 +90,8 @@ pub struct Table {
     pub rows: Vec<Row>,
     /// Follows the rows, and adds up all of them.
     pub total: Option<Box<Row>>,
+    /// A sentence below the table that says what its rows show.
+    pub conclusion: Option<String>,
     /// How many rows the log and the Markdown summary show. The HTML report shows all.
     pub rows_in_log: usize,
     /// What the minor rows have in common, as in `and 4 that passed`.
@@ -155,6 +158,7 @@ impl Table {
             columns: columns.to_vec(),
             rows,
             total: None,
+            conclusion: None,
             rows_in_log: 0,
             minor_rows: "",
             spare_columns: &[],

@@ -117,6 +117,7 @@ fn draw_table(table: &Table) -> Markup {
             section {
                 h2 { (table.title) }
                 (draw_rows(table))
+                @if let Some(conclusion) = &table.conclusion { p { (conclusion) } }
             }
         }
     }

@@ -76,6 +76,9 @@ fn short_table(table: &Table) -> String {
         text += &format!("| | {rest} |\n");
     }
     text.extend(table.total.as_deref().map(row_text));
+    if let Some(conclusion) = &table.conclusion {
+        text += &format!("\n{}\n", escape_line(conclusion));
+    }
     text
 }
 
@@ -95,17 +98,21 @@ fn list(title: &str, lines: &[String]) -> String {
     }
     let mut text = format!("\n{title}:\n");
     for line in lines {
-        let mut item = escape(line);
-        // A line can begin with a name or a `--query`, whose first character could start a list, a heading or a quote,
-        // as `-` or `1.` do. `escape` keeps these, so replace that character with its HTML entity.
-        if let Some(first) = item.chars().next()
-            && (starts_numbered_list(line) || "-+#> ".contains(first))
-        {
-            item.replace_range(..1, &format!("&#{};", u32::from(first)));
-        }
-        text += &format!("- {item}\n");
+        text += &format!("- {}\n", escape_line(line));
     }
     text
+}
+
+fn escape_line(line: &str) -> String {
+    let mut escaped = escape(line);
+    // A line can begin with a name or a `--query`, whose first character could start a list, a heading or a quote,
+    // as `-` or `1.` do. `escape` keeps these, so replace that character with its HTML entity.
+    if let Some(first) = escaped.chars().next()
+        && (starts_numbered_list(line) || "-+#> ".contains(first))
+    {
+        escaped.replace_range(..1, &format!("&#{};", u32::from(first)));
+    }
+    escaped
 }
 
 /// Whether a line begins like `1.` or `12)`.

@@ -15,6 +15,7 @@ use screen::{Line, Tone, Window, sentence};
 
 use crate::document::errors;
 use crate::document::run_document::document;
+use crate::document::steps_table::steps_table;
 use crate::document::tables;
 use crate::document::tables::load_parts;
 use crate::document::{
@@ -72,7 +73,7 @@ pub fn render(summary: &Summary, form: MetricForm, window: Window) -> ResultText
 }
 
 fn all_sections(summary: &Summary, form: MetricForm, window: Window) -> Vec<Vec<Line>> {
-    let table = |table: Table| table_lines(&table, window.columns);
+    let table = |table: Table| table_section(&table, window);
     vec![
         heading(summary, window),
         over_time::lines(&summary.merged.live_metrics.timeline, window.columns),
@@ -85,6 +86,7 @@ fn all_sections(summary: &Summary, form: MetricForm, window: Window) -> Vec<Vec<
         table(tables::failures(summary)),
         table(errors::table(summary)),
         table(tables::checks_table(summary)),
+        table(steps_table(summary)),
         table(tables::thresholds(summary)),
         table(tables::comparison(summary)),
     ]
@@ -97,9 +99,18 @@ fn additions_to_k6(summary: &Summary, window: Window) -> Vec<Vec<Line>> {
         load_parts::groups(summary),
         tables::failures(summary),
         errors::table(summary),
+        steps_table(summary),
         tables::comparison(summary),
     ];
-    Vec::from(tables.map(|table| table_lines(&table, window.columns)))
+    Vec::from(tables.map(|table| table_section(&table, window)))
+}
+
+pub(crate) fn table_section(table: &Table, window: Window) -> Vec<Line> {
+    let mut lines = table_lines(table, window.columns);
+    if let Some(conclusion) = &table.conclusion {
+        lines.extend(marked_sentence("", conclusion, window));
+    }
+    lines
 }
 
 /// A warm-up's numbers matter only if something went wrong, and must not be mistaken for those of the test.

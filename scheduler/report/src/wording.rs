@@ -10,6 +10,7 @@ pub mod phrases;
 pub mod request_names;
 pub mod runner_text;
 pub mod runners_line;
+pub mod step_text;
 pub mod stretches;
 pub mod target_lines;
 pub mod values;

@@ -7,13 +7,16 @@ mod compare;
 mod events;
 mod findings;
 pub mod history;
+mod load_phase;
 mod merge;
 mod observed;
 mod output_directory;
+mod request_limits;
 mod result_options;
 #[cfg(any(test, feature = "samples"))]
 pub mod samples;
 pub mod search;
+mod steps;
 mod summary;
 mod thresholds;
 mod verdict;
@@ -32,6 +35,7 @@ pub use merge::merged_result::{MergedResult, RequestRow, TREND_STATISTICS};
 pub use merge::runner_row::{MeasuredByRunner, RunnerRow};
 pub use merge::scenario_rows::{CompletedIterations, PartOfLoad, ScenarioRow};
 pub use merge::script_data::metrics_for_script;
+pub use merge::test_load::TestLoad;
 pub use merge::unit::Unit;
 pub use observed::recording::{
     Allowance, EventKind, ObservedPods, PodEvent, PodId, PodRecord, Reading, Recording, UsageRecord,
@@ -43,7 +47,10 @@ pub use observed::target_pods::{PodCount, PodHistory, SAME_MOMENT_SECONDS};
 pub use observed::target_threshold::is_about_target;
 pub use observed::target_workload::{Workload, WorkloadEvent};
 pub use output_directory::OutputDirectory;
+pub use request_limits::{Limit, LimitedMetric, is_named, limit};
 pub use result_options::{ResultOptions, parse_percent};
+pub use steps::step::{Step, StepDoubt};
+pub use steps::turning_points::TurningPoints;
 pub use summary::run_metadata::{Pipeline, RunMetadata};
 pub use summary::{Context, State, Summary, judge, summarize_not_started, summarize_so_far};
 pub use thresholds::{Threshold, ThresholdVerdict};

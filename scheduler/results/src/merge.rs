@@ -10,4 +10,5 @@ pub mod runner_row;
 pub mod scenario_rows;
 pub mod script_data;
 pub mod start_spread;
+pub mod test_load;
 pub mod unit;

@@ -17,13 +17,14 @@ use crate::findings::unfinished::UnfinishedRunner;
 use crate::history::Baselines;
 use crate::merge::group::{groups_by_cluster, groups_by_script};
 use crate::merge::start_spread::{Spread, spread};
+use crate::steps::find_steps;
 use crate::summary::run_metadata::unreachable_localhost;
 use crate::thresholds::judge_own_thresholds;
 use crate::verdict::deciding_finding;
 use crate::{
     Assessment, CompletedIterations, Difference, ExitReason, Finding, MeasuredByRunner,
-    MergedResult, Pipeline, RunMetadata, RunnerGroup, RunnerRow, ScenarioRow, StageProblem,
-    TargetActivity, TestEvent, Threshold, Verdict,
+    MergedResult, Pipeline, RunMetadata, RunnerGroup, RunnerRow, ScenarioRow, StageProblem, Step,
+    TargetActivity, TestEvent, TestLoad, Threshold, Verdict,
 };
 
 #[derive(Debug)]
@@ -64,6 +65,10 @@ pub struct Summary {
     pub unfinished: Vec<UnfinishedRunner>,
     pub thresholds: Vec<Threshold>,
     pub scenarios: Vec<ScenarioRow>,
+    /// The planned load over time. None if it is unknown.
+    pub load: Option<TestLoad>,
+    /// The result at each load. Empty unless the load varies.
+    pub steps: Vec<Step>,
     /// How many iterations the scenarios plan, and how many completed. None if they plan no fixed number.
     pub completed_iterations: Option<CompletedIterations>,
     /// How many iterations ended with an exception. None if no runner counted them.
@@ -208,6 +213,7 @@ pub fn judge(outcome: &Outcome, assessment: Assessment, context: &Context) -> Su
         thresholds,
         completed_iterations: completed_iterations(outcome, &scenarios, context.min_load),
         scenarios,
+        load: TestLoad::new(outcome, &results),
         // The names, the times and the runners are known without results.
         ..summary_without_results(outcome, State::Ended, runners)
     };
@@ -221,6 +227,7 @@ pub fn judge(outcome: &Outcome, assessment: Assessment, context: &Context) -> Su
             .push(Finding::UnreachableLocalhost(address));
     }
     summary.findings.extend(doubts(&summary));
+    summary.steps = find_steps(&summary);
     summary
 }
 
@@ -325,6 +332,8 @@ fn summary_without_results(outcome: &Outcome, state: State, runners: Vec<RunnerR
         unfinished: Vec::new(),
         thresholds: Vec::new(),
         scenarios: Vec::new(),
+        load: None,
+        steps: Vec::new(),
         completed_iterations: None,
         iterations_that_threw: None,
         differences: Vec::new(),

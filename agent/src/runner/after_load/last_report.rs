@@ -139,6 +139,7 @@ impl Runner<'_> {
                 .map(|planned| planned * self.share_of_time());
         }
         result.planned = PlannedLoad::of(&result.scenarios);
+        result.load_shape = self.test.load_shape(self.options, &result.scenarios);
         result.repeated_thresholds = self.test.repeated_thresholds(self.options);
         result.time_unit = script_options["summaryTimeUnit"]
             .as_str()

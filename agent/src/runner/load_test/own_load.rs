@@ -2,8 +2,9 @@
 
 use std::time::Duration;
 
+use load::PlannedScenario;
 use protocol::RampFoot;
-use protocol::measurements::{Arrivals, UnevenSplit};
+use protocol::measurements::{Arrivals, LoadShape, Scenarios, UnevenSplit};
 use protocol::{LoadPart, ScaledLoad};
 
 use super::LoadTest;
@@ -11,6 +12,39 @@ use crate::agent_options::RunOptions;
 use crate::k6::arguments::OwnSegment;
 
 impl LoadTest {
+    pub(super) fn planned_scenarios(&self, options: &RunOptions) -> Vec<PlannedScenario> {
+        match OwnSegment::of_runner(options) {
+            Some(part) => self.script.load.plan(part.load.share(), part.runners),
+            None => self.script.load.plan_as_written(),
+        }
+    }
+
+    /// The load that this runner planned over time. None if that is unknown, and in a warm-up or a trial.
+    ///
+    /// `ran`: the scenarios in its result.
+    pub fn load_shape(&self, options: &RunOptions, ran: &Scenarios) -> Option<LoadShape> {
+        let plans = self.planned_scenarios(options);
+        if plans.is_empty() || options.settings.load.is_some() {
+            return None;
+        }
+        let shape = LoadShape::sum(&Vec::from_iter(plans.iter().map(PlannedScenario::shape)))?;
+        if !self.k6_runs_setup() {
+            return Some(shape);
+        }
+        let planned_start = plans
+            .iter()
+            .map(|plan| plan.scenario.start)
+            .reduce(f64::min)?;
+        let start = ran
+            .values()
+            .map(|scenario| scenario.start)
+            .reduce(f64::min)?;
+        let has_seen_setup_end = start > planned_start;
+        // Several runners would each be delayed by another time.
+        (has_seen_setup_end && self.is_only_runner)
+            .then(|| shape.delayed((start - planned_start).round()))
+    }
+
     /// Describes this runner's load for `--find-limit`, whose trials each generate a part of the script's load, such as
     /// 3/16. None without `--find-limit`, or if the load cannot be scaled.
     pub fn scaled_load(&self, options: &RunOptions) -> Option<ScaledLoad> {

@@ -27,10 +27,7 @@ impl LoadTest {
         // The marker's name is unique on this machine.
         let pipe = self.marker.with_added_extension("samples");
         let metrics_with_thresholds = selections(&self.script.options);
-        let mut scenarios = match OwnSegment::of_runner(options) {
-            Some(part) => self.script.load.plan(part.load.share(), part.runners),
-            None => self.script.load.plan_as_written(),
-        };
+        let mut scenarios = self.planned_scenarios(options);
         if options.settings.stop_after.is_some() {
             for plan in &mut scenarios {
                 // They are stopped before they are done.

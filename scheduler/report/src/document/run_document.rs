@@ -5,6 +5,7 @@ use results::{State, Summary};
 use crate::PAGE_RENEWED_EVERY;
 use crate::document::facts::{Fact, facts};
 use crate::document::key_metrics::key_metrics;
+use crate::document::steps_table::steps_table;
 use crate::document::target_table::target_table;
 use crate::document::{Document, Line, Part, Target, VerdictKind, errors, tables};
 use crate::html::charts::all_charts;
@@ -17,9 +18,10 @@ use crate::wording::values::date_text;
 use crate::wording::verdict::{problem_in_verdict, verdict};
 
 pub fn document(summary: &Summary) -> Document {
-    let (first_chart, other_charts) = all_charts(summary);
+    let (first_charts, other_charts) = all_charts(summary);
     let mut parts = vec![
-        Part::Charts(first_chart),
+        Part::Charts(first_charts),
+        Part::Table(steps_table(summary)),
         Part::Table(tables::thresholds(summary)),
         Part::Metrics(key_metrics(summary)),
         Part::Table(tables::failures(summary)),

@@ -121,8 +121,8 @@ pub fn thresholds(summary: &Summary) -> Table {
     let mut thresholds = Vec::new();
     for threshold in &summary.thresholds {
         let timeline = &summary.merged_for(threshold).live_metrics.timeline;
-        let missed = match threshold_limits::limit(threshold) {
-            Some(limit) => limit.misses(timeline, summary),
+        let missed = match results::limit(threshold) {
+            Some(limit) => threshold_limits::misses(&limit, timeline, summary),
             // Only the latency and the failures of requests can be checked over time.
             None => Vec::new(),
         };

@@ -1,92 +1,40 @@
-//! Finds the thresholds that can be drawn in the charts over time, and the intervals in which they were missed.
+//! Finds the times at which a threshold on requests was missed.
 
 use std::ops::Range;
 
 use program::units::{duration_text, number_text};
-use protocol::{Condition, Interval, LatencyHistogram, Timeline};
-use results::{Summary, Threshold};
+use protocol::{Interval, Timeline};
+use results::{Limit, LimitedMetric, Summary};
 
-/// A threshold on the latency or on the failures of requests.
-pub struct Limit<'a> {
-    pub threshold: &'a Threshold,
-    /// The parsed expression, such as `p(95)<500`.
-    condition: Condition<'a>,
-    pub metric: LimitedMetric<'a>,
-}
-
-/// What a threshold is about.
-#[derive(Clone, Copy, PartialEq)]
-pub enum LimitedMetric<'a> {
-    /// A latency percentile. `request`: the value of the threshold's tag `name`, such as `/orders`. None if the
-    /// threshold is about all requests.
-    Latency { percent: f64, request: Option<&'a str> },
-    /// The share of requests that failed.
-    FailedShare,
-}
-
-/// Interprets a threshold for the charts. None unless it is about the latency or the failures of requests.
-pub fn limit(threshold: &Threshold) -> Option<Limit<'_>> {
-    let condition = Condition::parse(&threshold.expression)?;
-    let metric = if threshold.metric == "http_req_failed" {
-        LimitedMetric::FailedShare
-    } else {
-        latency_metric(&threshold.metric, &condition)?
-    };
-    Some(Limit { threshold, condition, metric })
-}
-
-/// Recognizes a percentile of `http_req_duration` or `http_req_duration{name:/orders}`. None for any other metric, and
-/// for a statistic that is not recorded per interval, such as `avg`.
-fn latency_metric<'a>(metric: &'a str, condition: &Condition) -> Option<LimitedMetric<'a>> {
-    let percent = match condition.statistic {
-        "med" => 50.0,
-        _ => condition.percent()?,
-    };
-    let tags = metric.strip_prefix("http_req_duration")?;
-    if tags.is_empty() {
-        return Some(LimitedMetric::Latency { percent, request: None });
+/// The times at which the threshold was missed, in seconds after the start.
+pub fn misses(limit: &Limit, timeline: &Timeline, summary: &Summary) -> Vec<Range<i64>> {
+    // If a threshold passes for the whole test, an occasional slow second does not count.
+    if !limit.threshold.has_failed() {
+        return Vec::new();
     }
-    let name = tags.strip_prefix("{name:")?.strip_suffix('}')?;
-    Some(LimitedMetric::Latency { percent, request: Some(name) })
+    let mut misses =
+        stretches(&timeline.judged_part(), |interval| Some(!limit.holds_in(interval)?));
+    for stall in summary.events().filter(|event| event.is_stall()) {
+        move_into_stall(&mut misses, &stall.time, timeline.step as i64);
+    }
+    misses
 }
 
-impl Limit<'_> {
-    /// `500` for `p(95)<500`.
-    pub fn value(&self) -> f64 {
-        self.condition.limit
-    }
-
-    /// The times at which the threshold was missed, in seconds after the start.
-    pub fn misses(&self, timeline: &Timeline, summary: &Summary) -> Vec<Range<i64>> {
-        // If a threshold passes for the whole test, an occasional slow second does not count.
-        if !self.threshold.has_failed() {
-            return Vec::new();
+/// `p(95) exceeded 200ms`, `checkout: p(95) of /orders exceeded 1s`, or `failed requests exceeded 1%`
+pub fn exceeded_text(limit: &Limit) -> String {
+    let statistic = &limit.threshold.statistic;
+    let duration = duration_text(limit.value());
+    limit.threshold.with_script(&match limit.metric {
+        LimitedMetric::Latency { request: None, .. } => {
+            format!("{statistic} exceeded {duration}")
         }
-        let mut misses = stretches(&timeline.judged_part(), |interval| {
-            Some(!self.condition.holds(self.metric.measured(interval)?))
-        });
-        for stall in summary.events().filter(|event| event.is_stall()) {
-            move_into_stall(&mut misses, &stall.time, timeline.step as i64);
+        LimitedMetric::Latency { request: Some(name), .. } => {
+            format!("{statistic} of {name} exceeded {duration}")
         }
-        misses
-    }
-
-    /// `p(95) exceeded 200ms`, `checkout: p(95) of /orders exceeded 1s`, or `failed requests exceeded 1%`
-    pub fn exceeded_text(&self) -> String {
-        let statistic = &self.threshold.statistic;
-        let duration = duration_text(self.value());
-        self.threshold.with_script(&match self.metric {
-            LimitedMetric::Latency { request: None, .. } => {
-                format!("{statistic} exceeded {duration}")
-            }
-            LimitedMetric::Latency { request: Some(name), .. } => {
-                format!("{statistic} of {name} exceeded {duration}")
-            }
-            LimitedMetric::FailedShare => {
-                format!("failed requests exceeded {}%", number_text(100.0 * self.value()))
-            }
-        })
-    }
+        LimitedMetric::FailedShare => {
+            format!("failed requests exceeded {}%", number_text(100.0 * limit.value()))
+        }
+    })
 }
 
 /// The uninterrupted times for which a condition held, in seconds after the start.
@@ -132,41 +80,12 @@ fn move_into_stall(misses: &mut Vec<Range<i64>>, stall: &Range<i64>, step: i64) 
     misses.reverse();
 }
 
-impl LimitedMetric<'_> {
-    /// The value in one interval of the timeline. None if there was no such request.
-    fn measured(&self, interval: &Interval) -> Option<f64> {
-        match self {
-            Self::Latency { percent, request: None } => interval.percentile(*percent),
-            Self::Latency { percent, request: Some(name) } => {
-                // `by_name` lists `GET /orders` and `POST /orders` separately, but k6's tag `name:/orders` covers both.
-                let mut latency_of_name = LatencyHistogram::default();
-                for (full_name, latency) in &interval.by_name {
-                    if is_named(full_name, name) {
-                        latency_of_name.add(latency);
-                    }
-                }
-                latency_of_name.percentile(*percent)
-            }
-            Self::FailedShare => (interval.requests > 0).then(|| interval.failed_share()),
-        }
-    }
-}
-
-/// Whether a request such as `GET /orders` has the name `/orders`.
-pub fn is_named(full_name: &str, name: &str) -> bool {
-    // The script's name may begin with the method.
-    full_name == name
-        || full_name
-            .split_once(' ')
-            .is_some_and(|(_method, rest)| rest == name)
-}
-
 #[cfg(test)]
 mod tests {
     use std::collections::BTreeMap;
 
     use protocol::{LatencyHistogram, LiveMetrics, Report, RunnerResult};
-    use results::samples;
+    use results::{limit, samples};
     use serde_json::json;
 
     use super::*;
@@ -220,7 +139,7 @@ mod tests {
         runner.report = Some(report.into());
         let summary = samples::summary(&samples::outcome(vec![runner]));
         let limit = limit(&summary.thresholds[0]).expect("it is about latency");
-        assert_eq!(limit.misses(&summary.merged.live_metrics.timeline, &summary), []);
+        assert_eq!(misses(&limit, &summary.merged.live_metrics.timeline, &summary), []);
     }
 
     #[test]
@@ -257,7 +176,7 @@ mod tests {
         let summary = samples::summary(&samples::outcome(vec![runner]));
         let mut missed = Vec::new();
         for threshold in &summary.thresholds {
-            let misses = limit(threshold).map(|limit| limit.misses(&timeline(), &summary));
+            let misses = limit(threshold).map(|limit| misses(&limit, &timeline(), &summary));
             let text = stretches_text(&misses.unwrap_or_default(), &timeline());
             missed.push((threshold.expression.as_str(), text.unwrap_or_default()));
         }

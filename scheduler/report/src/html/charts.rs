@@ -5,15 +5,18 @@
 
 use maud::{Markup, html};
 use program::units::{duration_text, number_text};
+use protocol::measurements::Corners;
 use protocol::{FEW_NAMES, Interval, Timeline};
-use results::{MergedResult, State, Summary, TargetActivity, TestEvent};
+use results::{
+    LimitedMetric, MergedResult, State, Summary, TargetActivity, TestEvent, is_named, limit,
+};
 
 use super::line_chart::{
     BLUE, COLOURS, Chart, GREY, LimitLine, Line, Mark, RED, Shade, VIOLET, YELLOW,
 };
 use super::target_charts::{marks, target_charts};
 use crate::document::tables::origin_of_requests;
-use crate::document::threshold_limits::{LimitedMetric, is_named, limit};
+use crate::document::threshold_limits::misses;
 use crate::wording::request_names::without_origin;
 use crate::wording::values::whole_number_text;
 
@@ -30,8 +33,8 @@ enum Placement {
     WithoutLine,
 }
 
-/// The first chart, which goes to the top of the page, and all others. They have the same time axis, so that it is easy
-/// to see what happened first.
+/// The latency and the load, which go to the top of the page, and all other charts. They have the same time axis, so
+/// that it is easy to see what happened first.
 pub fn all_charts(summary: &Summary) -> (Markup, Markup) {
     let timeline = &complete_intervals(summary, &summary.merged);
     let has_results = summary.state == State::Ended && summary.has_results();
@@ -39,35 +42,34 @@ pub fn all_charts(summary: &Summary) -> (Markup, Markup) {
         let why = "There are no metrics over time: k6 generated no load, or the runners' tminus-agent is older than 0.5.";
         return (Markup::default(), html! { p { (why) } });
     }
-    let charts = charts_over_time(summary, timeline);
-    let mut drawn = charts
-        .iter()
-        .filter_map(|chart| chart.draw(summary.start_at));
-    let first = drawn.next();
-    let others = Vec::from_iter(drawn);
-    (
-        html! { @if let Some(chart) = first { section.charts { (chart) } } },
-        html! { @if !others.is_empty() { section.charts { @for chart in others { (chart) } } } },
-    )
-}
-
-fn charts_over_time(summary: &Summary, timeline: &Timeline) -> Vec<Chart> {
     let no_target = TargetActivity::default();
     let target = summary.target.as_ref().unwrap_or(&no_target);
-    let mut charts = vec![
-        latency_chart(summary, timeline, marks(target)),
-        requests(timeline, marks(target)),
-    ];
-    charts.extend(target_charts(target, timeline));
-    charts.extend(charts_by_script(summary, timeline));
-    charts.extend(latency_by_request(summary, timeline));
-    charts.push(vus(timeline));
-    charts.extend(iterations(timeline));
-    charts.push(waits_for_cpu(summary, timeline));
-    for chart in &mut charts {
+    let mut first = vec![latency_chart(summary, timeline, marks(target))];
+    let mut others = vec![requests(timeline, marks(target))];
+    others.extend(target_charts(target, timeline));
+    others.extend(charts_by_script(summary, timeline));
+    others.extend(latency_by_request(summary, timeline));
+
+    let shape = summary.load.as_ref().map(|load| &load.shape);
+    let planned_rate = shape.and_then(|shape| planned_line(&shape.rate, timeline));
+    let planned_vus = shape.and_then(|shape| planned_line(&shape.vus, timeline));
+    // Under an arrival rate, the VUs are an effect of the latency, and not the load.
+    let has_only_rates = planned_rate.is_some() && planned_vus.is_none();
+    first.extend(iterations(timeline, planned_rate));
+    let place_of_vus = if has_only_rates { &mut others } else { &mut first };
+    place_of_vus.push(vus(timeline, planned_vus));
+
+    others.push(waits_for_cpu(summary, timeline));
+    (draw_section(summary, first), draw_section(summary, others))
+}
+
+fn draw_section(summary: &Summary, charts: Vec<Chart>) -> Markup {
+    let mut drawn = Vec::new();
+    for mut chart in charts {
         chart.shades = summary.events().map(shade).collect();
+        drawn.extend(chart.draw(summary.start_at));
     }
-    charts
+    html! { @if !drawn.is_empty() { section.charts { @for chart in drawn { (chart) } } } }
 }
 
 fn shade(event: &TestEvent) -> Shade {
@@ -225,7 +227,7 @@ fn limit_lines(
             colour,
             value: limit.value(),
             // The chart shades the intervals in which the threshold was missed.
-            missed: limit.misses(timeline, summary),
+            missed: misses(&limit, timeline, summary),
         });
     }
     lines
@@ -241,28 +243,48 @@ fn requests(timeline: &Timeline, marks: Vec<Mark>) -> Chart {
     Chart { marks, ..Chart::of_requests(title, timeline, lines, number_text) }
 }
 
-fn vus(timeline: &Timeline) -> Chart {
-    let lines = vec![line("VUs", BLUE, timeline, |interval| Some(interval.vus as f64))];
-    let title = "Active VUs, which can rise when responses slow down";
+/// The planned load in the middle of each interval. None if no such load is planned.
+fn planned_line(corners: &Corners, timeline: &Timeline) -> Option<Line> {
+    if corners.0.is_empty() {
+        return None;
+    }
+    let mut values = Vec::new();
+    for index in 0..timeline.intervals.len() {
+        values.push(Some(corners.after((index as f64 + 0.5) * timeline.step as f64)));
+    }
+    Some(Line { name: "planned".to_owned(), colour: YELLOW, values })
+}
+
+fn vus(timeline: &Timeline, planned: Option<Line>) -> Chart {
+    let mut lines = vec![line("VUs", BLUE, timeline, |interval| Some(interval.vus as f64))];
+    let mut title = "Active VUs, which can rise when responses slow down";
+    if let Some(mut planned) = planned {
+        for vus in planned.values.iter_mut().flatten() {
+            *vus = vus.round();
+        }
+        lines.push(planned);
+        title = "Active VUs";
+    }
     Chart::new(title, timeline, lines, whole_number_text)
 }
 
-/// Shows when the runners ran fewer iterations than the script plans. None if they ran all.
-fn iterations(timeline: &Timeline) -> Option<Chart> {
-    let mut intervals = timeline.intervals.iter();
-    if intervals.all(|interval| interval.dropped == 0) {
+/// None if no rate is known to be planned, and no iteration was dropped.
+fn iterations(timeline: &Timeline, planned: Option<Line>) -> Option<Chart> {
+    let has_dropped = timeline
+        .intervals
+        .iter()
+        .any(|interval| interval.dropped > 0);
+    if planned.is_none() && !has_dropped {
         return None;
     }
-    let seconds = timeline.step as f64;
-    let completed = |interval: &Interval| Some(interval.iterations as f64 / seconds);
-    // k6 drops an iteration if no VU is free at the planned time.
-    let planned =
-        |interval: &Interval| Some((interval.iterations + interval.dropped) as f64 / seconds);
-    let lines = vec![
-        line("completed", BLUE, timeline, completed),
-        line("planned", RED, timeline, planned),
-    ];
-    let title = "Iterations per second: some were dropped, because no VU was free";
+    let per_second = |count: u64| Some(count as f64 / timeline.step as f64);
+    let mut lines = Vec::from_iter(planned);
+    lines.push(line("completed", BLUE, timeline, |interval| per_second(interval.iterations)));
+    let mut title = "Iterations per second";
+    if has_dropped {
+        lines.push(line("dropped", RED, timeline, |interval| per_second(interval.dropped)));
+        title = "Iterations per second: some were dropped, because no VU was free";
+    }
     Some(Chart::new(title, timeline, lines, number_text))
 }
 

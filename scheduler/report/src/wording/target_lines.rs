@@ -8,7 +8,7 @@ use results::{
 };
 
 use crate::document::shown_count;
-use crate::document::threshold_limits::limit;
+use crate::document::threshold_limits::{self, exceeded_text};
 use crate::wording::values::{cpu_text, memory_text, short_number_text};
 
 /// How many changes get a line.
@@ -235,10 +235,10 @@ fn limit_change(
 /// `p(95) exceeded 200ms at 0:25`
 fn first_missed_threshold(summary: &Summary) -> Option<Change> {
     let mut misses = Vec::new();
-    for limit in summary.thresholds.iter().filter_map(limit) {
+    for limit in summary.thresholds.iter().filter_map(results::limit) {
         let timeline = &summary.merged_for(limit.threshold).live_metrics.timeline;
-        if let Some(first) = limit.misses(timeline, summary).first() {
-            let text = format!("{} at {}", limit.exceeded_text(), clock_text(first.start));
+        if let Some(first) = threshold_limits::misses(&limit, timeline, summary).first() {
+            let text = format!("{} at {}", exceeded_text(&limit), clock_text(first.start));
             misses.push(Change::new(first.start, text));
         }
     }

@@ -1,0 +1,88 @@
+//! The table with the result at each load.
+
+use std::collections::BTreeSet;
+
+use program::units::{percent_text, short_duration_text};
+use results::{Step, Summary, TurningPoints};
+use screen::LongNames;
+
+use crate::document::{Row, Table};
+use crate::wording::marks::{FAILED, PASSED};
+use crate::wording::step_text::{step_load_text, step_time_text, steps_sentence};
+
+const STEPS_IN_LOG: usize = 12;
+
+pub fn steps_table(summary: &Summary) -> Table {
+    let in_log = positions_in_log(&summary.steps);
+    let mut rows = Vec::new();
+    for (position, step) in summary.steps.iter().enumerate() {
+        rows.push(Row { is_minor: !in_log.contains(&position), ..row(step) });
+    }
+    let columns = ["time", "good/s", "failed", "dropped", "median", "p(95)"];
+    Table {
+        rows_in_log: STEPS_IN_LOG,
+        minor_rows: "more",
+        spare_columns: &["median"],
+        long_names: LongNames::Wrap,
+        conclusion: steps_sentence(&summary.steps, &summary.thresholds),
+        ..Table::new("Steps", &columns, rows).without_idle_columns()
+    }
+}
+
+fn row(step: &Step) -> Row {
+    let mark = match step.holds {
+        Some(true) => PASSED,
+        Some(false) => FAILED,
+        None => "",
+    };
+    let cells = vec![
+        step_load_text(step),
+        step_time_text(step),
+        format!("{:.1}", step.good_per_second),
+        step.failed_share().map(percent_text).unwrap_or_default(),
+        step.dropped.to_string(),
+        step.median.map(short_duration_text).unwrap_or_default(),
+        step.p95.map(short_duration_text).unwrap_or_default(),
+    ];
+    Row::new(mark, cells)
+}
+
+/// Of too many steps, the log keeps the first, the last, the peak, and those on both sides of a change of the mark.
+fn positions_in_log(steps: &[Step]) -> BTreeSet<usize> {
+    let Some(points) = TurningPoints::of(steps).filter(|_| steps.len() > STEPS_IN_LOG) else {
+        return (0..steps.len()).collect();
+    };
+    let mut kept = BTreeSet::from([0, points.peak, steps.len() - 1]);
+    // The steps that the sentence names stay, however often the mark changes.
+    kept.extend(
+        [points.last_held, points.first_missed, points.held_again]
+            .into_iter()
+            .flatten(),
+    );
+    for next in 1..steps.len() {
+        if steps[next - 1].holds != steps[next].holds && kept.len() + 2 <= STEPS_IN_LOG {
+            kept.extend([next - 1, next]);
+        }
+    }
+    kept
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::wording::step_text::tests::steps;
+
+    #[test]
+    fn a_long_table_keeps_the_steps_at_which_something_changed() {
+        for (marks, expected) in [
+            ("✓1 ✓2 ✓3 ✓4", &[0, 1, 2, 3][..]),
+            ("✓1 ✓2 ✓3 ✓4 ✗5 ✗6 ✗7 ✗6 ✗5 ✗4 ✓3 ✓2 ✓1", &[0, 3, 4, 6, 9, 10, 12]),
+            (
+                "✓1 ✗1 ✓1 ✗1 ✓1 ✗1 ✓1 ✗1 ✓1 ✗1 ✓1 ✗1 ✓2 ✗3 ✗4",
+                &[0, 1, 2, 3, 4, 5, 6, 7, 12, 13, 14],
+            ),
+        ] {
+            assert_eq!(Vec::from_iter(positions_in_log(&steps(marks))), expected, "{marks}");
+        }
+    }
+}

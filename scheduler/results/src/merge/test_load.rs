@@ -1,0 +1,112 @@
+//! The load that all runners planned together, and for how long they kept to it.
+
+use chrono::TimeDelta;
+use model::{Outcome, Runner, Status};
+use protocol::measurements::LoadShape;
+use protocol::{ExitMeaning, RunnerResult};
+
+use crate::merge::runner_row::lateness;
+
+/// An abort reaches all runners within this time.
+const ABORT_SECONDS: f64 = 3.0;
+/// A runner that started this late was at another point of its plan than the others.
+const OUT_OF_STEP: TimeDelta = TimeDelta::seconds(1);
+
+/// Times are in seconds after the start.
+#[derive(Debug, Clone)]
+pub struct TestLoad {
+    pub shape: LoadShape,
+    /// When the plan was over, or the test was aborted.
+    pub end: f64,
+    /// From this time on, the timeline lacks some of a runner's load. Infinite if it never does.
+    pub incomplete_from: f64,
+}
+
+/// A runner that started.
+struct Participant<'a> {
+    runner: &'a Runner,
+    result: Option<&'a RunnerResult>,
+}
+
+impl TestLoad {
+    /// None if any script's plan is unknown.
+    pub(crate) fn new(outcome: &Outcome, results: &[RunnerResult]) -> Option<Self> {
+        let plan = outcome.plan.as_ref()?;
+        let mut shapes = Vec::new();
+        let mut early_ends = Vec::new();
+        let mut last_end = 0.0_f64;
+        let mut incomplete_from = f64::INFINITY;
+        for script in outcome.script_names() {
+            let participants = participants(outcome, script, results);
+            let shape = shape_of_script(&participants, outcome.wanted_for(script))?;
+            let planned_end = shape.times().pop().unwrap_or(0.0);
+            for participant in &participants {
+                let early_end = participant.stopped_at().filter(|end| *end < planned_end);
+                early_ends.extend(early_end);
+                last_end = last_end.max(early_end.unwrap_or(planned_end));
+                let is_late = lateness(participant.runner, plan) >= Some(OUT_OF_STEP);
+                // The intervals of a runner with a wrong clock are in no timeline.
+                if is_late || participant.runner.clock_ahead.is_some() {
+                    incomplete_from = 0.0;
+                }
+            }
+            shapes.push(shape);
+        }
+        let mut end = last_end;
+        for early_end in early_ends {
+            if early_end >= last_end - ABORT_SECONDS {
+                end = end.min(early_end);
+            } else {
+                incomplete_from = incomplete_from.min(early_end);
+            }
+        }
+        Some(Self { shape: LoadShape::sum(&shapes)?, end, incomplete_from })
+    }
+}
+
+fn participants<'a>(
+    outcome: &'a Outcome,
+    script: Option<&str>,
+    results: &'a [RunnerResult],
+) -> Vec<Participant<'a>> {
+    let mut participants = Vec::new();
+    for runner in &outcome.runners {
+        let has_script = script.is_none() || runner.script.as_deref() == script;
+        if has_script && runner.has_started(outcome.plan.as_ref()) {
+            let result = results.iter().find(|result| result.runner == runner.name);
+            participants.push(Participant { runner, result });
+        }
+    }
+    participants
+}
+
+/// Lost runners and old agents report no shape, but plan the same as the others.
+fn shape_of_script(participants: &[Participant], wanted: usize) -> Option<LoadShape> {
+    let known = Vec::from_iter(participants.iter().filter_map(Participant::shape));
+    if known.is_empty() {
+        return None;
+    }
+    // A pod that replaces another adds no load.
+    let factor = participants.len().min(wanted) as f64 / known.len() as f64;
+    Some(LoadShape::sum(known)?.scaled(factor))
+}
+
+impl Participant<'_> {
+    fn shape(&self) -> Option<&LoadShape> {
+        self.result?.load_shape.as_ref()
+    }
+
+    /// When its measurements end. None if k6 ended by itself, which it does early if nothing more is due.
+    fn stopped_at(&self) -> Option<f64> {
+        let Some(result) = self.result else {
+            return Some(0.0);
+        };
+        let has_ended_normally = matches!(
+            &self.runner.status,
+            Status::Ended(end) if matches!(end.meaning(), ExitMeaning::Passed | ExitMeaning::ThresholdFailed)
+        );
+        let is_partial = result.scenarios.is_empty();
+        let was_stopped = !has_ended_normally || self.runner.ended_by_threshold() || is_partial;
+        was_stopped.then(|| result.load_seconds())
+    }
+}

@@ -1,0 +1,197 @@
+//! Finds the steps in runners' reports.
+
+use std::time::Duration;
+
+use chrono::TimeDelta;
+use model::{Outcome, Runner, StageKind};
+use protocol::measurements::{Corners, LoadShape, Scenario};
+use protocol::{LatencyHistogram, LiveMetrics, Report, RunnerResult, exit};
+use serde_json::json;
+
+use super::*;
+use crate::{Finding, TestEvent, Trouble, samples};
+
+const STAIRS: &[(u32, u32)] = &[(0, 0), (5, 10), (20, 10), (25, 20), (40, 20), (45, 0)];
+
+/// A runner with an arrival rate and the threshold `p(95)<500`, which sends 10 requests/s whatever it plans.
+#[derive(Clone)]
+struct Sample {
+    /// Empty for an old agent.
+    corners: &'static [(u32, u32)],
+    seconds: usize,
+    /// In these seconds, `/cart` takes 2 s. `/home` never does.
+    slow: Range<usize>,
+    dropping: Range<usize>,
+    metric: &'static str,
+    skipped: u64,
+    exit_code: u8,
+}
+
+fn sample(corners: &'static [(u32, u32)], slow: Range<usize>) -> Sample {
+    let seconds = corners[corners.len() - 1].0 as usize;
+    let metric = "http_req_duration";
+    Sample {
+        corners,
+        seconds,
+        slow,
+        dropping: 0..0,
+        metric,
+        skipped: 0,
+        exit_code: 0,
+    }
+}
+
+impl Sample {
+    fn stopped_at(self, seconds: usize) -> Self {
+        Self { seconds, exit_code: exit::INTERRUPTED, ..self }
+    }
+
+    fn timeline(&self) -> Timeline {
+        let mut timeline =
+            Timeline { skipped: Duration::from_secs(self.skipped), ..Timeline::default() };
+        for second in 0..self.seconds {
+            let dropped = if self.dropping.contains(&second) { 2 } else { 0 };
+            let cart = if self.slow.contains(&second) { 2000.0 } else { 50.0 };
+            let mut interval = Interval { dropped, ..Interval::default() };
+            for (name, milliseconds) in [("GET /home", 50.0), ("GET /cart", cart)].repeat(5) {
+                let bucket = LatencyHistogram::bucket_of(milliseconds);
+                interval.count_request(milliseconds, bucket);
+                interval.count_name(name, bucket);
+            }
+            timeline.add(second, &interval);
+        }
+        timeline
+    }
+
+    fn runner(&self, name: &str) -> Runner {
+        let trend = json!({
+            "count": 3, "avg": 9, "min": 9, "max": 9, "distribution": [9, 9, 9, 9, 9],
+            "thresholds": {"p(95)<500": false},
+        });
+        let corners = self
+            .corners
+            .iter()
+            .map(|&(second, rate)| (second.into(), rate.into()));
+        let shape = LoadShape { rate: Corners(corners.collect()), ..LoadShape::default() };
+        let result = RunnerResult {
+            metrics: serde_json::from_value(json!({self.metric: trend})).expect("they are metrics"),
+            scenarios: [("shop".to_owned(), Scenario::default())].into(),
+            load_shape: (!self.corners.is_empty()).then_some(shape),
+            load_seconds: Some(self.seconds as f64 + 0.4),
+            live: Some(LiveMetrics { timeline: self.timeline(), ..LiveMetrics::default() }),
+            ..RunnerResult::default()
+        };
+        let finished = samples::finished(name, self.exit_code, json!({}));
+        let mut report = Report::clone(finished.report.as_ref().expect("it has ended"));
+        report.result = Some(result.pack().expect("it is small"));
+        samples::from_report(report)
+    }
+}
+
+/// Such as `✓10 5-20, ✗10→20 20-25`.
+fn text(steps: &[Step]) -> String {
+    let mut texts = Vec::new();
+    for Step { from, to, rate, holds, .. } in steps {
+        let mark = holds.map_or("", |holds| if holds { "✓" } else { "✗" });
+        let [first, last] = rate.expect("it has a rate");
+        let load = if first == last {
+            first.to_string()
+        } else {
+            format!("{first}→{last}")
+        };
+        texts.push(format!("{mark}{load} {from}-{to}"));
+    }
+    texts.join(", ")
+}
+
+fn steps_of(outcome: &Outcome) -> String {
+    text(&samples::summary(outcome).steps)
+}
+
+#[test]
+fn a_plan_is_cut_into_steps_and_each_is_judged() {
+    let spike = &[(0, 5), (10, 5), (11, 50), (20, 50), (21, 5), (40, 5)];
+    let stairs = || sample(STAIRS, 25..45);
+    for (runner, expected) in [
+        (sample(&[(0, 9), (10, 9), (30, 9)], 0..0), ""),
+        (stairs(), "✓10 5-20, ✗20 25-40"),
+        (Sample { skipped: 8, ..stairs() }, "✓10 8-20, ✗20 25-40"),
+        (stairs().stopped_at(33), "✓10 5-20, ✗20 25-33"),
+        (stairs().stopped_at(23), "✓10 5-20, ✓10→16 20-23"),
+        (sample(spike, 12..26), "✓5 0-10, ✗50 11-20, ✗5 21-26, ✓5 26-40"),
+        (sample(spike, 12..40), "✓5 0-10, ✗50 11-20, ✗5 21-40"),
+        // Ten requests are too few.
+        (sample(spike, 12..22), "✓5 0-10, ✗50 11-20, 5 21-22, ✓5 22-40"),
+        // A cold start is no backlog.
+        (sample(spike, 0..3), "✗5 0-10, ✓50 11-20, ✓5 21-40"),
+        (
+            sample(&[(0, 0), (10, 20), (50, 0)], 0..0),
+            "✓0→10 0-5, ✓10→20 5-10, ✓20→0 10-50",
+        ),
+        (
+            Sample { skipped: 28, ..sample(&[(0, 0), (3600, 3600)], 37..40).stopped_at(40) },
+            "✓28→32 28-32, ✓32→36 32-36, ✗36→40 36-40",
+        ),
+        // Intervals of 32 s: one straddles the end of the first plateau, and the second plateau has none.
+        (
+            sample(&[(0, 1), (90, 1), (90, 2), (120, 2), (120, 3), (4000, 3)], 90..4000),
+            "✓1 0-90, ✗3 120-4000",
+        ),
+        (Sample { dropping: 17..40, ..sample(STAIRS, 0..0) }, "✓10 5-20, 20 25-40"),
+        (Sample { dropping: 17..40, ..stairs() }, "✓10 5-20, ✗20 25-40"),
+        (
+            Sample { metric: "http_req_duration{name:/cart}", ..stairs() },
+            "✓10 5-20, ✗20 25-40",
+        ),
+        (
+            Sample { metric: "http_req_duration{name:/home}", ..stairs() },
+            "✓10 5-20, ✓20 25-40",
+        ),
+        (Sample { metric: "own_trend", ..stairs() }, "10 5-20, 20 25-40"),
+    ] {
+        assert_eq!(steps_of(&samples::outcome(vec![runner.runner("a")])), expected);
+    }
+}
+
+#[test]
+fn a_step_holds_only_with_the_load_of_all_runners() {
+    let healthy = || sample(STAIRS, 0..0);
+    let mut late = Report::clone(&healthy().runner("b").report.expect("it has ended"));
+    late.start.as_mut().expect("it has started").at += TimeDelta::seconds(4);
+    for (other, expected) in [
+        (healthy().runner("b"), "✓20 5-20, ✓40 25-40"),
+        (Sample { corners: &[], ..healthy() }.runner("b"), "✓20 5-20, ✓40 25-40"),
+        (healthy().stopped_at(30).runner("b"), "✓20 5-20, 40 25-40"),
+        (samples::from_report(late), "20 5-20, 40 25-40"),
+        (samples::not_started("b", 107, "it threw"), "✓10 5-20, ✓20 25-40"),
+    ] {
+        assert_eq!(steps_of(&samples::outcome(vec![healthy().runner("a"), other])), expected);
+    }
+    let aborted = vec![healthy().stopped_at(33).runner("a"), healthy().stopped_at(35).runner("b")];
+    assert_eq!(steps_of(&samples::outcome(aborted)), "✓20 5-20, ✓40 25-33");
+}
+
+#[test]
+fn each_threshold_sees_only_its_own_script() {
+    let slow = || sample(&[(0, 1), (45, 1)], 25..45);
+    for (other, expected) in [
+        (slow(), "✓11 5-20, ✗21 25-40"),
+        (Sample { metric: "own_trend", ..slow() }, "✓11 5-20, ✓21 25-40"),
+        (Sample { corners: &[], ..slow() }, ""),
+    ] {
+        let runners = vec![sample(STAIRS, 0..0).runner("a"), other.runner("b")];
+        assert_eq!(steps_of(&samples::outcome_of_scripts(runners)), expected);
+    }
+}
+
+#[test]
+fn a_stall_withholds_the_mark_and_a_warm_up_has_no_steps() {
+    let mut summary = samples::summary(&samples::outcome(vec![sample(STAIRS, 0..0).runner("a")]));
+    let trouble = Trouble::Stall { has_successes: false, has_failures: false };
+    summary
+        .findings
+        .push(Finding::Event(TestEvent { trouble, time: 20..30, request: None }));
+    assert_eq!(text(&find_steps(&summary)), "✓10 5-20, 20 25-40");
+    summary.kind = StageKind::OwnWarmUp;
+    assert_eq!(find_steps(&summary), []);
+}
