@@ -112,6 +112,7 @@ fn tminus_fields(summary: &Summary) -> Value {
         "protocols": summary.merged.live_metrics.protocols,
     });
     fields["events"] = events(summary).into();
+    fields["steps"] = json!(summary.steps);
     if summary.is_old {
         fields["oldResult"] = true.into();
     }
