@@ -51,7 +51,9 @@ impl Case {
 pub fn render(name: &str, suites: &[Suite]) -> Result<String, SerializeError> {
     let mut report = Report::new(valid_text(name));
     report.add_test_suites(suites.iter().map(test_suite));
-    report.to_string()
+    // The schema of Jenkins' xUnit plugin allows this attribute on each suite, but not on the root, which comes first.
+    let skipped_of_root = format!(r#" skipped="{}""#, report.skipped);
+    Ok(report.to_string()?.replacen(&skipped_of_root, "", 1))
 }
 
 fn test_suite(suite: &Suite) -> TestSuite {
