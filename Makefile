@@ -79,6 +79,10 @@ test-compatibility: ## Runs today's programs with released ones, built from the 
 	cargo build $(LOCKED) --workspace --bins --test compatibility
 	TMINUS_RELEASES="$(RELEASES)" $(CARGO_TEST) --test compatibility -- --test-threads 4
 
+.PHONY: test-images
+test-images: ## Compiles what the Dockerfiles copy, as root
+	tests/images.sh
+
 # Each test sends the agent to its pods. A debug build is three times as large, and would take most of the tests' time.
 .PHONY: cluster-tools
 cluster-tools:
