@@ -135,7 +135,7 @@ build_images() {
 
     mkdir -m 1777 busybox/tmp
     cp "$(type -P busybox)" busybox/bin
-    # The Dockerfiles call these to compile, which has been done.
+    # The Dockerfiles call these to compile, which has been done. tests/images.sh compiles what they really copy.
     printf '#!/bin/sh\n' | tee busybox/bin/apk >busybox/bin/cargo
     chmod +x busybox/bin/{apk,cargo}
     for name in tminus-agent tminus-scheduler; do
@@ -162,14 +162,14 @@ COPY . /
 USER 12345:12345
 ENTRYPOINT ["k6"]
 DOCKERFILE
-    build "$archive/tminus-k6:1" source "$root/docker/agent.Dockerfile" RUST_IMAGE=busybox:1 K6_IMAGE=k6:1
+    build tminus-k6:1 source "$root/docker/agent.Dockerfile" RUST_IMAGE=busybox:1 K6_IMAGE=k6:1
     build "$archive/tminus-scheduler:1" source "$root/docker/scheduler.Dockerfile" \
         RUST_IMAGE=busybox:1 BASE_IMAGE=busybox:1
     build shop-load-tests:1 k6 - <<'DOCKERFILE'
 FROM k6:1
 ENTRYPOINT ["/bin/sh", "-c", "echo starting; exec k6 run \"$SCRIPT\""]
 DOCKERFILE
-    for name in busybox:1 shop-load-tests:1; do
+    for name in busybox:1 tminus-k6:1 shop-load-tests:1; do
         "${buildah[@]}" push --disable-compression "$name" "$archive/$name"
     done
     "${buildah[@]}" push --disable-compression k6:1 "${archive%library}grafana/k6:2.2.0"

@@ -23,6 +23,7 @@ readonly RELEASED=(
     0.6.0=fb9e808364c478349756abc1e13b7484fd59764f
     0.7.0=d733ad21f5dcface070a23c402b2606af8244b00
     0.8.0=1d1af8d5359f6640239f16cc9f7dd07c0c81fbc9
+    0.9.0=49f12e8dc556c81817f8ab1abc0716c3361c41bc
 )
 
 # get DIRECTORY RECIPE [ARG]…: calls the function RECIPE to fill .tools/DIRECTORY, if there is no such directory yet.

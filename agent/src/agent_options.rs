@@ -7,10 +7,10 @@ use std::path::{Path, PathBuf};
 use std::str::FromStr;
 use std::time::Duration;
 
-use clap::{Args, Parser, Subcommand, ValueEnum};
+use clap::{Args, Parser, Subcommand};
 use program::Output;
 use protocol::store::directory;
-use protocol::{LatePolicy, Plan, RunnerName, StageName, StageSettings};
+use protocol::{LatePolicy, Plan, RunnerName, SettingsError, StageName, StageSettings};
 
 /// Starts k6 paused, and resumes it at the start time set by tminus
 // `args_conflicts_with_subcommands` keeps the subcommand `clock` from accepting a runner's options.
@@ -43,6 +43,9 @@ pub enum Command {
     Clock(ClockOptions),
 }
 
+/// How the name of [`RunOptions::directory_for_links`] begins.
+pub const LINKS_PREFIX: &str = "tminus-bin-";
+
 /// Names and values of variables for k6's environment.
 pub type Variables = Vec<(&'static str, String)>;
 
@@ -62,31 +65,17 @@ pub struct RunOptions {
     /// Without Kubernetes: this runner's name, which must stay the same after a restart
     #[arg(value_name = "NAME", long, value_parser = parse_runner, default_value = "", hide_default_value = true)]
     pub runner: RunnerName,
-    /// Generate only this runner's share of the script's load
-    #[arg(long, requires = "runners")]
-    pub split: bool,
-    /// Total number of runners
-    #[arg(value_name = "N", long, value_parser = clap::value_parser!(u32).range(1..))]
-    pub runners: Option<u32>,
     /// Total number of runners on this machine, if they have different scripts
     #[arg(value_name = "N", long, hide = true)]
     all_runners: Option<u32>,
-    /// The name of this runner's script, if the load test has several. All samples get it as a tag
-    #[arg(value_name = "NAME", long, hide = true)]
-    pub script: Option<String>,
+    /// Whether the number of runners is from `tminus start`. They can then be on any machines.
+    #[arg(skip)]
+    is_count_handed_over: bool,
     /// This runner's index, starting at 0 [default: the pod's completion index]
     #[arg(value_name = "N", long)]
     index: Option<u32>,
-    /// Number of runners in the clusters before this one, if a load test runs in several
-    #[arg(value_name = "N", long, default_value_t = 0)]
-    first_index: u32,
     #[command(flatten)]
     pub settings: StageSettings,
-    /// When the script's setup() runs: `early` = before the start time, `k6` = after the start time, `once` = before
-    /// the start time, in a
-    /// single runner that shares the data with the others
-    #[arg(value_name = "WHEN", long, default_value = "early")]
-    pub setup: Setup,
     /// What to do if k6 is not ready at the start time: `refuse`, `join` or `skip` [default: as set by tminus]
     #[arg(value_name = "POLICY", long)]
     pub late: Option<LatePolicy>,
@@ -109,7 +98,7 @@ pub struct RunOptions {
     #[arg(
         value_name = "FILE",
         long,
-        default_value = "/dev/termination-log",
+        default_value = program::TERMINATION_LOG,
         hide = true
     )]
     pub termination_log: PathBuf,
@@ -151,6 +140,30 @@ fn parse_store(text: &str) -> Result<StoreOption, &'static str> {
 }
 
 impl RunOptions {
+    /// Adds the settings that `tminus` has handed over.
+    pub fn with_handed(&self, mut handed: StageSettings) -> Result<Self, SettingsError> {
+        // Without Jobs, `tminus` cannot tell scripts apart, and counts the runners of all.
+        let is_one_of_several_scripts =
+            self.settings.runners.is_some() && self.settings.runners < handed.runners;
+        if self.is_local() && is_one_of_several_scripts {
+            handed.runners = None;
+        }
+        Ok(Self {
+            settings: self.settings.completed_by(&handed)?,
+            is_count_handed_over: self.settings.runners.is_none(),
+            ..self.clone()
+        })
+    }
+
+    /// Such an agent has all its settings already, and `tminus` watches its process.
+    pub fn is_started_by_tminus_local(&self) -> bool {
+        self.is_local() && self.all_runners.is_some()
+    }
+
+    pub fn names_run_or_store(&self) -> bool {
+        !self.run.is_empty() || self.store.is_some()
+    }
+
     /// The directory through which `tminus local` and its runners exchange messages. None in a cluster.
     pub fn directory(&self) -> Option<&Path> {
         match &self.store {
@@ -168,7 +181,7 @@ impl RunOptions {
             None => "/dev/shm".into(),
         };
         let runner: &str = &self.runner;
-        parent.join(format!("tminus-bin-{runner}"))
+        parent.join(format!("{LINKS_PREFIX}{runner}"))
     }
 
     /// Whether this runner runs without Kubernetes, as with `tminus local`.
@@ -178,17 +191,18 @@ impl RunOptions {
 
     /// How many runners share this machine's memory. In a cluster, each runner has its own container.
     pub fn runners_here(&self) -> u32 {
-        if !self.is_local() {
+        if !self.is_local() || self.is_count_handed_over {
             return 1;
         }
         // With several scripts, `runners` counts only the runners of this runner's script.
-        self.all_runners.or(self.runners).unwrap_or(1)
+        self.all_runners.or(self.settings.runners).unwrap_or(1)
     }
 
     /// Whether this is the only runner of `tminus local`, so that k6 can run as it does without tminus.
     pub fn is_only_runner(&self) -> bool {
         // Check `runners` too, because `runners_here` is also 1 if the number of runners is unknown.
-        let is_alone_with_its_script = self.runners == Some(1);
+        let is_alone_with_its_script =
+            self.settings.runners == Some(1) && !self.is_count_handed_over;
         let is_alone_on_machine = self.runners_here() == 1;
         self.is_local()
             && is_alone_with_its_script
@@ -210,7 +224,7 @@ impl RunOptions {
         // Kubernetes counts from 0 in each cluster. Adding `first_index` makes the index unique across clusters.
         let index_of_pod = env::var("JOB_COMPLETION_INDEX").ok()?;
         let index_in_cluster: u32 = index_of_pod.parse().ok()?;
-        index_in_cluster.checked_add(self.first_index)
+        index_in_cluster.checked_add(self.settings.first_index.unwrap_or(0))
     }
 
     /// Returns the start plan from `tminus`, with its rules for late runners overridden by this runner's `--late` and
@@ -232,7 +246,7 @@ impl RunOptions {
             ("TMINUS_STAGE", self.stage.to_string()),
             ("TMINUS_RUNNER", self.runner.to_string()),
             ("TMINUS_INDEX", text_or_empty(self.index())),
-            ("TMINUS_RUNNERS", text_or_empty(self.runners)),
+            ("TMINUS_RUNNERS", text_or_empty(self.settings.runners)),
         ]
     }
 }
@@ -306,17 +320,6 @@ pub struct ClockOptions {
     /// Output format: `text` or `json`
     #[arg(value_name = "FORMAT", long, default_value = "text")]
     pub output: Output,
-}
-
-/// When the script's setup() runs.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
-pub enum Setup {
-    /// In each runner, before the start time.
-    Early,
-    /// In each runner, after the start time, as k6 does it by itself.
-    K6,
-    /// In one runner for all, before the start time.
-    Once,
 }
 
 fn parse_stage(text: &str) -> Result<StageName, &'static str> {

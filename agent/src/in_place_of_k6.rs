@@ -14,6 +14,8 @@ use nix::sys::signal::Signal;
 use program::k6_command::{ADDED_FLAGS, add_flags_of_variable};
 use program::posing::{self, find_real_program, program_posed_as};
 
+use crate::agent_options::LINKS_PREFIX;
+
 /// Where k6's official image has its binary. The agent falls back to this if it finds no real k6 on the `PATH`.
 const FALLBACK_DIRECTORY: &str = "/usr/bin";
 /// The environment variable in which an agent passes its options, as a JSON list, to the agent that poses as `k6`.
@@ -84,6 +86,11 @@ pub fn start_with_agent_as_k6(command: &[OsString], directory: &Path) -> io::Err
     // Without the links, the real k6 refuses to start, and other commands still work.
     let _ = posing::pose_as_k6_in(&mut users_command, directory);
     users_command.exec()
+}
+
+/// Whether [`start_with_agent_as_k6`] started the command around this agent, which may have cleared all other variables.
+pub fn is_in_command_of_runner() -> bool {
+    env::var_os("PATH").is_some_and(|path| path.to_string_lossy().contains(LINKS_PREFIX))
 }
 
 /// Whether another agent started this program as its k6. Every agent sets both of these variables for its k6.

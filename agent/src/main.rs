@@ -24,13 +24,14 @@ use std::{process, thread};
 
 use program::find_k6::{is_other_command_of_k6, k6_command};
 use program::posing::mistake_with_container;
+use program::terminal::print_error_line;
 use program::{Output, Signals};
 use protocol::Store;
 use protocol::store::directory;
 
 use agent_options::{Cli, Command, OPTIONS_WITHOUT_EFFECT, RunOptions};
 use end::{EndReason, end_without_k6};
-use in_place_of_k6::start_with_agent_as_k6;
+use in_place_of_k6::{is_in_command_of_runner, start_with_agent_as_k6};
 use show_clock::show_clock;
 
 // k6 is started so that the kernel kills it when its parent thread ends. Only the main thread lives as long as the
@@ -67,9 +68,15 @@ async fn run(mut options: RunOptions) -> u8 {
     }
     // `mistake_in_command` has rejected an empty command, so it has a first word.
     let cannot_run = |error| EndReason::CannotRun(command_line[0].clone(), error);
-    if is_other_command_of_k6(&command_line) {
-        // In an image whose entrypoint is the agent, all other commands of k6 must work, too. k6 replaces this process,
-        // so `exec` returns only if that fails.
+    let may_generate_load = !is_other_command_of_k6(&command_line);
+    if !may_generate_load || is_outside_any_run(&options) {
+        if may_generate_load {
+            print_error_line(
+                "tminus-agent: not in Kubernetes, and no --run or --store: running plain k6",
+            );
+        }
+        // An image whose entrypoint is the agent is still k6. The command replaces this process, so `exec` returns only
+        // if that fails.
         let error = process::Command::new(&command_line[0])
             .args(&command_line[1..])
             .exec();
@@ -109,6 +116,11 @@ async fn run(mut options: RunOptions) -> u8 {
     }
 }
 
+/// Whether nobody expects this agent to wait for a start time, as in `docker run` on a laptop.
+fn is_outside_any_run(options: &RunOptions) -> bool {
+    !options.names_run_or_store() && !pod::is_in_pod() && !is_in_command_of_runner()
+}
+
 /// Returns why the agent cannot start k6 with this command, and what to do.
 fn mistake_in_command(command_line: &[OsString]) -> Option<String> {
     if command_line.is_empty() {
@@ -132,18 +144,7 @@ fn mistake_in_options(options: &RunOptions) -> Option<&'static str> {
     if needs_name && options.runner.is_empty() {
         return Some("give this runner a name: --runner");
     }
-    // With `--split`, a runner's index selects its part of the load.
-    if options.split && !has_valid_index(options) {
-        return Some("--split needs an index lower than --runners: use an Indexed Job, or --index");
-    }
     None
-}
-
-fn has_valid_index(options: &RunOptions) -> bool {
-    match (options.index(), options.runners) {
-        (Some(index), Some(runners)) => index < runners,
-        (None, _) | (_, None) => false,
-    }
 }
 
 /// Opens the store that this runner and its scheduler use to communicate: a directory, or objects in the cluster.

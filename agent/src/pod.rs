@@ -1,17 +1,26 @@
 //! What the agent finds out from its pod, so that manifests need not specify it: the pod's name, and how to reach the
 //! API server.
 
-use std::fs;
+use std::path::Path;
+use std::{env, fs};
 
 use anyhow::{Context, Result};
 use base64::Engine;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD;
+use program::TERMINATION_LOG;
 use protocol::RunnerName;
 use protocol::store::kubernetes;
 use serde_json::Value;
 
 /// Where Kubernetes puts the token of the pod's service account.
 const TOKEN: &str = "/var/run/secrets/kubernetes.io/serviceaccount/token";
+
+/// Any one sign is enough, because a command can clear the variables, and a manifest can leave out either file.
+pub fn is_in_pod() -> bool {
+    env::var_os("KUBERNETES_SERVICE_HOST").is_some()
+        || Path::new(TOKEN).exists()
+        || Path::new(TERMINATION_LOG).exists()
+}
 
 /// The name of the pod that this process runs in. `tminus` identifies the runner by that name.
 pub fn runner_name() -> Result<RunnerName> {

@@ -21,13 +21,12 @@ use std::time::Duration;
 use humantime::format_duration;
 use nix::sys::signal::Signal;
 use program::{K6Command, Signals};
-use protocol::{Phase, Published, Report, Store, exit};
+use protocol::{Phase, Published, Report, Setup, Store};
 use tokio::sync::watch;
-use tokio::task::spawn_blocking;
 use tokio::time::{Instant, sleep, timeout};
 use tracing::info;
 
-use crate::agent_options::{RunOptions, Setup};
+use crate::agent_options::RunOptions;
 use crate::clock::{Clock, ResumedAt, steady_now};
 use crate::end::{EndReason, end_without_k6};
 use crate::k6::api::{FunctionError, has_failed, has_load_begun, is_load_over};
@@ -36,6 +35,7 @@ use crate::k6::samples::Samples;
 use crate::k6::{Api, ProcessGroup};
 use crate::reporter::Reporter;
 use after_load::run_teardown::Teardown;
+use before_load::read_test::{end_without_test, read_test};
 use before_load::single_runner::wait_for_start_time;
 use load_test::LoadTest;
 use read_messages::{read_messages, wait_for_error};
@@ -64,24 +64,16 @@ pub async fn run(
         return end_without_k6(&EndReason::AlreadyStarted, options);
     }
 
-    // Reading the test runs k6 on the script, which may take a while. Do it on another thread, to react to signals.
-    let options_for_reading = options.clone();
-    let reading = spawn_blocking(move || LoadTest::read(command, &options_for_reading, marker));
-    let test_or_error = tokio::select! {
-        test = reading => test.expect("reading the script's options does not panic"),
-        // k6 itself exits with this code when it gets a signal.
-        _ = signals.next() => return exit::INTERRUPTED,
-        () = sleep(options.ready_timeout) => {
-            return end_without_k6(&EndReason::NotReady(options.ready_timeout), options);
-        }
+    let test_or_end = tokio::select! {
+        test = read_test(command, options, &store, marker) => test,
+        signal = signals.next() => Err(EndReason::Signal(signal)),
     };
-
-    let mut test = match test_or_error {
+    let (mut test, all_options) = match test_or_end {
         Ok(test) => test,
-        Err(end) => return end_without_k6(&end, options),
+        Err(end) => return end_without_test(&end, options, &store).await,
     };
 
-    let options = &test.options_with_some_load(options);
+    let options = &test.options_with_some_load(&all_options);
     loop {
         match run_k6(options, &test, &store, &mut signals).await {
             AfterK6::ExitWith(exit_code) => return exit_code,
@@ -130,8 +122,9 @@ async fn run_k6(
         report.skipped = options.settings.skipped().unwrap_or_default();
         report.arrivals = Some(test.arrivals(options));
         report.samples_may_not_fit = test.samples_may_not_fit;
-        report.repeated_number = test.script.repeated_number(options.split);
+        report.repeated_number = test.script.repeated_number(options.settings.split);
         report.uneven_split = test.uneven_split(options);
+        report.is_quiet = test.command.switch("quiet") == Some(true);
         report.has_no_summary = test.has_no_summary;
         report.max_duration = test.script.load.longest_duration().map(format_like_k6);
         report.planned_duration = test.planned_duration(options);
@@ -245,11 +238,7 @@ async fn run_k6(
 
 /// Reports to the scheduler why k6 does not run, and returns the agent's exit code.
 async fn report_end_without_k6(end: &EndReason, options: &RunOptions, reporter: &Reporter) -> u8 {
-    let exit_code = match end {
-        // k6 itself exits with this code when it gets a signal.
-        EndReason::Signal(_) => exit::INTERRUPTED,
-        _ => end_without_k6(end, options),
-    };
+    let exit_code = end_without_k6(end, options);
     let add_end = |report: &mut Report| {
         report.exit_code = Some(exit_code);
         report.reason = end.explanation();

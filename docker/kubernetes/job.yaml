@@ -27,7 +27,7 @@ spec:
   completionMode: Indexed
   backoffLimitPerIndex: 0 # a runner that fails is not run again, and the others go on
   podFailurePolicy: # but one that was evicted is replaced
-    rules: [{action: Ignore, onPodConditions: [{type: DisruptionTarget}]}]
+    rules: [{action: Ignore, onPodConditions: [{type: DisruptionTarget, status: 'True'}]}]
   template:
     spec:
       serviceAccountName: tminus-agent # tminus

@@ -1,14 +1,17 @@
 //! Reads a program's options from the command line and from environment variables.
 
 use std::ffi::OsString;
+use std::fs::File;
 use std::io::{self, Write};
-use std::process;
+use std::{env, process};
 
-use clap::error::ErrorKind;
+use clap::error::{ContextKind, ErrorKind};
 use clap::{Arg, ArgMatches, Command, CommandFactory, FromArgMatches};
 
 /// The exit code for wrong options.
 pub const USAGE_EXIT_CODE: u8 = 64;
+/// In a pod, what a program writes to this file appears in the pod's status.
+pub const TERMINATION_LOG: &str = "/dev/termination-log";
 
 /// Reads this program's options, or exits if they are wrong. Each option can also be set by an environment variable,
 /// such as `--max-wait` by `TMINUS_MAX_WAIT`.
@@ -70,7 +73,40 @@ fn show_and_exit(error: &clap::Error, hint: Option<&str>) -> ! {
     {
         let _ = writeln!(io::stderr(), "\n{hint}");
     }
+    // A pipeline may read a pod's status, but not its log.
+    if is_mistake && let Ok(mut file) = File::options().write(true).open(TERMINATION_LOG) {
+        let _ = writeln!(file, "{}", mistake_in_one_line(error));
+    }
     process::exit(if is_mistake { USAGE_EXIT_CODE.into() } else { 0 })
+}
+
+fn mistake_in_one_line(error: &clap::Error) -> String {
+    let text = error.to_string();
+    let mistake = text
+        .lines()
+        .next()
+        .unwrap_or_default()
+        .trim_start_matches("error: ");
+    // Such as `--max-run <TIME>`.
+    let option = error
+        .get(ContextKind::InvalidArg)
+        .map(ToString::to_string)
+        .unwrap_or_default();
+    let name = option
+        .trim_start_matches('-')
+        .split(' ')
+        .next()
+        .unwrap_or_default();
+    let variable = variable_of_option(name);
+    match env::var_os(&variable) {
+        Some(_) => format!("{variable}: {mistake}"),
+        None => mistake.to_owned(),
+    }
+}
+
+/// `TMINUS_MAX_WAIT` for `max-wait`.
+pub fn variable_of_option(name: &str) -> String {
+    format!("TMINUS_{}", name.to_uppercase().replace('-', "_"))
 }
 
 /// Lets environment variables set the options of a command and of its subcommands.
@@ -85,7 +121,7 @@ fn with_env_variable(argument: Arg) -> Arg {
     let variable = match argument.get_long() {
         // An argument without a long name is not an option. `--help` and `--version` only show a text.
         None | Some("help" | "version") => return argument,
-        Some(name) => format!("TMINUS_{}", name.to_uppercase().replace('-', "_")),
+        Some(name) => variable_of_option(name),
     };
     // clap needs a name that exists until the program exits.
     let variable: &'static str = variable.leak();

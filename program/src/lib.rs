@@ -14,7 +14,7 @@ pub mod terminal;
 pub mod terminal_text;
 pub mod units;
 
-pub use command_line::{USAGE_EXIT_CODE, options};
+pub use command_line::{TERMINATION_LOG, USAGE_EXIT_CODE, options, variable_of_option};
 pub use encoding::decode_text;
 pub use k6::k6_command::{Action, K6Command};
 pub use k6::standard_input::{StandardInput, unnamed_file};

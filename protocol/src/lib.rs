@@ -51,7 +51,10 @@ pub use script_errors::error_message;
 pub use script_errors::logged_errors::{
     ErrorCounter, ErrorSource, LoggedError, LoggedErrors, MOST_ERRORS_OF_RUNNER,
 };
-pub use stage_settings::{LOAD_VARIABLE, SKIP_VARIABLE, StageSettings, WARM_UP_VARIABLE};
+pub use stage_settings::{
+    LOAD_VARIABLE, RUNNERS_VARIABLE, SKIP_VARIABLE, SPLIT_VARIABLE, SettingsError, Setup,
+    StageSettings, WARM_UP_VARIABLE,
+};
 pub use store::{Message, Published, RunMessage, Store, StoreError};
 pub use thresholds::added_threshold::{
     AddedThreshold, SCRIPT_EXCEPTIONS, tag_list, tags_of_metric, without_tags,

@@ -98,6 +98,9 @@ pub struct Report {
     /// Whether k6 keeps no samples, and so writes no summary of its own.
     #[serde(default, skip_serializing_if = "is_false")]
     pub has_no_summary: bool,
+    /// Whether k6 has the flag `--quiet`.
+    #[serde(default, skip_serializing_if = "is_false")]
+    pub is_quiet: bool,
     /// Whether k6 has [`MANY_TIME_SERIES`], typically because each request has another URL.
     #[serde(default, skip_serializing_if = "is_false")]
     pub has_many_series: bool,

@@ -6,9 +6,11 @@ mod local_options;
 mod results_option;
 mod script_position;
 mod setup_options;
+mod sharing_options;
 mod test_options;
 mod warm_up_options;
 
+use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 
 use clap::{Arg, Args, Parser, Subcommand};
@@ -25,6 +27,7 @@ pub use local_options::{
 pub use results_option::UnparsedOptions;
 pub use script_position::{hint_for_flags_of_k6, with_script_before_baseline};
 pub use setup_options::{Destination, SetupOptions};
+pub use sharing_options::SharingOptions;
 pub use test_options::TestOptions;
 pub use warm_up_options::WarmUpOptions;
 
@@ -74,6 +77,23 @@ pub enum Command {
     Setup(SetupOptions),
     /// Prints the completion script for a shell
     Completion { shell: Shell },
+}
+
+impl Command {
+    /// Whether the flags for k6 include `--quiet`. If it is in a manifest instead, the runners report it.
+    pub fn is_quiet(&self) -> bool {
+        match self {
+            Self::Run(options) => options.job.k6.iter().any(is_quiet_flag),
+            Self::Local(options) => {
+                !options.scripts.is_empty() && options.command.iter().any(is_quiet_flag)
+            }
+            _ => false,
+        }
+    }
+}
+
+fn is_quiet_flag(word: impl AsRef<OsStr>) -> bool {
+    word.as_ref() == "--quiet" || word.as_ref() == "-q"
 }
 
 /// The options that most people need. `-h` shows only these, and `--help` all.
@@ -209,12 +229,14 @@ pub struct StartOptions {
     /// Test stages to start, one after another [default: the pods' warm-ups and main test]
     #[arg(value_name = "NAME", long = "stage", value_delimiter = ',')]
     pub stages: Vec<StageName>,
-    /// Wait until all runners have finished, and merge their results
+    /// Wait until the main test has finished, and merge the runners' results. A warm-up is always awaited
     #[arg(long)]
     pub wait: bool,
     /// Number of runners [default: as many pods as the Job runs at once]
     #[arg(value_name = "N", long, required_unless_present = "jobs")]
     pub runners: Option<RunnerCounts>,
+    #[command(flatten)]
+    pub sharing: SharingOptions,
     #[command(flatten)]
     pub backend: BackendOptions,
     #[command(flatten)]

@@ -1,5 +1,4 @@
-//! The program's commands, one per file. The exceptions are `before_load.rs`, `find_limit.rs`, `job.rs`, `job_end.rs`,
-//! `rules.rs` and `stages.rs`, which contain code that several commands share.
+//! The program's commands, each in the file of its name. The other files contain code that several commands share.
 
 mod abort;
 mod before_load;
@@ -9,11 +8,13 @@ mod job_end;
 mod local;
 mod rules;
 mod run;
+mod run_so_far;
 mod setup;
 mod stage_result;
 mod stages;
 mod start;
 mod status;
+mod without_wait;
 
 pub use abort::abort;
 pub use before_load::check_writable;

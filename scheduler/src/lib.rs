@@ -56,7 +56,7 @@ pub async fn main() -> ExitCode {
     let hint_for_unknown_option = subcommand.and_then(hint_for_flags_of_k6);
     let cli: Cli = program::options(arguments, &OPTIONS_WITHOUT_EFFECT, hint_for_unknown_option);
     screen::set_up();
-    if k6_call.is_some() {
+    if k6_call.is_some() || cli.command.is_quiet() {
         screen::forbid_block();
     }
     // `local` has its own handler, which pauses its runners too.

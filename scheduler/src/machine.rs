@@ -96,7 +96,7 @@ impl Machine {
     }
 
     /// Waits for the agents to exit, and kills those that do not.
-    async fn wait_for_agents(&mut self, outcome: &Outcome) {
+    async fn wait_for_agents(&mut self, outcome: &Outcome, is_cancelled: bool) {
         for agent in &mut self.agents {
             // Do not wait for a lost runner, because its agent may hang or be suspended.
             let is_lost = |runner: &Runner| matches!(runner.status, Status::Lost(_));
@@ -106,7 +106,7 @@ impl Machine {
         }
         // Waiting longer is pointless if the runners did not stop after an abort.
         let runners_ignored_abort = matches!(outcome.error, Some(Error::NotStopped));
-        if !runners_ignored_abort {
+        if !runners_ignored_abort && !is_cancelled {
             let mut signals = Signals::listen();
             // After a complete test, wait without a timeout, because the user's command may have more to do after k6.
             let is_test_complete = outcome.error.is_none() && outcome.aborted_for.is_none();
@@ -259,12 +259,22 @@ impl Backend for Machine {
         Ok(())
     }
 
-    async fn end_agents(&mut self, outcome: &Outcome) -> Option<(RunnerName, RunnerEnd)> {
-        self.wait_for_agents(outcome).await;
+    async fn end_agents(
+        &mut self,
+        outcome: &Outcome,
+        is_cancelled: bool,
+    ) -> Option<(RunnerName, RunnerEnd)> {
+        let failure_so_far = self.failure_after_k6(&outcome.runners);
+        self.wait_for_agents(outcome, is_cancelled).await;
         self.terminal_task.abort_all();
         // Show what the agents logged last. `show_output` hides the log once the start time has passed, so pass none.
         self.show_output(&Published::default());
-        self.failure_after_k6(&outcome.runners)
+        // An agent that was killed in handleSummary() has not failed.
+        if is_cancelled {
+            failure_so_far
+        } else {
+            self.failure_after_k6(&outcome.runners)
+        }
     }
 
     /// Each script with its number of runners. Empty if there is only one script.

@@ -77,6 +77,17 @@ impl Target {
         all
     }
 
+    /// The rows that `rows.js` has asked for in a stage, sorted.
+    pub fn rows(&self, stage: &str) -> Vec<usize> {
+        let prefix = format!("/{stage}/row/");
+        let requests = self.all_requests().into_iter();
+        let mut rows = Vec::from_iter(
+            requests.filter_map(|(path, _at)| path.strip_prefix(&prefix)?.parse().ok()),
+        );
+        rows.sort_unstable();
+        rows
+    }
+
     /// The requests of each runner that has made load.
     pub fn loads(&self) -> HashMap<String, Vec<Instant>> {
         let of_runner = |(path, times): (&String, &Vec<Instant>)| {

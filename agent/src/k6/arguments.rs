@@ -11,13 +11,13 @@ use std::path::Path;
 use program::K6Command;
 use program::k6_command::{DefaultConfig, outputs_without_flag};
 use protocol::measurements::USUAL_STATS;
-use protocol::{LoadPart, WARM_UP};
+use protocol::{LoadPart, Setup};
 use serde_json::Value;
 
 use super::named_files::value_with_name;
 use super::script::script_facts::is_older_than;
 use super::script::script_thresholds::selections;
-use crate::agent_options::{RunOptions, Setup};
+use crate::agent_options::RunOptions;
 
 /// The part of the script's load that a runner generates, if not all of it.
 ///
@@ -37,8 +37,8 @@ impl OwnSegment {
     pub fn of_runner(options: &RunOptions) -> Option<Self> {
         let load = options.settings.load.unwrap_or(LoadPart::WHOLE);
         // With `--split`, both numbers are always known, because the agent refuses to start without them.
-        if options.split
-            && let (Some(index), Some(runners)) = (options.index(), options.runners)
+        if options.settings.split
+            && let (Some(index), Some(runners)) = (options.index(), options.settings.runners)
         {
             return Some(Self { index, runners, load });
         }
@@ -76,7 +76,8 @@ pub struct AddedArguments<'a> {
     pub is_alone: bool,
     /// The name of the runner's script, if the load test has several.
     pub script: Option<&'a str>,
-    pub is_warm_up: bool,
+    /// The stage's name, unless it is the main test.
+    pub earlier_stage: Option<&'a str>,
     /// None if the runner generates the whole load.
     pub part: Option<OwnSegment>,
     /// When setup() runs, and in which runners.
@@ -144,7 +145,7 @@ impl AddedArguments<'_> {
         arguments
     }
 
-    /// Adds the tags `runner` and `script` to all samples, and `tminus_stage` to those of a warm-up.
+    /// Adds the tags `runner` and `script` to all samples, and `tminus_stage` to those before the main test.
     fn tag_flags(&self) -> Vec<OsString> {
         // Never override a tag that the user set, because thresholds or queries may rely on it.
         let is_set_by_user = |name: &str| !self.options["tags"][name].is_null();
@@ -157,8 +158,10 @@ impl AddedArguments<'_> {
         if !self.is_alone && !is_set_by_user("runner") {
             new_tags.push(("runner", self.runner));
         }
-        if self.is_warm_up {
-            new_tags.push(("tminus_stage", WARM_UP));
+        if let Some(stage) = self.earlier_stage
+            && !is_set_by_user("tminus_stage")
+        {
+            new_tags.push(("tminus_stage", stage));
         }
         if new_tags.is_empty() {
             return Vec::new();
@@ -310,7 +313,7 @@ mod tests {
         for case in cases {
             let words = case.command.split(' ').map(OsString::from);
             let added = AddedArguments {
-                is_warm_up: false,
+                earlier_stage: None,
                 k6: &K6Command::with_program(words.collect(), 0),
                 options: &case.options,
                 runner: "b",

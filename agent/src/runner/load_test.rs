@@ -12,11 +12,12 @@ use std::path::{Path, PathBuf};
 
 use program::k6_log::BEFORE_HANDLE_SUMMARY;
 use program::{K6Command, StandardInput};
+use protocol::Setup;
 use protocol::measurements::MadeWith;
 use serde_json::json;
 use tracing::info;
 
-use crate::agent_options::{RunOptions, Setup, Variables};
+use crate::agent_options::{RunOptions, Variables};
 use crate::end::EndReason;
 use crate::health::{Cgroup, available_cpus, usable_memory};
 use crate::k6::flags;

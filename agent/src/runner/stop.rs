@@ -8,9 +8,10 @@ use nix::sys::signal::Signal;
 use program::Signals;
 use tokio::time::sleep;
 
+use protocol::Setup;
+
 use super::Runner;
 use super::after_load::run_teardown::OTHERS_STOP_WITHIN;
-use crate::agent_options::Setup;
 use crate::end::EndReason;
 use crate::k6::api::is_load_over;
 use crate::k6::{K6Exit, Process};

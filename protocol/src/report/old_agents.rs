@@ -25,6 +25,7 @@
 //! | | `failed_by_name`, `successes_by_second` | events name no failing request; a stall must fill an interval |
 //! | | `uneven_split`, `has_many_series` | no warning |
 //! | | `late_names` | only a row that a runner lacks counts as partial |
+//! | 0.10 | [`Feature::HandedSettings`], `is_quiet` | the Job must set variables; only `tminus`' own command line counts |
 
 use std::mem;
 
@@ -50,6 +51,8 @@ pub enum Feature {
     ReportedCut,
     /// Reporting that setup() has failed.
     FailedSetup,
+    /// Taking its settings from the scheduler's message.
+    HandedSettings,
 }
 
 impl Feature {
@@ -60,6 +63,7 @@ impl Feature {
             Self::ScaledLoad | Self::PlannedLoad | Self::Exceptions => 4,
             Self::WarmUp => 7,
             Self::ReportedCut | Self::FailedSetup => 8,
+            Self::HandedSettings => 10,
         };
         let mut numbers = version.split('.').map(str::parse::<u32>);
         match (numbers.next(), numbers.next()) {

@@ -4,8 +4,10 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use serde::de::Error;
+
 use super::{StoreError, decode};
-use crate::{Plan, RunnerName, SharedSetup, StageName, WrongClock, is_plausible};
+use crate::{Plan, RunnerName, SharedSetup, StageName, StageSettings, WrongClock, is_plausible};
 
 /// The keys of the messages for the whole run. All other keys begin with a stage's name.
 const ABORT: &str = "abort";
@@ -23,6 +25,9 @@ pub enum Message {
     MaxWait(Duration),
     /// Only for later schedulers: the Jobs and options of the command that started this stage, as JSON.
     Rules(String),
+    /// What the runners must know before they read the script. It comes before `MaxWait`, so a runner that finds only
+    /// that knows that its scheduler is older than 0.10, and sends no settings.
+    Settings(StageSettings),
     /// The start time.
     Plan(Plan),
     /// Runners must wait for `SetUpNow` before they run setup(). Schedulers before 0.6 send neither message, and runners
@@ -64,6 +69,10 @@ impl Message {
         Ok(match self {
             Self::MaxWait(wait) => (key("max-wait"), serde_json::to_string(wait)?),
             Self::Rules(json) => (key("rules"), json.clone()),
+            Self::Settings(settings) => {
+                let variables = BTreeMap::from_iter(settings.variables());
+                (key("settings"), serde_json::to_string(&variables)?)
+            }
             // Only the start plan's key has no suffix.
             Self::Plan(plan) => (stage.to_string(), serde_json::to_string(plan)?),
             Self::SetupFollows => (key("setup-follows"), String::new()),
@@ -101,6 +110,7 @@ pub struct Published {
     pub plan: Option<Plan>,
     pub max_wait: Option<Duration>,
     pub rules: Option<String>,
+    pub settings: Option<StageSettings>,
     pub setup_follows: bool,
     pub set_up_now: bool,
     /// The runners chosen to run setup() for all. Only the last one still counts, because the others were lost.
@@ -144,6 +154,12 @@ impl Published {
         }
         if let Some(json) = stage_entry("max-wait") {
             published.max_wait = Some(decode(json)?);
+        }
+        if let Some(json) = stage_entry("settings") {
+            let variables: Entries = decode(json)?;
+            let settings =
+                StageSettings::from_variables(|name| variables.get(name).map(String::as_str));
+            published.settings = Some(settings.map_err(serde_json::Error::custom)?);
         }
         if let Some(json) = stage_entry("setup-data") {
             published.setup_data = Some(decode(json)?);

@@ -4,9 +4,11 @@ use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use model::{Error, Outcome, Runner, RunnerEnd, Script, Stage, StageKind};
-use protocol::{Message, Plan, Published, RunMessage, RunnerName, StageName, Store};
+use protocol::{Message, Plan, Published, RunMessage, RunnerName, StageName, StageSettings, Store};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
+
+use crate::RunnerSettings;
 
 /// The state of a stage at one moment.
 pub struct Snapshot {
@@ -64,8 +66,24 @@ pub trait Backend {
     }
 
     /// Waits for the agents of `start_agents` to exit. Returns a runner whose command failed after its k6 had passed.
-    async fn end_agents(&mut self, _outcome: &Outcome) -> Option<(RunnerName, RunnerEnd)> {
+    ///
+    /// `is_cancelled`: whether a signal has already ended the waiting.
+    async fn end_agents(
+        &mut self,
+        _outcome: &Outcome,
+        _is_cancelled: bool,
+    ) -> Option<(RunnerName, RunnerEnd)> {
         None
+    }
+
+    /// A runner's settings in the current stage, and in the later ones that are known to have the same agent.
+    fn settings_of(
+        &self,
+        _runner: &RunnerName,
+        outcome: &Outcome,
+        of_main_test: &StageSettings,
+    ) -> Vec<RunnerSettings> {
+        vec![RunnerSettings { wanted: outcome.kind.settings(of_main_test), own: None }]
     }
 
     /// Returns the current state of a stage.

@@ -6,3 +6,4 @@ pub mod memory_notes;
 pub mod repeated_numbers;
 pub mod settings_check;
 pub mod split_warnings;
+pub mod unheard_settings;

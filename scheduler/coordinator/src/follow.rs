@@ -142,9 +142,11 @@ impl<P: Backend> Run<P> {
         {
             let start_at = plan.start_at.to_rfc3339_opts(SecondsFormat::Millis, true);
             let ready = plan.runners;
-            let wanted = counted(self.outcome.wanted, "runner");
+            // `status` may look at only some of a run's Jobs.
+            let wanted = counted(self.outcome.wanted.max(ready), "runner");
             let about_offsets = line_about_offsets(&plan.offsets, &self.outcome.runners);
-            self.say(&format!("starts at {start_at} with {ready} of {wanted}"));
+            let starts = if self.outcome.is_old { "started" } else { "starts" };
+            self.say(&format!("{starts} at {start_at} with {ready} of {wanted}"));
             if let Some(line) = about_offsets {
                 self.say(&line);
             }
@@ -283,7 +285,7 @@ fn has_sent_last_report(runner: &Runner) -> bool {
     }
 }
 
-fn has_ended_without_abort(runner: &Runner) -> bool {
+pub(super) fn has_ended_without_abort(runner: &Runner) -> bool {
     match &runner.status {
         Status::Ended(end) => end.meaning() != ExitMeaning::Aborted,
         _ => false,

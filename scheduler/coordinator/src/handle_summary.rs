@@ -6,15 +6,15 @@
 use std::fmt::Display;
 use std::time::Duration;
 
-use model::{Error, Runner, Status};
+use model::{Error, Outcome, Runner, Status};
 use protocol::measurements::deflate;
 use protocol::store::{DataKey, DataOf};
 use protocol::{Message, RunnerName, ScriptSummary, StageName};
 use serde_json::Value;
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 
 use crate::follow::LAST_REPORT_WITHIN;
-use crate::{Backend, ConditionTimer, POLL_EVERY, Run};
+use crate::{Backend, ConditionTimer, POLL_EVERY, Run, STOPPED_BY_SIGNAL};
 
 /// How long to wait for the runner's answer. The runner gives handleSummary() 120 s, as k6 does, and the rest is for
 /// the messages.
@@ -61,12 +61,14 @@ impl<P: Backend> Run<P> {
             Some(_) => Message::MetricsOfScript { runner: runner.clone(), metrics },
             None => Message::MetricsOfAll(metrics),
         };
-        let stage = self.outcome.stage.clone();
-        let answer = tokio::select! {
-            answer = ask_runner(&mut self.backend, &stage, &runner, message) => answer,
+        let ask = async |backend: &mut P, outcome: &Outcome| {
             // Without a timeout, this would wait for as long as the API server is unreachable.
-            () = sleep(SUMMARIZED_WITHIN) => return failed(format!("{runner} did not respond")),
-            _signal = self.signals.next() => return failed("tminus was stopped"),
+            timeout(SUMMARIZED_WITHIN, ask_runner(backend, &outcome.stage, &runner, message)).await
+        };
+        let answer = match self.unless_cancelled(ask).await {
+            Some(Ok(answer)) => answer,
+            Some(Err(_too_late)) => return failed(format!("{runner} did not respond")),
+            None => return failed(STOPPED_BY_SIGNAL),
         };
         match answer {
             Ok(Some(summary)) => Some(summary),

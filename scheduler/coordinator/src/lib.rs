@@ -30,7 +30,7 @@ use chrono::TimeDelta;
 use model::{Error, Outcome, ReportedMetrics, Runner, Stage};
 use program::terminal::erase_block;
 use program::{Signals, warn_once};
-use protocol::{Message, Published, RunMessage};
+use protocol::{Message, Published, RunMessage, StageSettings};
 #[cfg(not(test))]
 use screen::Progress;
 use tokio::time::{Instant, timeout};
@@ -43,6 +43,7 @@ use start::runner_slots::RunnerSlots;
 
 pub use backend::{Backend, Messages, Publishing, Snapshot};
 pub use clocks::machine_time::machine_now;
+pub use early_warnings::unheard_settings::RunnerSettings;
 pub use onlooker::{Onlooker, WatchEnd};
 pub use stage_options::{Others, StageOptions};
 pub use start::quorum::Quorum;
@@ -101,6 +102,8 @@ pub struct Run<P> {
     pub supervisor: Option<Rc<dyn Supervisor>>,
     /// What a later scheduler needs in order to give the same verdict. It is stored with each stage.
     pub rules: Option<String>,
+    /// The main test's settings, to hand over to the runners. None if this program starts their agents itself.
+    pub settings: Option<StageSettings>,
     /// The cut that the main test's runners must make (`--skip-first`).
     pub skip_first: Option<Duration>,
     /// Whether the main test must plan a number of iterations (`--min-load`).
@@ -113,6 +116,8 @@ pub struct Run<P> {
     signals: Signals,
     /// When this program received the first signal to stop.
     stopped_at: Option<Instant>,
+    /// Whether a signal has arrived after the load, so that nothing may delay the result any longer.
+    is_cancelled: bool,
     progress: Progress,
     /// How the current stage is going, or how the last one went.
     pub outcome: Outcome,
@@ -142,6 +147,7 @@ impl<P: Backend> Run<P> {
             options,
             supervisor: None,
             rules: None,
+            settings: None,
             skip_first: None,
             needs_planned_iterations: false,
             scripts_of_baselines: Vec::new(),
@@ -149,6 +155,7 @@ impl<P: Backend> Run<P> {
             quorum,
             signals,
             stopped_at: None,
+            is_cancelled: false,
             progress: Progress::default(),
             outcome,
             progress_hook: Box::new(|_outcome, _activity| {}),
@@ -199,6 +206,8 @@ impl<P: Backend> Run<P> {
             Err(error) => Err(error),
         };
         self.outcome.error = stage_result.err();
+        // A signal that came too late to abort anything still means that the user is waiting.
+        self.is_cancelled |= self.stopped_at.is_some() && self.outcome.error.is_none();
         erase_block();
     }
 
@@ -225,7 +234,36 @@ impl<P: Backend> Run<P> {
         failed > self.quorum.wanted - self.quorum.minimum
     }
 
-    /// Awaits `waiting`, unless a signal such as Ctrl-C arrives. The signal has no other effect.
+    pub fn is_cancelled(&self) -> bool {
+        self.is_cancelled
+    }
+
+    pub fn is_aborted(&self) -> bool {
+        self.published.abort.is_some()
+    }
+
+    /// Awaits what follows a stage's load. Returns None after a signal, which ends all later waits too.
+    pub async fn unless_cancelled<T>(
+        &mut self,
+        waiting: impl AsyncFnOnce(&mut P, &Outcome) -> T,
+    ) -> Option<T> {
+        if self.is_cancelled {
+            return None;
+        }
+        tokio::select! {
+            done = waiting(&mut self.backend, &self.outcome) => return Some(done),
+            _signal = self.signals.next() => self.is_cancelled = true,
+        }
+        if !self.outcome.is_main_test() {
+            // The next stage must not start.
+            self.stopped_at.get_or_insert_with(Instant::now);
+            let abort = RunMessage::Abort(self.reason_after_signal.clone());
+            self.notify_in_background(abort);
+        }
+        None
+    }
+
+    /// Awaits `waiting`, unless a signal such as Ctrl-C arrives.
     ///
     /// `line`: what the terminal shows in the meantime.
     pub async fn wait_unless_stopped(&mut self, line: &str, waiting: impl Future<Output = ()>) {
@@ -234,10 +272,8 @@ impl<P: Backend> Run<P> {
             let log_every = Duration::ZERO;
             self.progress.show(&line_of_stage, log_every);
         }
-        tokio::select! {
-            () = waiting => {}
-            _signal = self.signals.next() => {}
-        }
+        self.unless_cancelled(async |_backend, _outcome| waiting.await)
+            .await;
         erase_block();
     }
 

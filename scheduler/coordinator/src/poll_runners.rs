@@ -72,6 +72,13 @@ impl<P: Backend> Run<P> {
             // A single local runner does not wait for the planned start time, so record when it really started.
             plan.start_at = start.at;
         }
+        if runners
+            .iter()
+            .flat_map(|runner| &runner.report)
+            .any(|report| report.is_quiet)
+        {
+            screen::forbid_block();
+        }
         // Add the metrics that are new in the runners' reports.
         self.outcome.reported.collect(&runners);
         self.outcome.runners = runners;

@@ -5,7 +5,9 @@ use std::time::Duration;
 use chrono::TimeDelta;
 use model::{GroupedRunners, Runner, Status, Waiting};
 use program::units::counted;
-use protocol::{Published, StageName};
+use protocol::Published;
+
+use crate::follow::has_ended_without_abort;
 
 pub const OVERLOAD_WARNING: &str = "a runner is overloaded: k6 cannot write its samples in time, so live metrics and \
     abortOnFail are late, and the test ends early if memory gets short. Use more runners, with less load on each";
@@ -50,15 +52,21 @@ pub fn status_of_all(runners: &[Runner]) -> String {
 }
 
 /// `main: start time 2030-01-31 12:00:00 UTC; 6 runners on node1, node2: running`
-pub fn status_of_stage(stage: &StageName, published: &Published, runners: &[Runner]) -> String {
-    let start = if let Some(reason) = &published.abort {
-        format!("aborted: {reason}")
-    } else if let Some(plan) = &published.plan {
-        format!("start time {}", plan.start_at)
-    } else {
-        "no start time yet".to_owned()
+pub fn status_of_stage(stage: &str, published: &Published, runners: &[Runner]) -> String {
+    // An abort is for the whole run, in which this stage or this Job may have been over already.
+    let mut started = runners
+        .iter()
+        .filter(|runner| runner.reported_start().is_some())
+        .peekable();
+    let ran_to_end = started.peek().is_some() && started.all(has_ended_without_abort);
+    let abort = published.abort.as_ref().filter(|_| !ran_to_end);
+    let course = match (&published.plan, abort) {
+        (Some(plan), Some(reason)) => format!("aborted: {reason}; start time {}", plan.start_at),
+        (Some(plan), None) => format!("start time {}", plan.start_at),
+        (None, Some(reason)) => format!("aborted: {reason}"),
+        (None, None) => "no start time yet".to_owned(),
     };
-    format!("{stage}: {start}; {}", status_of_all(runners))
+    format!("{stage}: {course}; {}", status_of_all(runners))
 }
 
 /// `starts in 3 s`

@@ -4,23 +4,24 @@
 //! that container, the agent (tminus-agent) starts and controls k6.
 
 mod containers;
-mod cut;
 mod job_names;
+mod missing_lines;
 mod remainder;
 
 use k8s_openapi::api::batch::v1::{Job, JobCondition};
 use k8s_openapi::api::core::v1::{ContainerStateTerminated, ContainerStatus, Pod, PodCondition};
 use kube::ResourceExt;
 use model::{Error, check};
-use protocol::StageName;
+use protocol::{Setup, StageName};
 use tracing::warn;
 
 use crate::ClusterOptions;
 pub use containers::{AGENT_MOUNT, PodContainer, containers, containers_of_job, pod_spec};
-pub use cut::check_cut;
 pub use job_names::{name_of_run, possible_names};
+pub use missing_lines::check_for_start;
 pub use remainder::{
-    Remainder, UNPACKING, containers_with_second_load, ends_with_its_load, remainder, time_to_end,
+    Remainder, UNPACKING, containers_with_second_load, ends_with_its_load, failure_after_stages,
+    remainder, time_to_end,
 };
 
 /// The environment variable with the index of a Job's first runner. Runners are numbered across all clusters: if the
@@ -153,8 +154,11 @@ fn deadline(job: &Job) -> Option<i64> {
 /// Whether Kubernetes ended the pods because they ran for longer than the user's `activeDeadlineSeconds`.
 pub fn is_past_deadline(job: &Job) -> bool {
     let reason = failure_condition(job).and_then(|failure| failure.reason.as_deref());
-    let was_ended_by_tminus = deadline(job) == Some(DEADLINE_TO_END_JOB);
-    reason == Some("DeadlineExceeded") && !was_ended_by_tminus
+    reason == Some("DeadlineExceeded") && !was_ended_by_tminus(job)
+}
+
+pub fn was_ended_by_tminus(job: &Job) -> bool {
+    deadline(job) == Some(DEADLINE_TO_END_JOB)
 }
 
 /// The condition that marks the Job as failed. It first gets FailureTarget, and then Failed once its pods have ended.
@@ -164,6 +168,9 @@ fn failure_condition(job: &Job) -> Option<&JobCondition> {
 
 /// Describes the failure that stops the Job from creating its missing pods. `None` if there is no such failure.
 pub fn failure_reason(job: &Job) -> Option<String> {
+    if was_ended_by_tminus(job) {
+        return Some("tminus has ended the Job".to_owned());
+    }
     if let Some(failure) = failure_condition(job) {
         let message = failure.message.clone();
         return Some(message.unwrap_or("the Job has failed".to_owned()));
@@ -219,7 +226,7 @@ pub fn stages(job: &Job) -> Result<Vec<StageName>, Error> {
     }
     if stages.is_empty() {
         return Err(Error::Usage(
-            "no container of this Job has the variable TMINUS_RUN: see docs/manifests.md"
+            "no container of this Job has the variable TMINUS_RUN: see docs/baked-image.md"
                 .to_owned(),
         ));
     }
@@ -228,27 +235,17 @@ pub fn stages(job: &Job) -> Result<Vec<StageName>, Error> {
 
 /// Fails if this Job's runners cannot run one test together with those of other Jobs.
 ///
-/// `are_several_clusters`: whether the load test runs in several clusters.
-pub(crate) fn check_for_several_jobs(job: &Job, are_several_clusters: bool) -> Result<(), Error> {
-    for container in containers_of_job(job) {
-        check(
-            container.variable("TMINUS_SETUP") != Some("once"),
-            "--setup once works only with one script in one cluster, because runners cannot read the setup() data of \
-            another Job: leave it out",
-        )?;
-        let splits_load_over_clusters =
-            are_several_clusters && container.has_variable("TMINUS_SPLIT");
-        if splits_load_over_clusters {
-            // A runner's index selects its part of the load. Without this variable, every cluster would count its
-            // runners from 0, and generate the same parts.
-            check(
-                container.has_variable(FIRST_INDEX),
-                "to split a load over several clusters, use this version's agent with --agent, or set \
-                TMINUS_FIRST_INDEX in each Job",
-            )?;
-        }
-    }
-    Ok(())
+/// `setup`: the command's `--setup`.
+pub(crate) fn check_for_several_jobs(job: &Job, setup: Option<Setup>) -> Result<(), Error> {
+    let containers = containers_of_job(job);
+    let is_once_in_job = containers
+        .iter()
+        .any(|container| container.variable("TMINUS_SETUP") == Some("once"));
+    check(
+        !is_once_in_job && setup != Some(Setup::Once),
+        "--setup once works only with one script in one cluster, because runners cannot read the setup() data of \
+        another Job: leave it out",
+    )
 }
 
 /// The options that kubectl and `tminus` need to find a Job, each with a space before it.

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use bundle::BundleOptions;
 use clap::Args;
 use model::Error;
-use protocol::StageName;
+use protocol::{Setup, StageName};
 
 use crate::manifest::PodChanges;
 use crate::{ClustersOptions, RunnerCounts, parse_quantity};
@@ -43,7 +43,7 @@ pub struct JobOptions {
     /// Print the manifest instead of running it. You can edit it, and run it with -f
     #[arg(long)]
     pub dry_run: bool,
-    /// Set an environment variable for the script. Without a value, it has the one that it has here
+    /// Set an environment variable for the script. NAME alone passes on your shell's variable
     #[arg(short, long, value_name = "NAME[=VALUE]")]
     pub env: Vec<String>,
     /// The k6 image [default: from the manifest, or grafana/k6:2.2.0]
@@ -70,7 +70,7 @@ pub struct JobOptions {
     /// the start time, in a
     /// single runner that shares the data with the others [default: early]
     #[arg(long, value_name = "WHEN")]
-    pub setup: Option<String>,
+    pub setup: Option<Setup>,
     /// Use CONTAINER as the stage NAME, if it is not obvious from its command that it runs k6
     #[arg(long = "stage", value_name = "NAME=CONTAINER", value_parser = parse_stage_of_container)]
     pub stages: Vec<(StageName, String)>,

@@ -7,15 +7,17 @@
 //! plan, `tminus` copies that one. This way, all runners get the same start time, even if two `tminus` processes start
 //! the same run, or if one is killed and another takes over.
 
+mod job_settings;
+
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::slice;
 use std::time::Duration;
 
-use coordinator::{Backend, Messages, Publishing, Snapshot};
+use coordinator::{Backend, Messages, Publishing, RunnerSettings, Snapshot};
 use futures_util::future::join_all;
 use kube::ResourceExt;
-use model::{Error, Script, Stage, StageKind, check};
-use protocol::{Message, Plan, Published, RunMessage, RunnerName, StageName};
+use model::{Error, Outcome, Script, Stage, StageKind, check};
+use protocol::{Message, Plan, Published, RunMessage, RunnerName, StageName, StageSettings};
 use tokio::time::timeout;
 
 use crate::{JobAddress, WatchedJob, job_objects};
@@ -55,7 +57,7 @@ impl Jobs {
             let are_several_clusters = member.cluster_name().is_some();
             if are_several_clusters || has_several_scripts {
                 // For instance, `--setup once` works only within one Job.
-                job_objects::check_for_several_jobs(&member.watched.job, are_several_clusters)?;
+                job_objects::check_for_several_jobs(&member.watched.job, None)?;
             }
         }
         // Comparing neighbours is enough to find duplicates, because the members are sorted by UID.
@@ -135,8 +137,7 @@ impl Jobs {
     pub fn stages(&self) -> Result<Vec<Stage>, Error> {
         let job = &self.members[0].watched.job;
         let mut stages = Stage::named(&job_objects::stages(job)?);
-        let mut containers = job_objects::containers_of_job(job);
-        containers.retain(|container| container.starts_agent());
+        let containers = self.members[0].stage_containers();
         for (stage, container) in stages.iter_mut().zip(containers) {
             if container.is_added_warm_up() {
                 stage.kind = StageKind::AddedWarmUp;
@@ -331,6 +332,16 @@ impl Backend for Jobs {
         scripts
     }
 
+    fn settings_of(
+        &self,
+        runner: &RunnerName,
+        outcome: &Outcome,
+        of_main_test: &StageSettings,
+    ) -> Vec<RunnerSettings> {
+        let (member, _pod) = self.job_and_pod_of(runner);
+        self.settings_from_stage(member, &outcome.stage, of_main_test)
+    }
+
     /// Combines the current state of a stage in all Jobs.
     async fn poll(&mut self, stage: &StageName) -> Result<Snapshot, Error> {
         let mut runners = Vec::new();
@@ -403,7 +414,13 @@ impl Backend for Jobs {
         };
         let mut publishing = Vec::new();
         for member in recipients {
-            publishing.push(member.publish(stage, message.clone()));
+            let message_for_job = match &message {
+                Message::Settings(settings) => {
+                    Message::Settings(self.settings_of_job(member, settings))
+                }
+                other => other.clone(),
+            };
+            publishing.push(member.publish(stage, message_for_job));
         }
         Box::pin(async move {
             // `join_all` waits for all clusters, so if one fails, the others still get the message.

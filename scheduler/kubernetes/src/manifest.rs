@@ -157,9 +157,7 @@ impl Manifest {
 
     /// Fails if the Job's runners cannot run one test together with those of another script.
     pub fn check_beside_others(&self) -> Result<(), Error> {
-        // This check is only about several scripts. `for_clusters` repeats it if there are several clusters.
-        let are_several_clusters = false;
-        job_objects::check_for_several_jobs(&self.typed_job()?, are_several_clusters)
+        job_objects::check_for_several_jobs(&self.typed_job()?, None)
     }
 
     /// The name of the Job.

@@ -285,8 +285,8 @@ mod tests {
             (
                 container(json!({"running": {"startedAt": "1970-01-01T00:00:30Z"}})),
                 json!(null),
-                "no report from tminus-agent yet: the container's shell may still be busy, or the pod cannot reach \
-                the API server",
+                "no report from tminus-agent yet: check that it is the image's entrypoint, and that no `command:` \
+                 replaces it. If so, the pod may not reach the API server",
                 false,
             ),
             (

@@ -16,7 +16,7 @@ use k8s_openapi::api::core::v1::{Event, Pod};
 use kube::api::{ListParams, Patch, PatchParams};
 use kube::runtime::{WatchStreamExt, reflector, watcher};
 use kube::{Api, Client, Resource, ResourceExt};
-use model::{Error, LOST_AFTER};
+use model::{Error, LOST_AFTER, Status, Waiting};
 use program::warn_if_it_lasts;
 use protocol::store::kubernetes;
 use protocol::store::kubernetes::{pause_after_watch_error, watch_config};
@@ -143,6 +143,13 @@ impl WatchedJob {
         Ok((self.current_job()?, self.pods.state()))
     }
 
+    /// Whether any `tminus` has begun to start the Job's runners, or has aborted them.
+    pub async fn has_messages(&self) -> Result<bool, Error> {
+        let store =
+            kubernetes::Store::new(self.client.clone(), &uid_of(&self.job), Some(&self.job));
+        Ok(!retry_unless_refused(|| store.entries()).await?.is_empty())
+    }
+
     /// Ends the Job. This deletes all pods that are still running or waiting, and no more are created.
     pub async fn end_job(&self) -> Result<(), Error> {
         Ok(end_job(&self.client, &self.job).await?)
@@ -196,14 +203,22 @@ impl WatchedJob {
         let unknown_senders = self.known_pods.take_invented(&mut reports, stage);
         let events = self.events.state();
         let state = ClusterState { job, pods, events, reports, now: machine_now() };
+        let published = self.messages.of_stage(stage);
         let mut runners = runner_status::runners(stage, &state);
         for runner in &mut runners {
             self.known_pods.describe(runner);
+            // An agent may not be able to report before a scheduler is there.
+            if published.max_wait.is_none()
+                && let Status::Waiting(waiting @ Waiting::RunningWithoutReport(_)) =
+                    &mut runner.status
+            {
+                *waiting = Waiting::NoReport;
+            }
         }
         runners.extend(unknown_senders);
         Ok(Snapshot {
             runners,
-            published: self.messages.of_stage(stage),
+            published,
             is_current: !self.last_outage.is_recent(),
             is_queued,
         })

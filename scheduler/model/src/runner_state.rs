@@ -21,8 +21,8 @@ pub const RENEWALS_UNTIL_LOST: u32 = 3;
 pub const LOST_AFTER: Duration = RENEW_EVERY.saturating_mul(RENEWALS_UNTIL_LOST);
 
 /// The status text for a container that exited successfully without ever reporting.
-const WITHOUT_AGENT: &str = "ran without tminus-agent, and started its test at once: create the Job \
-    with `tminus run -f`, and start k6 by its plain name, `command: [k6]`";
+const WITHOUT_AGENT: &str = "ran without tminus-agent, and started its test at once: make the agent \
+    the image's entrypoint, or create the Job with `tminus run -f` and start k6 by its plain name, `command: [k6]`";
 
 #[derive(Debug, Clone, PartialEq)]
 pub struct Runner {
@@ -90,7 +90,7 @@ pub enum Waiting {
     /// The container that runs k6 has not started yet.
     ContainerNotStarted,
     /// That container has been running for a while, and its agent should have reported by now.
-    RunningWithoutReport,
+    RunningWithoutReport(AgentSource),
     /// Kubernetes is pulling an image or starting a container for the pod.
     Starting,
     /// The agent's process is running, but no report says yet what the runner is waiting for.
@@ -99,6 +99,15 @@ pub enum Waiting {
     Setup,
     /// Waiting for this reason, in the words of Kubernetes or the agent.
     Because(String),
+}
+
+/// How the agent gets into a container.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum AgentSource {
+    /// `tminus run` has put it there.
+    Shipped,
+    /// The image should contain it.
+    Image,
 }
 
 /// Why a runner will not become ready.
@@ -370,7 +379,11 @@ impl fmt::Display for Waiting {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::ContainerNotStarted => "container not started yet",
-            Self::RunningWithoutReport => {
+            Self::RunningWithoutReport(AgentSource::Image) => {
+                "no report from tminus-agent yet: check that it is the image's entrypoint, and that no `command:` \
+                 replaces it. If so, the pod may not reach the API server"
+            }
+            Self::RunningWithoutReport(AgentSource::Shipped) => {
                 "no report from tminus-agent yet: the container's shell may still be busy, or the pod cannot reach \
                  the API server"
             }

@@ -1,6 +1,6 @@
 //! A test stage: a part of a run that all runners start together.
 
-use protocol::{StageName, WARM_UP};
+use protocol::{StageName, StageSettings, WARM_UP};
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Stage {
@@ -21,6 +21,14 @@ pub enum StageKind {
 }
 
 impl StageKind {
+    /// The part of the main test's settings that applies to such a stage.
+    pub fn settings(self, of_main_test: &StageSettings) -> StageSettings {
+        match self {
+            Self::Main => of_main_test.clone(),
+            _ => of_main_test.for_earlier_stage(),
+        }
+    }
+
     /// Whether a cold target may struggle in this stage without casting doubt on the run.
     pub fn is_warm_up(self) -> bool {
         matches!(self, Self::AddedWarmUp | Self::OwnWarmUp)

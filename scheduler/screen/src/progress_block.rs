@@ -4,6 +4,7 @@
 //! As in k6, the cursor rests above the block. Erasing everything below it is then right however the terminal has
 //! rewrapped the block after a resize, and never touches the lines that were printed before.
 
+use std::env;
 use std::io::stderr;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -24,16 +25,24 @@ const LONGEST_LINE: usize = 2000;
 
 static IS_FORBIDDEN: AtomicBool = AtomicBool::new(false);
 
-/// Call this if another program writes to the terminal too, such as the user's command.
+/// Call this if the user wants no progress, or another program writes to the terminal too, such as the user's command.
 pub fn forbid_block() {
     IS_FORBIDDEN.store(true, Ordering::Relaxed);
+    erase_block();
+}
+
+/// A build server may give its steps a terminal, but its log keeps each version of the block.
+fn is_on_build_server() -> bool {
+    let value = env::var("CI").unwrap_or_default().to_lowercase();
+    !matches!(value.as_str(), "" | "false" | "0")
 }
 
 pub fn can_draw_block() -> bool {
     // This fails for a terminal that does not control this process, and so has no background.
     let foreground = tcgetpgrp(stderr()).map(|group| group.as_raw_nonzero().get());
     let is_in_background = foreground.is_ok_and(|group| group != getpgrp().as_raw());
-    supports_escape_codes(&stderr()) && !is_in_background && !IS_FORBIDDEN.load(Ordering::Relaxed)
+    let is_unwanted = IS_FORBIDDEN.load(Ordering::Relaxed) || is_on_build_server();
+    supports_escape_codes(&stderr()) && !is_in_background && !is_unwanted
 }
 
 /// Suspends this process until the shell resumes it. The shell's prompt takes the place of the block.

@@ -23,7 +23,7 @@ pub struct LocalOptions {
     /// Number of runners for each script, or one number per script: search=2,checkout=6
     #[arg(value_name = "N", long, default_value = "1")]
     pub runners: RunnerCounts,
-    /// Set an environment variable for the script. Without a value, it has the one that it has here
+    /// Set an environment variable for the script. NAME alone passes on your shell's variable
     #[arg(short, long, value_name = "NAME[=VALUE]", value_parser = parse_variable)]
     pub env: Vec<(String, String)>,
     /// Share the script's load between the runners, instead of having each one generate the full load

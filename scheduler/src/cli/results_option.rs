@@ -65,7 +65,7 @@ impl<Variables: Fn(String) -> Option<OsString>> UnparsedOptions<'_, Variables> {
     }
 
     fn variable_of(&self, option: &str) -> Option<OsString> {
-        (self.variable)(format!("TMINUS_{}", option.to_uppercase().replace('-', "_")))
+        (self.variable)(program::variable_of_option(option))
     }
 }
 

@@ -5,6 +5,7 @@ use coordinator::StageOptions;
 use protocol::{LoadPart, StageSettings};
 use results::{ResultOptions, is_about_target};
 
+use super::SharingOptions;
 use super::given_options::GivenOptions;
 
 #[derive(Debug, Clone, Args)]
@@ -30,6 +31,16 @@ impl TestOptions {
             skip_first: self.result.skip_first,
             thresholds,
             ..StageSettings::default()
+        }
+    }
+
+    /// The same for agents that this program does not start itself.
+    pub fn settings_to_hand_over(&self, sharing: SharingOptions, runners: usize) -> StageSettings {
+        StageSettings {
+            split: sharing.split,
+            setup: sharing.setup,
+            runners: runners.try_into().ok(),
+            ..self.settings()
         }
     }
 

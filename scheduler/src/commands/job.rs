@@ -1,7 +1,7 @@
 //! Starts the runners of a load test's Jobs, for the commands `run` and `start`. There is usually one Job, but a load
 //! test with several scripts or clusters has several, whose runners all start together.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::rc::Rc;
 
 use coordinator::{Quorum, Run, StageOptions, Supervisor};
@@ -9,18 +9,19 @@ use futures_util::future::join_all;
 use kubernetes::jobs::{Jobs, Member};
 use kubernetes::observe::{Observation, ObservedCluster};
 use kubernetes::{JobAddress, ObserveOptions, WatchedJob, job_objects};
-use model::{Error, Stage, StageKind, Status};
+use model::{Error, Stage, StageKind};
 use program::Signals;
 use program::signs_of_life::with_signs_of_life;
 use program::terminal::print_error_line;
-use protocol::{ExitMeaning, StageName, exit};
-use results::Finding;
+use protocol::StageName;
 use tokio::time::timeout;
 
-use super::job_end::{ENDED_WITHIN, end_job, end_job_at_once};
+use super::job_end::{ENDED_WITHIN, end_jobs, findings_of_pods};
 use super::rules::Rules;
+use super::run_so_far::RunSoFar;
 use super::stages::{RunEnd, start_stages};
-use crate::cli::TestOptions;
+use super::without_wait::check_without_wait;
+use crate::cli::{SharingOptions, TestOptions};
 
 /// Which Jobs and test stages (warm-ups and the main test) to start, and how.
 pub struct JobStart {
@@ -31,6 +32,9 @@ pub struct JobStart {
     pub runners: Option<usize>,
     /// Whether to wait until all runners have finished, and to evaluate their results.
     pub wait: bool,
+    /// False if this command has just created the Jobs.
+    pub is_created_by_others: bool,
+    pub sharing: SharingOptions,
     pub options: TestOptions,
     /// What to observe of the system under test.
     pub target: ObserveOptions,
@@ -47,12 +51,14 @@ pub async fn start_jobs(mut start: JobStart, mut signals: Signals) -> Result<Run
         _signal = signals.next() => return Err(Error::Aborted(start.reason_after_signal)),
     };
     let stages = choose_stages(&start.stages, jobs.stages()?)?;
+    let names_main_test =
+        !start.stages.is_empty() && stages.iter().any(|stage| stage.kind == StageKind::Main);
+    if names_main_test && !start.wait {
+        check_without_wait(&start.options, &start.target)?;
+    }
     let mut pods_at_once = 0;
     for member in jobs.members() {
         let job = &member.watched.job;
-        if let Some(skipped) = start.options.result.skip_first {
-            job_objects::check_cut(job, skipped)?;
-        }
         job_objects::warn_of_surprises(job);
         pods_at_once += job_objects::pods_at_once(job);
     }
@@ -60,16 +66,33 @@ pub async fn start_jobs(mut start: JobStart, mut signals: Signals) -> Result<Run
     let wanted_runners = start.runners.unwrap_or(pods_at_once);
     // The quorum decides when enough runners are ready to start.
     let quorum = Quorum::new(&start.options.stage, wanted_runners)?;
+    let settings = start
+        .options
+        .settings_to_hand_over(start.sharing, wanted_runners);
+    let mut started_by_others = Vec::new();
+    if start.is_created_by_others {
+        let so_far = tokio::select! {
+            so_far = RunSoFar::read(&jobs) => so_far?,
+            _signal = signals.next() => return Err(Error::Aborted(start.reason_after_signal)),
+        };
+        if !so_far.has_main_test_started() {
+            so_far.check_for_earlier_end(&jobs)?;
+            jobs.check_settings(&settings)?;
+        }
+        started_by_others = so_far.started_before(&stages[0]);
+    }
     let clusters = observed_clusters(&jobs).await?;
     let target = Observation::start(&start.target, &clusters).await;
-    let rules = Rules::of_jobs(&jobs, start.runners, &start.options);
+    let rules = Rules::of_jobs(&jobs, start.runners, &start.options, start.sharing);
     jobs.keep_finished_jobs();
     let mut run = Run::new(jobs, quorum, start.options.stage, signals);
     run.rules = Some(rules.to_json());
+    run.settings = Some(settings);
     run.supervisor = start.supervisor;
     run.reason_after_signal = start.reason_after_signal;
     let options = &start.options.result;
-    let mut ended = start_stages(&mut run, options, &stages, start.wait, &target).await?;
+    let mut ended =
+        start_stages(&mut run, options, &started_by_others, &stages, start.wait, &target).await?;
 
     if let Some(Error::Silent(_) | Error::NotStopped) = &run.outcome.error {
         // The runners stopped reporting (`Silent`), or did not confirm an abort (`NotStopped`). They may still be
@@ -85,26 +108,25 @@ pub async fn start_jobs(mut start: JobStart, mut signals: Signals) -> Result<Run
     }
     // The user may have started only the stages before the main test.
     let has_followed_main_test = start.wait && ended.last.summary.kind == StageKind::Main;
-    if has_followed_main_test || run.outcome.error.is_some() {
-        run.backend.let_jobs_expire().await;
+    if !has_followed_main_test && !ended.was_cut_short {
+        return Ok(ended.show(options));
     }
     if run.outcome.error.is_some() {
         // The error alone decides the verdict, and a pipeline that was cancelled has no time to wait for the pods.
         let end = ended.show(options);
-        end_jobs_if_over(&run, has_followed_main_test).await;
+        run.backend.let_jobs_expire().await;
+        end_jobs(&mut run).await;
         return Ok(end);
     }
-    let findings = end_jobs_if_over(&run, has_followed_main_test).await;
-    ended.last.summary.findings.extend(findings);
-    Ok(ended.show(options))
-}
-
-async fn end_jobs_if_over(run: &Run<Jobs>, has_followed_main_test: bool) -> Vec<Finding> {
-    let mut findings = Vec::new();
-    for member in run.backend.members() {
-        findings.extend(end_job_if_over(run, member, has_followed_main_test).await);
-    }
-    findings
+    end_jobs(&mut run).await;
+    ended
+        .last
+        .summary
+        .findings
+        .extend(findings_of_pods(&run.backend));
+    let end = ended.show(options);
+    run.backend.let_jobs_expire().await;
+    Ok(end)
 }
 
 /// The clusters of these Jobs, each only once.
@@ -122,105 +144,29 @@ async fn observed_clusters(jobs: &Jobs) -> Result<Vec<ObservedCluster>, Error> {
     Ok(by_context.into_values().collect())
 }
 
-/// Ends a Job if the run is over but the Job would continue. Returns a finding if one of its
-/// containers tried to run a second test, which the agent refuses.
-///
-/// - `member`: one of the load test's Jobs, with the connection to its cluster.
-/// - `has_followed_main_test`: whether this program followed the runners to the end of the main test.
-async fn end_job_if_over(
-    run: &Run<Jobs>,
-    member: &Member,
-    has_followed_main_test: bool,
-) -> Option<Finding> {
-    if was_ended_by_deadline(run, &member.watched) {
-        print_error_line("the Job's `activeDeadlineSeconds` ended the test: raise it");
-    }
-    let has_runner_caused_abort = run.outcome.aborted_for.is_some();
-    let has_failed = run.outcome.error.is_some() || has_runner_caused_abort;
-    let is_over = has_failed || has_followed_main_test;
-    if !is_over || ends_by_itself(run, &member.watched) {
-        return None;
-    }
-
-    // `in_any_cluster` unwraps an error that names its cluster.
-    let error = run.outcome.error.as_ref().map(Error::in_any_cluster);
-    // The store is the ConfigMap and the Leases through which tminus and the runners communicate.
-    let cannot_reach_runners = matches!(error, Some(Error::Store(_)));
-    let has_start_time = run.outcome.plan.is_some();
-    if cannot_reach_runners && !has_start_time {
-        // Otherwise, the runners would keep waiting for a start time.
-        end_job_at_once(member).await;
-        return None;
-    }
-    // Unlike `end_job_at_once`, this first gives the pods time to finish by themselves.
-    end_job(member, &reporting_pods(run, member)).await
-}
-
-/// The names of the pods in this Job's cluster whose agent has reported.
-fn reporting_pods(run: &Run<Jobs>, member: &Member) -> BTreeSet<String> {
-    let mut pods = BTreeSet::new();
-    for runner in &run.outcome.runners {
-        if runner.report.is_some()
-            && let Some(pod) = member.pod_of(&runner.name)
-        {
-            pods.insert(pod.to_string());
-        }
-    }
-    pods
-}
-
-/// Whether the test took longer than the `activeDeadlineSeconds` of the Job or its pods allow.
-fn was_ended_by_deadline(run: &Run<Jobs>, watched: &WatchedJob) -> bool {
-    if watched.is_past_deadline() {
-        // Kubernetes ended the pods.
-        return true;
-    }
-    if !job_objects::has_deadline(&watched.job) {
-        return false;
-    }
-    // `tminus run` passes the deadline on to the agents, which then stop k6 themselves.
-    for runner in &run.outcome.runners {
-        if let Status::Ended(end) = &runner.status
-            && end.code == exit::RAN_TOO_LONG
-        {
-            return true;
-        }
-    }
-    false
-}
-
-/// Whether all runners have finished the test, and neither their pods nor their Job have anything else to do.
-fn ends_by_itself(run: &Run<Jobs>, watched: &WatchedJob) -> bool {
-    let Ok((job, pods)) = watched.job_and_pods() else {
-        // The Job was deleted.
-        return true;
-    };
-    if run.outcome.error.is_some() || !job_objects::ends_with_its_load(&job, &pods) {
-        return false;
-    }
-    let replaces_failed_pods = job_objects::replaces_failed_pods(&job);
-    for runner in &run.outcome.runners {
-        let Status::Ended(end) = &runner.status else {
-            return false;
-        };
-        let has_failed = end.meaning() != ExitMeaning::Passed;
-        // Kubernetes can remove a pod, for example by evicting it.
-        let was_removed = runner.removal_reason.is_some();
-        if has_failed && (replaces_failed_pods || was_removed) {
-            // The Job may create another pod for this runner.
-            return false;
-        }
-    }
-    true
-}
-
 /// Connects to the Jobs. If an earlier command has started them, this adds its other Jobs and its options to `start`.
 async fn connect_to_whole_run(start: &mut JobStart) -> Result<Jobs, Error> {
     let mut members = connect(&start.jobs, start).await?;
-    let Some(rules) = stored_rules(&members, start.stages.first()).await? else {
+    for Member { address, watched } in &members {
+        // A Job that an earlier command has accepted can still be followed.
+        if start.is_created_by_others
+            && let Err(mistake) = job_objects::check_for_start(&watched.job, start.sharing.split)
+            && !watched.has_messages().await?
+        {
+            return Err(mistake.in_cluster(address.cluster.name.as_deref()));
+        }
+    }
+    let mut stored = stored_rules(&members, start.stages.first()).await?;
+    if stored.is_none() && !start.stages.is_empty() {
+        stored = stored_rules(&members, None)
+            .await?
+            .map(Rules::for_later_stage);
+    }
+    let Some(rules) = stored else {
         return Jobs::new(members);
     };
     rules.check_clusters(&start.jobs)?;
+    start.sharing.add_stored(rules.sharing);
     // Without `--wait`, there is no verdict.
     if start.wait {
         let all_options = start.options.given.with_stored(&rules.options)?;

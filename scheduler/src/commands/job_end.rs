@@ -1,18 +1,24 @@
 //! Ends a Job whose run is over, so that none of its pods keep waiting for a node, and no new ones are created. Pods
 //! that ran are kept, with their logs.
 
+use std::cell::Cell;
 use std::collections::BTreeSet;
-use std::sync::Arc;
 use std::time::Duration;
 
+use coordinator::Run;
+use futures_util::future::join_all;
 use k8s_openapi::api::core::v1::Pod;
 use kube::ResourceExt;
+use kubernetes::WatchedJob;
 use kubernetes::job_objects::{
-    Remainder, containers_with_second_load, options_to_find, remainder, time_to_end,
+    self, Remainder, containers_with_second_load, failure_after_stages, options_to_find, remainder,
+    time_to_end,
 };
-use kubernetes::jobs::Member;
+use kubernetes::jobs::{Jobs, Member};
+use model::{Error, Outcome, Status};
 use program::terminal::print_error_line;
-use results::Finding;
+use protocol::{ExitMeaning, RunnerName, exit};
+use results::{Finding, RunnerFinding};
 use tokio::time::{Instant, sleep, timeout};
 
 /// If the pods take longer than this to finish, the user gets a message that `tminus` is waiting for them.
@@ -21,31 +27,67 @@ const POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// How long to try to end a Job. The API server may be unreachable.
 pub const ENDED_WITHIN: Duration = Duration::from_secs(25);
 
-/// Waits for the pods to finish, and then ends the Job if it does not end on its own.
-///
-/// - `member`: one of the load test's Jobs, with the connection to its cluster.
-/// - `reporting_pods`: the names of those whose agent has reported.
-///
-/// Returns a finding if a container tried to run a second test, which tminus-agent refuses.
-pub async fn end_job(member: &Member, reporting_pods: &BTreeSet<String>) -> Option<Finding> {
+/// Waits for the pods of all Jobs together, and ends each Job that does not end by itself. A signal ends the wait.
+pub async fn end_jobs(run: &mut Run<Jobs>) {
+    if run
+        .backend
+        .members()
+        .iter()
+        .any(|member| was_ended_by_deadline(&run.outcome, &member.watched))
+    {
+        print_error_line("the Job's `activeDeadlineSeconds` ended the test: raise it");
+    }
+    let has_announced_wait = Cell::new(false);
+    let end_all = async |jobs: &mut Jobs, outcome: &Outcome| {
+        join_all(
+            jobs.members()
+                .iter()
+                .map(|member| end_job(member, outcome, &has_announced_wait)),
+        )
+        .await;
+    };
+    if run.unless_cancelled(end_all).await.is_some() {
+        return;
+    }
+    for member in run.backend.members() {
+        if !ends_by_itself(&run.outcome, &member.watched) {
+            print_error_line(format_args!(
+                "not waiting for the pods. To stop them: {}",
+                command_to_delete(member)
+            ));
+        }
+    }
+}
+
+async fn end_job(member: &Member, outcome: &Outcome, has_announced_wait: &Cell<bool>) {
+    if ends_by_itself(outcome, &member.watched) {
+        return;
+    }
+    let error = outcome.error.as_ref().map(Error::in_any_cluster);
+    let cannot_reach_runners = matches!(error, Some(Error::Store(_)));
+    if cannot_reach_runners && outcome.plan.is_none() {
+        // Otherwise, the runners would keep waiting for a start time.
+        end_job_at_once(member).await;
+        return;
+    }
+    let reporting_pods = &reporting_pods(outcome, member);
     let began = Instant::now();
-    let mut has_announced_wait = false;
     loop {
         let Ok((job, pods)) = member.watched.job_and_pods() else {
             // The Job was deleted.
-            return None;
+            return;
         };
         let waited = began.elapsed();
         let what_is_left = remainder(&job, &pods, reporting_pods, waited);
         match what_is_left {
             // The pods may still finish on their own. `remainder` stops returning this after `time_to_end`.
             Remainder::MayEnd => {
-                if waited > ANNOUNCE_WAIT_AFTER && !has_announced_wait {
+                if waited > ANNOUNCE_WAIT_AFTER && !has_announced_wait.get() {
                     let limit = time_to_end(&job, &pods, reporting_pods).as_secs();
                     print_error_line(format_args!(
                         "waiting at most {limit} s for the pods to finish"
                     ));
-                    has_announced_wait = true;
+                    has_announced_wait.set(true);
                 }
                 sleep(POLL_INTERVAL).await;
                 continue;
@@ -64,12 +106,12 @@ pub async fn end_job(member: &Member, reporting_pods: &BTreeSet<String>) -> Opti
             }
         }
         // The wait is over, whether or not the pods have finished.
-        return second_test(&pods);
+        return;
     }
 }
 
 /// Ends a Job, which deletes all unfinished pods.
-pub async fn end_job_at_once(member: &Member) {
+async fn end_job_at_once(member: &Member) {
     let why = match timeout(ENDED_WITHIN, member.watched.end_job()).await {
         Ok(Ok(())) => return,
         Ok(Err(error)) => error.to_string(),
@@ -83,7 +125,7 @@ pub async fn end_job_at_once(member: &Member) {
 }
 
 /// The command that the user can run to delete the Job, such as `kubectl delete job checkout -n load-test`.
-fn command_to_delete(member: &Member) -> String {
+pub fn command_to_delete(member: &Member) -> String {
     let job = &member.watched.job;
     let name = job.name_any();
     // Such as ` -n load-test --context eu`, with a leading space.
@@ -91,15 +133,79 @@ fn command_to_delete(member: &Member) -> String {
     format!("kubectl delete job {name}{namespace_and_context}")
 }
 
-/// Finds a container that started k6 a second time.
-fn second_test(pods: &[Arc<Pod>]) -> Option<Finding> {
-    for pod in pods {
-        if let Some(container) = containers_with_second_load(pod).first() {
-            return Some(Finding::SecondTest {
-                pod: pod.name_any(),
-                container: container.to_string(),
-            });
+/// What only the pods show after the test: at most one finding for each Job.
+pub fn findings_of_pods(jobs: &Jobs) -> Vec<Finding> {
+    let mut findings = Vec::new();
+    for member in jobs.members() {
+        if let Ok((_job, pods)) = member.watched.job_and_pods() {
+            findings.extend(pods.iter().find_map(|pod| finding_of_pod(pod)));
         }
     }
-    None
+    findings
+}
+
+fn finding_of_pod(pod: &Pod) -> Option<Finding> {
+    if let Some(container) = containers_with_second_load(pod).first() {
+        return Some(Finding::SecondTest { pod: pod.name_any(), container: container.clone() });
+    }
+    let failure = RunnerFinding::CommandFailed(failure_after_stages(pod)?);
+    Some(Finding::Runner(RunnerName::new(pod.name_any()), failure))
+}
+
+/// The names of the pods in this Job's cluster whose agent has reported.
+fn reporting_pods(outcome: &Outcome, member: &Member) -> BTreeSet<String> {
+    let mut pods = BTreeSet::new();
+    for runner in &outcome.runners {
+        if runner.report.is_some()
+            && let Some(pod) = member.pod_of(&runner.name)
+        {
+            pods.insert(pod.to_string());
+        }
+    }
+    pods
+}
+
+/// Whether the test took longer than the `activeDeadlineSeconds` of the Job or its pods allow.
+fn was_ended_by_deadline(outcome: &Outcome, watched: &WatchedJob) -> bool {
+    if watched.is_past_deadline() {
+        // Kubernetes ended the pods.
+        return true;
+    }
+    if !job_objects::has_deadline(&watched.job) {
+        return false;
+    }
+    // `tminus run` passes the deadline on to the agents, which then stop k6 themselves.
+    for runner in &outcome.runners {
+        if let Status::Ended(end) = &runner.status
+            && end.code == exit::RAN_TOO_LONG
+        {
+            return true;
+        }
+    }
+    false
+}
+
+/// Whether all runners have finished the test, and neither their pods nor their Job have anything else to do.
+fn ends_by_itself(outcome: &Outcome, watched: &WatchedJob) -> bool {
+    let Ok((job, pods)) = watched.job_and_pods() else {
+        // The Job was deleted.
+        return true;
+    };
+    if outcome.error.is_some() || !job_objects::ends_with_its_load(&job, &pods) {
+        return false;
+    }
+    let replaces_failed_pods = job_objects::replaces_failed_pods(&job);
+    for runner in &outcome.runners {
+        let Status::Ended(end) = &runner.status else {
+            return false;
+        };
+        let has_failed = end.meaning() != ExitMeaning::Passed;
+        // Kubernetes can remove a pod, for example by evicting it.
+        let was_removed = runner.removal_reason.is_some();
+        if has_failed && (replaces_failed_pods || was_removed) {
+            // The Job may create another pod for this runner.
+            return false;
+        }
+    }
+    true
 }

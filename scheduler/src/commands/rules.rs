@@ -12,7 +12,7 @@ use protocol::clean::clean_text;
 use protocol::{StageName, StoreError};
 use serde::{Deserialize, Serialize};
 
-use crate::cli::{StoredOptions, TestOptions};
+use crate::cli::{SharingOptions, StoredOptions, TestOptions};
 
 /// The largest number of Jobs that stored rules may add to a command.
 const MOST_JOBS: usize = 1000;
@@ -21,6 +21,8 @@ const MOST_JOBS: usize = 1000;
 #[serde(default, rename_all = "camelCase")]
 pub struct Rules {
     pub options: StoredOptions,
+    /// These apply to the later stages too, even if another command starts them.
+    pub sharing: SharingOptions,
     /// How many runners the user asked for, if that is not simply what the Jobs have.
     pub runners: Option<u32>,
     /// A Job has the same name in each cluster.
@@ -32,11 +34,16 @@ pub struct Rules {
 }
 
 impl Rules {
-    pub fn without_jobs(options: &TestOptions) -> Self {
-        Self { options: options.given.to_store(), ..Self::default() }
+    pub fn without_jobs(options: &TestOptions, sharing: SharingOptions) -> Self {
+        Self { options: options.given.to_store(), sharing, ..Self::default() }
     }
 
-    pub fn of_jobs(jobs: &Jobs, runners: Option<usize>, options: &TestOptions) -> Self {
+    pub fn of_jobs(
+        jobs: &Jobs,
+        runners: Option<usize>,
+        options: &TestOptions,
+        sharing: SharingOptions,
+    ) -> Self {
         let members = jobs.members();
         Self {
             runners: runners.and_then(|runners| runners.try_into().ok()),
@@ -50,7 +57,7 @@ impl Rules {
                 .collect(),
             clusters: count_clusters(members.iter().map(|member| &member.address)),
             options_to_find: jobs.options_to_find(),
-            ..Self::without_jobs(options)
+            ..Self::without_jobs(options, sharing)
         }
     }
 
@@ -66,6 +73,11 @@ impl Rules {
     pub async fn of_job(job: &JobAddress) -> Option<Self> {
         let json = kubernetes::stored_rules(job).await.ok()??;
         serde_json::from_str(&json).ok()
+    }
+
+    /// What still applies if another command starts a later stage: the Jobs, and what their runners share.
+    pub fn for_later_stage(self) -> Self {
+        Self { options: StoredOptions::new(), runners: None, ..self }
     }
 
     pub fn are_of_same_run(&self, other: &Self) -> bool {

@@ -19,7 +19,7 @@ use super::before_load::{check_directories, check_target_thresholds};
 use super::find_limit::{SearchOptions, find_limit};
 use super::job::{JobStart, accept_missing_cluster, end_unstarted_jobs, start_jobs};
 use super::stages::{RunEnd, prepare_results};
-use crate::cli::{RunOptions, TestOptions};
+use crate::cli::{RunOptions, SharingOptions, TestOptions};
 use crate::machine::agent_program;
 
 pub async fn run(options: RunOptions) -> Result<ExitReason, Error> {
@@ -320,6 +320,8 @@ impl LoadTest {
             // been left out, and its runners count as missing.
             runners: self.has_several_clusters.then_some(self.runners),
             wait: true,
+            is_created_by_others: false,
+            sharing: SharingOptions::default(),
             options: self.options.test,
             target: self.options.target,
             supervisor,

@@ -62,6 +62,15 @@ impl RunEnd {
 pub struct UnshownRun {
     earlier: Vec<Rc<Summary>>,
     pub last: StageResult,
+    /// Whether something has ended the run early, so that no other stage can start.
+    pub was_cut_short: bool,
+}
+
+/// A stage that another command has started. It counts for the verdict as if this one had.
+pub struct StartedStage {
+    pub stage: Stage,
+    /// Whether that command has followed it to its end, and shown its result.
+    pub was_judged: bool,
 }
 
 impl UnshownRun {
@@ -72,12 +81,13 @@ impl UnshownRun {
 
 /// Starts stages one after another, and stops after the first one that goes wrong. Shows the results of all but the last.
 ///
-/// `wait`: whether to follow the last stage's runners to their end. Those of earlier stages are always followed.
+/// `wait`: whether to follow the main test's runners to their end. Those of earlier stages are always followed.
 ///
 /// `target`: records what the system under test does, for `--observe` and `--prometheus`.
 pub async fn start_stages(
     run: &mut Run<impl Backend>,
     options: &ResultOptions,
+    started_by_others: &[StartedStage],
     stages: &[Stage],
     wait: bool,
     target: &Observation,
@@ -94,38 +104,89 @@ pub async fn start_stages(
         }
     }
 
-    let (last_stage, earlier_stages) = stages.split_last().expect("a run has a stage");
     let mut earlier = Vec::new();
-    for (index, stage) in earlier_stages.iter().enumerate() {
-        // All runners have to finish this stage before the next one can start.
-        let start = StageStart { stage, wait_for: WaitFor::AllEnded, earlier: &[] };
-        let summary = Rc::new(run_stage(run, options, &start, target).await?.show(options));
-        earlier.push(summary.clone());
-        if !can_go_on(run, &summary).await {
-            for stage in &earlier_stages[index + 1..] {
-                let skipped = not_started(run, stage, &earlier);
-                if !run.is_trial() {
-                    write_files(&skipped.summary, options).print();
-                }
-            }
-            let last = not_started(run, last_stage, &earlier);
-            return Ok(UnshownRun { earlier, last });
+    let mut goes_on = true;
+    // `--at` is for the first stage that this command starts.
+    let fixed_start = run.options.at.take();
+    for StartedStage { stage, was_judged } in started_by_others {
+        if *was_judged {
+            let summary = judge_again(run, options, stage).await;
+            // The other command has decided whether the run goes on after a failure.
+            goes_on = !(summary.verdict().has_failed() && run.is_aborted());
+            earlier.push(Rc::new(summary));
+        } else {
+            goes_on = run_earlier_stage(run, options, stage, target, &mut earlier).await?;
         }
     }
+    run.options.at = fixed_start;
 
-    let wait_for = if wait { WaitFor::AllEnded } else { WaitFor::AllStarted };
+    let (last_stage, earlier_stages) = stages.split_last().expect("a run has a stage");
+    for stage in earlier_stages {
+        if goes_on {
+            goes_on = run_earlier_stage(run, options, stage, target, &mut earlier).await?;
+        } else if !run.is_trial() {
+            write_files(&not_started(run, stage, &earlier).summary, options).print();
+        }
+    }
+    if !goes_on {
+        let last = not_started(run, last_stage, &earlier);
+        return Ok(UnshownRun { earlier, last, was_cut_short: true });
+    }
+
+    let is_main_test = last_stage.kind == StageKind::Main;
+    let wait_for = if wait || !is_main_test {
+        WaitFor::AllEnded
+    } else {
+        WaitFor::AllStarted
+    };
     let start = StageStart { stage: last_stage, wait_for, earlier: &earlier };
     let last = run_stage(run, options, &start, target).await?;
-    Ok(UnshownRun { earlier, last })
+    let was_cut_short = if is_main_test {
+        were_runners_stopped(&run.outcome)
+    } else {
+        !can_go_on(run, &last.summary).await
+    };
+    Ok(UnshownRun { earlier, last, was_cut_short })
+}
+
+/// Follows a stage to its end, shows its result, and adds that to `earlier`. Returns whether the next one can start.
+async fn run_earlier_stage(
+    run: &mut Run<impl Backend>,
+    options: &ResultOptions,
+    stage: &Stage,
+    target: &Observation,
+    earlier: &mut Vec<Rc<Summary>>,
+) -> Result<bool, Error> {
+    let start = StageStart { stage, wait_for: WaitFor::AllEnded, earlier: &[] };
+    let summary = Rc::new(run_stage(run, options, &start, target).await?.show(options));
+    earlier.push(summary.clone());
+    Ok(can_go_on(run, &summary).await)
+}
+
+/// Evaluates the stored reports of a stage that is over, without showing or writing its result.
+async fn judge_again(
+    run: &mut Run<impl Backend>,
+    options: &ResultOptions,
+    stage: &Stage,
+) -> Summary {
+    let start = StageStart { stage, wait_for: WaitFor::AllEnded, earlier: &[] };
+    run.start_and_follow(stage, start.wait_for, Box::new(|_outcome, _activity| {}))
+        .await;
+    // It is part of the current run, and not left over from an earlier one.
+    run.outcome.is_old = false;
+    judge_stage(run, options, &start, &Observation::default(), &History::default()).await
+}
+
+fn were_runners_stopped(outcome: &Outcome) -> bool {
+    outcome.error.is_some() || outcome.aborted_for.is_some()
 }
 
 /// Whether the next stage can start after this one. If not, the runners learn that here, unless they know it.
 async fn can_go_on(run: &Run<impl Backend>, summary: &Summary) -> bool {
-    let were_runners_stopped = run.outcome.error.is_some() || run.outcome.aborted_for.is_some();
     let has_failed = summary.verdict() == Verdict::Failed(ExitReason::ThresholdFailed)
         || run.have_too_many_failed();
     let is_failure_accepted = run.options.on_failure == Some(Others::Continue);
-    if were_runners_stopped {
+    if were_runners_stopped(&run.outcome) {
         return false;
     }
     if !has_failed || is_failure_accepted {
@@ -166,7 +227,8 @@ async fn run_stage(
     if let Some(error) = &run.outcome.error {
         abort_waiting_runners(run, error).await;
     }
-    if let Some((runner, end)) = run.backend.end_agents(&run.outcome).await
+    let is_cancelled = run.is_cancelled();
+    if let Some((runner, end)) = run.backend.end_agents(&run.outcome, is_cancelled).await
         && !summary.verdict().has_failed()
     {
         let finding = RunnerFinding::CommandFailed(end);

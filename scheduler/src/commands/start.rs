@@ -1,8 +1,6 @@
 //! `start`: waits for runners that this program did not create, and starts them.
 
-use std::env;
-
-use coordinator::{Others, Quorum, Run};
+use coordinator::{Quorum, Run};
 use kubernetes::observe::Observation;
 use model::{Error, Stage, check};
 use nix::unistd::gethostname;
@@ -15,20 +13,16 @@ use super::before_load::check_directories;
 use super::job::{JobStart, end_unstarted_jobs, start_jobs};
 use super::rules::Rules;
 use super::stages::{prepare_results, start_stages};
+use super::without_wait::check_without_wait;
 use crate::cli::StartOptions;
 use crate::machine::Machine;
 
 pub async fn start(options: StartOptions) -> Result<ExitReason, Error> {
     check_directories(&options.test.result)?;
     prepare_results(&options.test.result, &options.stages)?;
-    // Without `--wait`, tminus exits after the start, and would not see a runner fail.
-    let aborts_others = options.test.stage.on_lost == Others::Abort
-        || options.test.stage.on_failure == Some(Others::Abort);
-    if aborts_others {
-        check(options.wait, "--on-lost and --on-failure need --wait")?;
-    }
-    if !options.wait {
-        warn_of_missing_result(&options);
+    // With `--stage`, only the Job shows whether this command starts the main test.
+    if !options.wait && (options.stages.is_empty() || options.backend.directory().is_some()) {
+        check_without_wait(&options.test, &options.target)?;
     }
     let is_in_cluster = options.backend.directory().is_none();
     if options.target.is_wanted() {
@@ -53,20 +47,25 @@ pub async fn start(options: StartOptions) -> Result<ExitReason, Error> {
             stages.push(StageName::main());
         }
         let mut test = options.test;
-        if options.wait
-            && let Some(rules) = Rules::read(&machine.messages, &stages[0]).await?
-        {
-            test = test.given.with_stored(&rules.options)?.test;
+        let mut sharing = options.sharing;
+        if let Some(rules) = Rules::read(&machine.messages, &stages[0]).await? {
+            sharing.add_stored(rules.sharing);
+            if options.wait {
+                test = test.given.with_stored(&rules.options)?.test;
+            }
         }
-        let rules = Rules::without_jobs(&test);
+        let rules = Rules::without_jobs(&test, sharing);
+        let settings = test.settings_to_hand_over(sharing, runners);
         let quorum = Quorum::new(&test.stage, runners)?;
         let mut run = Run::new(machine, quorum, test.stage, signals);
         run.rules = Some(rules.to_json());
+        run.settings = Some(settings);
         run.reason_after_signal = reason_after_signal();
         let no_target = Observation::default();
         // There is no Job that lists the runners' stages, so assume that they have none besides these.
         let stages = Stage::named(&stages);
-        let end = start_stages(&mut run, &test.result, &stages, options.wait, &no_target).await?;
+        let end =
+            start_stages(&mut run, &test.result, &[], &stages, options.wait, &no_target).await?;
         return Ok(end.show(&test.result).verdict().reason());
     }
 
@@ -76,6 +75,8 @@ pub async fn start(options: StartOptions) -> Result<ExitReason, Error> {
         stages: options.stages,
         runners,
         wait: options.wait,
+        is_created_by_others: true,
+        sharing: options.sharing,
         options: options.test,
         target: options.target,
         // Only the trials of `--find-limit` have a supervisor.
@@ -96,25 +97,4 @@ fn reason_after_signal() -> String {
         Ok(host) => format!("`tminus start` was stopped on {}", host.display()),
         Err(_) => "`tminus start` was stopped".to_owned(),
     }
-}
-
-/// Warns about options that have no effect without `--wait`. This is not an error, because older versions accepted it.
-fn warn_of_missing_result(options: &StartOptions) {
-    let consequence = if !options.test.result.baselines.is_empty() {
-        "nothing is compared with --baseline"
-    } else if options.test.result.results.is_some() {
-        "the files in --results contain no metrics"
-    } else if options.target.is_wanted() {
-        "the target is not observed during the main test"
-    } else {
-        return;
-    };
-    let mut this_command = Vec::new();
-    for word in env::args_os() {
-        this_command.push(word.to_string_lossy().into_owned());
-    }
-    print_error_line(format_args!(
-        "warning: without --wait, {consequence}. To get the result, now or later:\n  {} --wait",
-        this_command.join(" ")
-    ));
 }

@@ -1,11 +1,13 @@
 //! `status`: prints the current status of the runners in each test stage (a warm-up, or the main test). With
 //! `--watch`, it follows them. It never changes anything.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use coordinator::{Backend, Onlooker, Snapshot, WatchEnd, progress};
+use futures_util::future::try_join_all;
 use kubernetes::jobs::{Jobs, Member};
-use kubernetes::{WatchedJob, job_objects};
+use kubernetes::{JobAddress, WatchedJob, job_objects};
 use model::{Error, Stage};
 use program::{Signals, terminal};
 use protocol::StageName;
@@ -32,23 +34,46 @@ pub async fn status(options: &StatusOptions) -> Result<ExitReason, Error> {
             let wanted_runners = None;
             watch(machine, wanted_runners, &Stage::named(names)).await?;
         } else {
-            show(machine, names).await?;
+            terminal::print_text(&status_lines(machine, names, "").await?);
         }
+    } else if options.watch {
+        let jobs = open_jobs(backend.jobs()?).await?;
+        let chosen_stages = choose_stages(stages, jobs.stages()?)?;
+        let members = jobs.members().iter();
+        let pods = members
+            .map(|member| job_objects::pods_at_once(&member.watched.job))
+            .sum();
+        watch(jobs, Some(pods), &chosen_stages).await?;
     } else {
-        let jobs = open_jobs(backend).await?;
-        if options.watch {
-            let chosen_stages = choose_stages(stages, jobs.stages()?)?;
-            let members = jobs.members().iter();
-            let pods = members
-                .map(|member| job_objects::pods_at_once(&member.watched.job))
-                .sum();
-            watch(jobs, Some(pods), &chosen_stages).await?;
-        } else {
-            let all_stages = Vec::from_iter(jobs.stages()?.into_iter().map(|stage| stage.name));
-            show(jobs, if stages.is_empty() { &all_stages } else { stages }).await?;
-        }
+        show_each_job(backend, stages).await?;
     }
     Ok(ExitReason::Passed)
+}
+
+/// Each Job gets its own lines, because one may be over while another runs or is aborted.
+async fn show_each_job(backend: &BackendOptions, stages: &[StageName]) -> Result<(), Error> {
+    // A Job has the same name in each cluster.
+    let mut by_name: BTreeMap<String, Vec<JobAddress>> = BTreeMap::new();
+    for address in backend.jobs()? {
+        by_name
+            .entry(address.name.clone())
+            .or_default()
+            .push(address);
+    }
+    let are_several = by_name.len() > 1;
+    let lines_of_job = async |(name, addresses)| {
+        let jobs = open_jobs(addresses).await?;
+        let chosen_stages = choose_stages(stages, jobs.stages()?)?;
+        let names = Vec::from_iter(chosen_stages.into_iter().map(|stage| stage.name));
+        let suffix = if are_several { format!(" of {name}") } else { String::new() };
+        status_lines(jobs, &names, &suffix).await
+    };
+    terminal::print_text(
+        &try_join_all(by_name.into_iter().map(lines_of_job))
+            .await?
+            .concat(),
+    );
+    Ok(())
 }
 
 /// Shows each stage while it runs, and then prints its line. Returns after the last one, or after a signal.
@@ -68,10 +93,9 @@ async fn watch(
     Ok(())
 }
 
-/// Connects to all Jobs of the run: one for each script in each cluster.
-async fn open_jobs(backend: &BackendOptions) -> Result<Jobs, Error> {
+async fn open_jobs(addresses: Vec<JobAddress>) -> Result<Jobs, Error> {
     let mut members = Vec::new();
-    for address in backend.jobs()? {
+    for address in addresses {
         let cluster_name = address.cluster.name.as_deref();
         let watched = WatchedJob::open(&address)
             .await
@@ -81,8 +105,13 @@ async fn open_jobs(backend: &BackendOptions) -> Result<Jobs, Error> {
     Jobs::new(members)
 }
 
-/// Prints one line for each stage.
-async fn show(mut backend: impl Backend, stages: &[StageName]) -> Result<(), Error> {
+/// One line for each stage. `suffix` follows the stage's name.
+async fn status_lines(
+    mut backend: impl Backend,
+    stages: &[StageName],
+    suffix: &str,
+) -> Result<String, Error> {
+    let mut lines = String::new();
     for stage in stages {
         let mut snapshot = complete_snapshot(&mut backend, stage).await?;
         for runner in &mut snapshot.runners {
@@ -91,10 +120,14 @@ async fn show(mut backend: impl Backend, stages: &[StageName]) -> Result<(), Err
             let lost_if_reported_before = None;
             runner.update_status(lost_if_reported_before);
         }
-        let line = progress::status_of_stage(stage, &snapshot.published, &snapshot.runners);
-        terminal::print_text(&format!("{line}\n"));
+        lines += &progress::status_of_stage(
+            &format!("{stage}{suffix}"),
+            &snapshot.published,
+            &snapshot.runners,
+        );
+        lines.push('\n');
     }
-    Ok(())
+    Ok(lines)
 }
 
 /// Returns the current state of a stage: its runners, and the messages that were published for them.

@@ -1,12 +1,13 @@
 //! Load tests in the pods of a real Kubernetes: `make test-cluster`.
 //!
 //! `tests/cluster-suites.sh` says which modules run side by side. `api_server_away` stops the API server, `alone` needs
-//! the CPUs, `cut_off` adds nodes, and `two_clusters` needs a second cluster. `arm64` and `target` are part of
+//! the CPUs, `cut_off` adds nodes, and `two_clusters` needs a second cluster. `arm64` and `observed` are part of
 //! `make nightly`.
 
 mod alone;
 mod api_server_away;
 mod arm64;
+mod baked_image;
 mod cut_off;
 mod lesson;
 #[path = "../both/lesson_page.rs"]

@@ -15,7 +15,7 @@ const NAMESPACE: &str = "load-test";
 const NIGHTLY: &str = "load-test-nightly";
 
 /// The lines with a `$ ` in front, and what follows them until the end of the block.
-fn console_lines(page: &str) -> String {
+pub fn console_lines(page: &str) -> String {
     let mut lines = String::new();
     let mut is_console = false;
     for line in page.lines() {
@@ -30,7 +30,7 @@ fn console_lines(page: &str) -> String {
 }
 
 /// The commands of the steps: `sh '…'` in Jenkins, `run: …` at GitHub, and items of lists at GitLab.
-fn steps(page: &str) -> Vec<String> {
+pub fn steps(page: &str) -> Vec<String> {
     let mut steps = Vec::new();
     let mut is_recipe = false;
     for line in page.lines() {
@@ -58,7 +58,7 @@ fn steps(page: &str) -> Vec<String> {
 }
 
 /// Runs lines in a shell, as a pipeline does.
-fn run(lines: &str, directory: &Path, variables: &[(&str, &str)]) {
+pub fn run(lines: &str, directory: &Path, variables: &[(&str, &str)]) {
     let scheduler = program("tminus");
     let programs = scheduler.parent().expect("it is in a directory").display();
     let search_path = std::env::var("PATH").expect("it is set");

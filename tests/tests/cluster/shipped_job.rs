@@ -186,7 +186,7 @@ fn a_job_that_cannot_start_ends_the_wait_with_the_cause() {
             "serviceAccountName: tminus-agent",
             "serviceAccountName: default",
             69,
-            "forbidden",
+            "serviceAccountName: tminus-agent",
         ),
     ];
     // Starting all their pods at once would stall the node for the other tests too.
@@ -288,7 +288,7 @@ fn a_container_that_is_started_again_makes_no_second_load() {
         .with("restartPolicy: Never", "restartPolicy: OnFailure")
         .with("backoffLimitPerIndex: 0", "backoffLimit: 6")
         .with("podFailurePolicy:", "# ")
-        .with("rules: [{action: Ignore, onPodConditions: [{type: DisruptionTarget}]}]", "");
+        .with("rules: [{action: Ignore, onPodConditions: [{type: DisruptionTarget, status: 'True'}]}]", "");
     job.create();
     let mut scheduler = job.scheduler(&["start", "--wait", "--stage", "warmup"]);
     job.wait_for(6, "warmup", "running");

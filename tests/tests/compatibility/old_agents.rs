@@ -5,7 +5,7 @@ use std::io::{self, Write};
 use tminus_tests::run::summary;
 use tminus_tests::{Local, Process, Run, script, until};
 
-use crate::Version::{self, V0_2, V0_3, V0_4, V0_6, V0_7};
+use crate::Version::{self, V0_2, V0_3, V0_4, V0_6, V0_7, V0_9};
 use crate::{tested_releases, words};
 
 /// The tested releases that `is_old` accepts.
@@ -71,12 +71,9 @@ fn only_an_agent_of_0_7_lets_a_rate_spread_a_spike_and_is_named() {
 fn an_added_threshold_is_evaluated_if_the_agent_measures_its_metric() {
     for version in releases(|version| version < V0_4) {
         // Each of the two runners makes 3 requests.
-        for (threshold, expected) in [
-            ("http_reqs: count<6", "count of http_reqs is 6, not <6"),
-            (
-                "http_reqs{name:shop}: count>5",
-                "was not evaluated: the metric was not measured",
-            ),
+        for (threshold, code, expected) in [
+            ("http_reqs: count<6", 99, "count of http_reqs is 6, not <6"),
+            ("http_reqs{name:shop}: count>5", 64, "cannot hand over TMINUS_THRESHOLD"),
         ] {
             let run = Run { agent: version.program("tminus-agent"), ..Run::default() };
             let mut scheduler = run.start(
@@ -84,8 +81,27 @@ fn an_added_threshold_is_evaluated_if_the_agent_measures_its_metric() {
             );
             let _agents =
                 ["a", "b"].map(|name| run.agent_with(&script("three-requests.js"), name, &[]));
-            let output = scheduler.ends_with(99);
+            let output = scheduler.ends_with(code);
             assert!(output.contains(expected), "{version:?}, {threshold}: {output}");
+        }
+    }
+}
+
+#[test]
+fn settings_that_an_agent_cannot_take_are_refused_before_the_load() {
+    for version in releases(|version| version <= V0_9) {
+        for (option, says) in [
+            ("--split", "TMINUS_SPLIT"),
+            ("--setup once", "TMINUS_SETUP"),
+            ("--threshold http_reqs{name:row}:count>0", "TMINUS_THRESHOLD"),
+        ] {
+            let run = Run { agent: version.program("tminus-agent"), ..Run::default() };
+            let mut scheduler = run.start(&words(&format!("--runners 1 --wait {option}")));
+            let mut agent = run.agent_with(&script("rows.js"), "a", &[]);
+            let output = scheduler.ends_with(64);
+            assert!(output.contains(says), "{version:?}: {output}");
+            agent.ends_with(76);
+            assert!(run.target.rows("main").is_empty(), "{version:?}: {output}");
         }
     }
 }

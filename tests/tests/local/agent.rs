@@ -21,7 +21,6 @@ fn it_takes_the_place_of_k6() {
         (&[k6, "version"][..], 0, " v"),
         (&[k6, "inspect", load], 0, "duration"),
         (&[k6, "archive", "--archive-out=/dev/null", load], 0, ""),
-        (&[k6, "run", load], 64, "TMINUS_RUN"),
         (&["docker", "run", "grafana/k6", "run", "-"], 64, "install k6 on this machine"),
         (&["nobody-has-this", "run", load], 127, "nobody-has-this"),
         (&["nobody-has-this", "version"], 127, "nobody-has-this"),
@@ -161,6 +160,7 @@ fn what_k6_has_started_ends_with_a_killed_agent() {
             .arg(script("load.js"))
             .env("TARGET", &run.target.url),
     );
+    let _scheduler = run.start(&["--runners", "2"]);
     run.wait_for("a", "ready");
     // It writes its samples to a pipe there.
     let directory = run.directory.path().display().to_string();

@@ -6,9 +6,10 @@ use std::os::unix::fs::symlink;
 use std::path::Path;
 use std::process::{Command, Output, Stdio};
 
+use nix::sys::signal::Signal;
 use serde_json::Value;
 use tempfile::TempDir;
-use tminus_tests::{k6, program, script};
+use tminus_tests::{Local, k6, program, script, until};
 
 /// Runs `k6 run` with `report.js`. `runners`: 0 for plain k6.
 fn run(directory: &Path, runners: usize, variables: &[(&str, &str)]) -> Output {
@@ -154,4 +155,25 @@ fn an_exception_in_handle_summary_costs_only_the_scripts_own_report() {
     let output = run(directory.path(), 2, &[("FAILS_FOR", "runner-1")]);
     let stdout = String::from_utf8_lossy(&output.stdout);
     assert!(stdout.starts_with("12 iterations of all\n"), "{stdout}");
+}
+
+#[test]
+fn a_signal_ends_the_wait_for_it_and_keeps_the_result() {
+    let local = Local::default();
+    let target = &local.target;
+    let code = format!(
+        "import http from 'k6/http'; import {{ sleep }} from 'k6'; export default () => {{}};
+        export function handleSummary(data) {{
+            if (data.metrics.iterations.values.count > 1) {{ http.get('{0}/began'); sleep(100); http.get('{0}/ended'); }}
+            return {{}};
+        }}",
+        target.url
+    );
+    fs::write(local.directory.path().join("slow.js"), code).expect("there is room");
+    let mut tminus = local.start(&[], "slow.js --runners 2 --late-tolerance 1m");
+    until("handleSummary()", || target.requests("/began").pop());
+    tminus.signal(Signal::SIGTERM);
+    let output = tminus.ends_with(0);
+    assert!(target.requests("/ended").is_empty(), "{output}");
+    assert!(local.directory.path().join("out/summary.json").exists(), "{output}");
 }

@@ -66,9 +66,6 @@ fn the_turns_are_those_of_the_runners_that_came() {
     let run = Run::default();
     let mut agents =
         ["a", "b", "c"].map(|name| run.agent_with(&script("arrivals.js"), name, &["DURATION=4s"]));
-    for name in ["a", "b", "c"] {
-        run.wait_for(name, "ready");
-    }
     let options = [
         "--runners",
         "12",

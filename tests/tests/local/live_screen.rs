@@ -12,6 +12,7 @@ impl<'a> Terminal<'a> {
     fn start(local: &'a Local, program: &Command) -> Self {
         let terminal = Self(local);
         let mut tmux = terminal.tmux("new-session -d -x 80 -y 24");
+        tmux.env_remove("CI");
         for (name, value) in program.get_envs() {
             tmux.envs(value.map(|value| (name, value)));
         }
@@ -98,4 +99,20 @@ fn the_block_follows_a_resize_and_leaves_only_the_news_and_the_result() {
     let coloured = terminal.ask("capture-pane -p -e");
     let verdict = coloured.lines().rfind(|line| line.contains("aborted"));
     assert!(verdict.is_some_and(|line| line.contains("\x1b[31m")), "{coloured:?}");
+}
+
+#[test]
+fn a_build_server_and_a_quiet_k6_get_no_block() {
+    for options in ["--runners 2 CI=true", "--runners 2 -- --quiet"] {
+        let local = Local::default();
+        let terminal = Terminal::start(
+            &local,
+            &local.command(&[&script("refused-until-stopped.js")], options),
+        );
+        // The block would have been there before the first news.
+        let screen = terminal.shows(&["✗ GET /refused/pay: status"]);
+        assert!(!screen.contains("SO FAR") && !screen.contains("Report: "), "{screen}");
+        terminal.ask("send-keys C-c");
+        terminal.shows(&["ended with 76"]);
+    }
 }

@@ -18,6 +18,7 @@ mod handle_summary;
 mod healthy_scripts;
 mod history;
 mod home_directory;
+mod in_an_image;
 mod interleaving;
 mod journeys;
 mod killed_runner;

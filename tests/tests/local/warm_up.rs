@@ -124,9 +124,12 @@ fn the_cut_turns_no_failure_into_a_pass() {
 fn a_cut_that_a_runner_would_not_make_is_refused_before_the_start() {
     let run = Run::default();
     let mut scheduler = run.start(&["--runners", "1", "--wait", "--skip-first", "1s"]);
-    let _agent = run.agent("a", &[]);
+    let _agent = run.agent("a", &["TMINUS_SKIP_FIRST=500ms"]);
     let output = scheduler.ends_with(64);
-    assert!(output.contains("TMINUS_SKIP_FIRST=1s"), "{output}");
+    assert!(
+        output.contains("TMINUS_SKIP_FIRST is 500ms, but this test needs 1s"),
+        "{output}"
+    );
     assert!(!output.contains("starts at"), "{output}");
 }
 

@@ -71,7 +71,7 @@ pub struct Script {
     /// The numbers that this code counts over all runners.
     numbers_over_runners: Vec<RepeatedNumber>,
     /// Whether that code reads `TMINUS_INDEX`.
-    uses_runner_index: bool,
+    pub uses_runner_index: bool,
     /// The script with its files and options, as `k6 archive` packed them. None if that failed, or if there is no disk
     /// space for the archive.
     pub archive: Option<Archive>,

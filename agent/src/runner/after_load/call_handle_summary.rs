@@ -50,7 +50,7 @@ impl Runner<'_> {
 
     /// Whether the user wants a summary, and no other script has one.
     pub fn has_one_summary(&self) -> bool {
-        self.options.script.is_none() && !self.is_summary_off()
+        self.options.settings.script.is_none() && !self.is_summary_off()
     }
 
     fn is_summary_off(&self) -> bool {

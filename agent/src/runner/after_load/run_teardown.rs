@@ -10,10 +10,10 @@ use std::time::Duration;
 use futures_util::FutureExt;
 use futures_util::future::{BoxFuture, Shared};
 use protocol::Published;
+use protocol::Setup;
 use tokio::time::{Instant, sleep, timeout};
 use tracing::warn;
 
-use crate::agent_options::Setup;
 use crate::end::decision::TeardownEnd;
 use crate::k6::Api;
 use crate::k6::api::FunctionError;

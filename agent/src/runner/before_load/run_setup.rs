@@ -5,11 +5,10 @@
 use std::time::Duration;
 
 use protocol::store::{DataKey, DataOf};
-use protocol::{Published, RunnerName, SharedSetup, StoreError};
+use protocol::{Published, RunnerName, Setup, SharedSetup, StoreError};
 use tokio::time::{Instant, timeout};
 use tracing::{info, warn};
 
-use crate::agent_options::Setup;
 use crate::end::EndReason;
 use crate::k6::api::FunctionError;
 use crate::runner::Runner;

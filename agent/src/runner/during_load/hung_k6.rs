@@ -5,9 +5,9 @@ use std::future::pending;
 use std::time::Duration;
 
 use protocol::OVERLOADED_FROM_LAG;
+use protocol::Setup;
 use tokio::time::sleep;
 
-use crate::agent_options::Setup;
 use crate::end::EndReason;
 use crate::runner::Runner;
 

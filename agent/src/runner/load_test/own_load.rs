@@ -111,7 +111,7 @@ impl LoadTest {
 
     /// The beat of the arrival rates that must be interleaved with those of other runners.
     pub fn arrivals(&self, options: &RunOptions) -> Arrivals {
-        if options.split {
+        if options.settings.split {
             // k6 interleaves its execution segments itself.
             return Arrivals::default();
         }

@@ -56,7 +56,7 @@ impl LoadTest {
                 threshold.selection.metric == name && !is_from_command_line(threshold, options)
             };
             let may_be_of_other_script =
-                options.script.is_some() && !self.thresholds.iter().any(is_in_script);
+                options.settings.script.is_some() && !self.thresholds.iter().any(is_in_script);
             if !may_be_of_other_script {
                 return Err(EndReason::UnknownMetric(name));
             }
@@ -71,7 +71,7 @@ impl LoadTest {
     pub(super) fn check_thresholds(&self, options: &RunOptions) -> Result<(), EndReason> {
         for ScriptThreshold { selection, expression, .. } in &self.thresholds {
             // With several scripts, a `--threshold` may be meant for another one's metric of the same name.
-            let has_one_script = options.script.is_none();
+            let has_one_script = options.settings.script.is_none();
             let kind = self.known_metrics.kind(&selection.metric);
             if let Some(condition) = Condition::parse(expression)
                 && let Some(mistake) = condition.mistake(kind.filter(|_| has_one_script))

@@ -1,7 +1,9 @@
 //! Decides whether k6 or the agent runs setup() and teardown().
 
+use protocol::Setup;
+
 use super::LoadTest;
-use crate::agent_options::{RunOptions, Setup};
+use crate::agent_options::RunOptions;
 use crate::k6::script::script_facts::Script;
 
 impl LoadTest {
@@ -70,10 +72,11 @@ pub(super) fn when_setup_runs(options: &RunOptions, script: &Script) -> Setup {
         // There are no other runners to share setup() with, or to start with.
         return Setup::K6;
     }
+    let wanted = options.settings.setup.unwrap_or_default();
     // There is nothing to run early if the script has no setup(), or the user disabled it. The agent runs setup() early
     // through k6's API, which would ignore `--no-setup`.
-    if options.setup == Setup::Early && !script.wants_setup() {
+    if wanted == Setup::Early && !script.wants_setup() {
         return Setup::K6;
     }
-    options.setup
+    wanted
 }

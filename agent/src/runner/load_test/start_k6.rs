@@ -1,7 +1,7 @@
 //! Starts k6 for the test, with a pipe for its samples.
 
-use std::io;
 use std::net::{SocketAddr, ToSocketAddrs};
+use std::{env, io};
 
 use super::LoadTest;
 use crate::agent_options::RunOptions;
@@ -14,6 +14,9 @@ use crate::k6::script::script_facts::with_variables;
 use crate::k6::script::script_thresholds::selections;
 use crate::k6::{self, Api, Process, Start, go_runtime};
 use crate::metrics::{JudgedPart, Metrics};
+
+/// Makes k6 end its series in Prometheus, which would otherwise show their last values for five more minutes.
+const STALE_MARKERS: &str = "K6_PROMETHEUS_RW_STALE_MARKERS";
 
 impl LoadTest {
     /// How many VUs this runner's k6 can have. None if that is unknown.
@@ -64,8 +67,11 @@ impl LoadTest {
             options: &self.script.options,
             runner: &options.runner,
             is_alone: options.is_only_runner(),
-            script: options.script.as_deref(),
-            is_warm_up: options.settings.is_warm_up,
+            script: options.settings.script.as_deref(),
+            earlier_stage: options
+                .settings
+                .precedes_main_test()
+                .then_some(&options.stage),
             part: OwnSegment::of_runner(options),
             setup: self.setup,
             runs_teardown: self.agent_runs_teardown(),
@@ -102,6 +108,9 @@ impl LoadTest {
         let mut variables = Vec::new();
         for (name, value) in self.variables.iter().cloned().chain(runtime_variables) {
             variables.push((name.to_owned(), value));
+        }
+        if options.settings.precedes_main_test() && env::var_os(STALE_MARKERS).is_none() {
+            variables.push((STALE_MARKERS.to_owned(), "true".to_owned()));
         }
         if let Some(name) = &self.name_in_files {
             variables.extend(variables_with_name(name));

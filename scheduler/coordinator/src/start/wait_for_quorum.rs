@@ -3,13 +3,15 @@
 use std::collections::HashSet;
 use std::time::Duration;
 
-use model::{Error, Runner, StageKind, Status, Stuck};
+use model::{Error, Runner, StageKind, Status, Stuck, Waiting};
 use program::warn_once;
 use protocol::{Message, Plan, Published, RENEW_EVERY};
 use tokio::time::sleep;
 use tracing::info;
 
-use crate::early_warnings::{memory_notes, repeated_numbers, settings_check, split_warnings};
+use crate::early_warnings::{
+    memory_notes, repeated_numbers, settings_check, split_warnings, unheard_settings,
+};
 use crate::start::interleave;
 use crate::start::quorum::{QuorumDecision, count_awaiting_setup, count_ready};
 use crate::{
@@ -20,6 +22,8 @@ use crate::{
 const SHOW_PROGRESS_AFTER: Duration = Duration::from_secs(1);
 /// After this time, the progress line also shows how much longer the wait can take.
 const SHOW_TIME_LEFT_AFTER: Duration = Duration::from_secs(10);
+/// An agent cannot report before a scheduler is there, however long its pod has been running.
+const FIRST_REPORT_WITHIN: Duration = Duration::from_secs(10);
 /// How often the progress line is printed if the output is a log. On a terminal, it is redrawn in place.
 const LOG_EVERY: Duration = Duration::from_secs(10);
 
@@ -89,14 +93,16 @@ impl<P: Backend> Run<P> {
             let is_waiting_for_runners = !self.is_queued && !gathering.is_setup_held_back;
             gathering.waited = gathering.waiting_timer.update(is_waiting_for_runners);
             let queued_for = gathering.queue_timer.update(self.is_queued);
+            if gathering.waited < FIRST_REPORT_WITHIN {
+                excuse_missing_reports(&mut self.outcome.runners);
+            }
             if gathering.waited > SHOW_PROGRESS_AFTER || self.is_queued {
                 self.show_waiting_progress(&mut gathering, queued_for);
             }
-            if let Some(skipped) = self.skip_first {
-                settings_check::check_cut(&self.outcome.runners, self.outcome.kind, skipped)?;
-            }
             let has_enough_runners = self.decide_on_start(&mut gathering)?;
+            let warnings_of_settings = self.check_settings()?;
             if has_enough_runners {
+                warnings_of_settings.into_iter().for_each(warn_once);
                 if self.needs_planned_iterations {
                     settings_check::check_planned_iterations(
                         &self.outcome.runners,
@@ -140,6 +146,24 @@ impl<P: Backend> Run<P> {
         }
     }
 
+    /// Fails if a runner would not apply the settings. Returns warnings if one may not.
+    fn check_settings(&self) -> Result<Vec<String>, Error> {
+        let outcome = &self.outcome;
+        let mut warnings = Vec::new();
+        if let Some(settings) = &self.settings {
+            if let Some(handed) = self.published.settings.clone() {
+                unheard_settings::check_earlier_settings(outcome.kind.settings(settings), handed)?;
+            }
+            let settings_of =
+                |runner: &Runner| self.backend.settings_of(&runner.name, outcome, settings);
+            warnings = unheard_settings::check_old_agents(&outcome.runners, settings_of)?;
+        }
+        if let Some(skipped) = self.skip_first {
+            settings_check::check_cut(&outcome.runners, outcome.kind, skipped)?;
+        }
+        Ok(warnings)
+    }
+
     /// Shows how many runners are ready, and what the others are waiting for.
     fn show_waiting_progress(&mut self, gathering: &mut Gathering, queued_for: Duration) {
         let runners = &self.outcome.runners;
@@ -150,7 +174,7 @@ impl<P: Backend> Run<P> {
         // The result then says why.
         let gives_up_soon = verdict == QuorumDecision::Impossible
             && self.give_up_ended_after() <= GIVE_UP_ENDED_AFTER;
-        if gives_up_soon && !self.outcome.is_in_cluster {
+        if gives_up_soon {
             return;
         }
         let may_become_ready = verdict == QuorumDecision::Wait;
@@ -202,11 +226,17 @@ impl<P: Backend> Run<P> {
     }
 
     /// Returns a future that first waits for `delay`. Then it tells the runners how long this scheduler waits for them,
-    /// and that it will announce when to run setup(). It also stores the run's rules.
+    /// and that it will announce when to run setup(). Before that, it stores the run's rules and the runners' settings.
     fn send_max_wait_after(&self, delay: Duration) -> Publishing<Published> {
         let stage = &self.outcome.stage;
         let rules = self.rules.clone();
         let send_rules = rules.map(|rules| self.backend.publish(stage, Message::Rules(rules)));
+        let settings = self
+            .settings
+            .as_ref()
+            .map(|settings| self.outcome.kind.settings(settings));
+        let send_settings =
+            settings.map(|settings| self.backend.publish(stage, Message::Settings(settings)));
         let send_setup_follows = self.backend.publish(stage, Message::SetupFollows);
         // The runners may also have to wait until it is time for setup().
         let until_fixed_start = self
@@ -223,7 +253,11 @@ impl<P: Backend> Run<P> {
             if let Some(send_rules) = send_rules {
                 send_rules.await?;
             }
-            // The order matters: a runner that sees only `MaxWait` assumes that setup() will not be announced.
+            // The order matters: a runner that sees only `MaxWait` assumes that it gets no settings, and that setup()
+            // will not be announced.
+            if let Some(send_settings) = send_settings {
+                send_settings.await?;
+            }
             send_setup_follows.await?;
             send_max_wait.await
         })
@@ -318,6 +352,14 @@ impl<P: Backend> Run<P> {
             Duration::ZERO
         } else {
             GIVE_UP_ENDED_AFTER
+        }
+    }
+}
+
+fn excuse_missing_reports(runners: &mut [Runner]) {
+    for runner in runners {
+        if let Status::Waiting(Waiting::RunningWithoutReport(_)) = runner.status {
+            runner.status = Status::Waiting(Waiting::Starting);
         }
     }
 }

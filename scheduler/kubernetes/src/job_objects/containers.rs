@@ -3,7 +3,7 @@
 
 use program::K6Command;
 use program::guessed_k6::{makes_load, read_command};
-use protocol::{StageName, WARM_UP_VARIABLE};
+use protocol::{SettingsError, StageName, StageSettings, WARM_UP_VARIABLE};
 
 use k8s_openapi::api::batch::v1::Job;
 use k8s_openapi::api::core::v1::{Container, PodSpec};
@@ -79,8 +79,25 @@ impl PodContainer<'_> {
     /// The value of an environment variable. `None` if the variable is missing, or is set with `valueFrom`.
     pub fn variable(&self, name: &str) -> Option<&str> {
         let mut variables = self.spec.env.iter().flatten();
-        let variable = variables.find(|variable| variable.name == name)?;
+        let variable = variables.rfind(|variable| variable.name == name)?;
         variable.value.as_deref()
+    }
+
+    /// The settings that the container's variables show. The agent may have more, from `envFrom` or from its image.
+    pub(crate) fn settings(&self) -> Result<StageSettings, SettingsError> {
+        // Only the kubelet knows what `$(NAME)` stands for.
+        StageSettings::from_variables(|name| {
+            self.variable(name).filter(|value| !value.contains("$("))
+        })
+    }
+
+    /// Whether the manifest may give the agent an option such as `skip-first`, in whatever way.
+    pub(crate) fn may_set(&self, option: &str) -> bool {
+        let variable = program::variable_of_option(option);
+        let words = self.command().words.join(" ".as_ref());
+        let line = words.to_string_lossy();
+        let is_in_command = line.contains(&format!("--{option}")) || line.contains(&variable);
+        is_in_command || self.has_variable(&variable) || self.spec.env_from.is_some()
     }
 
     /// The container's command. If it does not name a program, its image is assumed to start k6.
@@ -139,7 +156,7 @@ impl PodContainer<'_> {
     }
 
     /// Whether `tminus run` mounted the agent in place of k6.
-    fn has_agent_as_k6(&self) -> bool {
+    pub(crate) fn has_agent_as_k6(&self) -> bool {
         let mut mounts = self.spec.volume_mounts.iter().flatten();
         mounts.any(|mount| mount.mount_path == AGENT_MOUNT)
     }

@@ -8,7 +8,9 @@ use std::time::Duration;
 use k8s_openapi::api::batch::v1::Job;
 use k8s_openapi::api::core::v1::{ContainerStatus, Pod};
 use kube::ResourceExt;
+use model::RunnerEnd;
 use program::Action;
+use protocol::clean::first_clean_line;
 use protocol::exit;
 
 use super::{
@@ -235,6 +237,34 @@ pub fn containers_with_second_load(pod: &Pod) -> Vec<String> {
         }
     }
     names
+}
+
+/// If all of a pod's stages are init containers: how a container after them has failed. It may be the real main test.
+pub fn failure_after_stages(pod: &Pod) -> Option<RunnerEnd> {
+    let all = containers(pod.spec.as_ref()?);
+    if all
+        .iter()
+        .any(|container| container.starts_agent() && !container.is_init)
+    {
+        return None;
+    }
+    for container in pod.status.as_ref()?.container_statuses.iter().flatten() {
+        if let Some(end) = termination(container)
+            && end.exit_code != 0
+            && end.started_at.is_some()
+        {
+            let message = end.message.as_deref().unwrap_or("see its log");
+            return Some(RunnerEnd {
+                code: u8::try_from(end.exit_code).unwrap_or(u8::MAX),
+                reason: Some(first_clean_line(&format!(
+                    "the container {}: {message}",
+                    container.name
+                ))),
+                at: None,
+            });
+        }
+    }
+    None
 }
 
 fn was_second_test_refused(container: &ContainerStatus) -> bool {

@@ -3,11 +3,11 @@
 use chrono::{DateTime, Utc};
 use k8s_openapi::api::core::v1::{ContainerStateTerminated, ContainerStatus, Pod, PodStatus};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
-use model::{RunnerEnd, Status, Stuck, Waiting};
-use protocol::StageName;
+use model::{AgentSource, RunnerEnd, Status, Stuck, Waiting};
+use protocol::{RUNNERS_VARIABLE, SPLIT_VARIABLE, StageName, exit};
 
 use super::{ended_without_code, waiting_or_stuck};
-use crate::job_objects::{containers, termination};
+use crate::job_objects::{PodContainer, containers, termination};
 
 /// How long a running container counts as starting. Within this time, its tminus-agent should have read the script and
 /// sent its first status report.
@@ -26,7 +26,8 @@ pub fn container_status(pod: &Pod, stage: &StageName, now: DateTime<Utc>) -> Sta
     let mut statuses: Vec<&ContainerStatus> = Vec::new();
     statuses.extend(pod_status.init_container_statuses.iter().flatten());
     statuses.extend(pod_status.container_statuses.iter().flatten());
-    let stage_container_name = container_name(pod, stage);
+    let in_spec = stage_container(pod, stage);
+    let stage_container_name = in_spec.as_ref().map(|container| &container.spec.name);
     let container_of_stage = statuses
         .iter()
         .find(|container| Some(&container.name) == stage_container_name);
@@ -34,7 +35,11 @@ pub fn container_status(pod: &Pod, stage: &StageName, now: DateTime<Utc>) -> Sta
     if let Some(container) = container_of_stage
         && let Some(end) = termination(container)
     {
-        return Status::Ended(runner_end(end));
+        let mut ended = runner_end(end);
+        if let Some(mistake) = in_spec.and_then(|container| mistake_in_job(pod, &container, end)) {
+            ended.reason = Some(mistake.to_owned());
+        }
+        return Status::Ended(ended);
     }
     if pod_status.phase.as_deref() == Some("Failed") {
         return failed_pod_status(pod_status, &statuses);
@@ -58,19 +63,39 @@ pub fn container_status(pod: &Pod, stage: &StageName, now: DateTime<Utc>) -> Sta
         // `Runner::update_status` replaces this status.
         return Status::Waiting(if has_just_started {
             Waiting::Starting
+        } else if in_spec.is_some_and(|container| container.has_agent_as_k6()) {
+            Waiting::RunningWithoutReport(AgentSource::Shipped)
         } else {
-            Waiting::RunningWithoutReport
+            Waiting::RunningWithoutReport(AgentSource::Image)
         });
     }
     Status::Waiting(Waiting::ContainerNotStarted)
 }
 
-/// The name of the container that runs a stage.
-fn container_name<'a>(pod: &'a Pod, stage: &StageName) -> Option<&'a String> {
-    for container in containers(pod.spec.as_ref()?) {
-        if container.stage().as_ref() == Some(stage) {
-            return Some(&container.spec.name);
-        }
+/// The container that runs a stage.
+fn stage_container<'a>(pod: &'a Pod, stage: &StageName) -> Option<PodContainer<'a>> {
+    let mut all = containers(pod.spec.as_ref()?).into_iter();
+    all.find(|container| container.stage().as_ref() == Some(stage))
+}
+
+/// What to change in the Job, if that explains an agent's exit better than its own message.
+fn mistake_in_job(
+    pod: &Pod,
+    container: &PodContainer,
+    end: &ContainerStateTerminated,
+) -> Option<&'static str> {
+    let code = u8::try_from(end.exit_code).ok()?;
+    let message = end.message.as_deref().unwrap_or_default();
+    let has_default_account = pod.spec.as_ref()?.service_account_name.as_deref() == Some("default");
+    if code == exit::NO_ACCESS && has_default_account && message.contains("forbidden") {
+        return Some(
+            "set `serviceAccountName: tminus-agent` in the pod's spec: the account `default` is forbidden to take part",
+        );
+    }
+    let splits_without_count =
+        container.has_variable(SPLIT_VARIABLE) && !container.has_variable(RUNNERS_VARIABLE);
+    if code == exit::USAGE && splits_without_count && message.is_empty() {
+        return Some("set TMINUS_RUNNERS too: tminus-agent needs it for TMINUS_SPLIT before 0.10");
     }
     None
 }

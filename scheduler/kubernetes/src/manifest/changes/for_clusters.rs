@@ -11,8 +11,8 @@ use crate::manifest::Manifest;
 impl Manifest {
     /// Returns a manifest for each cluster, in the order of the clusters' names. Call `turn_pods_into_runners` first.
     ///
-    /// `brings_agent`: whether `tminus run` ships the agent. Only then are the runners numbered across all clusters,
-    /// because an agent in the user's images may be too old for that.
+    /// `brings_agent`: whether `tminus run` ships the agent. One in the user's images gets its number with the
+    /// stage's settings instead, which shows whether it is too old for that.
     pub fn for_clusters(&self, brings_agent: bool) -> Result<Vec<Self>, Error> {
         let is_for_one_cluster = self.runners_in_clusters.len() == 1;
         if is_for_one_cluster {
@@ -27,9 +27,7 @@ impl Manifest {
             if brings_agent {
                 manifest.number_runners_from(first_index)?;
             }
-            // Reject what cannot work across clusters, such as `--split` if each cluster numbers its runners from 0.
-            let are_several_clusters = true;
-            job_objects::check_for_several_jobs(&manifest.typed_job()?, are_several_clusters)?;
+            job_objects::check_for_several_jobs(&manifest.typed_job()?, None)?;
             first_index += number_of_runners;
             manifests.push(manifest);
         }

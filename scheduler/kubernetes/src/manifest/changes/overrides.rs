@@ -3,6 +3,7 @@
 use model::Error;
 use program::guessed_k6::runs_k6_itself;
 use program::k6_command::ADDED_FLAGS;
+use protocol::StageSettings;
 use serde_json::{Value, json};
 
 use super::prepare::override_variable;
@@ -55,14 +56,13 @@ impl Manifest {
 /// The options that the agent or k6 reads from its environment.
 fn variables_from_options(options: &JobOptions) -> Vec<Value> {
     let mut variables = passed_options_of_k6(options);
-    if options.split {
-        variables.push(json!({"name": "TMINUS_SPLIT", "value": "true"}));
+    let settings =
+        StageSettings { split: options.split, setup: options.setup, ..StageSettings::default() };
+    for (name, value) in settings.variables() {
+        variables.push(json!({"name": name, "value": value}));
     }
     if let Some(servers) = &options.ntp {
         variables.push(json!({"name": "TMINUS_NTP", "value": servers}));
-    }
-    if let Some(when) = &options.setup {
-        variables.push(json!({"name": "TMINUS_SETUP", "value": when}));
     }
     if options.bundle.no_extensions {
         // k6 v1.1 and older ignore this variable, but they download no extensions by default.

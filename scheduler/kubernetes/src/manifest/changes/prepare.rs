@@ -8,7 +8,7 @@ use model::Error;
 use program::k6_command::ADDED_FLAGS;
 use program::terminal::print_error_line;
 use program::units::counted;
-use protocol::{SCRIPT_VARIABLE, StageSettings};
+use protocol::StageSettings;
 use serde_json::{Value, json};
 
 use super::agent_in_pods::{add_unpacking, replace_k6_by_agent};
@@ -35,13 +35,13 @@ impl Manifest {
         is_one_of_several: bool,
     ) -> Result<(), Error> {
         let runners = self.runners()?;
-        // The manifest can override the default variables, but not the fixed ones.
+        // The manifest can override the default variables, but not the settings.
         let mut default_variables = default_variables();
-        let mut fixed_variables =
-            vec![json!({"name": "TMINUS_RUNNERS", "value": runners.to_string()})];
-        if is_one_of_several {
-            fixed_variables.push(json!({"name": SCRIPT_VARIABLE, "value": self.name()}));
-        }
+        let of_all_stages = StageSettings {
+            runners: Some(runners as u32),
+            script: is_one_of_several.then(|| self.name().to_owned()),
+            ..StageSettings::default()
+        };
         run_each_pod_once(&mut self.job["spec"], runners);
         keep_job_for_results(&mut self.job["spec"]);
 
@@ -71,9 +71,7 @@ impl Manifest {
             for variable in &default_variables {
                 add_variable(container, variable);
             }
-            for variable in &fixed_variables {
-                override_variable(container, variable);
-            }
+            apply_settings(container, &of_all_stages);
             if is_main_test {
                 apply_settings(container, settings);
             } else if !stage.container.is_added_warm_up() {
@@ -159,7 +157,7 @@ fn run_each_pod_once(job_spec: &mut Value, runners: usize) {
         }
     }
     // Make the Job replace an evicted pod. This rule comes last, so that the user's own rules for evictions win.
-    let eviction = json!([{"type": "DisruptionTarget"}]);
+    let eviction = json!([{"type": "DisruptionTarget", "status": "True"}]);
     let rule = json!({"action": "Ignore", "onPodConditions": eviction});
     append(&mut job_spec["podFailurePolicy"]["rules"], rule);
     // A Job with a podFailurePolicy must have these two values.
@@ -246,8 +244,7 @@ mod tests {
 
     #[test]
     fn no_pod_is_made_again_because_k6_has_failed() {
-        let eviction =
-            json!({"action": "Ignore", "onPodConditions": [{"type": "DisruptionTarget"}]});
+        let eviction = json!({"action": "Ignore", "onPodConditions": [{"type": "DisruptionTarget", "status": "True"}]});
         let rule = |action: &str| json!({"action": action, "onExitCodes": {"operator": "In", "values": [99]}});
         for (own_rules, expected) in [
             (json!(null), vec![eviction.clone()]),

@@ -1,0 +1,136 @@
+//! Gets the stage's settings from `tminus`, and then reads the test.
+//!
+//! k6 does not see the script before that. Its init code may need the number of runners, and a runner that is about to
+//! get a share of the VUs may not have the memory for all of them.
+
+use std::convert::Infallible;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use program::K6Command;
+use protocol::{Phase, Published, RENEW_EVERY, Report, StageSettings, Store};
+use tokio::task::spawn_blocking;
+use tokio::time::{Instant, sleep, timeout};
+use tracing::info;
+
+use crate::agent_options::RunOptions;
+use crate::end::{EndReason, end_without_k6};
+use crate::runner::REPORT_TIMEOUT;
+use crate::runner::load_test::LoadTest;
+use crate::runner::read_messages::{read_messages, wait_for_error};
+
+/// A shorter wait is not worth a report.
+const REPORT_WAIT_AFTER: Duration = Duration::from_secs(1);
+const WAITING: &str = "ready for `tminus start`";
+
+/// Returns the test, and the runner's options with the settings from `tminus`.
+pub async fn read_test(
+    command: K6Command,
+    own_options: &RunOptions,
+    store: &Store,
+    marker: PathBuf,
+) -> Result<(LoadTest, RunOptions), EndReason> {
+    let handed = wait_for_settings(own_options, store).await?;
+    let has_others_in_job = !own_options.is_local() && handed.runners > Some(1);
+    let options = own_options
+        .with_handed(handed)
+        .map_err(|error| EndReason::Usage(error.to_string()))?;
+    check_split(&options)?;
+
+    // Reading the test runs k6 on the script, which may take a while. Do it on another thread, to react to signals.
+    let options_for_reading = options.clone();
+    let reading = spawn_blocking(move || LoadTest::read(command, &options_for_reading, marker));
+    let Ok(test_or_panic) = timeout(options.ready_timeout, reading).await else {
+        return Err(EndReason::NotReady(options.ready_timeout));
+    };
+    let test = test_or_panic.expect("reading the script's options does not panic")?;
+    if test.script.uses_runner_index && options.index().is_none() && has_others_in_job {
+        return Err(EndReason::Usage(
+            "the script reads TMINUS_INDEX, but the pods have no index: add `completionMode: Indexed` to the Job".to_owned(),
+        ));
+    }
+    Ok((test, options))
+}
+
+/// Returns empty settings if the scheduler sends none.
+async fn wait_for_settings(
+    options: &RunOptions,
+    store: &Store,
+) -> Result<StageSettings, EndReason> {
+    if options.is_started_by_tminus_local() {
+        return Ok(StageSettings::default());
+    }
+    let began = Instant::now();
+    let (mut messages, mut reader) = read_messages(store.clone(), options.stage.clone());
+    let published = tokio::select! {
+        Ok(published) = messages.wait_for(ends_the_wait) => published.clone(),
+        error = wait_for_error(&mut reader) => return Err(EndReason::Store(error)),
+        () = sleep(options.deadline) => return Err(EndReason::NoPlan(options.deadline)),
+        never = keep_reporting_wait(options, store) => match never {},
+    };
+    if let Some(reason) = published.abort {
+        return Err(EndReason::Aborted(reason));
+    }
+    if began.elapsed() > REPORT_WAIT_AFTER {
+        try_to_publish(&report_with_reason("k6 is reading the script", options), store).await;
+    }
+    Ok(published.settings.unwrap_or_default())
+}
+
+/// Whether the settings are there, or will not come.
+fn ends_the_wait(published: &Published) -> bool {
+    let is_past_settings = published.max_wait.is_some() || published.plan.is_some();
+    published.settings.is_some() || is_past_settings || published.abort.is_some()
+}
+
+async fn keep_reporting_wait(options: &RunOptions, store: &Store) -> Infallible {
+    sleep(REPORT_WAIT_AFTER).await;
+    info!("{WAITING}");
+    loop {
+        try_to_publish(&report_with_reason(WAITING, options), store).await;
+        sleep(RENEW_EVERY).await;
+    }
+}
+
+/// With `--split`, a runner's index selects its part of the load.
+fn check_split(options: &RunOptions) -> Result<(), EndReason> {
+    if !options.settings.split {
+        return Ok(());
+    }
+    let mistake = match (options.index(), options.settings.runners) {
+        (Some(index), Some(runners)) if index < runners => return Ok(()),
+        (_, None) => {
+            "--split needs the number of runners: set TMINUS_RUNNERS, or use tminus 0.10 or later"
+        }
+        (_, Some(_)) => {
+            "--split needs an index lower than --runners: use an Indexed Job, or --index"
+        }
+    };
+    Err(EndReason::Usage(mistake.to_owned()))
+}
+
+/// Says why [`read_test`] has failed, and returns the agent's exit code.
+pub async fn end_without_test(end: &EndReason, options: &RunOptions, store: &Store) -> u8 {
+    let exit_code = end_without_k6(end, options);
+    if !options.is_started_by_tminus_local() {
+        let report = Report {
+            phase: Phase::Finished,
+            exit_code: Some(exit_code),
+            ..report_with_reason(&end.to_string(), options)
+        };
+        try_to_publish(&report, store).await;
+    }
+    exit_code
+}
+
+fn report_with_reason(reason: &str, options: &RunOptions) -> Report {
+    Report {
+        reason: Some(reason.to_owned()),
+        ..Report::new(&options.stage, &options.runner)
+    }
+}
+
+/// These reports only explain. If the store rejects all reports, the runner ends later, with that reason.
+async fn try_to_publish(report: &Report, store: &Store) {
+    let _ = timeout(REPORT_TIMEOUT, store.publish_report(report)).await;
+}

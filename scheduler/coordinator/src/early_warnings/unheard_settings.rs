@@ -1,0 +1,152 @@
+//! Settings that do not reach a runner, because its agent is too old for them, or an earlier command sent others.
+
+use model::{Error, GroupedRunners, Runner, Status, check};
+use protocol::{AddedThreshold, Feature, StageSettings, tags_of_metric};
+
+/// The only metric with a tag that k6 measures without being asked.
+const ALWAYS_MEASURED: &str = "http_req_duration{expected_response:true}";
+
+/// What a runner must know, and what it knows without a message.
+pub struct RunnerSettings {
+    pub wanted: StageSettings,
+    /// None if `tminus` cannot see the runner's variables.
+    pub own: Option<StageSettings>,
+}
+
+/// Fails if an old agent would generate another load than the user wants, or could not be judged. Returns warnings if
+/// that depends on the script.
+///
+/// `settings_of`: returns one item for each stage that the runner's agent is known to run.
+pub fn check_old_agents(
+    runners: &[Runner],
+    settings_of: impl Fn(&Runner) -> Vec<RunnerSettings>,
+) -> Result<Vec<String>, Error> {
+    let mut warnings = GroupedRunners::default();
+    for runner in runners
+        .iter()
+        .filter(|runner| matches!(runner.status, Status::Ready | Status::Waiting(_)))
+    {
+        let Some(report) = runner
+            .report
+            .as_ref()
+            .filter(|report| report.lacks(Feature::HandedSettings))
+        else {
+            continue;
+        };
+        let version = &report.version;
+        let mut unknown_count = None;
+        for settings in settings_of(runner) {
+            let lacking = variable_list(&settings.lacking());
+            let or_set_them = if settings.own.is_some() { ", or set that in the Job" } else { "" };
+            check(
+                lacking.is_empty(),
+                format!(
+                    "{} has tminus-agent {version}, to which tminus cannot hand over {lacking}: use tminus-agent 0.10 or \
+                     later{or_set_them}",
+                    runner.name
+                ),
+            )?;
+            unknown_count = unknown_count.or(settings.unknown_count());
+        }
+        if let Some(count) = unknown_count {
+            let text = format!(
+                "tminus-agent {version} does not learn the number of runners. If the script reads it, set \
+                 TMINUS_RUNNERS={count} in the Job"
+            );
+            warnings.add(runner, text);
+        }
+    }
+    Ok(warnings.lines())
+}
+
+/// Fails if an earlier command has `handed` over settings that are not enough for this one. Runners take only the first.
+pub fn check_earlier_settings(wanted: StageSettings, handed: StageSettings) -> Result<(), Error> {
+    let lacking = variable_list(&RunnerSettings { wanted, own: Some(handed) }.lacking());
+    check(
+        lacking.is_empty(),
+        format!("an earlier command has prepared the runners without {lacking}: start a new run"),
+    )
+}
+
+impl RunnerSettings {
+    /// The settings without which the load or the verdict would be wrong, whatever the script does.
+    fn lacking(&self) -> StageSettings {
+        let own = self.own.clone().unwrap_or_default();
+        let mut lacking = self.wanted.beyond(&own);
+        lacking.thresholds.retain(needs_own_measurement);
+        if !self.wanted.split && !own.split {
+            lacking.runners = None;
+            lacking.first_index = None;
+        }
+        if !self.wanted.thresholds.iter().any(selects_script) {
+            lacking.script = None;
+        }
+        if self.own.is_none() {
+            // The runner reports its cut, and `check_cut` looks at that.
+            lacking.skip_first = None;
+        }
+        lacking
+    }
+
+    fn unknown_count(&self) -> Option<u32> {
+        self.wanted
+            .beyond(self.own.as_ref()?)
+            .runners
+            .filter(|count| *count > 1)
+    }
+}
+
+fn needs_own_measurement(threshold: &AddedThreshold) -> bool {
+    !tags_of_metric(&threshold.metric).is_empty() && threshold.metric != ALWAYS_MEASURED
+}
+
+fn selects_script(threshold: &AddedThreshold) -> bool {
+    tags_of_metric(&threshold.metric)
+        .iter()
+        .any(|(tag, _value)| tag == "script")
+}
+
+/// `TMINUS_SPLIT="true", TMINUS_RUNNERS="6"`
+fn variable_list(settings: &StageSettings) -> String {
+    let variables = settings.variables().into_iter();
+    Vec::from_iter(variables.map(|(name, value)| format!("{name}={value:?}"))).join(", ")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Reads `SPLIT=true RUNNERS=2`.
+    fn read(variables: &str) -> StageSettings {
+        let settings = StageSettings::from_variables(|name| {
+            let prefix = name.replace("TMINUS_", "") + "=";
+            variables
+                .split(' ')
+                .find_map(|word| word.strip_prefix(&prefix))
+        });
+        settings.expect("they are valid")
+    }
+
+    #[test]
+    fn only_what_changes_the_load_or_the_verdict_is_lacking() {
+        for (wanted, own, lacking) in [
+            ("RUNNERS=2 SCRIPT=a SETUP=early THRESHOLD=b:max<1", Some(""), ""),
+            ("RUNNERS=2 SPLIT=true", Some(""), "RUNNERS=2 SPLIT=true"),
+            ("RUNNERS=2 SPLIT=true", Some("RUNNERS=2 SPLIT=true"), ""),
+            ("RUNNERS=4 FIRST_INDEX=2", Some("RUNNERS=4 SPLIT=true"), "FIRST_INDEX=2"),
+            ("SETUP=once", None, "SETUP=once"),
+            ("SKIP_FIRST=5s", Some(""), "SKIP_FIRST=5s"),
+            ("SKIP_FIRST=5s", None, ""),
+            ("THRESHOLD=b{c:d}:max<1", Some(""), "THRESHOLD=b{c:d}:max<1"),
+            ("THRESHOLD=http_req_duration{expected_response:true}:max<1", Some(""), ""),
+            (
+                "SCRIPT=a THRESHOLD=b{script:a}:max<1",
+                Some("THRESHOLD=b{script:a}:max<1"),
+                "SCRIPT=a",
+            ),
+        ] {
+            let settings = RunnerSettings { wanted: read(wanted), own: own.map(read) };
+            assert_eq!(settings.lacking(), read(lacking), "{wanted}, {own:?}");
+        }
+    }
+}

@@ -1,0 +1,141 @@
+//! The settings of each Job's runners: those of the command, and the Job's place in the load test.
+
+use coordinator::RunnerSettings;
+use kube::ResourceExt;
+use model::{Error, Stage};
+use protocol::{SPLIT_VARIABLE, SettingsError, StageName, StageSettings};
+
+use super::{Jobs, Member};
+use crate::job_objects::{
+    FIRST_INDEX, PodContainer, check_for_several_jobs, containers_of_job, pods_at_once,
+};
+
+impl Jobs {
+    /// Fails if a Job's variables contradict the Job or the command. Its agents would tell that too, but only after the
+    /// wait for their nodes, and after any warm-up.
+    pub fn check_settings(&self, of_main_test: &StageSettings) -> Result<(), Error> {
+        for member in &self.members {
+            let job = &member.watched.job;
+            if self.members.len() > 1 {
+                check_for_several_jobs(job, of_main_test.setup)?;
+            }
+            for (stage, container) in self.stages_with_containers(member) {
+                let wanted = self.settings_of_job(member, &stage.kind.settings(of_main_test));
+                check_container(&container, &wanted).map_err(|mistake| {
+                    Error::Usage(format!(
+                        "in the container {} of the Job {}, {mistake}",
+                        container.spec.name,
+                        job.name_any()
+                    ))
+                })?;
+            }
+        }
+        Ok(())
+    }
+
+    /// `of_command`: its `runners` are those of all Jobs. A Job's runners count only those that have the same script.
+    pub(super) fn settings_of_job(
+        &self,
+        member: &Member,
+        of_command: &StageSettings,
+    ) -> StageSettings {
+        let has_same_script = |other: &Member| other.script() == member.script();
+        let is_before =
+            |other: &Member| has_same_script(other) && other.cluster_name() < member.cluster_name();
+        let mut runners = self.count_pods(has_same_script);
+        if !self.has_several_scripts {
+            runners = runners.max(of_command.runners.unwrap_or_default());
+        }
+        // In these cases, a Job may rightly count runners that this command does not see as its own.
+        let is_cluster_missing =
+            member.cluster_name().is_some() && of_command.runners > Some(self.count_pods(|_| true));
+        let are_numbered_in_jobs = self.members.iter().any(Member::numbers_its_runners);
+        if is_cluster_missing || are_numbered_in_jobs {
+            runners = member.own_count().unwrap_or(runners);
+        }
+        StageSettings {
+            runners: Some(runners.max(1)),
+            first_index: (!are_numbered_in_jobs).then(|| self.count_pods(is_before)),
+            script: self.has_several_scripts.then(|| member.script()),
+            ..of_command.clone()
+        }
+    }
+
+    /// The settings of a Job's stage, and of its later stages that have the same image.
+    pub(super) fn settings_from_stage(
+        &self,
+        member: &Member,
+        current: &StageName,
+        of_main_test: &StageSettings,
+    ) -> Vec<RunnerSettings> {
+        let all_stages = self.stages_with_containers(member).into_iter();
+        let remaining = Vec::from_iter(all_stages.skip_while(|(stage, _)| stage.name != *current));
+        let image = remaining
+            .first()
+            .map(|(_, container)| &container.spec.image);
+        let mut settings = Vec::new();
+        for (stage, container) in &remaining {
+            if Some(&container.spec.image) != image {
+                continue;
+            }
+            let wanted = self.settings_of_job(member, &stage.kind.settings(of_main_test));
+            let mut own = container.settings().unwrap_or_default();
+            // Assuming these is safe: an agent reports its cut, and refuses to split without the number of runners.
+            if container.may_set("skip-first") {
+                own.skip_first = wanted.skip_first;
+            }
+            if own.split {
+                own.runners = wanted.runners;
+            }
+            settings.push(RunnerSettings { wanted, own: Some(own) });
+        }
+        settings
+    }
+
+    fn stages_with_containers<'a>(&self, member: &'a Member) -> Vec<(Stage, PodContainer<'a>)> {
+        self.stages()
+            .unwrap_or_default()
+            .into_iter()
+            .zip(member.stage_containers())
+            .collect()
+    }
+
+    fn count_pods(&self, is_counted: impl Fn(&Member) -> bool) -> u32 {
+        let counted = self.members.iter().filter(|member| is_counted(member));
+        counted
+            .map(|member| pods_at_once(&member.watched.job))
+            .sum::<usize>() as u32
+    }
+}
+
+impl Member {
+    pub(super) fn stage_containers(&self) -> Vec<PodContainer<'_>> {
+        let mut containers = containers_of_job(&self.watched.job);
+        containers.retain(PodContainer::starts_agent);
+        containers
+    }
+
+    fn numbers_its_runners(&self) -> bool {
+        let sets_index = |container: &PodContainer| {
+            container.has_variable(FIRST_INDEX) || container.variable("TMINUS_INDEX").is_some()
+        };
+        self.stage_containers().iter().any(sets_index)
+    }
+
+    fn own_count(&self) -> Option<u32> {
+        self.stage_containers().last()?.settings().ok()?.runners
+    }
+}
+
+fn check_container(container: &PodContainer, wanted: &StageSettings) -> Result<(), SettingsError> {
+    // To an agent, a switch that is off is the same as none.
+    if wanted.split && container.variable(SPLIT_VARIABLE) == Some("false") {
+        return Err(SettingsError::Contradiction {
+            variable: SPLIT_VARIABLE,
+            own: false.to_string(),
+            wanted: true.to_string(),
+        });
+    }
+    container.settings()?.completed_by(wanted)?;
+    Ok(())
+}

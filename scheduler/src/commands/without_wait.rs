@@ -1,0 +1,32 @@
+//! The options that cannot work if `tminus start` exits when the main test starts.
+
+use std::env;
+
+use coordinator::Others;
+use kubernetes::ObserveOptions;
+use model::{Error, check};
+use program::terminal::print_error_line;
+
+use crate::cli::TestOptions;
+
+/// Some of them get only a warning, because older versions accepted them.
+pub fn check_without_wait(test: &TestOptions, target: &ObserveOptions) -> Result<(), Error> {
+    let aborts_others =
+        test.stage.on_lost == Others::Abort || test.stage.on_failure == Some(Others::Abort);
+    check(!aborts_others, "--on-lost and --on-failure need --wait")?;
+    let consequence = if !test.result.baselines.is_empty() {
+        "nothing is compared with --baseline"
+    } else if test.result.results.is_some() {
+        "the files in --results contain no metrics"
+    } else if target.is_wanted() {
+        "the target is not observed during the main test"
+    } else {
+        return Ok(());
+    };
+    let this_command = Vec::from_iter(env::args_os()).join(" ".as_ref());
+    print_error_line(format_args!(
+        "warning: without --wait, {consequence}. To get the result, now or later:\n  {} --wait",
+        this_command.display()
+    ));
+    Ok(())
+}

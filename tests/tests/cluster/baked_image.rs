@@ -1,0 +1,236 @@
+//! The agent in the user's own image, as docs/baked-image.md describes it. The target's record is the judge.
+
+use std::fs;
+use std::process::Command;
+use std::sync::Once;
+use std::time::Duration;
+
+use serde_json::Value;
+use tempfile::{NamedTempFile, TempDir};
+use tminus_tests::job::{apply, kubeconfig, kubectl, try_kubectl};
+use tminus_tests::{Process, Target, program, project, script};
+
+use crate::recipes::{console_lines, run, steps};
+
+const IMAGE: &str = "registry.example.com/shop-tests:1";
+
+/// Someone who has followed the page's first two steps, in a namespace of their own.
+struct Reader {
+    /// Of the namespace and of the Job.
+    name: String,
+    page: String,
+    directory: TempDir,
+    target: Target,
+    kubeconfig: NamedTempFile,
+}
+
+impl Reader {
+    fn new(name: &str) -> Self {
+        static BAKED: Once = Once::new();
+        let page = fs::read_to_string(project().join("docs/baked-image.md"))
+            .expect("it is shipped")
+            .replace("load-test", name);
+        let directory = TempDir::new().expect("there is room");
+        fs::copy(script("rows.js"), directory.path().join("script.js")).expect("there is room");
+        BAKED.call_once(|| {
+            // Nothing can be pulled, and the test cluster has these two images under other names.
+            let dockerfile = block(&page, "Dockerfile")
+                .replace("grafana/k6:2.2.0", "k6:1")
+                .replace("registry.example.com/tminus-agent:VERSION", "tminus-k6:1");
+            fs::write(directory.path().join("Dockerfile"), dockerfile).expect("there is room");
+            Process::start(
+                Command::new(project().join("tests/bake.sh"))
+                    .arg(IMAGE)
+                    .arg(directory.path()),
+            )
+            .ends_with(0);
+        });
+        run(&console_lines(&page), directory.path(), &[]);
+        Self {
+            name: name.to_owned(),
+            page,
+            directory,
+            target: Target::start("10.89.0.1:0", |_| Duration::ZERO).expect("it listens"),
+            kubeconfig: kubeconfig(&format!("{name}-pipeline"), "tminus-scheduler"),
+        }
+    }
+
+    /// The page's Job, with more variables such as `ENOUGH=4` in each container.
+    fn job(&self, runners: usize, variables: &str) -> String {
+        let mut lines = "env:".to_owned();
+        for variable in
+            format!("TMINUS_NTP=10.89.0.1 K6_NO_USAGE_REPORT=true {variables}").split_whitespace()
+        {
+            let (name, value) = variable.split_once('=').expect("it has a value");
+            lines += &format!("\n            - {{name: {name}, value: '{value}'}}");
+        }
+        block(&self.page, "yaml")
+            .replace(": 6\n", &format!(": {runners}\n"))
+            .replace("http://shop", &self.target.url)
+            .replace("env:", &lines)
+    }
+
+    fn save(&self, job: &str) {
+        fs::write(self.directory.path().join("job.yaml"), job).expect("there is room");
+    }
+
+    fn deploy(&self, job: &str) {
+        kubectl(&["-n", &self.name, "delete", "jobs", "--all"]);
+        apply(&job.replace("metadata: {", &format!("metadata: {{namespace: {}, ", self.name)));
+    }
+
+    fn tminus(&self, words: &str) -> Process {
+        let mut command = Command::new(program("tminus"));
+        command
+            .args(words.split_whitespace())
+            .args(["-n", &self.name])
+            .current_dir(&self.directory);
+        Process::start(
+            command
+                .env("KUBECONFIG", self.kubeconfig.path())
+                .env("TMINUS_LEAD", "2s")
+                .env("TMINUS_RESULTS", "results"),
+        )
+    }
+
+    fn start(&self, options: &str) -> Process {
+        self.tminus(&format!("start --job {} {options}", self.name))
+    }
+
+    fn result(&self) -> Value {
+        let json = fs::read(self.directory.path().join("results/main/summary.json"))
+            .expect("it is written");
+        serde_json::from_slice(&json).expect("it is JSON")
+    }
+}
+
+impl Drop for Reader {
+    fn drop(&mut self) {
+        let _ = try_kubectl(&[
+            "delete",
+            "namespace",
+            &self.name,
+            &format!("{}-pipeline", self.name),
+            "--wait=false",
+        ]);
+    }
+}
+
+/// A page's first block of code in this language.
+fn block<'a>(page: &'a str, language: &str) -> &'a str {
+    let (_before, rest) = page
+        .split_once(&format!("```{language}\n"))
+        .expect("there is one");
+    rest.split_once("```").expect("it ends").0
+}
+
+fn without_warm_up(job: &str) -> String {
+    let find = |text| job.find(text).expect("the Job has both");
+    [&job[..find("      initContainers:")], &job[find("      containers:")..]].concat()
+}
+
+#[test]
+fn each_build_of_the_pages_pipeline_sends_each_row_once() {
+    let reader = Reader::new("baked");
+    for runners in [6, 2] {
+        reader.target.forget();
+        reader.save(&reader.job(runners, ""));
+        for step in steps(&reader.page) {
+            run(
+                &step,
+                reader.directory.path(),
+                &[("KUBECONFIG", &reader.kubeconfig.path().to_string_lossy())],
+            );
+        }
+        assert_eq!(reader.target.rows("warmup"), Vec::from_iter(0..20 * runners));
+        assert_eq!(reader.target.rows("main"), Vec::from_iter(0..12 * runners));
+        assert_eq!(reader.result()["metrics"]["iterations"]["count"], 12 * runners);
+        let mut requests = reader.target.all_requests();
+        requests.sort_by_key(|(_path, at)| *at);
+        assert!(
+            requests.is_sorted_by_key(|(path, _at)| path.starts_with("/main")),
+            "the stages overlap"
+        );
+    }
+}
+
+#[test]
+fn run_and_start_give_the_same_counts_and_verdict() {
+    let [by_script, by_manifest, by_start] =
+        ["by-script", "by-manifest", "by-start"].map(Reader::new);
+    for (options, rows, setups, counted, code) in [
+        ("--threshold http_reqs{name:row}:count==24", 24, 2, 24, 0),
+        ("--split --setup once --threshold http_reqs{name:row}:count>12", 12, 1, 12, 99),
+        ("--skip-first 5m", 24, 2, 0, 99),
+        ("--threshold typo:count>0", 0, 0, 0, 104),
+    ] {
+        by_manifest.save(&without_warm_up(&by_manifest.job(2, "")));
+        by_start.deploy(&without_warm_up(&by_start.job(2, "")));
+        let script = format!(
+            "script.js --runners 2 --ntp 10.89.0.1 --requests cpu=10m -e TARGET={}",
+            by_script.target.url
+        );
+        for (reader, mut tminus) in [
+            (&by_script, by_script.tminus(&format!("run {script} {options}"))),
+            (&by_manifest, by_manifest.tminus(&format!("run -f job.yaml {options}"))),
+            (&by_start, by_start.start(&format!("--wait {options}"))),
+        ] {
+            let case = format!("{} {options}: {}", reader.name, tminus.ends_with(code));
+            assert_eq!(reader.target.rows("main"), Vec::from_iter(0..rows), "{case}");
+            assert_eq!(reader.target.requests("/main/setup").len(), setups, "{case}");
+            let iterations = reader.result()["metrics"]["iterations"]["count"].as_u64();
+            assert_eq!(iterations.unwrap_or_default(), counted, "{case}");
+            reader.target.forget();
+        }
+    }
+}
+
+#[test]
+fn two_lines_judge_as_one_does() {
+    let reader = Reader::new("two-lines");
+    // With --split, a runner has 10 iterations of the warm-up, and 6 of the main test.
+    for (enough, code, rows) in [(12, 0, 12), (21, 99, 0)] {
+        reader.target.forget();
+        reader.deploy(&reader.job(2, &format!("ENOUGH={enough} K6_OUT=json")));
+        reader.start("--stage warmup --split").ends_with(code);
+        assert_eq!(reader.target.rows("warmup"), Vec::from_iter(0..20));
+        let output = reader.start("--stage main --wait").ends_with(code);
+        assert_eq!(reader.target.rows("main"), Vec::from_iter(0..rows), "{output}");
+        assert_eq!(reader.result()["tminus"]["exitCode"], code);
+
+        let status = reader.tminus("status --job two-lines").ends_with(0);
+        assert!(status.starts_with("warmup: start time"), "{status}");
+        assert_eq!(status.contains("main: aborted"), code != 0, "{status}");
+        let log = kubectl(&["-n", &reader.name, "logs", "job/two-lines", "-c", "warmup"]);
+        assert!(log.contains(r#""tminus_stage":"warmup""#), "{log}");
+    }
+}
+
+#[test]
+fn a_job_that_would_give_a_wrong_result_gets_no_load() {
+    let reader = Reader::new("mistakes");
+    let job = reader.job(2, "");
+    let without_last_run = job.rsplit_once("- name: TMINUS_RUN").expect("it has two").0;
+    let without_index = job
+        .replace("completionMode: Indexed", "")
+        .replace("PerIndex", "");
+    for (job, options, says) in [
+        (without_last_run, "", "container main:\n  - name: TMINUS_RUN"),
+        (
+            &reader.job(2, "TMINUS_RUNNERS=4"),
+            "",
+            "TMINUS_RUNNERS is 4, but this test needs 2",
+        ),
+        (&reader.job(2, "TMINUS_SPLIT=false"), "--split", "TMINUS_SPLIT is false"),
+        (&without_index, "--split", "completionMode: Indexed"),
+        (&reader.job(2, "TMINUS_GRACE=long"), "", "TMINUS_GRACE: invalid value"),
+        (&without_index, "", "reads TMINUS_INDEX"),
+    ] {
+        reader.deploy(job);
+        let output = reader.start(&format!("--wait {options}")).ends_with(64);
+        assert!(output.contains(says), "{output}");
+    }
+    let retry = reader.start("--wait").ends_with(76);
+    assert!(retry.contains("kubectl delete job mistakes"), "{retry}");
+    assert_eq!(reader.target.all_requests(), []);
+}

@@ -1,0 +1,44 @@
+//! An agent that `tminus` has not started, as in an image whose entrypoint it is.
+
+use std::process::Command;
+
+use tminus_tests::{Process, Run, k6, program, script};
+
+#[test]
+fn start_hands_its_settings_to_agents_that_were_there_first() {
+    let run = Run::default();
+    let _agents =
+        ["0", "1"].map(|index| run.agent_with(&script("rows.js"), index, &["--index", index]));
+    run.wait_for("1", "starting");
+    let options = "--runners 2 --lead 1s --late-tolerance 1m --wait --split --setup once --threshold http_reqs{name:row}:count>11";
+    run.start(&Vec::from_iter(options.split(' '))).ends_with(0);
+    assert_eq!(run.target.rows("main"), Vec::from_iter(0..12));
+    assert_eq!(run.target.requests("/main/setup").len(), 1);
+}
+
+#[test]
+fn without_a_run_the_agent_is_plain_k6_except_in_a_pod() {
+    for (variable, value, code, rows) in [
+        ("ENOUGH", "12", 0, 12),
+        ("ENOUGH", "13", 99, 12),
+        ("KUBERNETES_SERVICE_HOST", "127.0.0.1", 64, 0),
+        ("TMINUS_STORE", "dir:.", 64, 0),
+    ] {
+        let run = Run::default();
+        let mut agent = Command::new(program("tminus-agent"));
+        agent
+            .arg("--")
+            .arg(k6())
+            .arg("run")
+            .arg(script("rows.js"))
+            .current_dir(&run.directory);
+        agent
+            .env("TARGET", &run.target.url)
+            .env("TMINUS_STAGE", "main")
+            .env("TMINUS_NTP", "none")
+            .env(variable, value);
+        let output = Process::start(&mut agent).ends_with(code);
+        assert_eq!(run.target.rows("main").len(), rows, "{output}");
+        assert_eq!(output.contains("running plain k6"), rows > 0, "{output}");
+    }
+}
