@@ -202,6 +202,16 @@ impl Executor {
         }
     }
 
+    /// Whether one of its stages takes VUs away.
+    pub fn lowers_vus(&self) -> bool {
+        let Self::RampingVus { start_vus, stages } = self else {
+            return false;
+        };
+        let mut levels = vec![start_vus.unwrap_or(1)];
+        levels.extend(stages.iter().filter_map(|stage| stage.target));
+        !levels.is_sorted()
+    }
+
     pub fn is_ramping_rate(&self) -> bool {
         matches!(self, Self::RampingArrivalRate { .. })
     }

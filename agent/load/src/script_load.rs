@@ -32,7 +32,10 @@ pub struct ScenarioLoad {
     pub start_seconds: f64,
     /// Whether the test's own tag `scenario` has its name. The samples of setup() and teardown() then have it too.
     pub is_named_by_test_tag: bool,
+    /// The tags that the options give to all its samples: the test's, and its own.
+    pub tags: BTreeMap<String, String>,
     graceful_stop_seconds: f64,
+    graceful_ramp_down_seconds: f64,
     pub(crate) executor: Executor,
 }
 
@@ -48,17 +51,19 @@ struct LoadOptions {
     execution_segment_sequence: Option<String>,
 }
 
-/// The options that all executors have.
+/// When a scenario starts, and how long its iterations may outlast it.
 #[derive(Default, Deserialize)]
 #[serde(rename_all = "camelCase")]
 struct Timing {
     start_time: Option<Seconds>,
     graceful_stop: Option<Seconds>,
+    graceful_ramp_down: Option<Seconds>,
 }
 
 impl ScriptLoad {
     pub fn of_options(options: &Value) -> Self {
-        let test_tag = &options["tags"]["scenario"];
+        let test_tags = &options["tags"];
+        let written_scenarios = &options["scenarios"];
         let Ok(options) = LoadOptions::deserialize(options) else {
             return Self::default();
         };
@@ -73,7 +78,12 @@ impl ScriptLoad {
             scenarios.push(ScenarioLoad::new(DEFAULT_SCENARIO, Timing::default(), executor));
         }
         for scenario in &mut scenarios {
-            scenario.is_named_by_test_tag = *test_tag == scenario.name;
+            scenario.is_named_by_test_tag = test_tags["scenario"] == scenario.name;
+            for tags in [test_tags, &written_scenarios[&scenario.name]["tags"]] {
+                scenario
+                    .tags
+                    .append(&mut BTreeMap::deserialize(tags).unwrap_or_default());
+            }
         }
         Self {
             scenarios,
@@ -188,6 +198,8 @@ impl ScenarioLoad {
             name: name.to_owned(),
             start_seconds: timing.start_time.map_or(0.0, |start| start.0),
             is_named_by_test_tag: false,
+            tags: BTreeMap::new(),
+            graceful_ramp_down_seconds: timing.graceful_ramp_down.unwrap_or(DEFAULT_GRACE).0,
             graceful_stop_seconds: timing.graceful_stop.unwrap_or(DEFAULT_GRACE).0,
             executor,
         }
@@ -231,6 +243,31 @@ impl ScenarioLoad {
     pub fn share_in_part(&self, part: f64) -> f64 {
         let all_vus = self.most_vus() as f64;
         vus_in_part(all_vus, part) / all_vus
+    }
+
+    /// The least time that k6 gives an iteration to finish before it interrupts it.
+    pub fn grace_seconds(&self) -> f64 {
+        if self.executor.lowers_vus() {
+            self.graceful_stop_seconds
+                .min(self.graceful_ramp_down_seconds)
+        } else {
+            self.graceful_stop_seconds
+        }
+    }
+
+    /// If it has interrupted iterations and lasted less than this, the test was stopped. None if it never ends by itself.
+    pub fn least_seconds_with_interruptions(&self) -> Option<f64> {
+        let overrun = if self.executor.lowers_vus() {
+            0.0
+        } else {
+            self.graceful_stop_seconds
+        };
+        Some(self.executor.most_seconds()? + overrun)
+    }
+
+    /// For a load that the agent will stop, which interrupts all iterations at once.
+    pub fn remove_grace(&mut self) {
+        self.graceful_stop_seconds = 0.0;
     }
 }
 

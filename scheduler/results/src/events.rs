@@ -46,6 +46,8 @@ pub enum Trouble {
         has_successes: bool,
         /// Whether requests failed meanwhile, for instance by a timeout.
         has_failures: bool,
+        /// If only one script stalled, its position in [`Summary::scripts`](crate::Summary::scripts).
+        script: Option<usize>,
     },
     /// Far more requests failed than in the rest of the test.
     Failures(Attempts),

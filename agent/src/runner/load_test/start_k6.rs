@@ -35,6 +35,7 @@ impl LoadTest {
             for plan in &mut scenarios {
                 // They are stopped before they are done.
                 plan.scenario.planned = None;
+                plan.load.remove_grace();
             }
         }
         let new_metrics = || {
@@ -87,7 +88,7 @@ impl LoadTest {
             added_arguments: added.words(),
             name_in_files,
             lingers: self.waits_after_load(),
-            has_part_of_load: OwnSegment::of_runner(options).is_some(),
+            has_part_of_load: OwnSegment::of_runner(options).is_some() || !options.is_only_runner(),
             // Several runners on one machine could not share the user's address, so only a single runner uses it.
             users_address: if options.is_only_runner() { self.users_address() } else { None },
             resumed_at: resumed_at.clone(),

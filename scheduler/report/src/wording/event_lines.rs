@@ -49,7 +49,7 @@ pub fn event_lines(summary: &Summary) -> Vec<Line> {
 pub fn event_sentence(summary: &Summary, event: &TestEvent) -> String {
     let mut text = event_text(summary, event);
     // A request's name keeps its spelling.
-    if event.request.is_none() {
+    if event.request.is_none() || event.is_stall() {
         text[..1].make_ascii_uppercase();
     }
     format!("{text}.")
@@ -74,10 +74,15 @@ fn event_text(summary: &Summary, event: &TestEvent) -> String {
         .map(|name| without_origin(name, origin.as_deref()));
     let when = stretches_text(slice::from_ref(&event.time), &live.timeline).unwrap_or_default();
     match (event.trouble, name) {
-        (Trouble::Stall { has_successes, has_failures }, _) => {
+        (Trouble::Stall { has_successes, has_failures, script }, name) => {
             let almost = if has_successes { "almost " } else { "" };
             let successful = if has_failures { "successful " } else { "" };
-            format!("{almost}no {successful}response {when}")
+            let script_name = script.map(|position| summary.scripts[position].name.clone());
+            let to_part = name
+                .or(script_name)
+                .map(|part| format!(" to {part}"))
+                .unwrap_or_default();
+            format!("{almost}no {successful}response{to_part} {when}")
         }
         (Trouble::Failures(Attempts { requests, failed }), Some(name)) => {
             format!("{name} failed {failed} of {} {when}", counted(requests as usize, "time"))
@@ -126,7 +131,8 @@ mod tests {
     use crate::wording::verdict::verdict;
 
     const SEARCH: &str = "GET http://shop/search";
-    const STALL: Trouble = Trouble::Stall { has_successes: false, has_failures: false };
+    const STALL: Trouble =
+        Trouble::Stall { has_successes: false, has_failures: false, script: None };
     const MEDIANS: Medians = Medians { usual: 131.2, raised: 315.4 };
 
     /// A test of a minute. Each event lasts 5 s from this second on.
@@ -149,7 +155,7 @@ mod tests {
 
     #[test]
     fn each_event_has_a_sentence() {
-        let timeouts = Trouble::Stall { has_successes: true, has_failures: true };
+        let timeouts = Trouble::Stall { has_successes: true, has_failures: true, script: None };
         let failures = Trouble::Failures(Attempts { requests: 50, failed: 48 });
         for (event, expected) in [
             ((STALL, 20, None), "!No response from 0:20 to 0:25."),

@@ -73,7 +73,8 @@ pub fn find_stalls(requests: &Requests, scenarios: &[Scenario]) -> Vec<TestEvent
         let has_held = has_held_requests(requests, &watched, &gap, &is_elsewhere);
         if has_held || (gap.is_last && has_hung_iterations(scenarios, &gap)) {
             let has_failures = requests.all.failed_in(&intervals_of(timeline, &gap.time)) > 0.0;
-            let trouble = Trouble::Stall { has_successes: gap.has_successes, has_failures };
+            let trouble =
+                Trouble::Stall { has_successes: gap.has_successes, has_failures, script: None };
             stalls.push(TestEvent { trouble, time: gap.time, request: None });
         }
     }

@@ -63,7 +63,10 @@ fn of_stage() -> Vec<(Finding, Severity)> {
         (Finding::FailedChecks { failed: 1, all: 2 }, Warning),
         (Finding::FailedCheck { script: None, name: text(), failed: 1, all: 2 }, Warning),
         (Finding::FailedRequests { part: None, protocol, failed: 1, all: 2 }, Warning),
-        (event(Trouble::Stall { has_successes: false, has_failures: false }), Warning),
+        (
+            event(Trouble::Stall { has_successes: false, has_failures: false, script: None }),
+            Warning,
+        ),
         (event(Trouble::Failures(Attempts { requests: 2, failed: 1 })), Warning),
         (Finding::SkippedScenarios(vec![text()]), Warning),
         (Finding::TargetDisrupted, Warning),

@@ -187,7 +187,7 @@ fn each_threshold_sees_only_its_own_script() {
 #[test]
 fn a_stall_withholds_the_mark_and_a_warm_up_has_no_steps() {
     let mut summary = samples::summary(&samples::outcome(vec![sample(STAIRS, 0..0).runner("a")]));
-    let trouble = Trouble::Stall { has_successes: false, has_failures: false };
+    let trouble = Trouble::Stall { has_successes: false, has_failures: false, script: None };
     summary
         .findings
         .push(Finding::Event(TestEvent { trouble, time: 20..30, request: None }));
