@@ -1,11 +1,12 @@
 //! Summarizes the state of all runners in one line.
 
+use std::collections::HashSet;
 use std::time::Duration;
 
 use chrono::TimeDelta;
 use model::{GroupedRunners, Runner, Status, Waiting};
 use program::units::counted;
-use protocol::Published;
+use protocol::{Plan, Published, exit};
 
 use crate::follow::has_ended_without_abort;
 
@@ -15,7 +16,9 @@ pub const OVERLOAD_WARNING: &str = "a runner is overloaded: k6 cannot write its 
 /// Progress until tminus publishes the plan with the start time:
 ///
 /// `5 of 6 runners ready; load-test-3: image k6:typo cannot be pulled`
-pub fn line_before_plan(runners: &[Runner], wanted: usize) -> String {
+///
+/// `said`: the statuses that the user has already read, and that are left out.
+pub fn line_before_plan(runners: &[Runner], wanted: usize, said: &HashSet<String>) -> String {
     let mut ready = 0;
     let mut others = GroupedRunners::default();
     for runner in runners {
@@ -25,6 +28,7 @@ pub fn line_before_plan(runners: &[Runner], wanted: usize) -> String {
             // This runner lacks only setup(). It counts as ready, because setup() does not run until enough runners
             // have got this far.
             Status::Waiting(Waiting::Setup) => ready += 1,
+            _ if said.contains(&runner.status.to_string()) => {}
             _ => others.add(runner, runner.status.to_string()),
         }
     }
@@ -66,7 +70,32 @@ pub fn status_of_stage(stage: &str, published: &Published, runners: &[Runner]) -
         (None, Some(reason)) => format!("aborted: {reason}"),
         (None, None) => "no start time yet".to_owned(),
     };
-    format!("{stage}: {course}; {}", status_of_all(runners))
+    let mut all = GroupedRunners::default();
+    for runner in runners {
+        all.add(runner, status_in_stage(runner, published.plan.as_ref()));
+    }
+    format!("{stage}: {course}; {}", all.lines().join("; "))
+}
+
+fn status_in_stage(runner: &Runner, plan: Option<&Plan>) -> String {
+    let Status::Ended(end) = &runner.status else {
+        return runner.status.to_string();
+    };
+    if !runner.has_started(plan) {
+        // The exit code may be that of another stage's container.
+        return match &end.reason {
+            Some(reason) if end.code != exit::ABORTED => format!("did not start: {reason}"),
+            _ => "did not start".to_owned(),
+        };
+    }
+    // A threshold that fails for one runner's samples may hold over all runners.
+    let is_judged_over_all =
+        plan.is_some_and(|plan| plan.scheduler_judges_thresholds) && !runner.ended_by_threshold();
+    if end.code == exit::THRESHOLDS && is_judged_over_all {
+        "finished".to_owned()
+    } else {
+        end.to_string()
+    }
 }
 
 /// `starts in 3 s`

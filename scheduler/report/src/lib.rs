@@ -95,7 +95,8 @@ pub enum Destination {
     Error,
 }
 
-pub fn print_result(summary: &Summary, pages: &Pages, destination: Destination) {
+/// `is_last`: whether this is the command's last stage.
+pub fn print_result(summary: &Summary, pages: &Pages, destination: Destination, is_last: bool) {
     let (stream, form) = match destination {
         Destination::Output(Output::Json) => {
             pages.print();
@@ -114,6 +115,10 @@ pub fn print_result(summary: &Summary, pages: &Pages, destination: Destination) 
         print_error_line("");
     }
     stream.print(&text.outcome);
+    // If an earlier stage did not start, the run's verdict follows at once, with the same reason.
+    if is_last || summary.start_at.is_some() {
+        stream.print(&text.verdict);
+    }
 }
 
 /// Prints only the verdict of a stage that did not run, to standard error.

@@ -38,13 +38,14 @@ pub enum MetricForm {
 
 pub struct ResultText {
     pub measurements: Vec<Line>,
-    /// What happened, and the verdict.
+    /// What happened.
     pub outcome: Vec<Line>,
+    pub verdict: Vec<Line>,
 }
 
 impl ResultText {
     pub fn lines(self) -> Vec<Line> {
-        [self.measurements, self.outcome].concat()
+        [self.measurements, self.outcome, self.verdict].concat()
     }
 }
 
@@ -69,7 +70,11 @@ pub fn render(summary: &Summary, form: MetricForm, window: Window) -> ResultText
         measurements.extend(section);
     }
     measurements.push(Line::default());
-    ResultText { measurements, outcome: outcome(summary, &document, window) }
+    ResultText {
+        measurements,
+        outcome: outcome(&document, window),
+        verdict: verdict_of_stage(summary, &document, window),
+    }
 }
 
 fn all_sections(summary: &Summary, form: MetricForm, window: Window) -> Vec<Vec<Line>> {
@@ -174,7 +179,7 @@ fn target_section(target: &Target, window: Window) -> Vec<Line> {
     lines
 }
 
-fn outcome(summary: &Summary, document: &Document, window: Window) -> Vec<Line> {
+fn outcome(document: &Document, window: Window) -> Vec<Line> {
     let mut lines = Vec::new();
     // Lines with the same mark are adjacent, so each chunk contains all problems or all notes.
     for same_mark in document.lines.chunk_by(|one, other| one.mark == other.mark) {
@@ -202,12 +207,15 @@ fn outcome(summary: &Summary, document: &Document, window: Window) -> Vec<Line> 
         }
         lines.push(Line::default());
     }
+    lines
+}
+
+fn verdict_of_stage(summary: &Summary, document: &Document, window: Window) -> Vec<Line> {
     let mut verdict = document.verdict.clone();
     if summary.kind != model::StageKind::Main {
         verdict = format!("{}: {verdict}", summary.stage);
     }
-    lines.extend(verdict_lines(document.verdict_kind, &verdict, window));
-    lines
+    verdict_lines(document.verdict_kind, &verdict, window)
 }
 
 pub(crate) fn marked_sentence(mark: &str, text: &str, window: Window) -> Vec<Line> {

@@ -32,8 +32,8 @@ pub struct Extras {
 }
 
 impl StageResult {
-    /// Writes its files, and prints it.
-    pub fn show(self, options: &ResultOptions) -> Summary {
+    /// Writes its files, and prints it. `is_last`: whether this is the command's last stage.
+    pub fn show(self, options: &ResultOptions, is_last: bool) -> Summary {
         let Self { summary, course } = self;
         match course {
             Course::Trial => {}
@@ -41,13 +41,13 @@ impl StageResult {
                 write_files(&summary, options).print();
                 report::print_verdict(&summary);
             }
-            Course::Followed(extras) => show_followed(&summary, *extras, options),
+            Course::Followed(extras) => show_followed(&summary, *extras, options, is_last),
         }
         summary
     }
 }
 
-fn show_followed(summary: &Summary, extras: Extras, options: &ResultOptions) {
+fn show_followed(summary: &Summary, extras: Extras, options: &ResultOptions, is_last: bool) {
     let mut pages = write_files(summary, options);
     if let Some(mut history) = extras.history {
         pages.history = report::keep_in_history(&mut history, || report::json::render(summary));
@@ -82,7 +82,7 @@ fn show_followed(summary: &Summary, extras: Extras, options: &ResultOptions) {
     } else {
         Destination::LikeK6
     };
-    report::print_result(summary, &pages, destination);
+    report::print_result(summary, &pages, destination, is_last);
 }
 
 pub fn write_files(summary: &Summary, options: &ResultOptions) -> Pages {

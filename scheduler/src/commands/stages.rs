@@ -75,7 +75,8 @@ pub struct StartedStage {
 
 impl UnshownRun {
     pub fn show(self, options: &ResultOptions) -> RunEnd {
-        RunEnd { earlier: self.earlier, last: self.last.show(options) }
+        let is_last = true;
+        RunEnd { earlier: self.earlier, last: self.last.show(options, is_last) }
     }
 }
 
@@ -158,7 +159,12 @@ async fn run_earlier_stage(
     earlier: &mut Vec<Rc<Summary>>,
 ) -> Result<bool, Error> {
     let start = StageStart { stage, wait_for: WaitFor::AllEnded, earlier: &[] };
-    let summary = Rc::new(run_stage(run, options, &start, target).await?.show(options));
+    let is_last = false;
+    let summary = Rc::new(
+        run_stage(run, options, &start, target)
+            .await?
+            .show(options, is_last),
+    );
     earlier.push(summary.clone());
     Ok(can_go_on(run, &summary).await)
 }

@@ -201,6 +201,7 @@ fn two_lines_judge_as_one_does() {
         let status = reader.tminus("status --job two-lines").ends_with(0);
         assert!(status.starts_with("warmup: start time"), "{status}");
         assert_eq!(status.contains("main: aborted"), code != 0, "{status}");
+        assert!(!status.contains("exit code"), "{status}");
         let log = kubectl(&["-n", &reader.name, "logs", "job/two-lines", "-c", "warmup"]);
         assert!(log.contains(r#""tminus_stage":"warmup""#), "{log}");
     }
@@ -228,7 +229,7 @@ fn a_job_that_would_give_a_wrong_result_gets_no_load() {
     ] {
         reader.deploy(job);
         let output = reader.start(&format!("--wait {options}")).ends_with(64);
-        assert!(output.contains(says), "{output}");
+        assert_eq!(output.matches(says).count(), 1, "{output}");
     }
     let retry = reader.start("--wait").ends_with(76);
     assert!(retry.contains("kubectl delete job mistakes"), "{retry}");

@@ -167,7 +167,13 @@ impl<P: Backend> Run<P> {
     /// Shows how many runners are ready, and what the others are waiting for.
     fn show_waiting_progress(&mut self, gathering: &mut Gathering, queued_for: Duration) {
         let runners = &self.outcome.runners;
-        let mut line = progress::line_before_plan(runners, self.quorum.wanted);
+        // A terminal shows only the newest line, but a log keeps them all.
+        let said = if screen::can_draw_block() {
+            &HashSet::new()
+        } else {
+            &gathering.shown_obstacles
+        };
+        let mut line = progress::line_before_plan(runners, self.quorum.wanted, said);
         // Ask as if the wait for the last runners had just begun, so that `Wait` means that more may become ready.
         let minimum_ready_for = Duration::ZERO;
         let verdict = self.quorum.verdict(runners, minimum_ready_for);
@@ -370,11 +376,14 @@ fn has_ended_without_report(runner: &Runner) -> bool {
 }
 
 impl Gathering {
-    /// Records why runners have ended or are stuck. Returns whether any of these reasons is new.
+    /// Records why runners have ended, are stuck, or do not report. Returns whether any of these reasons is new.
     fn note_obstacles(&mut self, runners: &[Runner]) -> bool {
         let mut has_new_obstacle = false;
         for runner in runners {
-            if let Status::Ended(_) | Status::Stuck(_) = runner.status {
+            if let Status::Ended(_)
+            | Status::Stuck(_)
+            | Status::Waiting(Waiting::RunningWithoutReport(_)) = runner.status
+            {
                 let is_new = self.shown_obstacles.insert(runner.status.to_string());
                 has_new_obstacle |= is_new;
             }

@@ -97,6 +97,13 @@ fn mistake_in_job(
     if code == exit::USAGE && splits_without_count && message.is_empty() {
         return Some("set TMINUS_RUNNERS too: tminus-agent needs it for TMINUS_SPLIT before 0.10");
     }
+    // An agent would have left a message with these codes of k6.
+    let is_error_of_k6 = matches!(code, 99..=104 | 106..=110 | 255);
+    if is_error_of_k6 && message.is_empty() && !container.has_agent_as_k6() {
+        return Some(
+            "k6 seems to have run without tminus-agent: make the agent the image's entrypoint, and remove any `command:`",
+        );
+    }
     None
 }
 

@@ -27,7 +27,7 @@ pub fn not_evaluated_text(demand: &Demand, obstacle: &Obstacle) -> String {
         Obstacle::NotMeasured => "the metric was not measured",
         Obstacle::TagsNotMeasured => {
             "the metric was not measured. Metrics with tags are measured only for the script's own thresholds, and \
-             for --threshold of `run` and `local` with tminus-agent 0.4 or later"
+             for a --threshold that is given before the start, with tminus-agent 0.4 or later"
         }
         Obstacle::NotObserved => "it needs --observe",
         Obstacle::NotObservedThroughout => {
