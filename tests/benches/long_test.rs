@@ -11,10 +11,11 @@ use std::{env, fs};
 use nix::sys::signal::Signal;
 use tminus_tests::job::{apply, kubectl};
 use tminus_tests::run::summary;
-use tminus_tests::{Process, Target, number, program, script, until};
+use tminus_tests::{Process, Target, number, percentile, program, script, until};
 
 const NODE: &str = "10.89.0.1";
 const NAMESPACE: &str = "long-test";
+const PAIRS: usize = 5;
 const PACED_VUS: u32 = 200;
 /// The unit of the CPU times in `/proc`.
 const TICKS_PER_SECOND: f64 = 100.0;
@@ -30,6 +31,7 @@ struct Load {
     planned_seconds: u64,
     /// If this is shorter, the test is stopped.
     seconds: u64,
+    has_memory_limit: bool,
 }
 
 #[derive(Clone, Copy, PartialEq)]
@@ -64,18 +66,69 @@ fn main() {
         "", "requests/s", "load, s", "µs/request", "agent's µs", "MB at 30 s", "most MB", "end, s"
     );
 
-    let flat_out = Load { vus: 40, rate: None, planned_seconds: 30, seconds: 30 };
+    let flat_out = Load {
+        vus: 40,
+        rate: None,
+        planned_seconds: 30,
+        seconds: 30,
+        has_memory_limit: true,
+    };
     compare("30 s with 40 VUs that never pause", || flat_out);
     compare("250 s at 80% of what the machine can do", || Load {
         vus: PACED_VUS,
         rate: Some(0.8 * highest_paced_rate(flat_out)),
         planned_seconds: 250,
         seconds: 250,
+        ..flat_out
     });
-    let overload = Load { vus: 1000, rate: None, planned_seconds: 250, seconds: 250 };
+    let overload = Load { vus: 1000, rate: None, planned_seconds: 250, seconds: 250, ..flat_out };
     compare("250 s with 1,000 VUs that never pause", || overload);
-    let long_plan = Load { vus: 40, rate: Some(4000.0), planned_seconds: 1800, seconds: 120 };
+    let long_plan = Load {
+        vus: 40,
+        rate: Some(4000.0),
+        planned_seconds: 1800,
+        seconds: 120,
+        ..flat_out
+    };
     compare("the first 2 min of 30", || long_plan);
+
+    for (has_memory_limit, setting) in [(false, "without a limit"), (true, "with a limit")] {
+        for rate in [1500.0, 5000.0] {
+            // Each of the script's two scenarios has this many VUs.
+            let load = Load {
+                vus: 40,
+                rate: Some(rate),
+                planned_seconds: 15,
+                seconds: 15,
+                has_memory_limit,
+            };
+            compare_pairs(&format!("medians of {PAIRS} pairs, {setting}, {rate} requests/s"), load);
+        }
+    }
+}
+
+/// Lets plain k6 and tminus take turns, because a machine's speed drifts.
+fn compare_pairs(title: &str, load: Load) {
+    if !is_chosen(title) {
+        return;
+    }
+    let pairs =
+        [(); PAIRS].map(|()| (measure(Runner::PlainK6, load), measure(Runner::Tminus, load)));
+    let median =
+        |of_pair: fn(&(Figures, Figures)) -> f64| percentile(&pairs.each_ref().map(of_pair), 50.0);
+    println!(
+        "{title}: {:+.1}% CPU per request, from {:.0} µs; {:.0} MB, from {:.0} MB",
+        median(|(plain, ours)| 100.0 * (ours.cpu_per_request() / plain.cpu_per_request() - 1.0)),
+        median(|(plain, _)| 1e6 * plain.cpu_per_request()),
+        median(|(_, ours)| ours.megabytes),
+        median(|(plain, _)| plain.megabytes),
+    );
+}
+
+/// False if the benchmark has an argument that the title lacks.
+fn is_chosen(title: &str) -> bool {
+    let filter = env::args().skip(1).find(|word| !word.starts_with("--"));
+    filter.is_none_or(|filter| title.contains(&filter))
 }
 
 /// What plain k6 sends if it is asked for more than it can. That is less than `flat_out`, because timers cost CPU time.
@@ -84,10 +137,9 @@ fn highest_paced_rate(flat_out: Load) -> f64 {
     measure(Runner::PlainK6, Load { vus: PACED_VUS, rate: Some(too_much), ..flat_out }).rate()
 }
 
-/// Prints a row for plain k6 and one for tminus, unless the benchmark has an argument that the title lacks.
+/// Prints a row for plain k6 and one for tminus.
 fn compare(title: &str, load: impl FnOnce() -> Load) {
-    let filter = env::args().skip(1).find(|word| !word.starts_with("--"));
-    if filter.is_some_and(|filter| !title.contains(&filter)) {
+    if !is_chosen(title) {
         return;
     }
     let load = load();
@@ -102,6 +154,10 @@ fn compare(title: &str, load: impl FnOnce() -> Load) {
 impl Figures {
     fn rate(&self) -> f64 {
         self.requests as f64 / self.load_seconds
+    }
+
+    fn cpu_per_request(&self) -> f64 {
+        self.cpu_seconds / self.requests as f64
     }
 
     fn print(&self, name: &str) {
@@ -130,8 +186,8 @@ fn measure(runner: Runner, load: Load) -> Figures {
     variables.extend(load.rate.map(|rate| format!("RATE={rate:.0}")));
     let mut scheduler = None;
     match runner {
-        Runner::PlainK6 => start_plain_k6(&variables),
-        Runner::Tminus => scheduler = Some(start_tminus(&variables)),
+        Runner::PlainK6 => start_plain_k6(&variables, load),
+        Runner::Tminus => scheduler = Some(start_tminus(&variables, load)),
     }
     let began = until("the first request", || target.requests("/order").first().copied());
     let mut figures = watch_processes(&variables[0], began, load, || match &scheduler {
@@ -157,7 +213,8 @@ fn measure(runner: Runner, load: Load) -> Figures {
     figures
 }
 
-fn start_plain_k6(variables: &[String]) {
+fn start_plain_k6(variables: &[String], load: Load) {
+    let memory_limit = if load.has_memory_limit { ", memory: 2Gi" } else { "" };
     let flags = Vec::from_iter(
         variables
             .iter()
@@ -174,17 +231,20 @@ spec:
   - name: k6
     image: grafana/k6:2.2.0
     args: [run, --no-usage-report, /script/sale.js, {}]
-    resources: {{requests: {{cpu: 100m, memory: 128Mi}}, limits: {{cpu: 2, memory: 2Gi}}}}
+    resources: {{requests: {{cpu: 100m, memory: 128Mi}}, limits: {{cpu: 2{memory_limit}}}}}
     volumeMounts: [{{name: script, mountPath: /script}}]
 ",
         flags.join(", ")
     ));
 }
 
-fn start_tminus(variables: &[String]) -> Process {
+fn start_tminus(variables: &[String], load: Load) -> Process {
     let mut command = Command::new(program("tminus"));
     command.arg("run").arg(script("sale.js"));
     command.args(["-n", NAMESPACE, "--ntp", NODE, "--lead", "2s", "--output", "json"]);
+    if !load.has_memory_limit {
+        command.args(["--limits", "memory=none"]);
+    }
     for variable in variables {
         command.args(["-e", variable]);
     }

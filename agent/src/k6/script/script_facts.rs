@@ -64,6 +64,8 @@ pub struct Script {
     pub uses_test_fail: bool,
     /// Whether the code mentions `abort`, as in `exec.test.abort()`.
     pub uses_abort: bool,
+    /// The size of the code, and of the opened files unless the script shares them between its VUs.
+    pub bytes_in_each_vu: u64,
     /// The name of the script's file, without its directory. None if it is unknown, as with `k6 run -`.
     pub file_name: Option<String>,
     /// The numbers such as `__VU` by which the user's own code picks data.
@@ -255,6 +257,7 @@ fn run_archive_command(
 fn read_archive(archive: &mut ChildStdout, directory: &Path) -> io::Result<Script> {
     let mut script = Script::default();
     let mut script_url = String::new();
+    let mut bytes_of_files = 0;
     let mut own_code = String::new();
     let mut reader = CopyingReader { from: archive, copy: unnamed_file(directory).ok() };
     for entry in tar::Archive::new(&mut reader).entries()? {
@@ -268,6 +271,7 @@ fn read_archive(archive: &mut ChildStdout, directory: &Path) -> io::Result<Scrip
             script.file_name = file_name_in(&script_url);
         } else if is_code(&name) {
             let code = read_all(entry)?;
+            script.bytes_in_each_vu += code.len() as u64;
             script.has_handle_summary |= contains(&code, b"handleSummary");
             script.has_setup |= contains(&code, b"setup");
             script.has_teardown |= contains(&code, b"teardown");
@@ -281,7 +285,14 @@ fn read_archive(archive: &mut ChildStdout, directory: &Path) -> io::Result<Scrip
                 own_code += &without_comments(&String::from_utf8_lossy(&code), Comments::Slashes);
                 own_code += ";\n";
             }
+        } else {
+            bytes_of_files += entry.size();
         }
+    }
+    let shares_files =
+        has_name(&own_code, "SharedArray") || own_code.contains("k6/experimental/fs");
+    if !shares_files {
+        script.bytes_in_each_vu += bytes_of_files;
     }
     script.find_numbers(&own_code);
     // Read to the very end, so that the copy also gets the empty blocks that end a tar file.

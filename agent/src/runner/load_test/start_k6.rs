@@ -8,6 +8,7 @@ use crate::agent_options::RunOptions;
 use crate::clock::ResumedAt;
 use crate::end::EndReason;
 use crate::k6::arguments::{AddedArguments, OwnSegment};
+use crate::k6::go_runtime::HeapUse;
 use crate::k6::named_files::variables_with_name;
 use crate::k6::samples::Samples;
 use crate::k6::script::script_facts::with_variables;
@@ -17,12 +18,29 @@ use crate::metrics::{JudgedPart, Metrics};
 
 /// Makes k6 end its series in Prometheus, which would otherwise show their last values for five more minutes.
 const STALE_MARKERS: &str = "K6_PROMETHEUS_RW_STALE_MARKERS";
+/// A guess for a runner whose VUs send as many requests as they can.
+const USUAL_REQUESTS_PER_SECOND: f64 = 4_000.0;
 
 impl LoadTest {
-    /// How many VUs this runner's k6 can have. None if that is unknown.
-    fn most_vus(&self, options: &RunOptions) -> Option<f64> {
+    fn heap_use(&self, options: &RunOptions) -> HeapUse {
         let share_of_load = OwnSegment::of_runner(options).map_or(1.0, OwnSegment::share);
-        Some(self.script.load.most_vus()? as f64 * share_of_load)
+        let seconds = self
+            .planned_duration(options)
+            .unwrap_or_default()
+            .as_secs_f64();
+        let requests = match self.planned_iterations(options) {
+            Some(iterations) => iterations as f64,
+            None => seconds * USUAL_REQUESTS_PER_SECOND,
+        };
+        HeapUse {
+            vus: self
+                .script
+                .load
+                .most_vus()
+                .map(|vus| vus as f64 * share_of_load),
+            loaded_bytes: self.script.bytes_in_each_vu,
+            kept_requests: if self.has_no_summary { 0.0 } else { requests },
+        }
     }
 
     /// Creates the pipe for k6's samples, and begins to read from it.
@@ -105,7 +123,7 @@ impl LoadTest {
     fn k6_environment(&self, options: &RunOptions) -> Vec<(String, String)> {
         // These limit k6's memory and CPUs, which the runners on one machine share.
         let runtime_variables =
-            go_runtime::variables(options.runners_here(), self.most_vus(options));
+            go_runtime::variables(options.runners_here(), self.heap_use(options));
         let mut variables = Vec::new();
         for (name, value) in self.variables.iter().cloned().chain(runtime_variables) {
             variables.push((name.to_owned(), value));
