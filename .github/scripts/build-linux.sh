@@ -16,3 +16,5 @@ for program in agent scheduler; do
     container=$(docker create "$image")
     docker cp "$container:/usr/local/bin/tminus-$program" "tminus-$program-linux-$architecture"
 done
+# Only for test-programs.sh. It is not published.
+docker cp "$(docker create "tminus-agent:$architecture"):/usr/bin/k6" "k6-linux-$architecture"

@@ -38,6 +38,9 @@ jobs:
       - run: .github/scripts/build-linux.sh "$ARCHITECTURE"
         env:
           ARCHITECTURE: ${{ matrix.architecture }}
+      - run: .github/scripts/test-programs.sh {tminus-scheduler,tminus-agent,k6}-linux-"$ARCHITECTURE"
+        env:
+          ARCHITECTURE: ${{ matrix.architecture }}
       - uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
         with:
           name: ${{ matrix.architecture }}
