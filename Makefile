@@ -27,6 +27,8 @@ FUZZ_TESTS := agent/clock::ntp::tests::any_answer_is_read_or_refused \
 	agent/k6::log::errors_in_log::tests::any_log_is_read \
 	scheduler/hostile::any_lease_is_shown_as_text_or_refused
 
+PYTHON_FILES = $(shell find . \( -path ./target -o -path ./.tools \) -prune -o -name '*.py' -print)
+
 .DEFAULT_GOAL := help
 
 .PHONY: help
@@ -150,10 +152,14 @@ check: ## Checks formatting, lints of the code, the scripts and the workflows, a
 	cargo=$$(tools/get.sh linting-cargo) && \
 		$$cargo fmt --all --check && \
 		$$cargo clippy --workspace --all-targets $(LOCKED) -- --deny warnings && \
-		$$cargo clippy --workspace --test '*' $(LOCKED) -- --deny warnings
+		$$cargo clippy --workspace --test '*' $(LOCKED) -- --deny warnings && \
+		RUSTDOCFLAGS='--deny warnings' $$cargo doc --workspace --no-deps --document-private-items $(LOCKED)
 	linters=$$(tools/get.sh linters) && \
 		$$linters/shellcheck .ci/run .github/scripts/*.sh tests/*.sh tools/*.sh examples/*.sh && \
 		$$linters/actionlint -shellcheck $$linters/shellcheck .github/workflows/*.yaml
+	linters=$$(tools/get.sh python-linters) && \
+		$$linters/ruff check --no-cache --select E4,E7,E9,F,B,UP --target-version py310 $(PYTHON_FILES) && \
+		$$linters/python -m mypy --strict --python-version 3.11 --cache-dir target/mypy $(PYTHON_FILES)
 	$$(tools/get.sh cargo-deny) $(LOCKED) check bans licenses sources
 
 .PHONY: advisories

@@ -11,12 +11,15 @@ import subprocess
 import sys
 import tomllib
 from pathlib import Path
+from typing import Any
+
+Json = dict[str, Any]
 
 PROGRAMS = ["tminus-agent", "tminus-scheduler"]
 NOTICES = ("license", "licence", "copying", "copyright", "notice", "unlicense")
 
 
-def main(version, target, licences, sbom):
+def main(version: str, target: str, licences: str, sbom: str) -> None:
     command = ["cargo", "metadata", "--locked", "--format-version=1", f"--filter-platform={target}"]
     metadata = json.loads(subprocess.run(command, check=True, stdout=subprocess.PIPE).stdout)
     linked = linked_packages(metadata)
@@ -24,7 +27,7 @@ def main(version, target, licences, sbom):
     Path(sbom).write_text(json.dumps(bill_of_materials(version, linked), indent=1) + "\n", encoding="utf-8")
 
 
-def linked_packages(metadata):
+def linked_packages(metadata: Json) -> list[Json]:
     """All packages that the programs need when they run. Others are only needed to build or to test them."""
     packages = {package["id"]: package for package in metadata["packages"]}
     nodes = {node["id"]: node for node in metadata["resolve"]["nodes"]}
@@ -42,7 +45,7 @@ def linked_packages(metadata):
     return sorted(others, key=lambda package: (package["name"], package["version"]))
 
 
-def licence_texts(linked):
+def licence_texts(linked: list[Json]) -> str:
     """The notices of all packages. Most have the same texts, so each text is there once, with the packages that have it."""
     lines = [
         "Both programs contain these packages. tminus itself has the Apache License 2.0, see LICENSE.",
@@ -51,7 +54,7 @@ def licence_texts(linked):
         "in releases musl (MIT, © Rich Felker and others), in builds of your own often the GNU C Library (LGPL-2.1-or-later).",
         "",
     ]
-    packages_by_text = {}
+    packages_by_text: dict[str, list[str]] = {}
     for package in linked:
         name = f"{package['name']} {package['version']}"
         lines.append(f"{name}: {package['license']}")
@@ -64,7 +67,7 @@ def licence_texts(linked):
     return "\n".join(lines) + "\n"
 
 
-def bill_of_materials(version, linked):
+def bill_of_materials(version: str, linked: list[Json]) -> Json:
     lock = tomllib.loads(Path("Cargo.lock").read_text(encoding="utf-8"))
     checksums = {(package["name"], package["version"]): package.get("checksum") for package in lock["package"]}
     components = []

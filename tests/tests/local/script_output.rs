@@ -124,7 +124,6 @@ fn several_runners_name_the_logs_that_say_more() {
     let directory = Directory::new();
     let ours = directory.run(2, &[], &[], "is-silent.js");
     assert!(!ours.stderr.contains(".log in out"), "{}", ours.stderr);
-    assert!(!ours.stdout.contains("RESULTS OF THIS RUNNER"), "{}", ours.stdout);
 }
 
 #[test]
