@@ -37,7 +37,11 @@ impl<P: Backend> Run<P> {
         let snapshot = self.backend.poll(&self.outcome.stage).await?;
         let mut runners = snapshot.runners;
         // Learn from the timestamps of new reports what time it is on the runners' clocks.
-        self.time.observe(&runners, machine_now());
+        if snapshot.is_current {
+            self.time.observe(&runners, machine_now());
+        } else {
+            self.time.observe_during_outage(&runners, machine_now());
+        }
         if self.outcome.plan.is_some() {
             self.time.admit_agreeing_clocks(&runners);
         }

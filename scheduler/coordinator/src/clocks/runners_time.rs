@@ -34,6 +34,8 @@ const LARGEST_CORRECTION_MILLISECONDS: u64 = 100;
 pub struct RunnersTime {
     /// When the reports were last polled, by this machine's clock.
     last_poll_at: Option<DateTime<Utc>>,
+    /// During an outage, the last poll that reports are known to have reached. Later ones may have missed some.
+    last_delivery_at: Option<DateTime<Utc>>,
     last_reports: HashMap<RunnerName, LastReport>,
     /// Contains only the runners that have written a new report between two polls.
     clocks: HashMap<RunnerName, RunnerClock>,
@@ -96,10 +98,24 @@ impl RunnerClock {
 }
 
 impl RunnersTime {
+    /// Like [`observe`](Self::observe), for a poll that may have missed reports, because the store is away or just was.
+    pub fn observe_during_outage(&mut self, runners: &[Runner], now: DateTime<Utc>) {
+        let last_delivery_at = self.last_delivery_at.or(self.last_poll_at);
+        self.observe(runners, now);
+        let has_new_report = self
+            .last_reports
+            .values()
+            .any(|report| report.found_at == now);
+        if !has_new_report {
+            self.last_delivery_at = last_delivery_at;
+        }
+    }
+
     /// Learns from reports that are new since the last poll. `now`: the time of this poll, by this machine's clock.
     pub fn observe(&mut self, runners: &[Runner], now: DateTime<Utc>) {
         let last_poll_at = self.last_poll_at;
         self.last_poll_at = Some(now);
+        let last_delivery_at = self.last_delivery_at.take().or(last_poll_at);
         for runner in runners {
             let Some(report) = &runner.report else {
                 continue;
@@ -120,13 +136,17 @@ impl RunnersTime {
                 self.clocks.remove(&runner.name);
             }
             self.last_reports.insert(runner.name.clone(), new_report);
+            // A report that an outage has held up makes a clock seem behind, and so the start time too early. That does
+            // no harm if another report shows the same clock.
+            let is_clock_known = self.clocks.contains_key(&runner.name);
+            let written_after = if is_clock_known { last_poll_at } else { last_delivery_at };
             // Skip the very first poll, and the first one after a suspension, because the report may be of any age.
-            if let Some(last_poll_at) = last_poll_at
-                && now - last_poll_at < SUSPENDED_AFTER
+            if let Some(written_after) = written_after
+                && now - written_after < SUSPENDED_AFTER
             {
                 // The offset is smallest if the report was written just now, and largest if right after the last poll.
                 let at_least = written_at - now;
-                let at_most = written_at - last_poll_at;
+                let at_most = written_at - written_after;
                 self.add_offset(&runner.name, ClockOffset { at_least, at_most });
             }
         }

@@ -46,6 +46,8 @@ pub enum Fault {
     /// Its node is gone, and its pod still seems to run.
     Silent,
     Restarted,
+    /// Its k6 ends with an error, which it reports.
+    Fails,
     /// It goes on, but its last report has no result.
     LosesResult,
 }

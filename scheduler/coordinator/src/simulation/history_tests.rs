@@ -169,3 +169,36 @@ fn a_second_scheduler_ends_if_all_runners_are_silent_since_before() {
     }
     assert!((50..55).contains(&ending.at.as_secs()), "{:?}", ending.at);
 }
+
+#[test]
+fn a_report_that_an_outage_held_up_does_not_shorten_the_lead() {
+    let ready = Life { ready_at: Duration::from_millis(1205), ..HEALTHY };
+    for until in [2317, 4000, 9000] {
+        // The invariants check the lead.
+        let simulation = simulate(&History {
+            latency: Duration::from_millis(410),
+            store_is_away: Duration::from_millis(1336)..Duration::from_millis(until),
+            ..History::of("--min-runners 1 --wait-for-others 3s --lead 1s", &[ready_at(100), ready])
+        });
+        assert_eq!(count_loads(&simulation), 1, "{until}");
+    }
+}
+
+#[test]
+fn a_failed_runner_ends_the_others_only_if_the_user_wants_that() {
+    let long = Life { load_takes: seconds(60), ..HEALTHY };
+    for (options, goes_on) in
+        [("", true), ("--on-failure continue", true), ("--on-failure abort", false)]
+    {
+        let simulation = simulate(&History::of(options, &[long, with_fault(Fault::Fails, 8)]));
+        assert_eq!(simulation.cluster.agents[0].has_made_whole_load, goes_on, "{options}");
+    }
+}
+
+#[test]
+fn the_plan_has_the_longest_load_of_any_runner() {
+    let long = Life { load_takes: seconds(60), ..HEALTHY };
+    let simulation = simulate(&History::of("", &[HEALTHY, long, HEALTHY]));
+    let plan = simulation.cluster.published.plan.expect("all are ready");
+    assert_eq!(plan.longest_load, Some(long.load_takes));
+}

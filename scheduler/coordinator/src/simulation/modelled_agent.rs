@@ -114,6 +114,9 @@ impl Agent {
             return;
         }
         self.end_load(now);
+        if fault == Fault::Fails {
+            self.finish(exit::SCRIPT_THREW, now);
+        }
         if fault != Fault::Restarted {
             return;
         }
@@ -140,6 +143,8 @@ impl Agent {
             }
             self.report.awaits_setup = false;
         }
+        self.report.max_duration =
+            Some(humantime::format_duration(self.life.load_takes).to_string());
         self.set_phase(Phase::Ready);
     }
 
