@@ -3,5 +3,6 @@
 //! In: a result, and the files from the script's handleSummary(). Out: this run's files, and none of an earlier run.
 
 pub mod earlier_results;
+pub mod part_marker;
 pub mod result_files;
 pub mod script_files;

@@ -78,6 +78,15 @@ impl OutputDirectory {
         self.root.join(&self.below_root)
     }
 
+    /// The directory above this one, and this one's name in it. None for the directory that the user named.
+    pub fn parent_and_name(&self) -> Option<(Self, &OsStr)> {
+        let parent = Self {
+            root: self.root.clone(),
+            below_root: self.below_root.parent()?.to_owned(),
+        };
+        Some((parent, self.below_root.file_name()?))
+    }
+
     /// Fails if there is a link on the way to this directory, which need not exist yet.
     pub fn check(&self) -> io::Result<()> {
         match self.open(IfMissing::Fail) {

@@ -17,6 +17,8 @@ use tracing::warn;
 
 use crate::command::test_of_command::TestOfCommand;
 use crate::document::{Document, Part, Row, Table};
+use crate::files::earlier_results::remove_part;
+use crate::files::part_marker::{is_marked, mark};
 use crate::files::result_files::{
     HTML_REPORT_FILE, JSON, JUNIT, MARKDOWN, remove_old, write_rendered,
 };
@@ -86,11 +88,10 @@ pub fn show(command: &CommandResult, directory: &OutputDirectory, output: Output
 fn remove_tests_from(first: usize, directory: &OutputDirectory) {
     for number in first.. {
         let old = directory.join(subdirectory(number));
-        if !old.path().exists() || remove_old(&old).is_err() {
+        if !is_marked(&old) {
             return;
         }
-        // This fails if the directory has other files, which must stay.
-        let _ = fs::remove_dir(old.path());
+        remove_part(&old, &[]);
     }
 }
 
@@ -113,13 +114,13 @@ fn write(command: &CommandResult, json: &Value, directory: &OutputDirectory) -> 
 fn move_first_test(directory: &OutputDirectory) -> Result<()> {
     let own_directory = directory.join(subdirectory(1));
     remove_old(&own_directory)?;
+    mark(&own_directory)?;
     for entry in fs::read_dir(directory.path())? {
         let name = entry?.file_name().to_string_lossy().into_owned();
         let is_result = [HTML_REPORT_FILE, STYLES_FILE, JSON, JUNIT, MARKDOWN].contains(&&*name);
         // The report of `--find-limit` has links to its trials.
-        let trial_number = name.strip_prefix("trial-").unwrap_or_default();
-        let is_trial = trial_number.starts_with(|char: char| char.is_ascii_digit());
-        if is_result || is_trial || name == protocol::WARM_UP {
+        let is_of_first_test = name.starts_with("trial-") || name == protocol::WARM_UP;
+        if is_result || (is_of_first_test && is_marked(&directory.join(&name))) {
             directory.move_to(&name, &own_directory)?;
         }
     }
@@ -269,6 +270,7 @@ impl CommandResult {
         let fields = &mut json["tminus"];
         fields["exitCode"] = verdict.exit_code().into();
         fields["verdict"] = self.sentence().into();
+        fields["amber"] = (verdict == Verdict::Doubtful).into();
         fields["tests"] = tests.into();
         if verdict != Verdict::Passed {
             let list = if verdict.has_failed() { "problems" } else { "notes" };

@@ -3,19 +3,20 @@
 use std::fs;
 use std::path::PathBuf;
 
-use protocol::{MAIN, WARM_UP};
 use results::OutputDirectory;
 use serde_json::Value;
 
+use crate::files::part_marker::{is_marked, unmark};
 use crate::files::result_files::{JSON, old_files};
 
 /// Removes the result in this directory, and those of its stages, tests and trials. All other files stay, and so does a
-/// result that the user keeps under a name of their own.
+/// result that the user has put there, whatever its name.
 ///
 /// `needed`: the canonical paths of files that the new run reads, and that must stay too.
 pub fn remove_earlier_results(directory: &OutputDirectory, needed: &[PathBuf]) {
     // Nothing here can stop the run. Whatever keeps a file from being removed is reported when the new one is written.
     let path = directory.path();
+    let listed = listed_parts(directory);
     for name in old_files(&path) {
         let is_needed = fs::canonicalize(path.join(name)).is_ok_and(|file| needed.contains(&file));
         if !is_needed {
@@ -26,27 +27,31 @@ pub fn remove_earlier_results(directory: &OutputDirectory, needed: &[PathBuf]) {
         let name = entry.file_name().to_string_lossy().into_owned();
         let is_directory = entry.file_type().is_ok_and(|kind| kind.is_dir());
         let part = directory.join(&name);
-        if is_directory && is_part_of_run(&name, &part) {
-            remove_earlier_results(&part, needed);
-            // This fails if the directory has other files.
-            let _ = fs::remove_dir(part.path());
+        if is_directory && (is_marked(&part) || listed.contains(&name)) {
+            remove_part(&part, needed);
         }
     }
 }
 
-/// Whether tminus has chosen this name for a directory.
-fn is_part_of_run(name: &str, directory: &OutputDirectory) -> bool {
-    let after_kind = name.strip_prefix("test-").or(name.strip_prefix("trial-"));
-    let is_numbered =
-        after_kind.is_some_and(|rest| rest.starts_with(|char: char| char.is_ascii_digit()));
-    is_numbered || name == MAIN || name == WARM_UP || stage_in(directory) == name
+/// Removes the result of a stage, a test or a trial, and its directory if nothing else is in it.
+pub fn remove_part(part: &OutputDirectory, needed: &[PathBuf]) {
+    remove_earlier_results(part, needed);
+    // A later run must still recognise what this one needs.
+    let path = fs::canonicalize(part.path()).unwrap_or_default();
+    if !needed.iter().any(|file| file.starts_with(&path)) {
+        let _ = unmark(part);
+        let _ = fs::remove_dir(part.path());
+    }
 }
 
-/// The name of the stage whose result is in this directory. Null if there is none.
-fn stage_in(directory: &OutputDirectory) -> Value {
+/// The tests and trials that the result in this directory lists. Versions up to 0.9 did not mark their directories.
+fn listed_parts(directory: &OutputDirectory) -> Vec<String> {
     let json = fs::read(directory.path().join(JSON)).unwrap_or_default();
     let summary: Value = serde_json::from_slice(&json).unwrap_or_default();
-    summary["tminus"]["stage"].clone()
+    let numbers = |list: &str| 1..=summary["tminus"][list].as_array().map_or(0, Vec::len);
+    let tests = numbers("tests").map(|number| format!("test-{number}"));
+    let trials = numbers("trials").map(|number| format!("trial-{number:02}"));
+    tests.chain(trials).collect()
 }
 
 #[cfg(test)]
@@ -54,36 +59,64 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+    use crate::files::part_marker::mark;
     use crate::files::result_files::MARKDOWN;
+
+    fn write_result(directory: &OutputDirectory, fields: &Value) {
+        for name in [JSON, MARKDOWN] {
+            let summary = json!({"tminus": fields}).to_string();
+            directory
+                .write(name, summary.as_bytes())
+                .expect("there is room");
+        }
+        mark(directory).expect("there is room");
+    }
 
     #[test]
     fn each_part_of_an_earlier_run_is_removed_and_nothing_else() {
-        let cases = [
-            (".", "find-limit", false),
-            ("main", "main", false),
-            ("spike", "spike", false),
-            ("test-2", "main", false),
-            ("trial-01/warm-up", "warm-up", false),
-            ("last-release", "main", true),
-            ("last-release/main", "main", true),
-        ];
         let temporary = tempfile::tempdir().expect("there is room");
-        let results = OutputDirectory::named_by_user(temporary.path().to_owned());
-        for (part, stage, _) in cases.iter().chain([&("test-1", "main", true)]) {
-            let summary = json!({"tminus": {"stage": stage}}).to_string();
-            for name in [JSON, MARKDOWN] {
-                results
-                    .join(part)
-                    .write(name, summary.as_bytes())
-                    .expect("there is room");
-            }
+        let path = |part: &str| temporary.path().join(part);
+        // The directory that the user named, and the part that tminus added.
+        let cases = [
+            ("", ""),
+            ("", "main"),
+            ("", "spike"),
+            ("", "test-2"),
+            ("", "trial-01/warm-up"),
+            ("last-release", ""),
+            ("last-release", "main"),
+            ("test-100-users", ""),
+            ("test-3", ""),
+            ("trial-02", "main"),
+            ("warm-up", ""),
+        ];
+        for (named, part) in cases.iter().chain(&[("", "test-1"), ("", "test-4")]) {
+            write_result(&OutputDirectory::named_by_user(path(named)).join(part), &json!({}));
         }
-        let file = |part: &str, name: &str| temporary.path().join(part).join(name);
-        let baseline = fs::canonicalize(file("test-1", JSON)).expect("it was written");
+        fs::rename(path("test-4"), path("test-2026")).expect("it was written");
+        let baseline = fs::canonicalize(path("test-1").join(JSON)).expect("it was written");
+        let results = OutputDirectory::named_by_user(path(""));
         remove_earlier_results(&results, &[baseline]);
-        for (part, _, stays) in cases {
-            assert_eq!(file(part, MARKDOWN).exists(), stays, "{part}");
+        for (named, part) in cases.into_iter().chain([("test-2026", "")]) {
+            assert_eq!(
+                path(named).join(part).join(MARKDOWN).exists(),
+                !named.is_empty(),
+                "{named} {part}"
+            );
         }
-        assert!(file("test-1", JSON).exists() && !file("test-1", MARKDOWN).exists());
+        assert!(path("test-1").join(JSON).exists() && !path("test-1").join(MARKDOWN).exists());
+        remove_earlier_results(&results, &[]);
+        assert!(!path("test-1").exists() && !path("trial-01").exists());
+    }
+
+    #[test]
+    fn the_unmarked_parts_of_an_older_version_are_removed_if_its_result_lists_them() {
+        let temporary = tempfile::tempdir().expect("there is room");
+        let directory = |name: &str| OutputDirectory::named_by_user(temporary.path().join(name));
+        let parts = ["test-1", "trial-01", "test-2"].map(directory);
+        parts.iter().for_each(|part| write_result(part, &json!({})));
+        write_result(&directory(""), &json!({"tests": [{}], "trials": [{}]}));
+        remove_earlier_results(&directory(""), &[]);
+        assert_eq!(parts.map(|part| part.path().exists()), [false, false, true]);
     }
 }

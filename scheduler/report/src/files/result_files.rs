@@ -12,7 +12,7 @@ use serde_json::Value;
 
 use crate::document::Document;
 use crate::document::run_document::document;
-use crate::files::script_files;
+use crate::files::{part_marker, script_files};
 use crate::html;
 use crate::html::{STYLES, STYLES_FILE};
 use crate::{json, junit, markdown};
@@ -115,6 +115,7 @@ pub fn write_history(runs: &[PastRun], directory: &OutputDirectory) -> io::Resul
 
 fn write_page(page: &str, directory: &OutputDirectory) -> Result<()> {
     write(directory, STYLES_FILE, STYLES)?;
+    part_marker::mark(directory)?;
     write(directory, HTML_REPORT_FILE, page)
 }
 
