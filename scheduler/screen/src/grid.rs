@@ -1,7 +1,8 @@
 //! Fits a table into a width without cutting a number. It first drops the spare columns, then shortens the names, and
 //! then drops other columns.
 
-use crate::fit::{LongPaths, shorten_middle, width, wrap};
+use crate::distinct_names::fit_names;
+use crate::fit::{LongPaths, width, wrap};
 use crate::{Line, Tone};
 
 /// The room for a row's mark, such as `✗ `.
@@ -78,8 +79,9 @@ impl Grid {
         }
         let heading_of = |index: usize| self.columns[index].heading;
         lines.push(with_cells(heading, room_for_names, &placed, Tone::Faint, heading_of));
-        for row in &self.rows {
-            lines.extend(self.row_lines(row, room_for_names, &placed, columns));
+        let names = self.name_lines(room_for_names.saturating_sub(MARK_WIDTH));
+        for (row, name) in self.rows.iter().zip(&names) {
+            lines.extend(Self::row_lines(row, name, room_for_names, &placed, columns));
         }
         lines
     }
@@ -114,18 +116,24 @@ impl Grid {
         }
     }
 
+    /// The lines of each row's name.
+    fn name_lines(&self, room: usize) -> Vec<Vec<String>> {
+        let names = self.rows.iter().map(|row| row.name.as_str());
+        match self.long_names {
+            LongNames::Shorten => fit_names(&Vec::from_iter(names), room),
+            LongNames::Wrap => names
+                .map(|name| wrap(name, room, LongPaths::Break))
+                .collect(),
+        }
+    }
+
     fn row_lines(
-        &self,
         row: &GridRow,
+        name: &[String],
         room_for_names: usize,
         placed: &[Placed],
         columns: usize,
     ) -> Vec<Line> {
-        let room = room_for_names.saturating_sub(MARK_WIDTH);
-        let name = match self.long_names {
-            LongNames::Shorten => vec![shorten_middle(&row.name, room)],
-            LongNames::Wrap => wrap(&row.name, room, LongPaths::Break),
-        };
         let mark = row.mark.clone().padded_to(MARK_WIDTH);
         let first = mark.and(Tone::Plain, &name[0]);
         let cell = |index: usize| row.cells[index].as_str();

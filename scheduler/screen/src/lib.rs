@@ -3,6 +3,7 @@
 //! A layout is a pure function from a width to [`Line`]s, built with [`fit`], [`Grid`] and [`Sparkline`]. A [`Stream`]
 //! prints such lines, and [`Progress`] redraws them in place.
 
+mod distinct_names;
 pub mod fit;
 mod grid;
 mod line;
