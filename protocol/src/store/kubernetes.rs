@@ -5,6 +5,8 @@
 //! belong to the runners' Job, and are deleted with it.
 
 mod client_key;
+#[cfg(test)]
+mod config_map_tests;
 pub(super) mod connection;
 mod poll_timing;
 

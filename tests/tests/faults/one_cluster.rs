@@ -36,6 +36,7 @@ type Strike = fn(&mut Round) -> bool;
 /// A name, what happens, and the exit codes that `tminus` may have after it. It may also pass, if the load is whole.
 type Fault = (&'static str, Strike, &'static [u8]);
 
+const MUST_PASS: &[u8] = &[];
 /// A runner is missing before the start, or after it.
 const RUNNER_MISSING: &[u8] = &[NO_PLAN, INCOMPLETE];
 const RUNNER_KILLED: &[u8] = &[NO_PLAN, INCOMPLETE, SIGKILLED];
@@ -54,11 +55,7 @@ const ANYWHERE: [Fault; 7] = [
         RUNNER_DELAYED,
     ),
     ("the scheduler is killed", Round::kill_scheduler, &[SIGKILLED]),
-    (
-        "the scheduler is killed and run again",
-        Round::run_scheduler_again,
-        RUNNER_MISSING,
-    ),
+    ("the scheduler is killed and run again", Round::run_scheduler_again, MUST_PASS),
     (
         "the scheduler is stopped for a while",
         |round| round.pause("tminus"),

@@ -46,7 +46,8 @@ fn run_round(seed: u64) {
     output += &scheduler.output();
     println!("round {seed}: fault {fault} ({outcome}); exit code {code}");
     let allowed: &[u8] = match fault {
-        0 => &[0, NO_PLAN, INCOMPLETE],
+        // A mere restart of the scheduler must not fail the test.
+        0 => &[0],
         _ => &[0, NO_PLAN, INCOMPLETE, NO_ACCESS],
     };
     let is_allowed = allowed.iter().any(|allowed| i32::from(*allowed) == code);

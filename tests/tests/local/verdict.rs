@@ -212,13 +212,19 @@ fn the_last_lines_say_what_the_result_is_worth() {
             let directory = TempDir::new().expect("there is room");
             started.push((case, start(case, &target, directory.path()), directory));
         }
-        for (case, mut run, _directory) in started {
+        for (case, mut run, directory) in started {
             let code = run.code();
             let output = as_with_enough_cpu(&run.output());
             let says_all = case.says.iter().all(|text| output.contains(text));
             if code != case.code || !says_all {
                 let Case { script, variables, says, .. } = case;
                 wrong.push(format!("{script} {variables:?}: {code}, and not {says:?}\n{output}"));
+            }
+            // Some build servers read only this file.
+            let junit =
+                std::fs::read_to_string(directory.path().join("out/junit.xml")).unwrap_or_default();
+            if matches!(code, 0 | 99) && junit.contains("<failure") != (code == 99) {
+                wrong.push(format!("{} {:?}: {code}, but\n{junit}", case.script, case.options));
             }
         }
     }

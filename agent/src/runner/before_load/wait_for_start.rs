@@ -28,7 +28,7 @@ impl Runner<'_> {
         let ready_at = self.clock.now()?.best_guess();
         let published_plan = self.wait_for_published_plan().await?;
         let mut plan = self.options.own_plan(published_plan);
-        if is_for_this_runner_alone(&plan, ready_at) {
+        if is_for_this_runner_alone(plan.runners, plan.start_at, ready_at) {
             // There are no other runners that this one could be late for.
             plan.late_tolerance = Duration::MAX;
         }
@@ -181,6 +181,29 @@ impl Runner<'_> {
 
 /// Whether the plan is for a single runner, and that runner is this one. It cannot be this one if it became ready
 /// (`ready_at`) only after the start time.
-fn is_for_this_runner_alone(plan: &Plan, ready_at: DateTime<Utc>) -> bool {
-    plan.runners == 1 && ready_at < plan.start_at
+fn is_for_this_runner_alone(
+    runners: usize,
+    start_at: DateTime<Utc>,
+    ready_at: DateTime<Utc>,
+) -> bool {
+    runners == 1 && ready_at < start_at
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_runner_that_was_ready_can_be_late_unless_it_is_alone() {
+        let at = |second| DateTime::UNIX_EPOCH + Duration::from_secs(second);
+        for (runners, ready_at, is_alone) in
+            [(1, 9, true), (1, 11, false), (2, 9, false), (2, 11, false)]
+        {
+            assert_eq!(
+                is_for_this_runner_alone(runners, at(10), at(ready_at)),
+                is_alone,
+                "{runners} {ready_at}"
+            );
+        }
+    }
 }

@@ -1,0 +1,41 @@
+//! Publishes messages to an API server that has one ConfigMap in memory.
+
+use std::convert::Infallible;
+use std::sync::{Arc, Mutex};
+
+use http::{Method, Request, Response};
+use kube::Client;
+use kube::client::Body;
+
+use super::{Entries, Store};
+
+async fn respond(
+    request: Request<Body>,
+    map: Arc<Mutex<Vec<u8>>>,
+) -> Result<Response<Body>, Infallible> {
+    let is_write = request.method() == Method::PUT;
+    let body = request
+        .into_body()
+        .collect_bytes()
+        .await
+        .expect("it is in memory");
+    let mut stored = map.lock().expect("nothing has panicked");
+    if is_write {
+        *stored = body.to_vec();
+    }
+    Ok(Response::new(Body::from(stored.clone())))
+}
+
+#[tokio::test]
+async fn the_first_message_under_a_key_stays() {
+    let map = Arc::new(Mutex::new(br#"{"metadata": {"name": "tminus-run"}}"#.to_vec()));
+    let api_server = tower::service_fn(move |request| respond(request, map.clone()));
+    let store = Store::new(Client::new(api_server, "default"), "run", None);
+    for (key, value) in [("main", "first"), ("main", "second"), ("abort", "why")] {
+        let entries = store.set_once(key, value).await.expect("it responds");
+        assert_eq!(entries["main"], "first");
+    }
+    let expected = [("main", "first"), ("abort", "why")]
+        .map(|(key, value)| (key.to_owned(), value.to_owned()));
+    assert_eq!(store.entries().await.expect("it responds"), Entries::from(expected));
+}
