@@ -135,7 +135,7 @@ pub struct Start<'a> {
     pub name_in_files: Option<&'a str>,
     /// Whether k6 waits for a signal after the test.
     pub lingers: bool,
-    /// Whether k6 generates only a part of the script's load.
+    /// Whether k6 generates only a part of the load: it has an execution segment, or there are other runners.
     pub has_part_of_load: bool,
     /// The address that the user chose for k6's API. None if the agent is free to choose.
     pub users_address: Option<SocketAddr>,

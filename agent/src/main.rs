@@ -15,7 +15,6 @@ mod reporter;
 mod runner;
 mod show_clock;
 mod trigger;
-mod url_text;
 
 use std::ffi::OsString;
 use std::os::unix::process::CommandExt;

@@ -4,6 +4,7 @@
 //! totals these are, so that they need not be looked up for every sample.
 
 mod by_name;
+mod connection_tags;
 mod distribution;
 mod first_load;
 mod groups;
@@ -23,6 +24,7 @@ mod tests;
 use load::PlannedScenario;
 use protocol::{LiveMetrics, Protocol};
 
+use connection_tags::ConnectionTags;
 pub use distribution::Distribution;
 pub use first_load::FirstLoad;
 use first_load::LoadSample;
@@ -58,8 +60,8 @@ pub struct Metrics {
     pub requests: Requests,
     /// The latest request, while a further sample may still say that it failed.
     open_request: Option<Request>,
-    /// The time of the previous sample, if that was one of `data_sent`, and the part of the test that it is from.
-    data_sent: Option<(SteadyTime, SampleSource)>,
+    /// The time of the previous sample, if that was one of `data_sent`, with its part of the test and its tags.
+    data_sent: Option<(SteadyTime, SampleSource, ConnectionTags)>,
     /// The totals for each second of the test.
     pub over_time: OverTime,
     /// When k6 sent its first request, and when it got its first response.
@@ -210,16 +212,16 @@ impl Metrics {
             }
             Meaning::GroupDuration(group) => self.requests.add_group_duration(group, at, value),
             Meaning::Check(position) => self.groups.count_check(*position, value != 0.0, at),
-            Meaning::DataSent(part) => self.data_sent = Some((at, *part)),
-            // k6 has no metric for interrupted iterations, but it writes these two at the end of every iteration.
+            Meaning::DataSent(part, tags) => self.data_sent = Some((at, *part, tags.clone())),
             Meaning::DataReceived => {
-                if let Some((sent_at, part)) = data_sent
+                if let Some((sent_at, part, tags)) = data_sent
                     && sent_at == at
                 {
-                    self.scenarios.add(part, ScenarioEvent::Ended, at);
+                    self.scenarios.add_transfer(part, &tags, at);
                 }
             }
-            Meaning::IterationDuration { part, load_sample } => {
+            Meaning::IterationDuration { tags, part, load_sample } => {
+                self.scenarios.learn_tags(*part, tags, at);
                 self.scenarios.add(
                     *part,
                     ScenarioEvent::IterationCompleted { milliseconds: value },
@@ -242,6 +244,10 @@ impl Metrics {
             }
             Meaning::StreamOpened(part) => {
                 self.scenarios.add(*part, ScenarioEvent::SessionOpened, at)
+            }
+            Meaning::MessageReceived(part) => {
+                self.scenarios
+                    .add(*part, ScenarioEvent::MessageReceived, at)
             }
             Meaning::Vus => self.over_time.set_vus(at, value as u64),
             Meaning::InitializedVus => self.scenarios.set_initialized_vus(value),

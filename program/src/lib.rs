@@ -13,6 +13,7 @@ pub mod signs_of_life;
 pub mod terminal;
 pub mod terminal_text;
 pub mod units;
+pub mod url_text;
 
 pub use command_line::{TERMINATION_LOG, USAGE_EXIT_CODE, options, variable_of_option};
 pub use encoding::decode_text;

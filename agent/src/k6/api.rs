@@ -4,12 +4,11 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::time::Duration;
 
+use program::url_text::without_url_secrets;
 use protocol::exit;
 use reqwest::Method;
 use serde_json::value::RawValue;
 use serde_json::{Value, json};
-
-use crate::url_text::without_url_secrets;
 
 /// The status of a k6 process that has created its VUs and waits to be resumed. k6 numbers its statuses in
 /// `lib.ExecutionStatus`; later ones have higher numbers.

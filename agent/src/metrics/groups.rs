@@ -2,7 +2,9 @@
 
 use std::collections::{HashMap, HashSet};
 
+use program::url_text::name_without_secrets;
 use protocol::OTHERS;
+use protocol::error_message::shortened;
 use serde_json::{Value, json};
 
 use crate::clock::SteadyTime;
@@ -11,6 +13,8 @@ use crate::clock::SteadyTime;
 const MOST_GROUPS: usize = 1000;
 /// Any further checks are added up as [`OTHERS`].
 const MOST_CHECKS: usize = 10_000;
+/// How many characters of a check's name, and of a group's path, are kept. A script may put a whole response there.
+const LONGEST_NAME: usize = 200;
 
 pub struct Groups {
     /// The paths of all groups, in the order in which the script reached them.
@@ -57,7 +61,8 @@ impl Groups {
 
     /// Adds a check unless it is already known, and returns its position for [`Self::count_check`]. That saves looking
     /// up the check's path for each of its results.
-    pub fn find_or_add_check(&mut self, group: &str, name: &str) -> usize {
+    pub fn find_or_add_check(&mut self, group: &str, full_name: &str) -> usize {
+        let name = &shortened(&name_without_secrets(full_name), LONGEST_NAME);
         let kept_group = if self.add_group(group) {
             path_of_tag(group)
         } else {
@@ -138,13 +143,16 @@ impl Groups {
     }
 }
 
-/// A script that sets the tag `group` itself may leave out the `::` with which k6 begins each path.
-fn path_of_tag(tag: &str) -> String {
-    if tag.is_empty() || tag.starts_with("::") {
-        tag.to_owned()
-    } else {
-        format!("::{tag}")
+/// The path of the group with this tag, shortened and without secrets.
+pub fn path_of_tag(tag: &str) -> String {
+    let mut path = String::new();
+    if !tag.is_empty() {
+        // A script that sets the tag `group` itself may leave out the `::` with which k6 begins each path.
+        for name in tag.strip_prefix("::").unwrap_or(tag).split("::") {
+            path += &format!("::{}", name_without_secrets(name));
+        }
     }
+    shortened(&path, LONGEST_NAME)
 }
 
 /// Returns the group with this path, such as `::shop::pay`, and adds it to the tree if it is missing.

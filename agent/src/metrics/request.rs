@@ -2,14 +2,15 @@
 
 use std::sync::Arc;
 
+use program::url_text::{without_ids, without_url_secrets};
 use protocol::error_message::shortened;
 use protocol::measurements::GroupPath;
 use protocol::{Protocol, Shortage};
 
 use super::Tags;
+use super::groups::path_of_tag;
 use crate::clock::SteadyTime;
 use crate::health::shortage_of_error;
-use crate::url_text::{without_ids, without_url_secrets};
 
 /// How many characters of a name, and of a reason, are kept.
 const LONGEST_TEXT: usize = 200;
@@ -86,7 +87,8 @@ impl RequestTags {
 
 /// The [`GroupPath::key`] of a sample. None outside any group.
 pub fn group_key(scenario: &str, tags: &impl Tags) -> Option<String> {
-    let path = GroupPath::of_tag(scenario, tags.get("group"))?;
+    let names = path_of_tag(tags.get("group"));
+    let path = GroupPath::of_tag(scenario, &names)?;
     Some(shortened(&path.key(), LONGEST_TEXT))
 }
 

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use protocol::Protocol;
 
 use super::Tags;
+use super::connection_tags::ConnectionTags;
 use super::first_load::LoadSample;
 use super::groups::Groups;
 use super::request::{RequestTags, group_key};
@@ -26,15 +27,17 @@ pub enum Meaning {
     GroupDuration(String),
     /// A result of the check at this position in [`Groups`].
     Check(usize),
-    DataSent(SampleSource),
+    DataSent(SampleSource, ConnectionTags),
     DataReceived,
     IterationDuration {
+        tags: ConnectionTags,
         part: SampleSource,
         load_sample: Option<LoadSample>,
     },
     Iterations,
     DroppedIterations(SampleSource),
     StreamOpened(SampleSource),
+    MessageReceived(SampleSource),
     Vus,
     InitializedVus,
 }
@@ -65,16 +68,15 @@ impl Meaning {
                 let key = scenario.and_then(|scenario| group_key(&scenario, tags));
                 key.map_or(Self::OnlyValue, Self::GroupDuration)
             }
-            // With these tags, it is what an extension sent over a connection of its own.
-            "data_sent" if tags.get("url").is_empty() && tags.get("proto").is_empty() => {
-                Self::DataSent(part)
-            }
+            "data_sent" => Self::DataSent(part, ConnectionTags::of(tags)),
             "iteration_duration" => Self::IterationDuration {
+                tags: ConnectionTags::of(tags),
                 part,
                 load_sample: is_load.then_some(LoadSample::Iteration),
             },
             "dropped_iterations" => Self::DroppedIterations(part),
             "grpc_streams" => Self::StreamOpened(part),
+            "ws_msgs_received" | "grpc_streams_msgs_received" => Self::MessageReceived(part),
             _ => Self::OnlyValue,
         }
     }
@@ -86,8 +88,14 @@ impl Meaning {
     /// None if it depends on the tags.
     fn without_tags(metric: &str) -> Option<Self> {
         match metric {
-            "checks" | "group_duration" | "data_sent" | "iteration_duration"
-            | "dropped_iterations" | "grpc_streams" => None,
+            "checks"
+            | "group_duration"
+            | "data_sent"
+            | "iteration_duration"
+            | "dropped_iterations"
+            | "grpc_streams"
+            | "ws_msgs_received"
+            | "grpc_streams_msgs_received" => None,
             "data_received" => Some(Self::DataReceived),
             "iterations" => Some(Self::Iterations),
             "vus" => Some(Self::Vus),

@@ -1,9 +1,10 @@
 //! Counts what became of each scenario's iterations, and finds out from the samples' own times when it ended.
 
-use load::PlannedScenario;
+use load::{PlannedScenario, ScenarioLoad};
 use protocol::error_message::shortened;
 use protocol::measurements::{ALL_SCENARIOS, Scenario, Scenarios};
 
+use super::connection_tags::{ConnectionTags, TagsOfIterations};
 use super::scenario_event::ScenarioEvent;
 use super::selection::Tags;
 use super::stuck_iterations::Progress;
@@ -11,6 +12,8 @@ use crate::clock::{Nanoseconds, SteadyTime};
 
 /// How many characters of a script's own tag `scenario` are kept.
 const LONGEST_NAME: usize = 100;
+/// A test that ends this much before its time was stopped.
+const EARLY_END_SECONDS: f64 = 0.1;
 
 /// What the samples show about the parts of a test.
 #[derive(Debug, Default)]
@@ -27,12 +30,12 @@ pub struct ScenarioCounts {
 
 #[derive(Debug, Default)]
 struct Counts {
-    /// Iterations that ended in any way.
-    ended: u64,
-    completed: u64,
     dropped: u64,
     requests: u64,
     progress: Progress,
+    tags: TagsOfIterations,
+    /// See [`ScenarioLoad::least_seconds_with_interruptions`].
+    least_seconds: Option<f64>,
     last_sample_at: SteadyTime,
 }
 
@@ -66,8 +69,13 @@ impl TestTime {
 
 impl ScenarioCounts {
     pub fn new(planned: Vec<PlannedScenario>) -> Self {
-        let named = planned.into_iter().map(|plan| (plan, Counts::default()));
-        Self { named: named.collect(), ..Self::default() }
+        let unnamed = Counts::of(&Vec::from_iter(planned.iter().map(|plan| &plan.load)));
+        let mut named = Vec::new();
+        for plan in planned {
+            let counts = Counts::of(&[&plan.load]);
+            named.push((plan, counts));
+        }
+        Self { named, unnamed, ..Self::default() }
     }
 
     pub fn part_of(&self, tags: &impl Tags) -> SampleSource {
@@ -111,6 +119,36 @@ impl ScenarioCounts {
         }
     }
 
+    /// Records a pair of `data_sent` and `data_received`. k6 has no metric for interrupted iterations, but it writes
+    /// these two at the end of every iteration.
+    pub fn add_transfer(&mut self, part: SampleSource, tags: &ConnectionTags, time: SteadyTime) {
+        if self
+            .counts_of(part)
+            .is_none_or(|counts| counts.tags.include(tags))
+        {
+            self.add(part, ScenarioEvent::Ended, time);
+        }
+    }
+
+    /// Records the tags of a completed iteration, because a script can also set them while it runs.
+    pub fn learn_tags(&mut self, part: SampleSource, tags: &ConnectionTags, time: SteadyTime) {
+        if let Some(counts) = self.counts_of(part)
+            && !counts.tags.include(tags)
+        {
+            counts.tags.add(tags.clone());
+            // Its end has just been mistaken for an extension's data.
+            counts.add(ScenarioEvent::Ended, time);
+        }
+    }
+
+    fn counts_of(&mut self, part: SampleSource) -> Option<&mut Counts> {
+        match part {
+            SampleSource::Scenario(position) => Some(&mut self.named[position].1),
+            SampleSource::UnnamedScenario => Some(&mut self.unnamed),
+            SampleSource::Setup | SampleSource::Teardown => None,
+        }
+    }
+
     /// Records a sample of the metric `vus_max`.
     pub fn set_initialized_vus(&mut self, vus: f64) {
         self.initialized_vus = self.initialized_vus.max(vus);
@@ -130,7 +168,7 @@ impl ScenarioCounts {
             plan.count_new_vus(&mut scenario, self.initialized_vus);
             scenarios.insert(plan.load.name.clone(), scenario);
         }
-        let are_told_apart = has_tag("scenario") && self.unnamed.completed == 0;
+        let are_told_apart = has_tag("scenario") && self.unnamed.progress.completed() == 0;
         if are_told_apart && !scenarios.is_empty() {
             return scenarios;
         }
@@ -165,7 +203,7 @@ impl ScenarioCounts {
     pub fn has_interrupted_iterations(&self) -> bool {
         self.named
             .iter()
-            .any(|(_, counts)| counts.ended > counts.completed)
+            .any(|(_, counts)| counts.progress.interrupted() > 0)
     }
 
     /// How many seconds after the start teardown() ended. 0 if there was none.
@@ -175,15 +213,31 @@ impl ScenarioCounts {
 }
 
 impl Counts {
+    /// For the samples of any of these scenarios.
+    fn of(loads: &[&ScenarioLoad]) -> Self {
+        let mut tags = TagsOfIterations::default();
+        for load in loads {
+            tags.add(ConnectionTags::of(&load.tags));
+        }
+        // Several scenarios have no common grace time.
+        let [load] = loads else {
+            return Self { tags, ..Self::default() };
+        };
+        Self {
+            progress: Progress::new(load.grace_seconds()),
+            tags,
+            least_seconds: load.least_seconds_with_interruptions(),
+            ..Self::default()
+        }
+    }
+
     fn add(&mut self, event: ScenarioEvent, time: SteadyTime) {
         self.last_sample_at = self.last_sample_at.max(time);
         self.progress.add(event, time);
         match event {
-            ScenarioEvent::Ended => self.ended += 1,
-            ScenarioEvent::IterationCompleted { .. } => self.completed += 1,
             ScenarioEvent::IterationsDropped(count) => self.dropped += count,
             ScenarioEvent::Request => self.requests += 1,
-            ScenarioEvent::SessionOpened | ScenarioEvent::SessionRefused => {}
+            _ => {}
         }
     }
 
@@ -195,12 +249,19 @@ impl Counts {
         let last_sample = time.seconds_until(self.last_sample_at);
         scenario.end = scenario.end.max(end_of_time).max(last_sample);
         scenario.requests += self.requests;
-        scenario.completed += self.completed;
+        scenario.completed += self.progress.completed();
         scenario.dropped += self.dropped;
         let started_at = time.resumed_at.plus((1e9 * scenario.start) as Nanoseconds);
-        let stuck = scenario.stuck_iterations() + self.progress.count_stuck(started_at);
-        scenario.interrupted += self.ended.saturating_sub(self.completed);
-        scenario.stuck = Some(stuck.min(scenario.interrupted));
+        let seconds_until_over = time.seen_over_after - scenario.start;
+        let was_stopped = self
+            .least_seconds
+            .is_none_or(|least| seconds_until_over < least - EARLY_END_SECONDS);
+        let mut stuck = scenario.stuck_iterations();
+        if self.progress.has_hung(started_at, was_stopped) {
+            stuck += self.progress.interrupted();
+        }
+        scenario.interrupted += self.progress.interrupted();
+        scenario.stuck = Some(stuck);
         scenario.has_long_iterations = scenario.interrupted > 0 && stuck == 0;
     }
 }

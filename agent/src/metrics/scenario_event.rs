@@ -13,4 +13,12 @@ pub enum ScenarioEvent {
     /// A session is a WebSocket or a gRPC stream.
     SessionOpened,
     SessionRefused,
+    MessageReceived,
+}
+
+impl ScenarioEvent {
+    /// Whether it shows that an iteration got further.
+    pub fn is_sign_of_life(self) -> bool {
+        matches!(self, Self::IterationCompleted { .. } | Self::Request | Self::MessageReceived)
+    }
 }

@@ -1,6 +1,8 @@
 //! Selects the samples that a threshold applies to: all samples of a metric, or those of a submetric such as
 //! `http_req_duration{name:login}`.
 
+use std::collections::BTreeMap;
+
 use protocol::{tag_list, tags_of_metric};
 
 /// The tags of a sample.
@@ -56,28 +58,28 @@ impl Selection {
     }
 }
 
-#[cfg(test)]
-mod tests {
-    use std::collections::BTreeMap;
+/// The tags in a script's options.
+impl Tags for BTreeMap<String, String> {
+    fn is_enabled(&self, _name: &str) -> bool {
+        true
+    }
 
-    use super::*;
-
-    impl Tags for BTreeMap<String, String> {
-        fn is_enabled(&self, _name: &str) -> bool {
-            true
-        }
-
-        fn get(&self, name: &str) -> &str {
-            match self.get(name) {
-                Some(value) => value,
-                None => "",
-            }
-        }
-
-        fn has(&self, name: &str, value: &str) -> bool {
-            Tags::get(self, name) == value
+    fn get(&self, name: &str) -> &str {
+        match self.get(name) {
+            Some(value) => value,
+            None => "",
         }
     }
+
+    fn has(&self, name: &str, value: &str) -> bool {
+        Tags::get(self, name) == value
+    }
+}
+
+#[cfg(test)]
+mod tests {
+
+    use super::*;
 
     #[test]
     fn a_sample_is_selected_by_its_tags() {

@@ -1,31 +1,51 @@
 //! Tells the iterations that hung from those that k6 cut off in the middle of their normal work.
 //!
-//! No sample shows how old an interrupted iteration was. But a young one began when another ended, or has just had a
-//! response. So iterations hung if far more were cut off than iterations and requests ended shortly before.
+//! No sample shows how old an interrupted iteration was, or what it was waiting for. So a scenario's interruptions are
+//! compared with its own past, and a `sleep()` that is far longer than usual looks like a request without a response.
 
 use std::collections::BTreeMap;
 
 use super::scenario_event::ScenarioEvent;
 use crate::clock::{SECOND, SteadyTime};
 
-/// "Far more" is this many times as many, and "shortly before" this many times as long as an iteration may take.
-const MARGIN: u64 = 2;
+/// This many completed iterations show what is normal.
+const ENOUGH_COMPLETED: u64 = 5;
+/// An iteration is *long* if it takes over this share of the grace time. Another like it may well be cut off.
+const LONG_SHARE_OF_GRACE: f64 = 0.9;
+/// One long iteration explains this many interruptions.
+const INTERRUPTIONS_PER_LONG_ITERATION: u64 = 10;
+const SHORTEST_SILENCE_SECONDS: f64 = 3.0;
+/// "Far longer" and "far more" mean this many times as much.
+const MARGIN: f64 = 2.0;
 /// Only this many of the latest seconds with samples are kept.
 const MOST_SECONDS: usize = 1000;
 
 /// How a scenario's iterations have been getting on.
 #[derive(Debug, Default)]
 pub struct Progress {
+    /// The least time that k6 gives an iteration before it cuts it off.
+    grace_seconds: f64,
     /// By the beginning of the second.
     seconds: BTreeMap<SteadyTime, EndsInSecond>,
+    life: SignsOfLife,
+    /// Iterations that ended in any way.
+    ended: u64,
     completed: u64,
+    long_iterations: u64,
     longest_iteration_seconds: f64,
-    last_completed_at: Option<SteadyTime>,
-    /// The time between the last two iterations that completed. At a low rate, it is longer than they are.
-    last_gap_seconds: f64,
-    /// Whether a WebSocket or a gRPC stream was opened.
-    has_sessions: bool,
+    last_completed_at: SteadyTime,
+    /// When the latest WebSocket or gRPC stream was opened.
+    last_session_at: Option<SteadyTime>,
     refused_sessions: u64,
+    last_message_at: SteadyTime,
+}
+
+/// When responses and messages arrived, and iterations completed.
+#[derive(Debug, Clone, Copy, Default)]
+struct SignsOfLife {
+    first_at: Option<SteadyTime>,
+    last_at: Option<SteadyTime>,
+    longest_gap_seconds: f64,
 }
 
 #[derive(Debug, Default)]
@@ -33,22 +53,41 @@ struct EndsInSecond {
     /// Including the interrupted ones.
     iterations: u64,
     completed: u64,
-    requests: u64,
+    signs_of_life: u64,
+    last_end: IterationEnd,
+}
+
+#[derive(Debug, Clone, Copy, Default)]
+struct IterationEnd {
+    at: SteadyTime,
+    life_before: SignsOfLife,
 }
 
 impl Progress {
+    pub fn new(grace_seconds: f64) -> Self {
+        Self { grace_seconds, ..Self::default() }
+    }
+
     pub fn add(&mut self, event: ScenarioEvent, time: SteadyTime) {
         let second = self.seconds.entry(time.truncated_to(SECOND)).or_default();
+        if event.is_sign_of_life() {
+            second.signs_of_life += 1;
+            self.life.add(time);
+        }
         match event {
-            ScenarioEvent::Ended => second.iterations += 1,
-            ScenarioEvent::Request => second.requests += 1,
+            ScenarioEvent::Ended => {
+                self.ended += 1;
+                second.iterations += 1;
+                second.last_end = IterationEnd { at: time, life_before: self.life };
+            }
             ScenarioEvent::IterationCompleted { milliseconds } => {
                 second.completed += 1;
                 self.add_completed(milliseconds / 1e3, time);
             }
-            ScenarioEvent::SessionOpened => self.has_sessions = true,
+            ScenarioEvent::SessionOpened => self.last_session_at = Some(time),
             ScenarioEvent::SessionRefused => self.refused_sessions += 1,
-            ScenarioEvent::IterationsDropped(_) => {}
+            ScenarioEvent::MessageReceived => self.last_message_at = time,
+            ScenarioEvent::Request | ScenarioEvent::IterationsDropped(_) => {}
         }
         if self.seconds.len() > MOST_SECONDS {
             self.seconds.pop_first();
@@ -57,45 +96,108 @@ impl Progress {
 
     fn add_completed(&mut self, seconds: f64, time: SteadyTime) {
         self.completed += 1;
+        self.long_iterations += u64::from(seconds > LONG_SHARE_OF_GRACE * self.grace_seconds);
         self.longest_iteration_seconds = self.longest_iteration_seconds.max(seconds);
-        if let Some(previous) = self.last_completed_at.replace(time) {
-            self.last_gap_seconds = time.seconds_since(previous);
+        self.last_completed_at = time;
+    }
+
+    pub fn completed(&self) -> u64 {
+        self.completed
+    }
+
+    pub fn interrupted(&self) -> u64 {
+        self.ended.saturating_sub(self.completed)
+    }
+
+    /// Whether the interrupted iterations hung.
+    ///
+    /// - `started_at`: when the scenario began.
+    /// - `was_stopped`: whether the test ended before its time, which cuts off iterations without any grace time.
+    pub fn has_hung(&self, started_at: SteadyTime, was_stopped: bool) -> bool {
+        if self.holds_quiet_sessions() {
+            return false;
+        }
+        let last_cut = self.last_cut();
+        if last_cut.is_some_and(|cut| cut.follows_silence(started_at)) {
+            return true;
+        }
+        let was_listening = last_cut.is_some_and(|cut| self.was_listening_until(cut));
+        if was_listening || self.completed < ENOUGH_COMPLETED {
+            return false;
+        }
+        if self.grace_seconds > 0.0 && !was_stopped {
+            INTERRUPTIONS_PER_LONG_ITERATION * self.long_iterations < self.interrupted()
+        } else {
+            last_cut.is_some_and(|cut| self.have_piled_up(cut))
         }
     }
 
-    /// How many of the interrupted iterations hung. `started_at`: when the scenario began.
-    pub fn count_stuck(&self, started_at: SteadyTime) -> u64 {
-        // Such a scenario is there to hold its connections until the end.
-        let have_sessions_never_ended =
-            self.has_sessions && self.completed <= self.refused_sessions;
-        if have_sessions_never_ended {
-            return 0;
-        }
-        let mut stuck = 0;
-        for (second, ends) in &self.seconds {
-            if ends.interrupted() > 0 && self.are_too_many_cut_off(*second, started_at) {
-                stuck += ends.interrupted();
-            }
-        }
-        stuck
+    fn last_cut(&self) -> Option<IterationEnd> {
+        let second = self.seconds.values().rfind(|ends| ends.interrupted() > 0)?;
+        Some(second.last_end)
     }
 
-    fn are_too_many_cut_off(&self, second: SteadyTime, started_at: SteadyTime) -> bool {
-        let usual_seconds = self.longest_iteration_seconds.max(self.last_gap_seconds);
-        let mut recent_seconds = ((MARGIN as f64 * usual_seconds).ceil() as i64).max(1);
-        if self.completed < 2 {
-            // Nothing is usual yet, so look at the second half of the scenario's time.
-            let seconds_so_far = second.nanoseconds_since(started_at.truncated_to(SECOND)) / SECOND;
-            recent_seconds = recent_seconds.max(seconds_so_far / 2);
-        }
-        let first_recent_second = second.minus(recent_seconds.saturating_mul(SECOND));
+    /// Whether the scenario is there to keep connections open, on which at most a greeting arrives.
+    fn holds_quiet_sessions(&self) -> bool {
+        let Some(last_session_at) = self.last_session_at else {
+            return false;
+        };
+        let ended_sessions = self.completed.saturating_sub(self.refused_sessions);
+        let do_sessions_end = ended_sessions >= ENOUGH_COMPLETED.min(self.interrupted());
+        let have_messages_flowed =
+            self.last_message_at.seconds_since(last_session_at) > SHORTEST_SILENCE_SECONDS;
+        !do_sessions_end && !have_messages_flowed
+    }
+
+    /// Whether the iterations that were left until the cut still received messages.
+    fn was_listening_until(&self, cut: IterationEnd) -> bool {
+        let second_half_of_grace = cut.at.minus_milliseconds(1e3 * self.grace_seconds / 2.0);
+        self.last_session_at.is_some()
+            && self.last_message_at > self.last_completed_at.min(second_half_of_grace)
+    }
+
+    /// Without a grace time, young iterations are cut off too. But each of those began when another ended, or has just
+    /// had a response, so they cannot be far more than the recent signs of life.
+    fn have_piled_up(&self, cut: IterationEnd) -> bool {
+        let usual_seconds = self
+            .longest_iteration_seconds
+            .max(cut.life_before.longest_gap_seconds);
+        let recent_seconds = (MARGIN * usual_seconds).max(1.0);
+        let recent_from = cut
+            .at
+            .minus_milliseconds(1e3 * recent_seconds)
+            .truncated_to(SECOND);
         let mut interrupted = 0;
-        let mut ended_normally = 0;
-        for (_second, ends) in self.seconds.range(first_recent_second..=second) {
+        let mut signs_of_life = 0;
+        for (_second, ends) in self.seconds.range(recent_from..=cut.at) {
             interrupted += ends.interrupted();
-            ended_normally += ends.completed + ends.requests;
+            signs_of_life += ends.signs_of_life;
         }
-        interrupted > MARGIN * ended_normally
+        interrupted as f64 > MARGIN * signs_of_life as f64
+    }
+}
+
+impl SignsOfLife {
+    fn add(&mut self, time: SteadyTime) {
+        let gap_seconds = time.seconds_since(self.last_at.unwrap_or(time));
+        self.longest_gap_seconds = self.longest_gap_seconds.max(gap_seconds);
+        self.first_at.get_or_insert(time);
+        // The samples of different VUs are not quite in the order of time.
+        self.last_at = self.last_at.max(Some(time));
+    }
+}
+
+impl IterationEnd {
+    /// Whether there had been no sign of life for far longer than ever before.
+    fn follows_silence(self, started_at: SteadyTime) -> bool {
+        let life = self.life_before;
+        let first_gap = life
+            .first_at
+            .unwrap_or(started_at)
+            .seconds_since(started_at);
+        let longest_gap = life.longest_gap_seconds.max(first_gap);
+        let silence = self.at.seconds_since(life.last_at.unwrap_or(started_at));
+        silence > SHORTEST_SILENCE_SECONDS && silence > MARGIN * longest_gap
     }
 }
 
@@ -107,6 +209,7 @@ impl EndsInSecond {
 
 #[cfg(test)]
 mod tests {
+    use super::ScenarioEvent::{MessageReceived, Request, SessionOpened, SessionRefused};
     use super::*;
 
     /// An event that happens this often, evenly spread over these seconds.
@@ -121,10 +224,70 @@ mod tests {
         vec![(event, count, second, second)]
     }
 
+    fn cut(count: u32, second: f64) -> Vec<Repeated> {
+        at(ScenarioEvent::Ended, count, second)
+    }
+
+    fn progress(grace_seconds: f64, events: &[Vec<Repeated>]) -> Progress {
+        let mut samples = Vec::new();
+        for (event, count, from, to) in events.concat() {
+            for number in 1..=count {
+                let second = from + (to - from) * f64::from(number) / f64::from(count);
+                samples.push((event, SteadyTime::after_1970((1e9 * second) as i64)));
+            }
+        }
+        samples.sort_by_key(|(_event, time)| *time);
+        let mut progress = Progress::new(grace_seconds);
+        for (event, time) in samples {
+            progress.add(event, time);
+        }
+        progress
+    }
+
     #[test]
-    fn iterations_hung_if_far_more_were_cut_off_than_had_just_ended() {
-        use ScenarioEvent::{Request, SessionOpened, SessionRefused};
-        let cut = |count, second| at(ScenarioEvent::Ended, count, second);
+    fn iterations_hung_if_hardly_any_needs_the_grace_time_or_all_was_silent() {
+        let responses = |to| vec![(Request, 200, 0.0, to)];
+        let messages = |to| vec![(MessageReceived, 200, 0.0, to)];
+        let sessions = || at(SessionOpened, 20, 0.1);
+        let quick = |count, to| completed(0.1, count, 0.0, to);
+        // k6 cuts off 20 iterations after 32 s, of which the last 2 s are the grace time.
+        for (what, mut events, has_hung) in [
+            ("every fifth hangs", vec![quick(80, 30.0)], true),
+            ("too few to tell", vec![quick(4, 30.0)], false),
+            ("just enough to tell", vec![quick(5, 30.0)], true),
+            ("one was cold", vec![quick(80, 30.0), completed(18.0, 1, 18.0, 18.0)], true),
+            ("some think long", vec![quick(80, 30.0), completed(1.9, 2, 5.0, 25.0)], false),
+            ("long journeys", vec![responses(32.0), completed(20.0, 20, 19.0, 21.0)], false),
+            (
+                "they meet a dead target",
+                vec![responses(22.0), completed(20.0, 20, 19.0, 21.0)],
+                true,
+            ),
+            ("a short silence", vec![responses(29.5)], false),
+            ("the target is always slow", vec![at(Request, 20, 20.0)], false),
+            ("another ramp follows", vec![responses(20.0), at(Request, 9, 40.0)], true),
+            (
+                "one listener reconnected",
+                vec![sessions(), quick(1, 1.0), messages(32.0)],
+                false,
+            ),
+            ("many reconnected", vec![sessions(), quick(50, 31.9), messages(31.8)], false),
+            ("a quiet one reconnected", vec![sessions(), quick(1, 1.0)], false),
+            ("there is only a greeting", vec![sessions(), messages(0.2)], false),
+            ("the messages stop", vec![sessions(), messages(20.0)], true),
+            ("some get no reply", vec![sessions(), messages(29.9), quick(200, 30.0)], true),
+        ] {
+            events.push(cut(20, 32.0));
+            assert_eq!(
+                progress(2.0, &events).has_hung(SteadyTime::EPOCH, false),
+                has_hung,
+                "{what}"
+            );
+        }
+    }
+
+    #[test]
+    fn without_a_grace_time_iterations_hung_if_they_piled_up_or_all_was_silent() {
         for (what, events, stuck) in [
             ("cut off at once", vec![completed(0.2, 600, 0.0, 30.0), cut(4, 30.0)], 0),
             ("all hang", vec![completed(0.2, 400, 0.0, 20.0), cut(4, 30.0)], 4),
@@ -150,7 +313,7 @@ mod tests {
             ("the second request hangs", vec![at(Request, 4, 0.1), cut(4, 30.0)], 4),
             (
                 "a journey outlasts the test",
-                vec![vec![(Request, 16, 0.0, 24.0)], cut(4, 30.0)],
+                vec![[(Request, 4, 0.0, 24.0)].repeat(4), cut(4, 30.0)],
                 0,
             ),
             ("sessions stay open", vec![at(SessionOpened, 4, 0.1), cut(4, 30.0)], 0),
@@ -170,14 +333,11 @@ mod tests {
                 4,
             ),
         ] {
-            let mut progress = Progress::default();
-            for (event, count, from, to) in events.concat() {
-                for number in 1..=count {
-                    let second = from + (to - from) * f64::from(number) / f64::from(count);
-                    progress.add(event, SteadyTime::after_1970((1e9 * second) as i64));
-                }
+            for (grace_seconds, was_stopped) in [(0.0, false), (30.0, true)] {
+                let progress = progress(grace_seconds, &events);
+                let has_hung = progress.has_hung(SteadyTime::EPOCH, was_stopped);
+                assert_eq!(u64::from(has_hung) * progress.interrupted(), stuck, "{what}");
             }
-            assert_eq!(progress.count_stuck(SteadyTime::EPOCH), stuck, "{what}");
         }
     }
 }

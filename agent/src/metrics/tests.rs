@@ -242,3 +242,56 @@ fn iterations_are_dropped_for_new_vus_only_until_there_are_all() {
         assert_eq!((scenario.added_vus, scenario.dropped_for_new_vus), expected);
     }
 }
+
+#[test]
+fn the_tags_of_a_script_hide_no_interruption() {
+    let mut tagged = users();
+    tagged["tags"] = json!({"proto": "rest"});
+    let mut metrics = metrics_of(json!({"a": tagged, "b": users()}));
+    end_iteration(&mut metrics, "scenario=a,proto=rest");
+    end_iteration(&mut metrics, "scenario=a,proto=MQTT");
+    // This one sets its tag while it runs.
+    end_iteration(&mut metrics, "scenario=b,url=shop");
+    add(&mut metrics, 8000, "scenario=b,url=shop", &[("iteration_duration", 1.0)]);
+    end_iteration(&mut metrics, "scenario=b,url=shop");
+    assert_eq!(["a", "b"].map(|name| scenarios(&metrics)[name].interrupted), [1, 1]);
+}
+
+#[test]
+fn only_a_grace_time_that_k6_has_granted_shows_a_hang() {
+    let ramp = |target: u32| {
+        json!({
+            "executor": "ramping-vus", "startVUs": 2, "stages": [{"duration": "7s", "target": target}],
+            "gracefulStop": "1s", "gracefulRampDown": "0s",
+        })
+    };
+    let stopped_early = json!({"executor": "constant-vus", "duration": "1h"});
+    for (scenario, stuck) in [(ramp(4), 1), (ramp(0), 0), (stopped_early, 0)] {
+        let mut metrics = metrics_of(json!({"a": scenario}));
+        let samples = [("data_sent", 1.0), ("data_received", 1.0), ("iteration_duration", 9.0)];
+        for second in 1..=7 {
+            add(&mut metrics, 1000 * second, "scenario=a", &samples);
+        }
+        end_iteration(&mut metrics, "scenario=a");
+        assert_eq!(scenarios(&metrics)["a"].stuck_iterations(), stuck, "{scenario}");
+    }
+}
+
+#[test]
+fn the_names_of_checks_and_groups_are_short_and_have_no_secrets() {
+    let mut metrics = metrics_of(json!({"a": users()}));
+    let name = format!("http://me:hidden@shop/?key=hidden {}", "body ".repeat(999));
+    let tags = format!("scenario=a,group=::/pay?token=hidden::{name},check={name}");
+    add(&mut metrics, 1, &tags, &[("checks", 0.0), ("group_duration", 1.0)]);
+    let check = protocol::checks(&metrics.groups.tree()).remove(0);
+    assert!(
+        check
+            .path
+            .starts_with("::/pay?token=…::http://shop/?key=… body"),
+        "{check:?}"
+    );
+    let groups = metrics.requests.breakdown(TIME).groups;
+    for name in groups.keys().chain([&check.path]) {
+        assert!(name.len() < 500 && !name.contains("hidden"), "{name}");
+    }
+}

@@ -40,8 +40,8 @@ pub type NewestErrors = Arc<Mutex<Vec<LoggedError>>>;
 
 #[derive(Debug, Default)]
 pub struct ErrorsInLog {
-    /// Whether k6 has only a part of the load. It may then lack metrics that the summary reads, or have no iterations
-    /// at all. The test as a whole does not have the errors that follow from this.
+    /// Whether k6 has only a part of the load. It may then lack metrics or thresholds that the summary reads, or have no
+    /// iterations at all. The test as a whole does not have the errors that follow from this.
     has_part_of_load: bool,
     counter: ErrorCounter,
     newest_kinds: NewestErrors,

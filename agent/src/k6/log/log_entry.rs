@@ -4,10 +4,9 @@ use std::collections::BTreeMap;
 use std::str::Chars;
 
 use program::terminal_text::without_terminal_commands;
+use program::url_text::without_url_secrets;
 use protocol::ErrorSource;
 use serde_json::Value;
-
-use crate::url_text::without_url_secrets;
 
 /// The fields that can follow a message. On a terminal, k6 does not quote the message, so they mark its end.
 const FIELDS_AFTER_MESSAGE: [&str; 5] =

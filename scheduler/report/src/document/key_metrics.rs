@@ -72,6 +72,16 @@ pub fn key_metrics(summary: &Summary) -> Vec<KeyMetric> {
             is_in_k6: false,
         });
     }
+    let interruptions = summary.scenarios.iter().map(|row| row.load.interrupted);
+    let interrupted = interruptions.fold(0, u64::saturating_add);
+    if interrupted > 0 {
+        key_metrics.push(KeyMetric {
+            name: "Iterations interrupted",
+            text: interrupted.to_string(),
+            has_failed: false,
+            is_in_k6: false,
+        });
+    }
     key_metrics
 }
 

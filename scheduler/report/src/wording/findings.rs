@@ -139,7 +139,8 @@ fn line(summary: &Summary, finding: &Finding, names_stage: bool) -> Option<Strin
             with_name(part.name.as_deref(), text)
         }
         Finding::Stuck(count) => format!(
-            "k6 interrupted {} that hung: requests that were still waiting for a response are in no metric",
+            "k6 interrupted {} that had waited far longer than usual, for a response or in sleep(): unanswered \
+             requests are in no metric",
             counted(*count as usize, "iteration")
         ),
         Finding::PartialRows(count) => format!(

@@ -5,7 +5,8 @@ use std::borrow::Cow;
 use std::ops::RangeInclusive;
 
 use percent_encoding::percent_decode_str;
-use program::secret_names::may_be_name_of_secret;
+
+use crate::secret_names::may_be_name_of_secret;
 
 /// Replaces an ID in a path.
 const ID: &str = "{id}";
@@ -202,6 +203,25 @@ pub fn without_url_secrets(text: &str) -> String {
     without_secrets(text, names_operation)
 }
 
+/// The name of a check or a group, without the secrets in its URLs. Any other name stays exactly as it is.
+pub fn name_without_secrets(name: &str) -> String {
+    let has_query = name
+        .split(' ')
+        .any(|word| word.split_once('?').is_some_and(is_address_and_query));
+    if name.contains("://") {
+        without_url_secrets(name)
+    } else if has_query {
+        without_secrets(name, is_part_of_name)
+    } else {
+        name.to_owned()
+    }
+}
+
+/// A check is often named after its code, such as `body?.id===1`.
+fn is_address_and_query((_address, query): (&str, &str)) -> bool {
+    query.contains('=') && !query.starts_with('.')
+}
+
 /// Decides by its name and its value whether a query parameter keeps that value.
 type IsKept = fn(&str, &str) -> bool;
 
@@ -369,5 +389,14 @@ mod tests {
         ] {
             assert_eq!(without_url_secrets(text), expected);
         }
+    }
+
+    #[test]
+    fn the_name_of_a_check_loses_only_secrets() {
+        for name in ["is it  200/201?", "a==1&&b==2", "body?.id===1", "/items?page=2 loads"] {
+            assert_eq!(name_without_secrets(name), name);
+        }
+        assert_eq!(name_without_secrets("/items?api_key=abc loads"), "/items?api_key=… loads");
+        assert_eq!(name_without_secrets("got ws://me:pw@shop/?s=abc"), "got ws://shop/?s=…");
     }
 }
