@@ -17,6 +17,10 @@ const OPERATORS: [(&str, Compare); 7] = [
     ("!=", f64::ne),
 ];
 
+/// A Rate's `count` would include all its samples, which nobody means by `http_req_failed: count==0`.
+const ADVICE_FOR_RATE: &str = "rate, such as rate==0 for none or rate==1 for all. To count failed requests, use \
+    'http_reqs{expected_response:false}: count<50'";
+
 /// The parts of an expression such as `p(95) < 500`.
 pub struct Condition<'a> {
     /// What is compared with the limit, such as `p(95)` or `avg`.
@@ -75,7 +79,7 @@ impl<'a> Condition<'a> {
         let (statistics, advice) = match kind {
             Kind::Counter => (&["count", "rate"][..], "count or rate"),
             Kind::Gauge => (&["value", "min", "max"][..], "value, min or max"),
-            Kind::Rate => (&["rate", "value", "count"][..], "rate"),
+            Kind::Rate => (&["rate", "value"][..], ADVICE_FOR_RATE),
             Kind::Trend => (
                 &["avg", "min", "med", "max", "count"][..],
                 "avg, min, med, max or a percentile such as p(95)",
@@ -120,6 +124,7 @@ mod tests {
             ("rate<0.1", Some(Kind::Trend), true),
             ("p(95)<5", Some(Kind::Counter), true),
             ("avg<0.1", Some(Kind::Rate), true),
+            ("count==0", Some(Kind::Rate), true),
             ("count>0", Some(Kind::Gauge), true),
         ] {
             let condition = Condition::parse(expression).expect("it has an operator");

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use model::Outcome;
-use protocol::{AddedThreshold, Condition, Kind, RunnerResult};
+use protocol::{AddedThreshold, Condition, Kind, RunnerResult, built_in_kind};
 use serde::Serialize;
 
 use crate::merge::merge_metrics::{merged_value, metric_kind, metrics_with_samples};
@@ -172,7 +172,8 @@ pub fn judge_added_threshold(
     let is_reported = runners
         .iter()
         .any(|runner| runner.metrics.contains_key(metric));
-    let counts_nothing = selects_nothing && metrics_with_samples(runners, metric).is_empty();
+    let needs_samples = selects_nothing || metric_kind(runners, metric) == Some(Kind::Rate);
+    let counts_nothing = needs_samples && metrics_with_samples(runners, metric).is_empty();
     let why = match &mut threshold {
         Some(threshold) if threshold.verdict == ThresholdVerdict::NoSamples || counts_nothing => {
             threshold.verdict = ThresholdVerdict::NotEvaluated;
@@ -258,6 +259,11 @@ fn may_abort(threshold: &Threshold, result: &RunnerResult) -> bool {
 /// Evaluates one threshold. None if no runner has its metric, or if its syntax is invalid.
 fn judge_threshold(runners: &[&RunnerResult], metric: &str, expression: &str) -> Option<Threshold> {
     let condition = Condition::parse(expression)?;
+    // With several scripts or old agents, nobody could refuse this before the load.
+    let kind = metric_kind(runners, metric);
+    if kind == Some(Kind::Rate) && condition.mistake(kind).is_some() {
+        return None;
+    }
     let measured = merged_value(runners, metric, condition.statistic)?;
     let kind = metric_kind(runners, metric)?;
 
@@ -268,8 +274,11 @@ fn judge_threshold(runners: &[&RunnerResult], metric: &str, expression: &str) ->
         judged_value = measured.low;
     }
     // Without samples, k6 passes any threshold on a Rate, and evaluates any other with the value 0. That is a
-    // measurement only for a Counter.
-    let has_no_samples = kind != Kind::Counter && metrics_with_samples(runners, metric).is_empty();
+    // measurement only for a Counter, and for a Rate to which the script adds nothing but its errors.
+    let is_own_error_rate =
+        kind == Kind::Rate && built_in_kind(metric).is_none() && condition.holds(0.0);
+    let is_zero_measured = kind == Kind::Counter || is_own_error_rate;
+    let has_no_samples = !is_zero_measured && metrics_with_samples(runners, metric).is_empty();
     let passes_without_samples = kind == Kind::Rate || condition.holds(0.0);
     let verdict = if has_no_samples && passes_without_samples {
         // Such a pass proves nothing, so it gets its own verdict. The usual cause is a misspelled tag.
@@ -422,6 +431,20 @@ mod tests {
     }
 
     #[test]
+    fn a_scripts_own_rate_of_errors_needs_no_samples() {
+        for (metric, expression, verdict) in [
+            ("errors", "rate<0.01", ThresholdVerdict::Passed),
+            ("paid", "rate>0.9", ThresholdVerdict::NoSamples),
+            ("http_req_failed{name:typo}", "rate<0.01", ThresholdVerdict::NoSamples),
+        ] {
+            let runner =
+                result(json!({"metrics": {metric: {"passes": 0, "fails": 0, "value": 0}}}));
+            let threshold = judge_threshold(&[&runner], metric, expression).expect("it is valid");
+            assert_eq!(threshold.verdict, verdict, "{metric}");
+        }
+    }
+
+    #[test]
     fn an_added_threshold_says_why_it_cannot_be_evaluated() {
         let one = result(json!({"metrics": {
             "orders": {"count": 9, "rate": 3},
@@ -436,6 +459,8 @@ mod tests {
             ("refunds: count==0", true, Some(Obstacle::NoSamples)),
             ("paid: rate>0.9", false, Some(Obstacle::NoSamples)),
             ("orders: avg<1", false, Some(Obstacle::NoSuchStatistic)),
+            ("paid: rate<0.1", false, Some(Obstacle::NoSamples)),
+            ("paid: count==0", false, Some(Obstacle::NoSuchStatistic)),
             ("stock: count>0", false, Some(Obstacle::MixedTypes)),
             ("orders{page:a}: count>0", false, Some(Obstacle::TagsNotMeasured)),
             ("typo: count>0", false, Some(Obstacle::NotMeasured)),

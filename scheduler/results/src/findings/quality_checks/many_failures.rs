@@ -42,16 +42,19 @@ pub fn failed_checks(summary: &Summary) -> Vec<Finding> {
     findings
 }
 
-/// For each protocol, a finding about all runners together, or else about single scripts, or else single scenarios.
+/// For each protocol, a finding about all runners together, or else about single scripts, or else single scenarios. A sum
+/// is named only if no threshold allows any of its failures.
 pub fn failed_requests(summary: &Summary) -> Vec<Finding> {
     let mut findings = Vec::new();
     let mut other_protocols = Vec::new();
     for protocol in Protocol::ALL {
+        let mut unlimited: u64 = 0;
+        for (script, merged) in summary.merged_by_script() {
+            unlimited =
+                unlimited.saturating_add(unlimited_failures(summary, script, merged, protocol));
+        }
         let attempts = summary.merged.live_metrics.protocols.of(protocol);
-        let is_limited = protocol
-            .failure_metric()
-            .is_some_and(|rate| summary.has_threshold_on(rate));
-        if are_many_failed(attempts) && !is_limited {
+        if are_many_failed(attempts) && unlimited == attempts.failed {
             findings.push(failed_requests_of(None, protocol, attempts));
         } else {
             other_protocols.push(protocol);
@@ -61,10 +64,11 @@ pub fn failed_requests(summary: &Summary) -> Vec<Finding> {
         let mut with_few_failures = Vec::new();
         for protocol in other_protocols.iter().copied() {
             let attempts = merged.live_metrics.protocols.of(protocol);
-            if attempts.failed == 0 || are_requests_limited(summary, script, protocol, None) {
+            let unlimited = unlimited_failures(summary, script, merged, protocol);
+            if unlimited == 0 {
                 continue;
             }
-            if are_many_failed(attempts) {
+            if are_many_failed(attempts) && unlimited == attempts.failed {
                 findings.push(failed_requests_of(script.map(str::to_owned), protocol, attempts));
             } else {
                 with_few_failures.push(protocol);
@@ -73,6 +77,25 @@ pub fn failed_requests(summary: &Summary) -> Vec<Finding> {
         findings.extend(failing_scenarios(summary, script, merged, &with_few_failures));
     }
     findings
+}
+
+/// How many of a script's requests failed without a threshold that sets how many may.
+fn unlimited_failures(
+    summary: &Summary,
+    script: Option<&str>,
+    merged: &MergedResult,
+    protocol: Protocol,
+) -> u64 {
+    if are_requests_limited(summary, script, protocol, None) {
+        return 0;
+    }
+    let mut failed = merged.live_metrics.protocols.of(protocol).failed;
+    for row in &merged.scenarios {
+        if are_requests_limited(summary, script, protocol, Some(&row.name)) {
+            failed = failed.saturating_sub(row.failed);
+        }
+    }
+    failed
 }
 
 /// `protocols`: those whose failures no finding and no threshold covers.
@@ -209,6 +232,32 @@ mod tests {
                 _ => "all",
             };
             assert_eq!(named, expected, "{fails} of {passes}");
+        }
+    }
+
+    #[test]
+    fn failures_that_the_threshold_of_a_scenario_allows_are_in_no_sum() {
+        for (failed_elsewhere, expected) in [(0, None), (4, None), (5, Some("normal"))] {
+            let metrics = json!({
+                "http_req_failed": failure_rate(100 + failed_elsewhere, 900 - failed_elsewhere, json!({})),
+                "http_req_failed{scenario:stress}": failure_rate(100, 400, json!({"rate<0.5": false})),
+            });
+            let mut summary =
+                samples::summary(&samples::outcome(vec![samples::finished("a", 0, metrics)]));
+            for (name, failed) in [("stress", 100), ("normal", failed_elsewhere)] {
+                let row = RequestRow {
+                    name: name.to_owned(),
+                    requests: 500,
+                    failed,
+                    ..RequestRow::default()
+                };
+                summary.merged.scenarios.push(row);
+            }
+            let named = match failed_requests(&summary).pop() {
+                Some(Finding::FailedRequests { part, .. }) => Some(part.unwrap_or_default()),
+                _ => None,
+            };
+            assert_eq!(named.as_deref(), expected, "{failed_elsewhere}");
         }
     }
 }
