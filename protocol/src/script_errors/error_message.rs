@@ -10,14 +10,41 @@ const LONGEST_PATTERN: usize = 160;
 const SHORTEST_TOKEN: usize = 16;
 /// How the body of a response begins: as JSON, as an object that k6 has formatted, as HTML, or as XML.
 const BEGINNINGS_OF_BODIES: [&str; 6] = ["{\"", "{ ", "<!DOCTYPE", "<!doctype", "<html", "<?xml"];
+/// A number after one of these words is a status if HTTP has such a one, as in `login failed: 502`.
+const WORDS_BEFORE_HTTP_STATUS: &str =
+    "answered error failed got http received responded response returned with";
+/// These may stand between such a word and the status.
+const LINKING_WORDS: [&str; 4] = ["a", "is", "of", "was"];
 
-/// What is the same in all messages of one error: `order … failed` for `order 12 failed`.
+/// What is the same in all messages of one error: `order …: status 500` for `order 12: status 500`.
 pub fn pattern(message: &str) -> String {
-    let without_ids = words(message).map(|word| if is_id(word) { GAP } else { word });
-    without_ids
-        .flat_map(str::chars)
-        .take(LONGEST_PATTERN)
-        .collect()
+    let mut pattern = String::new();
+    let mut word_before = "";
+    for word in words(message).take(LONGEST_PATTERN) {
+        let may_differ = is_id(word) && !is_status(word_before, word);
+        pattern += if may_differ { GAP } else { word };
+        if (is_id(word) || word.contains(char::is_alphabetic)) && !LINKING_WORDS.contains(&word) {
+            word_before = word;
+        }
+    }
+    pattern.chars().take(LONGEST_PATTERN).collect()
+}
+
+/// `word_before`: empty at the beginning of a message.
+fn is_status(word_before: &str, word: &str) -> bool {
+    let Ok(number) = word.parse::<u16>() else {
+        return false;
+    };
+    let before = word_before.to_ascii_lowercase();
+    if before.ends_with("status") || before.ends_with("code") {
+        // This includes the codes of gRPC, of WebSockets, and of k6's own errors.
+        return number < 2000;
+    }
+    let announces_status = before.is_empty()
+        || WORDS_BEFORE_HTTP_STATUS
+            .split(' ')
+            .any(|known| known == before);
+    announces_status && matches!(number, 400..=431 | 500..=511)
 }
 
 /// What two messages with the same [`pattern`] have in common. It keeps the numbers that are the same in both.
@@ -60,6 +87,21 @@ pub fn without_tokens(message: &str) -> String {
     let may_be_token = |word: &str| is_id(word) && word.len() >= SHORTEST_TOKEN;
     words(message)
         .map(|word| if may_be_token(word) { GAP } else { word })
+        .collect()
+}
+
+/// A name without the words that look random. Unlike [`without_tokens`], this keeps `TC_001_login_works`.
+pub fn without_random_words(name: &str) -> String {
+    let is_random = |word: &str| {
+        let numbers = word.split(|char: char| !char.is_ascii_digit());
+        let has_many_numbers = numbers.filter(|number| !number.is_empty()).count() >= 3;
+        let has_long_part = word
+            .split(['-', '_'])
+            .any(|part| part.len() >= 12 && is_id(part));
+        word.len() >= SHORTEST_TOKEN && has_many_numbers && has_long_part
+    };
+    words(name)
+        .map(|word| if is_random(word) { GAP } else { word })
         .collect()
 }
 
@@ -107,6 +149,14 @@ mod tests {
             ("注文12は失敗", "注文345は失敗", Some("注文…は失敗")),
             (&format!("{long}b"), &format!("{long}c d"), Some(&*format!("{long}…"))),
             ("注文12は失敗", "注文12は成功", None),
+            ("status 502: ", "status 503: ", None),
+            (r#"{"statusCode":0}"#, r#"{"statusCode":14}"#, None),
+            ("the status was 200", "the status was 302", None),
+            ("login failed: 401", "login failed: 429", None),
+            ("502 from /cart", "503 from /cart", None),
+            ("order 502 took 404 ms", "order 503 took 500 ms", Some("order … took … ms")),
+            ("got 12 items", "got 13 items", Some("got … items")),
+            ("zip code 10115", "zip code 80331", Some("zip code …")),
             ("order 7 refused", "order 7 lost", None),
         ] {
             assert_eq!(pattern(one) == pattern(other), common.is_some(), "{one}");

@@ -46,9 +46,21 @@ impl GroupedRunners {
     pub fn lines(self) -> Vec<String> {
         let mut lines = Vec::new();
         for (status_text, runners) in self.groups {
-            lines.push(format!("{}: {status_text}", group_text(&runners)));
+            lines.push(format!("{}: {status_text}", group_text(&runners, ", ")));
         }
         lines
+    }
+
+    /// One sentence per group, for texts that begin with a verb: `12 runners were short of memory`
+    ///
+    /// `in_plural`: rewrites a text for several runners.
+    pub fn sentences(self, in_plural: fn(&str) -> String) -> Vec<String> {
+        let mut sentences = Vec::new();
+        for (text, runners) in self.groups {
+            let predicate = if runners.len() > 1 { in_plural(&text) } else { text };
+            sentences.push(format!("{} {predicate}", group_text(&runners, " and ")));
+        }
+        sentences
     }
 }
 
@@ -60,7 +72,7 @@ pub fn name_with_node(name: &RunnerName, node: Option<&str>) -> String {
     }
 }
 
-fn group_text(runners: &[PlacedRunner]) -> String {
+fn group_text(runners: &[PlacedRunner], separator: &str) -> String {
     if runners.len() > MAX_LISTED_NAMES {
         return format!("{} runners{}", runners.len(), nodes_text(runners));
     }
@@ -68,7 +80,7 @@ fn group_text(runners: &[PlacedRunner]) -> String {
     for runner in runners {
         texts.push(name_with_node(&runner.name, runner.node.as_deref()));
     }
-    texts.join(", ")
+    texts.join(separator)
 }
 
 /// ` on a, b, c and 2 more`. Empty unless the nodes of all runners are known.

@@ -93,7 +93,7 @@ fn a_runner_whose_samples_are_late_says_so() {
     }
     agent.signal(Signal::SIGCONT);
     let output = scheduler.ends_with(0);
-    assert!(output.contains("a: was overloaded"), "{output}");
+    assert!(output.contains("a was overloaded"), "{output}");
     let requests = run.target.requests("/orders").len();
     assert!(output.contains(&format!(": {requests} ")), "{requests}: {output}");
 }

@@ -25,7 +25,7 @@ fn a_runner_without_cpu_time_left_says_so() {
         .env("VUS", (4 * cpus).to_string());
     let output = Process::start(&mut scheduler).ends_with(0);
     // It had no CPU left, or had to wait for one if others need them as well.
-    let has_said_so = output.contains("runner-1: had ") && output.contains("CPU");
+    let has_said_so = output.contains("runner-1 had ") && output.contains("CPU");
     assert!(has_said_so && output.contains("latencies may be too high"), "{output}");
 }
 

@@ -5,6 +5,7 @@
 //! column heading, so each row has one more cell than its table has `columns`.
 
 mod comparison_table;
+mod failure_table;
 pub(crate) mod load_parts;
 
 use std::cmp::Reverse;
@@ -16,11 +17,12 @@ use results::{RequestRow, RunnerGroup, RunnerRow, Summary, Threshold, ThresholdV
 use screen::LongNames;
 
 pub use comparison_table::comparison;
+pub use failure_table::failures;
 use load_parts::{REQUEST_COLUMNS, request_cells, time_cell};
 
-use crate::document::{REMARK_COLUMN, Row, Table, errors, shown_count, threshold_limits};
+use crate::document::{REMARK_COLUMN, Row, Table, shown_count, threshold_limits};
 use crate::wording::marks::{FAILED, PASSED, threshold_mark};
-use crate::wording::request_names::{shared_origin, without_origin};
+use crate::wording::request_names::{public_metric, public_name, shared_origin, without_origin};
 use crate::wording::stretches::stretches_text;
 use crate::wording::values::{measured_text, missing_runners_text};
 
@@ -32,7 +34,6 @@ const TREND_STATISTICS: [&str; 8] =
 // How many rows of these tables the log and the Markdown summary show.
 const CHECKS_IN_LOG: usize = 8;
 const REQUESTS_IN_LOG: usize = 10;
-const FAILURES_IN_LOG: usize = 5;
 
 /// The tables that follow the charts.
 pub fn all_others(summary: &Summary) -> Vec<Table> {
@@ -102,20 +103,6 @@ fn request_row(name: String, row: &RequestRow) -> Row {
     Row::of_requests(Some(row), cells)
 }
 
-pub fn failures(summary: &Summary) -> Table {
-    let live_metrics = &summary.merged.live_metrics;
-    let origin = origin_of_requests(summary);
-    let mut rows = Vec::new();
-    for (reason, count) in live_metrics.failures() {
-        let first_at = live_metrics.first_failures.get(reason).copied();
-        let first = first_at.map(errors::first_time_text).unwrap_or_default();
-        let name = without_origin(reason, origin.as_deref());
-        rows.push(Row::new(FAILED, vec![name, count.to_string(), first]));
-    }
-    let table = Table::new("Why requests failed", &["times", "first at"], rows);
-    Table { long_names: LongNames::Wrap, ..table }.with_rows_in_log(FAILURES_IN_LOG)
-}
-
 /// The thresholds. Failed ones come first, in the order in which they were missed.
 pub fn thresholds(summary: &Summary) -> Table {
     let mut thresholds = Vec::new();
@@ -147,7 +134,8 @@ pub fn thresholds(summary: &Summary) -> Table {
         remarks.extend(missing_runners_text(summary, &threshold.metric));
         remarks.extend(missed_text(summary, threshold, &missed));
         let cells = vec![threshold.name(), measured.value, remarks.join("; ")];
-        rows.push(Row::new(threshold_mark(threshold.verdict), cells));
+        let public_name = Some(public_metric(&threshold.name()));
+        rows.push(Row { public_name, ..Row::new(threshold_mark(threshold.verdict), cells) });
     }
     // If there are several scripts, each threshold is evaluated over the runners of one of them.
     let heading = if summary.scripts.is_empty() { "all runners" } else { "measured" };
@@ -196,7 +184,11 @@ pub fn checks_table(summary: &Summary) -> Table {
         } else {
             FAILED
         };
-        rows.push(Row { is_minor: check.fails == 0, ..Row::new(mark, cells) });
+        rows.push(Row {
+            is_minor: check.fails == 0,
+            public_name: Some(public_name(&check.name())),
+            ..Row::new(mark, cells)
+        });
     }
     let columns = ["succeeded", "failed", "of"];
     let table = Table::new("Checks", &columns, rows).with_rows_in_log(CHECKS_IN_LOG);

@@ -11,12 +11,14 @@ use screen::{Line, Tone, Window, sentence};
 
 use super::LiveView;
 use crate::wording::marks::{FAILED, NOTE, mark_prefix};
-use crate::wording::request_names::{shared_origin, without_origin};
+use crate::wording::request_names::{name_and_reason, shared_origin, without_origin};
 
 /// After this many kinds, more would only push the first ones out of view.
 const MOST_KINDS: usize = 30;
 /// The most rows that a terminal spends on one piece of news.
 const MOST_ROWS: usize = 3;
+/// If another request begins to fail for the same reason within this time, that is the same trouble spreading.
+const SAME_TROUBLE_SECONDS: f64 = 30.0;
 
 /// A line that stays, such as `0:12 ✗ POST /checkout: status 500`.
 #[derive(Debug, Clone)]
@@ -48,6 +50,8 @@ impl News {
 #[derive(Default)]
 pub struct NewsDesk {
     kinds: HashSet<(ProblemSource, String)>,
+    /// For each reason, when a request was last told to have failed for it.
+    reasons: HashMap<String, f64>,
     runners: HashSet<RunnerName>,
     /// How often each runner has come back.
     returns: HashMap<RunnerName, usize>,
@@ -66,8 +70,20 @@ impl NewsDesk {
         // What went wrong in setup() is no news of the running test.
         problems.retain(|problem| problem.first_at >= 0.0);
         problems.sort_by(|one, other| one.first_at.total_cmp(&other.first_at));
+        let names = highlights().flat_map(|of_runner| of_runner.requests.keys());
+        self.tell(&problems, &names.map(String::as_str).collect())
+    }
+
+    /// `names`: the known names of requests.
+    fn tell(&mut self, problems: &[&Problem], names: &HashSet<&str>) -> Vec<News> {
+        let origin = shared_origin(names.iter().copied());
         let mut news = Vec::new();
         for problem in problems {
+            let request = failed_request(problem, names);
+            let told_at = request.and_then(|(_name, reason)| self.reasons.get(reason));
+            if told_at.is_some_and(|told_at| problem.first_at < told_at + SAME_TROUBLE_SECONDS) {
+                continue;
+            }
             if self.kinds.len() > MOST_KINDS || !self.kinds.insert(kind(problem)) {
                 continue;
             }
@@ -75,10 +91,19 @@ impl NewsDesk {
             if self.kinds.len() > MOST_KINDS {
                 let text = "there are more kinds of errors, which the result will count".to_owned();
                 news.push(News { second, mark: NOTE, text });
+            } else if let Some((name, reason)) = request {
+                self.reasons.insert(reason.to_owned(), problem.first_at);
+                let later = problems
+                    .iter()
+                    .filter(|other| other.first_at >= problem.first_at);
+                let mut failed = later.filter_map(|other| failed_request(other, names));
+                let is_shared =
+                    failed.any(|(other, its_reason)| other != name && its_reason == reason);
+                let others = if is_shared { " and others" } else { "" };
+                let text = format!("{}{others}: {reason}", without_origin(name, origin.as_deref()));
+                news.push(News { second, mark: FAILED, text });
             } else {
-                let names = highlights().flat_map(|of_runner| of_runner.requests.keys());
-                let origin = shared_origin(names.map(String::as_str));
-                news.push(problem_news(second, problem, origin.as_deref()));
+                news.push(problem_news(second, problem));
             }
         }
         news
@@ -137,12 +162,43 @@ fn kind(problem: &Problem) -> (ProblemSource, String) {
     (problem.source, text)
 }
 
-fn problem_news(second: i64, problem: &Problem, origin: Option<&str>) -> News {
+/// The request's name, and why it failed. None for any other problem.
+fn failed_request<'a>(problem: &'a Problem, names: &HashSet<&str>) -> Option<(&'a str, &'a str)> {
+    if problem.source != ProblemSource::Request {
+        return None;
+    }
+    name_and_reason(&problem.text, |name| names.contains(name))
+}
+
+fn problem_news(second: i64, problem: &Problem) -> News {
     let (mark, text) = match problem.source {
-        ProblemSource::Request => (FAILED, without_origin(&problem.text, origin)),
         ProblemSource::Check => (FAILED, format!("check \"{}\" failed", problem.text)),
-        ProblemSource::Exception => (FAILED, problem.text.clone()),
+        ProblemSource::Request | ProblemSource::Exception => (FAILED, problem.text.clone()),
         ProblemSource::Log => (NOTE, problem.text.clone()),
     };
     News { second, mark, text }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_reason_that_many_requests_share_is_told_once() {
+        let mut desk = NewsDesk::default();
+        for (first_at, texts, expected) in [
+            (1.0, "a: 503, b: 503, b: 429", "0:01 a and others: 503, 0:01 b: 429"),
+            (5.0, "c: 503", ""),
+            (90.0, "d: 503", "1:30 d: 503"),
+        ] {
+            let problem = |text: &str| Problem {
+                source: ProblemSource::Request,
+                text: text.to_owned(),
+                first_at,
+            };
+            let problems = Vec::from_iter(texts.split(", ").map(problem));
+            let news = desk.tell(&Vec::from_iter(&problems), &HashSet::new());
+            assert_eq!(Vec::from_iter(news.iter().map(News::text)).join(", "), expected);
+        }
+    }
 }

@@ -1,5 +1,31 @@
 //! Shortens the names of requests for people: `GET /orders` says as much as `GET https://shop/orders` if all requests
-//! go to that host.
+//! go to that host. Takes the secrets out of other names.
+
+use program::url_text::name_without_secrets;
+use protocol::error_message::{without_body, without_random_words};
+
+/// The name of a check for the verdict and for Markdown, which people pass on. Old agents leave even its URLs whole.
+pub fn public_name(name: &str) -> String {
+    without_random_words(&without_body(&name_without_secrets(name)))
+}
+
+/// The same for a metric or a threshold, whose tags may name a check, a group or a URL.
+pub fn public_metric(text: &str) -> String {
+    match text.rsplit_once('}') {
+        Some((with_tags, rest)) => format!("{}}}{rest}", name_without_secrets(with_tags)),
+        None => text.to_owned(),
+    }
+}
+
+/// Splits `GET /orders: status 503`, in which both parts may have colons of their own. None for a text without a name.
+pub fn name_and_reason(failure: &str, is_name: impl Fn(&str) -> bool) -> Option<(&str, &str)> {
+    for (position, separator) in failure.rmatch_indices(": ") {
+        if is_name(&failure[..position]) {
+            return Some((&failure[..position], &failure[position + separator.len()..]));
+        }
+    }
+    failure.split_once(": ")
+}
 
 /// The scheme and the host of all names that have one, such as `https://shop:8443`. None if they differ.
 pub fn shared_origin<'a>(names: impl IntoIterator<Item = &'a str>) -> Option<String> {
@@ -44,5 +70,21 @@ mod tests {
             let origin = shared_origin(names);
             assert_eq!(names.map(|name| without_origin(name, origin.as_deref())), expected);
         }
+    }
+
+    #[test]
+    fn a_name_that_people_pass_on_has_no_secrets() {
+        for (name, expected) in [
+            ("http://shop/?key=abc is found", "http://shop/?key=… is found"),
+            ("Bearer 4f9c2a7be1d04c6f8a35 works", "Bearer … works"),
+            (r#"got {"token":"abc"}"#, "got …"),
+            ("TC_001_step_2_returns_200", "TC_001_step_2_returns_200"),
+        ] {
+            assert_eq!(public_name(name), expected);
+        }
+        assert_eq!(
+            public_metric("checks{url:http://a/?key=b} rate>0"),
+            "checks{url:http://a/?key=…} rate>0"
+        );
     }
 }

@@ -5,7 +5,7 @@ use std::ops::Range;
 
 use model::{GroupedRunners, RunnerEnd, Status};
 use program::units::{ahead_or_behind, clock_text, counted, duration_text};
-use protocol::{ClockSteps, RunnerName, Shortage, exit};
+use protocol::{Attempts, ClockSteps, RunnerName, Shortage, exit};
 use results::{AbortingThreshold, Loss, RunnerFinding, RunnerRow};
 
 /// A line for each text, with the runners that it applies to, such as `runner-1, runner-2: started 2.0 s late`.
@@ -22,6 +22,7 @@ pub fn runner_lines<'a>(
         nodes.extend(row.node.as_deref().map(|node| (&row.runner, node)));
     }
     let mut runners = GroupedRunners::default();
+    let mut subjects = GroupedRunners::default();
     let mut short_of_cpu = Vec::new();
     for (runner, finding) in findings {
         if let RunnerFinding::Remark(remark) = finding
@@ -29,15 +30,41 @@ pub fn runner_lines<'a>(
         {
             short_of_cpu.push((runner, remark.as_str()));
         } else if let Some(text) = text(finding, known_code) {
-            runners.add_by_name(runner, nodes.get(runner).copied(), text);
+            let group = if is_predicate(finding) { &mut subjects } else { &mut runners };
+            group.add_by_name(runner, nodes.get(runner).copied(), text);
         }
     }
     let cpu_text =
         worst_cpu_text(&Vec::from_iter(short_of_cpu.iter().map(|(_runner, text)| *text)));
     for (runner, _own_text) in short_of_cpu {
-        runners.add_by_name(runner, nodes.get(runner).copied(), cpu_text.clone());
+        subjects.add_by_name(runner, nodes.get(runner).copied(), cpu_text.clone());
     }
-    runners.lines()
+    [runners.lines(), subjects.sentences(in_plural)].concat()
+}
+
+/// Whether the finding's text continues a sentence that begins with the runner's name.
+fn is_predicate(finding: &RunnerFinding) -> bool {
+    match finding {
+        RunnerFinding::Remark(remark) => Shortage::of_sentence(remark).is_some(),
+        RunnerFinding::Overloaded { .. } | RunnerFinding::HasMostFailures { .. } => true,
+        _ => false,
+    }
+}
+
+/// Agents of all versions word their shortages themselves, each for one runner.
+fn in_plural(predicate: &str) -> String {
+    let mut text = predicate.to_owned();
+    for (singular, plural) in [
+        ("was ", "were "),
+        ("so it may", "so they may"),
+        ("its machine", "their machines"),
+        ("its CPU", "their CPU"),
+        ("its limit", "their limit"),
+        ("its samples", "their samples"),
+    ] {
+        text = text.replace(singular, plural);
+    }
+    text
 }
 
 /// One sentence for all runners that were short of CPU: that of the runner which was so for the longest time.
@@ -124,6 +151,7 @@ fn text(finding: &RunnerFinding, known_code: Option<u8>) -> Option<String> {
         RunnerFinding::Overloaded { lag_seconds } => format!(
             "was overloaded, and its samples came up to {lag_seconds} s late: use more runners, with less load on each"
         ),
+        RunnerFinding::HasMostFailures { here, elsewhere } => most_failures_text(*here, *elsewhere),
         RunnerFinding::ManySeries => {
             "k6 kept over 100,000 time series in memory: give requests with an ID in their URL the tag `name`, and \
              keep IDs out of tags"
@@ -137,6 +165,15 @@ fn text(finding: &RunnerFinding, known_code: Option<u8>) -> Option<String> {
         ),
         RunnerFinding::Remark(remark) => remark.clone(),
     })
+}
+
+/// `had all the failures: 30 of 30 requests failed there, and 0 of 60 elsewhere`
+fn most_failures_text(here: Attempts, elsewhere: Attempts) -> String {
+    let nearly = if elsewhere.failed > 0 { "nearly " } else { "" };
+    format!(
+        "had {nearly}all the failures: {} of {} requests failed there, and {} of {} elsewhere",
+        here.failed, here.requests, elsewhere.failed, elsewhere.requests
+    )
 }
 
 /// The end of the line about a runner that did not start. Empty if its own reason says all that is known.
@@ -264,6 +301,26 @@ mod tests {
         ] {
             let end = RunnerEnd { code, reason: Some(reason), at: None };
             assert_eq!(lacks_remote_module(&end), expected, "{end}");
+        }
+    }
+
+    #[test]
+    fn a_shortage_is_a_sentence_for_any_number_of_runners() {
+        let names = ["a", "b", "c"].map(RunnerName::new);
+        let cpu = "had no CPU left, so it may be the bottleneck. Raise its CPU limit";
+        let memory = "was short of memory: raise its limit";
+        for (runners, remark, expected) in [
+            (1, memory, "a was short of memory: raise its limit"),
+            (2, memory, "a and b were short of memory: raise their limit"),
+            (
+                3,
+                cpu,
+                "3 runners had no CPU left, so they may be the bottleneck. Raise their CPU limit",
+            ),
+        ] {
+            let finding = RunnerFinding::Remark(remark.to_owned());
+            let findings = names[..runners].iter().map(|name| (name, &finding));
+            assert_eq!(runner_lines(findings, &[], None), [expected]);
         }
     }
 }

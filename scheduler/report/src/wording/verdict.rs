@@ -12,6 +12,7 @@ use results::{
 
 use crate::wording::findings::line_of;
 use crate::wording::phrases::{load_text, regression_text};
+use crate::wording::request_names::public_metric;
 use crate::wording::values::change_text;
 use crate::wording::warnings::warnings_text;
 
@@ -221,7 +222,11 @@ fn failed_thresholds_text(summary: &Summary, failed: &[&Threshold]) -> String {
         summary.thresholds.len()
     };
     let mut text = format!("{} of {} failed", failed.len(), counted(total, "threshold"));
-    let metrics = BTreeSet::from_iter(failed.iter().map(|threshold| threshold.metric.as_str()));
+    let metrics = BTreeSet::from_iter(
+        failed
+            .iter()
+            .map(|threshold| public_metric(&threshold.metric)),
+    );
     text += &shortened(format!(", on {}", Vec::from_iter(metrics).join(", ")));
     if are_of_same_script { first.with_script(&text) } else { text }
 }
@@ -242,14 +247,15 @@ fn failed_threshold_text(summary: &Summary, threshold: &Threshold) -> String {
     let merged = summary.merged_for(threshold);
     let value_text = merged.format(metric, statistic, threshold.judged_value);
     let limit_text = merged.format(metric, statistic, *limit);
+    let name = public_metric(metric);
     let text = if value_text == limit_text {
         // Rounding hides the difference: 1503 and 1500 are both `1.5s`. Show the exact numbers instead.
-        format!("{statistic} of {metric} is {}, not {condition}", threshold.judged_value)
+        format!("{statistic} of {name} is {}, not {condition}", threshold.judged_value)
     } else {
         // Keep only the `<` of a condition such as `<500`, so that the number can be shown with its unit.
         let is_operator_char = |char: char| "<>=!".contains(char);
         let operator = condition.trim_end_matches(|char: char| !is_operator_char(char));
-        format!("{statistic} of {metric} is {value_text}, not {operator}{limit_text}")
+        format!("{statistic} of {name} is {value_text}, not {operator}{limit_text}")
     };
     threshold.with_script(&text)
 }
@@ -275,12 +281,12 @@ mod tests {
         let fails = json!({"p(50)>1000": true});
         let two_of_three_fail = json!({"p(50)>1000": true, "max < 3": true, "min>1": false});
         let mut with_unused_rate = metrics(holds.clone());
-        with_unused_rate["refused"] =
-            json!({"passes": 0, "fails": 0, "value": 0, "thresholds": {"rate<0.01": false}});
+        with_unused_rate["paid"] =
+            json!({"passes": 0, "fails": 0, "value": 0, "thresholds": {"rate>0.99": false}});
         for (exit_code, metrics, wanted_runners, expected) in [
             (0, json!({}), 1, "passed"),
             (0, metrics(holds.clone()), 1, "passed: 1 of 1 threshold holds"),
-            (0, with_unused_rate, 1, "passed: 1 threshold holds, but refused has no samples"),
+            (0, with_unused_rate, 1, "passed: 1 threshold holds, but paid has no samples"),
             (107, metrics(holds.clone()), 1, "failed with exit code 107"),
             (
                 99,
@@ -305,5 +311,19 @@ mod tests {
             outcome.wanted = wanted_runners;
             assert_eq!(verdict(&samples::summary(&outcome)), expected);
         }
+    }
+
+    #[test]
+    fn markdown_has_no_body_of_a_response() {
+        let mut outcome = samples::outcome(vec![samples::not_started(
+            "a",
+            107,
+            r#"no login: {"token":"hidden"}"#,
+        )]);
+        outcome.plan = None;
+        let summary = samples::summary(&outcome);
+        let markdown = crate::markdown::render(&crate::document::run_document::document(&summary));
+        let heading = markdown.lines().next().unwrap_or_default();
+        assert!(heading.contains("no login") && !markdown.contains("hidden"), "{markdown}");
     }
 }

@@ -2,17 +2,21 @@
 
 use chrono::{DateTime, Utc};
 use program::units::counted;
-use results::{Finding, RunnerFinding, Severity, Summary};
+use protocol::checks;
+use results::{Finding, RunnerFinding, Severity, Summary, Trouble};
 
 use crate::wording::event_lines::event_warning;
 use crate::wording::obstacle_text::ruled_out_text;
 use crate::wording::phrases::{
     first_and_count, load_text, options_not_applied_text, regression_text, with_name,
 };
+use crate::wording::request_names::{public_metric, public_name};
 use crate::wording::target_lines::target_warning;
 use crate::wording::values::date_text;
 
 const SHORT_OF_CPU: &str = "a runner was short of CPU";
+/// Two counts are of the same failures if they differ by at most one in this many.
+const SAME_WITHIN_ONE_IN: u64 = 10;
 
 /// Such as `6 of 6 checks failed, and refused has no samples`. None if there is nothing to say.
 pub fn warnings_text(summary: &Summary) -> Option<String> {
@@ -20,6 +24,7 @@ pub fn warnings_text(summary: &Summary) -> Option<String> {
     for finding in &summary.findings {
         // Several runners can have the same one.
         if finding.severity() == Severity::Warning
+            && !repeats_burst(summary, finding)
             && let Some(text) = warning_text(summary, finding)
             && !texts.contains(&text)
         {
@@ -33,6 +38,27 @@ pub fn warnings_text(summary: &Summary) -> Option<String> {
     (!texts.is_empty()).then(|| texts.join(", and "))
 }
 
+/// Whether a finding counts the same failures as the burst that the verdict names: the requests themselves, or the
+/// checks and exceptions that followed from them. The tables still have each count.
+fn repeats_burst(summary: &Summary, finding: &Finding) -> bool {
+    let named_event = summary.events().find(|event| event.is_warning());
+    let Some(Trouble::Failures(burst)) = named_event.map(|event| event.trouble) else {
+        return false;
+    };
+    let is_same = |count: u64| count.abs_diff(burst.failed) <= count / SAME_WITHIN_ONE_IN;
+    match finding {
+        Finding::FailedRequests { failed, .. } => is_same(*failed),
+        Finding::Exceptions { count, .. } => is_same(*count),
+        Finding::FailedChecks { failed, .. } | Finding::FailedCheck { failed, .. } => {
+            // A response often has several checks.
+            let mut failing = checks(&summary.merged.root_group);
+            failing.retain(|check| check.fails > 0);
+            is_same(*failed) || failing.iter().all(|check| is_same(check.fails))
+        }
+        _ => false,
+    }
+}
+
 /// None if a line below the verdict says it, or another part of the sentence.
 // Without a wildcard, a new finding does not compile until it has words here, or is listed as no warning.
 #[deny(clippy::wildcard_enum_match_arm)]
@@ -44,7 +70,7 @@ pub fn warning_text(summary: &Summary, finding: &Finding) -> Option<String> {
         },
         Finding::OldResult(start_at) => old_result_text(*start_at),
         Finding::NoSamples(thresholds) => match &thresholds[..] {
-            [only] => only.with_script(&format!("{} has no samples", only.metric)),
+            [only] => only.with_script(&format!("{} has no samples", public_metric(&only.metric))),
             _ => format!("{} thresholds have no samples", thresholds.len()),
         },
         Finding::OptionsNotApplied { options, .. } => options_not_applied_text(options),
@@ -140,6 +166,7 @@ fn runner_warning(finding: &RunnerFinding) -> Option<String> {
         | RunnerFinding::LoggedError(_)
         | RunnerFinding::WrongClock { .. }
         | RunnerFinding::CutShort
+        | RunnerFinding::HasMostFailures { .. }
         | RunnerFinding::ManySeries
         | RunnerFinding::Remark(_) => return None,
     })
@@ -151,7 +178,8 @@ fn failed_check_text(summary: &Summary) -> Option<String> {
     for finding in &summary.findings {
         if let Finding::FailedCheck { script, name, failed, all } = finding {
             let text = format!(
-                "the check \"{name}\" failed {failed} of {}",
+                "the check \"{}\" failed {failed} of {}",
+                public_name(name),
                 counted(*all as usize, "time")
             );
             texts.push(with_name(script.as_deref(), text));
@@ -167,7 +195,8 @@ pub fn old_result_text(start_at: DateTime<Utc>) -> String {
 
 #[cfg(test)]
 mod tests {
-    use results::samples;
+    use protocol::Attempts;
+    use results::{TestEvent, samples};
 
     use super::*;
 
@@ -180,6 +209,29 @@ mod tests {
             let has_words = finding.severity() == Severity::Warning && !needs_recording;
             summary.findings = vec![finding];
             assert_eq!(warnings_text(&summary).is_some(), has_words, "{:?}", summary.findings);
+        }
+    }
+
+    #[test]
+    fn the_failures_of_a_burst_are_counted_once() {
+        let trouble = Trouble::Failures(Attempts { requests: 60, failed: 60 });
+        for (failed, parts) in [(60, 1), (65, 1), (90, 4)] {
+            let mut summary = samples::summary(&samples::outcome(Vec::new()));
+            let check = serde_json::json!({"path": "::ok", "passes": 9, "fails": failed});
+            summary.merged.root_group = serde_json::json!({"checks": {"a": check, "b": check}});
+            summary.findings = vec![
+                Finding::Event(TestEvent { trouble, time: 9..12, request: None }),
+                Finding::Exceptions { count: failed, are_all_counted: true },
+                Finding::FailedChecks { failed: 2 * failed, all: 480 },
+                Finding::FailedRequests {
+                    part: None,
+                    protocol: protocol::Protocol::Http,
+                    failed,
+                    all: 240,
+                },
+            ];
+            let text = warnings_text(&summary).unwrap_or_default();
+            assert_eq!(text.split(", and ").count(), parts, "{text}");
         }
     }
 }

@@ -1,14 +1,18 @@
 //! Finds what k6 lets pass, but what can make a result worthless: events, missing load, exceptions and failures.
 
+mod failing_runners;
 mod many_failures;
+mod stalls_of_parts;
 
 use model::StageKind;
 
 use crate::events::find_events;
 use crate::merge::scenario_rows::incomplete_parts;
 use crate::{Finding, RunnerFinding, Summary, ThresholdVerdict, Workload};
+use failing_runners::failing_runners;
 pub use many_failures::MANY_FAILED_REQUESTS;
 use many_failures::{failed_checks, failed_requests};
+use stalls_of_parts::add_stalls_of_parts;
 
 /// In the order in which a verdict names them.
 pub(crate) fn doubts(summary: &Summary) -> Vec<Finding> {
@@ -24,12 +28,14 @@ pub(crate) fn doubts(summary: &Summary) -> Vec<Finding> {
         }
     }
     let scenarios = Vec::from_iter(summary.scenarios.iter().map(|row| row.load));
-    let events = find_events(&summary.merged.live_metrics, &scenarios, summary.merged.runners);
+    let mut events = find_events(&summary.merged.live_metrics, &scenarios, summary.merged.runners);
+    add_stalls_of_parts(summary, &mut events);
     findings.extend(events.into_iter().map(Finding::Event));
     findings.extend(missing_load(summary));
     findings.extend(exceptions(summary));
     findings.extend(failed_checks(summary));
     findings.extend(failed_requests(summary));
+    findings.extend(failing_runners(summary));
     findings.extend(partial_rows(summary));
     let mut without_samples = summary.thresholds.clone();
     without_samples.retain(|threshold| threshold.verdict == ThresholdVerdict::NoSamples);

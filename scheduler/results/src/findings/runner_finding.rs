@@ -3,7 +3,7 @@
 use std::ops::Range;
 
 use model::{RunnerEnd, Status};
-use protocol::{ClockSteps, ExitMeaning, Shortage};
+use protocol::{Attempts, ClockSteps, ExitMeaning, Shortage};
 
 use crate::{ExitReason, Severity};
 
@@ -62,6 +62,11 @@ pub enum RunnerFinding {
     /// k6 fell this far behind with writing its samples, but the runner went on.
     Overloaded {
         lag_seconds: u64,
+    },
+    /// It is one of a few runners that have nearly all failed requests. `here` adds up those few.
+    HasMostFailures {
+        here: Attempts,
+        elsewhere: Attempts,
     },
     /// Its k6 kept very many time series in memory.
     ManySeries,
@@ -124,6 +129,7 @@ impl RunnerFinding {
             Self::Unfinished { .. }
             | Self::TypesUnknown { .. }
             | Self::LoggedError(_)
+            | Self::HasMostFailures { .. }
             | Self::ManySeries
             | Self::CutShort
             | Self::Remark(_) => Severity::Note,

@@ -2,7 +2,7 @@
 
 use chrono::{DateTime, TimeDelta, Utc};
 use model::{Outcome, Runner, Status};
-use protocol::{ExitMeaning, Feature, Plan, RunnerName, RunnerResult, Shortage};
+use protocol::{Attempts, ExitMeaning, Feature, Plan, RunnerName, RunnerResult, Shortage};
 use serde::Serialize;
 
 use crate::merge::merged_result::all_requests;
@@ -58,6 +58,8 @@ pub struct RunnerRow {
 pub struct MeasuredByRunner {
     /// How many requests the runner made.
     pub requests: Option<f64>,
+    /// The same requests, with those that failed.
+    pub attempts: Attempts,
     /// The 95th percentile of their durations, in milliseconds.
     pub p95: Option<f64>,
     /// The resources that the runner lacked, such as CPU or memory. Its latencies may then be too high.
@@ -87,6 +89,7 @@ impl MeasuredByRunner {
         let requests = all_requests(&[result]);
         if requests.requests > 0 {
             measured.requests = Some(requests.requests as f64);
+            measured.attempts = requests.attempts();
             measured.p95 = requests.p95();
         }
         if measured.shortages.contains(&Shortage::WaitedForCpu)

@@ -1,0 +1,120 @@
+//! Why requests failed. A reason that many requests share has one row, so that it cannot push the others out of view.
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+
+use protocol::LiveMetrics;
+use results::Summary;
+use screen::LongNames;
+
+use crate::document::{Row, Table, errors};
+use crate::wording::marks::FAILED;
+use crate::wording::request_names::{name_and_reason, shared_origin, without_origin};
+
+/// How many rows the log and the Markdown summary show.
+const FAILURES_IN_LOG: usize = 5;
+/// This many names share a row even if there is room for each.
+const MANY_NAMES: usize = 3;
+
+struct Failure {
+    /// Such as `GET /orders`. None for the failures that a runner has added up.
+    name: Option<String>,
+    count: u64,
+    first_at: Option<f64>,
+}
+
+pub fn failures(summary: &Summary) -> Table {
+    let rows = rows(&summary.merged.live_metrics);
+    let table = Table::new("Why requests failed", &["times", "first at"], rows);
+    Table { long_names: LongNames::Wrap, ..table }.with_rows_in_log(FAILURES_IN_LOG)
+}
+
+/// The most frequent come first.
+fn rows(live: &LiveMetrics) -> Vec<Row> {
+    let by_reason = failures_by_reason(live);
+    let is_crowded = live.failures.len() > FAILURES_IN_LOG;
+    let mut groups = Vec::new();
+    for (reason, failures) in &by_reason {
+        let share_row = is_crowded || failures.len() >= MANY_NAMES;
+        let names_per_row = if share_row { failures.len() } else { 1 };
+        groups.extend(failures.chunks(names_per_row).map(|group| (reason, group)));
+    }
+    groups.sort_by_key(|(_reason, group)| Reverse(total(group)));
+    groups
+        .into_iter()
+        .map(|(reason, group)| row(reason, group))
+        .collect()
+}
+
+/// Within a reason, the most frequent name comes first.
+fn failures_by_reason(live: &LiveMetrics) -> BTreeMap<&str, Vec<Failure>> {
+    let origin = shared_origin(live.requests.keys().map(String::as_str));
+    let mut by_reason: BTreeMap<&str, Vec<Failure>> = BTreeMap::new();
+    for (text, count) in live.failures() {
+        let (name, reason) = name_and_reason(text, |name| live.requests.contains_key(name)).unzip();
+        by_reason
+            .entry(reason.unwrap_or(text))
+            .or_default()
+            .push(Failure {
+                name: name.map(|name| without_origin(name, origin.as_deref())),
+                count,
+                first_at: live.first_failures.get(text).copied(),
+            });
+    }
+    by_reason
+}
+
+fn total(failures: &[Failure]) -> u64 {
+    failures
+        .iter()
+        .map(|failure| failure.count)
+        .fold(0, u64::saturating_add)
+}
+
+fn row(reason: &str, failures: &[Failure]) -> Row {
+    let names = Vec::from_iter(
+        failures
+            .iter()
+            .filter_map(|failure| failure.name.as_deref()),
+    );
+    let text = match &names[..] {
+        [] => reason.to_owned(),
+        [only] => format!("{only}: {reason}"),
+        [first, second] => format!("{first} and {second}: {reason}"),
+        [first, others @ ..] => format!("{first} and {} others: {reason}", others.len()),
+    };
+    let first_at = failures
+        .iter()
+        .filter_map(|failure| failure.first_at)
+        .reduce(f64::min);
+    let first_time = first_at.map(errors::first_time_text).unwrap_or_default();
+    Row::new(FAILED, vec![text, total(failures).to_string(), first_time])
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_reason_that_many_requests_share_has_one_row() {
+        for (failures, expected) in [
+            ("a: 503, b: 503", "b: 503 2, a: 503 1"),
+            ("a: 503, b: 503, c: 503, a: 429", "c and 2 others: 503 6, a: 429 4"),
+            (
+                "step: 1: dial: EOF, b: dial: EOF, c: dial: EOF, others",
+                "c and 2 others: dial: EOF 6, others 4",
+            ),
+            (
+                "a: x, b: x, a: y, b: y, a: z, b: z",
+                "b and a: z 11, b and a: y 7, b and a: x 3",
+            ),
+        ] {
+            let mut live = LiveMetrics::default();
+            live.requests.entry("step: 1".to_owned()).or_default();
+            live.failures
+                .extend(failures.split(", ").map(str::to_owned).zip(1..));
+            let texts = Vec::from_iter(rows(&live).iter().map(|row| row.cells[..2].join(" ")));
+            assert_eq!(texts.join(", "), expected);
+        }
+    }
+}
