@@ -1,5 +1,6 @@
 //! The commands and their options. The `///` comment on an option is its help text.
 
+mod compare_options;
 mod given_options;
 mod limit_options;
 mod local_options;
@@ -19,6 +20,7 @@ use kubernetes::{ClustersOptions, JobAddress, JobOptions, ObserveOptions, Runner
 use model::Error;
 use protocol::{StageName, store};
 
+pub use compare_options::CompareOptions;
 pub use given_options::StoredOptions;
 pub use limit_options::LimitOptions;
 pub use local_options::{
@@ -69,6 +71,8 @@ pub enum Command {
     /// Waits for the runners of an existing Job, and starts them together
     #[command(mut_args = only_common_in_short_help)]
     Start(Box<StartOptions>),
+    /// Compares a finished run with earlier ones
+    Compare(CompareOptions),
     /// Shows the status of each runner
     Status(StatusOptions),
     /// Aborts a run: every runner stops k6

@@ -2,6 +2,7 @@
 
 mod abort;
 mod before_load;
+mod compare;
 mod find_limit;
 mod job;
 mod job_end;
@@ -18,6 +19,7 @@ mod without_wait;
 
 pub use abort::abort;
 pub use before_load::check_writable;
+pub use compare::compare;
 pub use local::{K6Call, local};
 pub use run::run;
 pub use setup::setup;

@@ -70,6 +70,7 @@ pub async fn main() -> ExitCode {
             Some(k6_call) => k6_call.run(*options).await,
             None => commands::local(*options).await,
         },
+        Command::Compare(options) => commands::compare(&options),
         Command::Status(options) => commands::status(&options).await,
         Command::Completion { shell } => {
             clap_complete::generate(

@@ -1,7 +1,6 @@
 //! The protocols whose requests are counted, and how many of them failed.
 
 use serde::{Deserialize, Serialize};
-use serde_json::Value;
 
 use crate::report::clean::clean_count;
 
@@ -141,11 +140,6 @@ impl Attempts {
 }
 
 impl ProtocolCounts {
-    /// The counts in a `summary.json`. They are 0 if it has none.
-    pub fn in_summary(summary: &Value) -> Self {
-        Self::deserialize(&summary["tminus"]["protocols"]).unwrap_or_default()
-    }
-
     pub fn of(&self, protocol: Protocol) -> Attempts {
         match protocol {
             Protocol::Http => self.http,

@@ -1,6 +1,7 @@
 //! The content of a report on a run or a `--find-limit` search, independent of its format. The HTML report shows all
 //! of it. The log (the text on the terminal) and the Markdown summary show the most important parts.
 
+pub mod compared_steps_table;
 pub mod errors;
 pub mod facts;
 pub mod key_metrics;

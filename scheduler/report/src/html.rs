@@ -5,6 +5,7 @@ pub(crate) mod charts;
 mod frame;
 pub(crate) mod history_page;
 mod line_chart;
+pub(crate) mod overlay_charts;
 mod points;
 mod spikes;
 mod target_charts;

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use protocol::checks;
 use quick_junit::SerializeError;
-use results::{Finding, Summary, ThresholdVerdict};
+use results::{Difference, Finding, Summary, ThresholdVerdict};
 
 use crate::document::errors;
 use crate::document::facts::{Fact, facts};
@@ -195,21 +195,22 @@ fn check_cases(summary: &Summary) -> Vec<Case> {
 fn comparison_cases(summary: &Summary) -> Vec<Case> {
     let mut cases = Vec::new();
     for difference in &summary.differences {
-        let metric = &difference.metric;
-        let statistic = &difference.statistic;
-        let with_unit = |value| compared_value_text(summary, difference, value);
-        let now = with_unit(difference.now);
-        // `before` describes one or more earlier runs.
-        let before = with_unit(difference.before.median);
-        let change = comparison_text(difference);
-        let case = Case {
-            name: format!("{metric} {statistic}"),
-            status: if difference.fails { Failed } else { Passed },
-            text: format!("{now}, before {before}: {change}"),
-        };
-        cases.push(case.note_missing_runners(summary, metric));
+        let case =
+            difference_case(difference, |value| compared_value_text(summary, difference, value));
+        cases.push(case.note_missing_runners(summary, &difference.metric));
     }
     cases
+}
+
+pub(crate) fn difference_case(difference: &Difference, with_unit: impl Fn(f64) -> String) -> Case {
+    let now = with_unit(difference.now);
+    // `before` describes one or more earlier runs.
+    let before = with_unit(difference.before.median);
+    Case {
+        name: format!("{} {}", difference.metric, difference.statistic),
+        status: if difference.fails { Failed } else { Passed },
+        text: format!("{now}, before {before}: {}", comparison_text(difference)),
+    }
 }
 
 #[cfg(test)]

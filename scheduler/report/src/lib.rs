@@ -5,6 +5,7 @@
 //! never change.
 
 // The output formats. `limit` contains those for `--find-limit`.
+pub mod comparison;
 pub mod html;
 pub mod json;
 pub mod junit;
@@ -27,9 +28,9 @@ use std::path::{Path, PathBuf};
 use program::Output;
 use program::terminal::{print_error_line, print_json};
 use results::history::History;
+use results::summary_file::SummaryFile;
 use results::{OutputDirectory, Summary};
 use screen::Stream;
-use serde_json::Value;
 use tracing::warn;
 
 use files::result_files;
@@ -41,7 +42,8 @@ pub use files::earlier_results::remove_earlier_results;
 pub use files::result_files::{HTML_REPORT_FILE, remove_old, write_live, write_trial};
 pub use files::script_files::show_script_summary;
 pub use html::PAGE_RENEWED_EVERY;
-pub use wording::obstacle_text::target_note_text;
+pub use wording::comparison_lines::left_out_text;
+pub use wording::obstacle_text::{target_note_text, unused_history_text};
 pub use wording::verdict::verdict;
 pub use wording::{findings, request_names};
 
@@ -56,7 +58,10 @@ pub fn write_result(summary: &Summary, directory: Option<&OutputDirectory>) -> O
 /// without that option.
 ///
 /// `summary`: builds the content of `summary.json`. It is called only if needed, because it is slow for many runners.
-pub fn keep_in_history(history: &mut History, summary: impl FnOnce() -> Value) -> Option<PathBuf> {
+pub fn keep_in_history(
+    history: &mut History,
+    summary: impl FnOnce() -> SummaryFile,
+) -> Option<PathBuf> {
     let directory = history.directory.clone()?;
     history
         .add(summary(), &directory)

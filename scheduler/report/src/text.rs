@@ -13,6 +13,7 @@ use program::units::{counted, duration_text, short_duration_text};
 use results::Summary;
 use screen::{Line, Tone, Window, sentence};
 
+use crate::document::compared_steps_table::compared_steps_table;
 use crate::document::errors;
 use crate::document::run_document::document;
 use crate::document::steps_table::steps_table;
@@ -93,6 +94,7 @@ fn all_sections(summary: &Summary, form: MetricForm, window: Window) -> Vec<Vec<
         table(tables::checks_table(summary)),
         table(steps_table(summary)),
         table(tables::thresholds(summary)),
+        table(compared_steps_table(summary.compared_steps.as_ref())),
         table(tables::comparison(summary)),
     ]
 }
@@ -105,6 +107,7 @@ fn additions_to_k6(summary: &Summary, window: Window) -> Vec<Vec<Line>> {
         tables::failures(summary),
         errors::table(summary),
         steps_table(summary),
+        compared_steps_table(summary.compared_steps.as_ref()),
         tables::comparison(summary),
     ];
     Vec::from(tables.map(|table| table_section(&table, window)))

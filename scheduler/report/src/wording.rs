@@ -2,6 +2,7 @@
 //!
 //! In: findings, events, verdicts and numbers. Out: sentences, names and marks.
 
+pub mod comparison_lines;
 pub mod event_lines;
 pub mod findings;
 pub mod marks;

@@ -2,22 +2,20 @@
 
 mod level;
 mod past_run;
-pub(crate) mod same_plan;
-pub(crate) mod saved_summary;
 mod test_id;
 
 use std::collections::BTreeSet;
 use std::{fs, io};
 
 use protocol::clean::clean_text;
-use serde_json::Value;
 use tracing::warn;
 
 pub use level::{Level, levels};
-pub use past_run::{LoadToCompare, Mismatch, PastRun, RunStatus};
+pub use past_run::{LoadToCompare, PastRun, RunStatus};
 pub use test_id::TestId;
 
-use crate::{Baseline, ENOUGH_RUNS, OutputDirectory, ResultOptions};
+use crate::summary_file::{SummaryFile, to_json};
+use crate::{Baseline, Baselines, ENOUGH_RUNS, Mismatch, OutputDirectory, ResultOptions};
 
 /// How many earlier runs a new run is compared with, unless the user chooses them with `--baseline`.
 const RUNS_IN_BASELINE: usize = 10;
@@ -29,20 +27,6 @@ pub struct History {
     pub directory: Option<OutputDirectory>,
     /// The runs of all tests, oldest first.
     pub runs: Vec<PastRun>,
-}
-
-/// The earlier runs to compare a new run with.
-#[derive(Default)]
-pub struct Baselines {
-    pub runs: Vec<Baseline>,
-    /// Why none of the history's runs can be used. Empty if one can, or if there are none.
-    pub ruled_out: Vec<Mismatch>,
-}
-
-impl From<Vec<Baseline>> for Baselines {
-    fn from(runs: Vec<Baseline>) -> Self {
-        Self { runs, ruled_out: Vec::new() }
-    }
 }
 
 impl History {
@@ -85,10 +69,13 @@ impl History {
         stage: &str,
         load: &LoadToCompare,
     ) -> Baselines {
-        if options.baselines.is_empty() {
+        if !options.baselines.is_empty() {
+            let has_gate = options.baseline_fail.is_some();
+            Baselines::chosen(options.baselines.clone(), &load.scripts, has_gate)
+        } else if options.history.is_some() {
             self.comparable_runs(&TestId::of(test_name), stage, load)
         } else {
-            chosen_runs(options, load).into()
+            Baselines::default()
         }
     }
 
@@ -101,8 +88,8 @@ impl History {
         for run in newest_first {
             if run.test != *test {
                 other_test.get_or_insert(run.test_name.clone());
-            } else if run.has_other_scripts(&load.scripts) {
-                other_test.get_or_insert(Vec::from_iter(run.scripts()).join(", "));
+            } else if run.file.has_other_scripts(&load.scripts) {
+                other_test.get_or_insert(Vec::from_iter(run.file.scripts()).join(", "));
             } else if let Some(mismatch) = run.mismatch(load) {
                 mismatches.insert(mismatch);
             } else {
@@ -111,21 +98,22 @@ impl History {
         }
         if comparable.is_empty() {
             if mismatches.is_empty() {
-                mismatches.extend(other_test.map(|name| Mismatch::OtherTest(clean_text(&name))));
+                let other_name = other_test.as_deref().map(clean_text);
+                mismatches.insert(other_name.map_or(Mismatch::NoRuns, Mismatch::OtherTest));
             }
             return Baselines { runs: Vec::new(), ruled_out: Vec::from_iter(mismatches) };
         }
         // A run that does not name its scripts may have had others.
-        keep_only_if_enough(&mut comparable, |run| run.scripts() == load.scripts);
+        keep_only_if_enough(&mut comparable, |run| run.file.scripts() == load.scripts);
         // A run that fell short of its plan may have been overloaded, and would set the bar too low.
         keep_only_if_enough(&mut comparable, |run| run.status() == RunStatus::Passed);
         let latest = comparable.iter().take(RUNS_IN_BASELINE);
-        Vec::from_iter(latest.map(|run| Baseline::from_history(run.summary.clone()))).into()
+        Vec::from_iter(latest.map(|run| Baseline::from_history(run.file.clone()))).into()
     }
 
     /// Saves a `summary.json`, unless the test never started and so measured nothing.
-    pub fn add(&mut self, summary: Value, directory: &OutputDirectory) -> io::Result<()> {
-        let json = serde_json::to_vec_pretty(&summary)?;
+    pub fn add(&mut self, summary: SummaryFile, directory: &OutputDirectory) -> io::Result<()> {
+        let json = serde_json::to_vec_pretty(&to_json(&summary))?;
         let Some(run) = PastRun::read(summary) else {
             // The test never started.
             return Ok(());
@@ -139,20 +127,6 @@ impl History {
         self.runs.push(run);
         Ok(())
     }
-}
-
-/// The runs of `--baseline`. Those of other scripts are compared only if there is nothing else, and no gate.
-fn chosen_runs(options: &ResultOptions, load: &LoadToCompare) -> Vec<Baseline> {
-    let is_of_other_script = |run: &Baseline| run.has_other_scripts(&load.scripts);
-    let mut runs = options.baselines.clone();
-    if options.baseline_fail.is_some() || !runs.iter().all(is_of_other_script) {
-        for run in &mut runs {
-            if is_of_other_script(run) {
-                run.mark_as_other_test();
-            }
-        }
-    }
-    runs
 }
 
 /// Removes the other runs, unless too few would be left to compare with.
@@ -170,7 +144,8 @@ fn read_runs(directory: &OutputDirectory) -> io::Result<Vec<PastRun>> {
     for file in fs::read_dir(directory.path())? {
         let path = file?.path();
         if path.extension().unwrap_or_default() == "json"
-            && let Ok(summary) = saved_summary::read_file(&path)
+            && let Ok(content) = fs::read(&path)
+            && let Ok(summary) = SummaryFile::parse(content, &path)
             && let Some(run) = PastRun::read(summary)
         {
             runs.push(run);
@@ -182,9 +157,10 @@ fn read_runs(directory: &OutputDirectory) -> io::Result<Vec<PastRun>> {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
+    use serde_json::{Value, json};
 
     use super::*;
+    use crate::samples;
 
     fn scenarios(planned: u64) -> Value {
         json!([{"name": "shop", "planned": planned}])
@@ -199,7 +175,29 @@ mod tests {
         for (name, value) in changes.as_object().expect("they are fields") {
             fields[name] = value.clone();
         }
-        PastRun::read(json!({"tminus": fields})).expect("it has started")
+        PastRun::read(samples::file(json!({"tminus": fields}))).expect("it has started")
+    }
+
+    #[test]
+    fn the_newest_ten_runs_are_compared_whatever_their_files_are_called() {
+        let folder = tempfile::tempdir().expect("there is room");
+        for day in 10..25 {
+            let run = run(
+                json!({"startAt": format!("2026-12-{day}T19:00:00Z"), "started": day, "wanted": day}),
+            );
+            let path = folder.path().join(format!("{}.json", 99 - day));
+            fs::write(path, to_json(&run.file).to_string()).expect("there is room");
+        }
+        let directory = OutputDirectory::named_by_user(folder.path().to_owned());
+        let history =
+            History { directory: None, runs: read_runs(&directory).expect("it is there") };
+        let found = history.comparable_runs(
+            &TestId::of("Job shop in new"),
+            "main",
+            &LoadToCompare::default(),
+        );
+        let days = BTreeSet::from_iter(found.runs.iter().map(|run| run.file.tminus.run.started));
+        assert_eq!(days, BTreeSet::from_iter(15..25));
     }
 
     #[test]
@@ -218,8 +216,8 @@ mod tests {
                 0,
                 vec![Mismatch::OtherTest("cart.js".to_owned())],
             ),
-            (vec![], 100, 0, vec![]),
-            (vec![json!({"stage": "warm-up"})], 100, 0, vec![]),
+            (vec![], 100, 0, vec![Mismatch::NoRuns]),
+            (vec![json!({"stage": "warm-up"})], 100, 0, vec![Mismatch::NoRuns]),
             (vec![same(), other_test()], 100, 1, vec![]),
             (vec![same(); 12], 100, RUNS_IN_BASELINE, vec![]),
             (vec![made(87), made(86), made(88)], 87, 3, vec![]),

@@ -34,7 +34,7 @@ pub struct ResultOptions {
     #[arg(long, value_name = "DIR", group = EARLIER_RUNS)]
     pub history: Option<PathBuf>,
     /// Exit with 99 if a built-in k6 rate, or the p(95) of a Trend that measures time, has regressed by more than
-    /// PERCENT, and is worse than in each of the earlier runs
+    /// PERCENT, and by more than the earlier runs' noise
     #[arg(long, value_name = "PERCENT", requires = EARLIER_RUNS, value_parser = parse_percent)]
     pub baseline_fail: Option<f64>,
     /// A threshold in addition to the script's own, such as 'http_req_duration: p(95)<500'. It applies to all runners

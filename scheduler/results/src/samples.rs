@@ -6,7 +6,8 @@ pub use model::samples::*;
 use model::{Outcome, Runner, Script};
 pub use sample_findings::findings;
 
-use crate::{Context, Summary, assess_runners, judge};
+use crate::summary_file::SummaryFile;
+use crate::{Baseline, Context, Summary, assess_runners, judge};
 
 /// The result of a stage whose runners were followed to their ends.
 pub fn summary(outcome: &Outcome) -> Summary {
@@ -27,4 +28,13 @@ pub fn outcome_of_scripts(mut runners: Vec<Runner>) -> Outcome {
         scripts.push(Script { name: runner.name.to_string(), wanted: 1 });
     }
     Outcome { scripts, ..outcome(runners) }
+}
+
+pub fn file(json: serde_json::Value) -> SummaryFile {
+    serde_json::from_value(json).expect("it is a summary.json")
+}
+
+/// A run in a history.
+pub fn baseline(json: serde_json::Value) -> Baseline {
+    Baseline::from_history(file(json))
 }

@@ -24,7 +24,6 @@ use std::time::Duration;
 use chrono::{DateTime, Utc};
 use protocol::LoadPart;
 use serde::Serialize;
-use serde_json::Value;
 
 pub use answer::{Answer, Bound, Ending};
 pub use bounds::lightest_that_holds;
@@ -35,8 +34,9 @@ pub use next::{Step, next_step};
 pub use recovery::RecoveryGoal;
 pub use trial_verdict::{TrialVerdict, Weakness};
 
-use crate::Difference;
-use crate::history::Mismatch;
+use crate::history::LoadToCompare;
+use crate::summary_file::SummaryFile;
+use crate::{Difference, Mismatch};
 
 /// The state of a search.
 pub struct Search {
@@ -57,7 +57,7 @@ pub struct Search {
     pub difference: Option<Difference>,
     /// Whether `--baseline-fail` could not be evaluated, because no `--baseline` has a load in this unit.
     pub lacks_baseline: bool,
-    /// Why `--baseline-fail` could use none of the earlier searches in the history. Empty if it could, or there are none.
+    /// Why `--baseline-fail` could use none of the earlier searches in the history. Empty if it could.
     pub history_ruled_out: Vec<Mismatch>,
 }
 
@@ -110,7 +110,7 @@ pub struct Trial {
     /// The directory with this trial's result. `None` without `--results`.
     pub directory: Option<PathBuf>,
     /// This trial's result, in the format of k6's summary. The result of the search includes it.
-    pub summary: Value,
+    pub summary: SummaryFile,
 }
 
 impl Search {
@@ -119,6 +119,17 @@ impl Search {
         self.trials
             .iter()
             .any(|trial| trial.measured.is_interleaved)
+    }
+
+    /// A search has no single load, so earlier searches are not filtered by its size.
+    pub fn load_to_compare(&self) -> LoadToCompare {
+        let scripts = self.trials.first().map(|trial| trial.summary.scripts());
+        LoadToCompare {
+            scripts: scripts.unwrap_or_default(),
+            is_interleaved: self.is_interleaved(),
+            skipped: self.skipped,
+            ..LoadToCompare::default()
+        }
     }
 
     /// The load that a trial sent, in the search's unit.

@@ -2,6 +2,7 @@
 
 mod by_script;
 pub mod run_metadata;
+mod to_file;
 
 use std::ops::Range;
 use std::rc::Rc;
@@ -14,7 +15,6 @@ use protocol::{AddedThreshold, RunnerResult, StageName};
 use crate::findings::option_checks::check_demands;
 use crate::findings::quality_checks::doubts;
 use crate::findings::unfinished::UnfinishedRunner;
-use crate::history::Baselines;
 use crate::merge::group::{groups_by_cluster, groups_by_script};
 use crate::merge::start_spread::{Spread, spread};
 use crate::steps::find_steps;
@@ -22,9 +22,9 @@ use crate::summary::run_metadata::unreachable_localhost;
 use crate::thresholds::judge_own_thresholds;
 use crate::verdict::deciding_finding;
 use crate::{
-    Assessment, CompletedIterations, Difference, ExitReason, Finding, MeasuredByRunner,
-    MergedResult, Pipeline, RunMetadata, RunnerGroup, RunnerRow, ScenarioRow, StageProblem, Step,
-    TargetActivity, TestEvent, TestLoad, Threshold, Verdict,
+    Assessment, Baselines, ComparedSteps, CompletedIterations, Difference, ExitReason, Finding,
+    MeasuredByRunner, MergedResult, Pipeline, RunMetadata, RunnerGroup, RunnerRow, ScenarioRow,
+    StageProblem, Step, TargetActivity, TestEvent, TestLoad, Threshold, Verdict,
 };
 
 #[derive(Debug)]
@@ -75,6 +75,7 @@ pub struct Summary {
     pub iterations_that_threw: Option<u64>,
     /// The comparison with earlier runs.
     pub differences: Vec<Difference>,
+    pub compared_steps: Option<ComparedSteps>,
     /// What was tested, and with what: the hosts, the versions of k6, and the pipeline.
     pub run_metadata: RunMetadata,
     /// What the target did during the test. `None` without `--observe` and `--prometheus`.
@@ -228,6 +229,7 @@ pub fn judge(outcome: &Outcome, assessment: Assessment, context: &Context) -> Su
     }
     summary.findings.extend(doubts(&summary));
     summary.steps = find_steps(&summary);
+    summary.compare_with_baselines(context);
     summary
 }
 
@@ -337,6 +339,7 @@ fn summary_without_results(outcome: &Outcome, state: State, runners: Vec<RunnerR
         completed_iterations: None,
         iterations_that_threw: None,
         differences: Vec::new(),
+        compared_steps: None,
         run_metadata: RunMetadata::default(),
         target: None,
     }

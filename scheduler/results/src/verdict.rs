@@ -42,11 +42,11 @@ impl Verdict {
 
     pub fn of_search(search: &Search) -> Self {
         let mut severities = vec![Severity::Failure(search.exit_reason())];
-        let is_excused = search
+        let is_within_noise = search
             .difference
             .as_ref()
-            .is_some_and(|limit| limit.is_excused);
-        if is_excused || !search.history_ruled_out.is_empty() {
+            .is_some_and(|limit| limit.is_within_noise);
+        if is_within_noise || !search.history_ruled_out.is_empty() {
             severities.push(Severity::Warning);
         }
         Self::of_severities(severities)
@@ -91,7 +91,7 @@ mod tests {
     use model::{RunnerEnd, Stage};
 
     use super::*;
-    use crate::history::Mismatch;
+    use crate::Mismatch;
     use crate::search::calculated_targets::{answers, search_on};
     use crate::{RunnerFinding, StageProblem, samples};
 
@@ -120,7 +120,7 @@ mod tests {
     fn the_worst_finding_of_any_stage_decides_in_any_order() {
         use ExitReason::{Aborted, Incomplete, NoQuorum, Runner, ThresholdFailed};
         use Verdict::{Doubtful, Failed, Passed};
-        let note = || Finding::EmptyHistory;
+        let note = || Finding::PartialRows(1);
         let warning = || Finding::Stuck(1);
         let missing = || Finding::NeverAppeared { runners: 1 };
         for (mut findings, expected) in [

@@ -8,9 +8,10 @@ use coordinator::{Backend, Run};
 use kubernetes::observe::Observation;
 use model::{Error, Stage, StageKind, check};
 use results::history::History;
-use results::{Baseline, OutputDirectory, ResultOptions};
+use results::{OutputDirectory, ResultOptions};
+use tracing::warn;
 
-/// Fails if `--results` or `--history` cannot be used. Creates them if they do not exist.
+/// Fails if `--results`, `--history` or `--baseline` cannot be used. Creates the directories if they do not exist.
 pub fn check_directories(options: &ResultOptions) -> Result<(), Error> {
     if let Some(results) = &options.results {
         check_writable(results, "--results")?;
@@ -20,6 +21,12 @@ pub fn check_directories(options: &ResultOptions) -> Result<(), Error> {
         return Err(Error::Usage(format!(
             "{path}: {error}: choose another directory with --history"
         )));
+    }
+    check_baselines(options, None, None)?;
+    for baseline in &options.baselines {
+        if let Some(flaw) = &baseline.flaw {
+            warn!("{}", report::left_out_text(baseline.name(), flaw));
+        }
     }
     Ok(())
 }
@@ -43,7 +50,9 @@ pub fn check_gates(
     // Agents that others have started may have a cut of their own.
     let cut_of_agents = run.backend.starts_agents().then_some(Duration::ZERO);
     match stages.iter().find(|stage| stage.kind == StageKind::Main) {
-        Some(main) => check_baselines(options, &main.name, options.skip_first.or(cut_of_agents)),
+        Some(main) => {
+            check_baselines(options, Some(&main.name), options.skip_first.or(cut_of_agents))
+        }
         None => Ok(()),
     }
 }
@@ -55,39 +64,44 @@ pub fn check_target_thresholds(options: &ResultOptions, is_observed: bool) -> Re
     )
 }
 
-/// Fails if `--baseline-fail` could use no run of `--baseline` for this stage.
+/// Fails if `--baseline-fail` could use no run of `--baseline`.
 ///
-/// `skipped`: the test's `--skip-first`. None if only the runners know it.
+/// `stage` and `skipped`: the test's stage and its `--skip-first`. None if they are not known yet.
 fn check_baselines(
     options: &ResultOptions,
-    stage: &str,
+    stage: Option<&str>,
     skipped: Option<Duration>,
 ) -> Result<(), Error> {
-    let is_usable = |baseline: &Baseline| match skipped {
-        Some(skipped) => baseline.is_of_part(stage, skipped),
-        None => baseline.is_of_stage(stage),
-    };
+    let mut reasons = Vec::new();
+    for baseline in &options.baselines {
+        match baseline.why_unusable(stage, skipped) {
+            Some(why) => reasons.push(report::left_out_text(baseline.name(), &why)),
+            None => return Ok(()),
+        }
+    }
     check(
-        !has_gate_with_baselines(options) || options.baselines.iter().any(is_usable),
-        format!(
-            "--baseline is from another test or stage, or has another --skip-first: --baseline-fail needs a \
-             summary.json of this test's stage {stage}"
-        ),
+        !has_gate_with_baselines(options),
+        format!("--baseline-fail has nothing to compare with: {}", reasons.join("; ")),
     )
 }
 
 /// The same for `--find-limit`, whose results have this `stage`.
 pub fn check_baselines_of_search(options: &ResultOptions, stage: &str) -> Result<(), Error> {
+    let has_limit = options
+        .baselines
+        .iter()
+        .any(|run| run.file.highest_load().is_some());
     check(
-        !has_gate_with_baselines(options) || options.baselines.iter().any(Baseline::has_limit),
+        !has_gate_with_baselines(options) || has_limit,
         "--baseline has no maximum load: --baseline-fail needs the summary.json of an earlier --find-limit",
     )?;
-    check_baselines(options, stage, Some(options.skip_first.unwrap_or_default()))
+    check_baselines(options, Some(stage), Some(options.skip_first.unwrap_or_default()))
 }
 
 /// The scripts of each run of `--baseline`, if `--baseline-fail` needs one of them. Empty if any script will do.
 pub fn scripts_of_baselines(options: &ResultOptions) -> Vec<BTreeSet<String>> {
-    let mut scripts = Vec::from_iter(options.baselines.iter().map(Baseline::scripts));
+    let usable = options.baselines.iter().filter(|run| run.flaw.is_none());
+    let mut scripts = Vec::from_iter(usable.map(|run| run.file.scripts()));
     if options.baseline_fail.is_none() || scripts.iter().any(BTreeSet::is_empty) {
         scripts.clear();
     }

@@ -16,12 +16,12 @@ use program::terminal::{print_error_line, print_json};
 use program::{Output, Signals, warn_once};
 use protocol::LoadPart;
 use report::{Pages, limit};
-use results::history::{Baselines, History, LoadToCompare, Mismatch};
+use results::history::History;
 use results::search::{
     Ending, LoadUnit, Measurements, RecoveryGoal, Search, Step, Trial, TrialVerdict, judge_all,
     lightest_that_holds, next_step,
 };
-use results::{Baseline, Difference, ExitReason, OutputDirectory, Summary, compare_limit};
+use results::{Baselines, ExitReason, Mismatch, OutputDirectory, Summary, compare_limit};
 use screen::{Line, Stream};
 use tokio::time::Instant;
 
@@ -182,7 +182,7 @@ where
             verdict: TrialVerdict::NoLoad,
             began_after: (began - self.began).as_secs_f64(),
             directory: directory.map(|directory| directory.path()),
-            summary: report::json::render(summary),
+            summary: report::json::summary_file(summary),
         });
         // The unit of the load is a rate per second if the script sets an arrival rate, and otherwise VUs.
         self.search.unit = LoadUnit::of(trial.has_arrival_rate.get(), &self.search.trials);
@@ -309,37 +309,17 @@ where
 
     /// Compares the result with earlier searches, and shows it.
     fn finish(&mut self) {
-        let options = &self.options.test.result;
-        let mut history = History::of_options(options);
-        // The history groups results by test and stage. Searches have a stage name of their own, so that they are
-        // compared only with other searches.
-        let stage = limit::search_json::STAGE;
-        let skipped = self.search.skipped;
-        let load = LoadToCompare::of_search(&self.search);
-        let Baselines { runs: mut baselines, ruled_out } =
-            history.baselines(options, &self.search.test_name, stage, &load);
-        baselines.retain(|baseline| baseline.is_of_part(stage, skipped));
+        let mut history = History::of_options(&self.options.test.result);
         // Compare before writing the files and the history, because both contain the difference.
-        self.search.difference = self.compare(&baselines, options.baseline_fail);
-        let has_compared_nothing = options.baseline_fail.is_some()
-            && self.search.limit().is_some()
-            && self.search.difference.is_none();
-        if has_compared_nothing && !options.baselines.is_empty() {
-            self.search.lacks_baseline = true;
-        } else if has_compared_nothing {
-            // Both lists are empty when a history begins.
-            self.search.history_ruled_out = if baselines.is_empty() {
-                ruled_out
-            } else {
-                vec![Mismatch::OtherUnit]
-            };
+        if let Some(max_load) = self.search.limit() {
+            self.compare(max_load, &history);
         }
         self.write_files();
         // The name is unknown if the search was stopped before its first trial had runners.
         let has_name = !self.search.test_name.is_empty();
         let mut pages = Pages::default();
         if has_name {
-            let summary = || limit::search_json::render(&self.search);
+            let summary = || limit::search_json::summary_file(&self.search);
             pages.history = report::keep_in_history(&mut history, summary);
         }
         let results = self.options.test.result.results.as_ref();
@@ -360,12 +340,32 @@ where
         }
     }
 
-    /// Compares the maximum load with that of earlier searches. `None` if it was not found, or if there are none.
-    ///
-    /// `allowed_change`: the share by which the load can drop before the search fails. `None` allows any drop.
-    fn compare(&self, baselines: &[Baseline], allowed_change: Option<f64>) -> Option<Difference> {
-        let max_load = self.search.limit()?;
-        compare_limit(max_load, self.search.unit.name(), baselines, allowed_change)
+    /// Compares the maximum load with that of earlier searches, or says why it cannot.
+    fn compare(&mut self, max_load: f64, history: &History) {
+        let options = &self.options.test.result;
+        let search = &mut self.search;
+        // Searches have a stage name of their own, so that they are compared only with other searches.
+        let stage = limit::search_json::STAGE;
+        let Baselines { mut runs, ruled_out } =
+            history.baselines(options, &search.test_name, stage, &search.load_to_compare());
+        runs.retain(|run| {
+            run.why_unusable(Some(stage), Some(search.skipped))
+                .is_none()
+        });
+        search.difference =
+            compare_limit(max_load, search.unit.name(), &runs, options.baseline_fail);
+        if search.difference.is_some() {
+            return;
+        }
+        let has_gate = options.baseline_fail.is_some();
+        let mismatches = if runs.is_empty() { ruled_out } else { vec![Mismatch::OtherUnit] };
+        if !options.baselines.is_empty() {
+            search.lacks_baseline = has_gate;
+        } else if has_gate {
+            search.history_ruled_out = mismatches;
+        } else if options.history.is_some() {
+            print_error_line(report::unused_history_text(&mismatches));
+        }
     }
 
     /// Writes the HTML report and the other files with the results so far.

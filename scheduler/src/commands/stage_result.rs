@@ -50,7 +50,8 @@ impl StageResult {
 fn show_followed(summary: &Summary, extras: Extras, options: &ResultOptions, is_last: bool) {
     let mut pages = write_files(summary, options);
     if let Some(mut history) = extras.history {
-        pages.history = report::keep_in_history(&mut history, || report::json::render(summary));
+        pages.history =
+            report::keep_in_history(&mut history, || report::json::summary_file(summary));
     }
     let directory = results_directory(options, &summary.stage, summary.shows_stage);
     let mut has_script_printed = false;

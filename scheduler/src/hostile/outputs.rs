@@ -16,7 +16,7 @@ const LONGEST_OUTPUT: usize = 1_000_000;
 /// Shows a stage with these runners in each format, also while it goes on. None may panic or contain what would do harm.
 pub fn show(runners: Vec<Runner>, plan: protocol::Plan) {
     let wanted = 3;
-    check_lines(&progress::line_before_plan(&runners, wanted), 1);
+    check_lines(&progress::line_before_plan(&runners, wanted, &Default::default()), 1);
     check_lines(&progress::status_of_all(&runners), 1);
     let outcome = Outcome { plan: Some(plan), wanted, ..samples::outcome(runners) };
     let since_start = TimeDelta::seconds(9);

@@ -38,7 +38,7 @@ fn what_cannot_work_makes_no_load() {
         (&timed, "--min-load 90% --warm-up 50%", 64),
         (&timed, "--skip-first 2s", 64),
         (&timed, "--history orders.js", 64),
-        (&timed, "--baseline of-script.json", 64),
+        (&timed, "--baseline of-script.json --baseline-fail 10%", 64),
         (&timed, "--baseline of-warm-up.json --baseline-fail 10%", 64),
         (&timed, "--baseline of-warm-up.json --baseline-fail 10% --find-limit", 64),
     ];

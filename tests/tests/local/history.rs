@@ -38,7 +38,10 @@ fn earlier_runs_are_kept_and_compared() {
     let first = run(directory.path(), "20");
     assert_eq!(first["tminus"]["baseline"], Value::Array(Vec::new()));
     let verdict = first["tminus"]["verdict"].as_str().expect("it is a text");
-    assert!(verdict.starts_with("passed, but --baseline-fail compared nothing"), "{verdict}");
+    assert!(
+        verdict.starts_with("passed, but") && verdict.contains("compared nothing"),
+        "{verdict}"
+    );
     assert!(verdict.contains("the earlier runs are of other tests"), "{verdict}");
     let second = run(directory.path(), "20");
     let compared = second["tminus"]["baseline"]

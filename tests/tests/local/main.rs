@@ -7,6 +7,7 @@ mod bundle;
 mod clock;
 mod command_once;
 mod commands;
+mod compare;
 mod connects_like_kubectl;
 mod endings;
 mod executors;

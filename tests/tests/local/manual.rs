@@ -93,7 +93,7 @@ fn tables(program_name: &str, commands: &[&str]) -> String {
 
 #[test]
 fn the_page_of_options_has_what_help_says() {
-    let commands = ["run", "local", "start", "status", "abort"];
+    let commands = ["run", "local", "start", "compare", "status", "abort"];
     let page = format!(
         "# Options\n\n\
          These are the options of all commands, as shown by `--help`; `-h` shows only the most common ones. You can also set each one with an environment \

@@ -11,8 +11,9 @@ use program::posing::K6_IS_OUT_OF_REACH;
 use program::terminal::{print_error_line, print_json};
 use program::units::counted;
 use results::command::{CommandEnd, CommandFinding, judge_command};
+use results::summary_file::{SummaryFile, TestFields, to_json};
 use results::{OutputDirectory, Severity, Verdict};
-use serde_json::{Value, json};
+use serde_json::{Map, Value};
 use tracing::warn;
 
 use crate::command::test_of_command::TestOfCommand;
@@ -50,12 +51,18 @@ fn subdirectory(number: usize) -> String {
 
 /// Writes the files of a command that has ended, and prints the list of its tests.
 pub fn show(command: &CommandResult, directory: &OutputDirectory, output: Output) {
-    let mut json_lines = Vec::from_iter(command.tests.iter().map(|test| test.json.clone()));
+    let mut json_lines = Vec::from_iter(
+        command
+            .tests
+            .iter()
+            .flat_map(|test| &test.json)
+            .map(to_json),
+    );
     if command.is_told_by_only_test() {
         remove_tests_from(1, directory);
     } else {
         remove_tests_from(command.tests.len() + 1, directory);
-        let json = command.json();
+        let json = to_json(&command.summary_file());
         match write(command, &json, directory) {
             Ok(()) => {
                 let page = directory.path().join(HTML_REPORT_FILE);
@@ -70,7 +77,7 @@ pub fn show(command: &CommandResult, directory: &OutputDirectory, output: Output
         json_lines.push(json);
     }
     if output == Output::Json {
-        for json in json_lines.iter().filter(|json| json.is_object()) {
+        for json in &json_lines {
             print_json(json);
         }
     }
@@ -150,7 +157,7 @@ impl CommandResult {
         };
         let has_refusal = matches!(self.findings[..], [CommandFinding::RefusedK6 { .. }]);
         let has_same_code = test.judged.verdict.exit_code() == self.verdict().exit_code();
-        has_same_code && test.json.is_object() && !has_refusal
+        has_same_code && test.json.is_some() && !has_refusal
     }
 
     fn sentence(&self) -> String {
@@ -230,7 +237,7 @@ impl CommandResult {
         let mut rows = Vec::new();
         for test in &self.tests {
             let mut row = Row::new(test.mark(), vec![test.script.clone(), test.sentence.clone()]);
-            if test.json.is_object() {
+            if test.json.is_some() {
                 row.link = Some(format!("{}/{HTML_REPORT_FILE}", subdirectory(test.number)));
             }
             rows.push(row);
@@ -248,37 +255,33 @@ impl CommandResult {
     }
 
     /// The JSON of the only test, or else one without metrics, with the command's verdict and its list of tests.
-    fn json(&self) -> Value {
-        let mut json = match &self.tests[..] {
-            [only] if only.json.is_object() => only.json.clone(),
-            _ => json!({
-                "root_group": {},
-                "metrics": {},
-                "tminus": {"subject": self.name, "problems": [], "notes": []},
-            }),
+    fn summary_file(&self) -> SummaryFile {
+        let mut file = match &self.tests[..] {
+            [TestOfCommand { json: Some(only), .. }] => only.clone(),
+            _ => SummaryFile { root_group: Map::new().into(), ..SummaryFile::default() },
         };
         let mut tests = Vec::new();
         for test in &self.tests {
-            tests.push(json!({
-                "script": test.script,
-                "k6ExitCode": test.judged.verdict.exit_code(),
-                "verdict": test.sentence,
-                "directory": subdirectory(test.number),
-            }));
+            tests.push(TestFields {
+                script: test.script.clone(),
+                k6_exit_code: test.judged.verdict.exit_code(),
+                verdict: test.sentence.clone(),
+                directory: subdirectory(test.number),
+            });
         }
         let verdict = self.verdict();
-        let fields = &mut json["tminus"];
-        fields["exitCode"] = verdict.exit_code().into();
-        fields["verdict"] = self.sentence().into();
-        fields["amber"] = (verdict == Verdict::Doubtful).into();
-        fields["tests"] = tests.into();
-        if verdict != Verdict::Passed {
-            let list = if verdict.has_failed() { "problems" } else { "notes" };
-            let mut lines = fields[list].as_array().cloned().unwrap_or_default();
-            lines.push(self.sentence().into());
-            fields[list] = lines.into();
+        let fields = &mut file.tminus;
+        fields.subject.get_or_insert_with(|| self.name.clone());
+        fields.exit_code = Some(verdict.exit_code());
+        fields.verdict = self.sentence();
+        fields.amber = verdict == Verdict::Doubtful;
+        fields.tests = Some(tests);
+        match verdict {
+            Verdict::Passed => {}
+            Verdict::Doubtful => fields.notes.push(self.sentence()),
+            Verdict::Failed(_) => fields.problems.push(self.sentence()),
         }
-        json
+        file
     }
 
     /// The JUnit suites of all tests, and one for the command.

@@ -6,9 +6,9 @@ use model::Error;
 use protocol::exit;
 use results::command::JudgedTest;
 use results::search::Search;
+use results::summary_file::SummaryFile;
 use results::{ExitReason, Summary, Verdict};
 use serde::{Deserialize, Serialize};
-use serde_json::Value;
 
 use crate::document::{Document, VerdictKind, run_document, search_document};
 use crate::junit::junit_file::Suite;
@@ -30,8 +30,8 @@ pub struct TestOfCommand {
     /// Its part of `summary.md`.
     pub(crate) markdown: String,
     pub(crate) suites: Vec<Suite>,
-    /// Its `summary.json`. Null if it has no result.
-    pub(crate) json: Value,
+    /// Its `summary.json`. None if it has no result.
+    pub(crate) json: Option<SummaryFile>,
 }
 
 /// How a test ended.
@@ -67,7 +67,7 @@ impl TestOfCommand {
             warnings: None,
             markdown: String::new(),
             suites: Vec::new(),
-            json: Value::Null,
+            json: None,
         };
         match end {
             TestEnd::Run(summary) => {
@@ -75,7 +75,7 @@ impl TestOfCommand {
                 test.warnings = warnings_text(summary);
                 test.markdown = test.section(run_document::document(summary));
                 test.suites = junit::suites(summary);
-                test.json = json::render(summary);
+                test.json = Some(json::summary_file(summary));
             }
             TestEnd::Search(search) => {
                 test.sentence = answer_text(search);
@@ -84,7 +84,7 @@ impl TestOfCommand {
                 // Markdown has no links to the trials, so their directory does not matter.
                 test.markdown = test.section(search_document::document(search, Path::new("")));
                 test.suites = vec![search_junit::suite(search)];
-                test.json = search_json::render(search);
+                test.json = Some(search_json::summary_file(search));
             }
             TestEnd::Error(error) => {
                 let code = verdict_of_end.exit_code();

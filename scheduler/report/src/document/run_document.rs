@@ -3,6 +3,7 @@
 use results::{State, Summary};
 
 use crate::PAGE_RENEWED_EVERY;
+use crate::document::compared_steps_table::compared_steps_table;
 use crate::document::facts::{Fact, facts};
 use crate::document::key_metrics::key_metrics;
 use crate::document::steps_table::steps_table;
@@ -22,6 +23,7 @@ pub fn document(summary: &Summary) -> Document {
     let mut parts = vec![
         Part::Charts(first_charts),
         Part::Table(steps_table(summary)),
+        Part::Table(compared_steps_table(summary.compared_steps.as_ref())),
         Part::Table(tables::thresholds(summary)),
         Part::Metrics(key_metrics(summary)),
         Part::Table(tables::failures(summary)),

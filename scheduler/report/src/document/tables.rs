@@ -16,7 +16,7 @@ use protocol::{Kind, checks};
 use results::{RequestRow, RunnerGroup, RunnerRow, Summary, Threshold, ThresholdVerdict};
 use screen::LongNames;
 
-pub use comparison_table::comparison;
+pub use comparison_table::{comparison, differences_table};
 pub use failure_table::failures;
 use load_parts::{REQUEST_COLUMNS, request_cells, time_cell};
 

@@ -4,7 +4,7 @@ use std::fs;
 use std::path::PathBuf;
 
 use results::OutputDirectory;
-use serde_json::Value;
+use results::summary_file::SummaryFile;
 
 use crate::files::part_marker::{is_marked, unmark};
 use crate::files::result_files::{JSON, old_files};
@@ -47,16 +47,17 @@ pub fn remove_part(part: &OutputDirectory, needed: &[PathBuf]) {
 /// The tests and trials that the result in this directory lists. Versions up to 0.9 did not mark their directories.
 fn listed_parts(directory: &OutputDirectory) -> Vec<String> {
     let json = fs::read(directory.path().join(JSON)).unwrap_or_default();
-    let summary: Value = serde_json::from_slice(&json).unwrap_or_default();
-    let numbers = |list: &str| 1..=summary["tminus"][list].as_array().map_or(0, Vec::len);
-    let tests = numbers("tests").map(|number| format!("test-{number}"));
-    let trials = numbers("trials").map(|number| format!("trial-{number:02}"));
+    let summary: SummaryFile = serde_json::from_slice(&json).unwrap_or_default();
+    let last_test = summary.tminus.tests.map_or(0, |tests| tests.len());
+    let last_trial = summary.tminus.trials.map_or(0, |trials| trials.len());
+    let tests = (1..=last_test).map(|number| format!("test-{number}"));
+    let trials = (1..=last_trial).map(|number| format!("trial-{number:02}"));
     tests.chain(trials).collect()
 }
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
+    use serde_json::{Value, json};
 
     use super::*;
     use crate::files::part_marker::mark;

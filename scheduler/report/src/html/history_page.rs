@@ -15,7 +15,7 @@ const MAX_RUNS_PER_TEST: usize = 60;
 /// A number that is compared from run to run.
 struct ChartedMetric {
     name: &'static str,
-    /// Reads the number from a run's `summary.json`. The paths below are JSON pointers into that file.
+    /// Reads the number from a run's `summary.json`.
     value: fn(&PastRun) -> Option<f64>,
     /// Formats the number with its unit.
     label: fn(f64) -> String,
@@ -24,18 +24,18 @@ struct ChartedMetric {
 const CHARTED_METRICS: [ChartedMetric; 7] = [
     ChartedMetric {
         name: "Highest sustained load",
-        value: |run| run.number("/tminus/limit/holds"),
+        value: |run| run.file.highest_load(),
         label: number_text,
     },
     // The median varies less from run to run than higher percentiles, so it shows smaller changes.
     ChartedMetric {
         name: "Median request duration",
-        value: |run| run.number("/metrics/http_req_duration/med"),
+        value: |run| run.file.metrics.value("http_req_duration", "med"),
         label: duration_text,
     },
     ChartedMetric {
         name: "95th percentile of request duration",
-        value: |run| run.number("/metrics/http_req_duration/p(95)"),
+        value: |run| run.file.metrics.value("http_req_duration", "p(95)"),
         label: duration_text,
     },
     ChartedMetric {
@@ -45,7 +45,7 @@ const CHARTED_METRICS: [ChartedMetric; 7] = [
     },
     ChartedMetric {
         name: "Requests per second",
-        value: |run| run.number("/metrics/http_reqs/rate"),
+        value: |run| run.file.metrics.value("http_reqs", "rate"),
         label: number_text,
     },
     ChartedMetric {
@@ -62,11 +62,11 @@ const CHARTED_METRICS: [ChartedMetric; 7] = [
 
 /// The p(95) of the iterations' durations. None if the run sent HTTP requests, whose latency is more informative.
 fn iteration_p95_if_no_requests(run: &PastRun) -> Option<f64> {
-    let has_requests = run.number("/metrics/http_reqs/count").is_some();
+    let has_requests = run.file.metrics.value("http_reqs", "count").is_some();
     if has_requests {
         return None;
     }
-    run.number("/metrics/iteration_duration/p(95)")
+    run.file.metrics.value("iteration_duration", "p(95)")
 }
 
 fn percent_text(share: f64) -> String {
@@ -91,9 +91,9 @@ fn runs_by_test(runs: &[PastRun]) -> Vec<Vec<&PastRun>> {
         // bursts or another `--skip-first`, because their latencies say nothing about a change in the target.
         let group_of_same_test = groups.iter_mut().find(|group| {
             group[0].is_of(&run.test_name, &run.stage)
-                && !group[0].has_other_scripts(&run.scripts())
-                && group[0].is_interleaved() == run.is_interleaved()
-                && group[0].skipped_seconds() == run.skipped_seconds()
+                && !group[0].file.has_other_scripts(&run.file.scripts())
+                && group[0].file.is_interleaved() == run.file.is_interleaved()
+                && group[0].file.skipped() == run.file.skipped()
         });
         let Some(group) = group_of_same_test else {
             groups.push(vec![run]);
@@ -113,7 +113,7 @@ fn runs_by_test(runs: &[PastRun]) -> Vec<Vec<&PastRun>> {
 fn render_test(runs: &[&PastRun]) -> Markup {
     let last = runs[runs.len() - 1];
     let (css_class, verdict) = match last.status() {
-        RunStatus::Passed if last.is_amber() => ("doubtful", "passed with warnings"),
+        RunStatus::Passed if last.file.tminus.amber => ("doubtful", "passed with warnings"),
         RunStatus::Passed => ("passed", "passed"),
         RunStatus::ThresholdFailed => ("failed", "failed"),
         RunStatus::Incomplete => ("unfinished", "not complete"),
@@ -130,8 +130,8 @@ fn render_test(runs: &[&PastRun]) -> Markup {
         header {
             h1 { (last.test_name) " " b class=(css_class) { "last run " (verdict) } }
             p {
-                "Stage " (last.stage) @if last.is_interleaved() { ", arrivals interleaved" }
-                @if last.skipped_seconds() > 0.0 { ", without the first " (duration_text(1e3 * last.skipped_seconds())) }
+                "Stage " (last.stage) @if last.file.is_interleaved() { ", arrivals interleaved" }
+                @if !last.file.skipped().is_zero() { ", without the first " (duration_text(1e3 * last.file.skipped().as_secs_f64())) }
                 ": " (counted(runs.len(), "run")) " since " (date(runs[0])) ". "
                 "A band shows a metric's usual range, and a dashed line marks a change that lasted for several runs."
             }
@@ -165,7 +165,7 @@ impl<'a> Chart<'a> {
                     date: date(run),
                     value,
                     run_status: run.status(),
-                    is_amber: run.is_amber(),
+                    is_amber: run.file.tminus.amber,
                 });
             }
         }

@@ -1,59 +1,68 @@
 //! What the target did during the test, for `summary.json`.
 
+use results::summary_file::{
+    PodCountFields, PodEventFields, QueryFields, TargetFields, TimeAtLimit, UsageFields,
+    WorkloadFields,
+};
 use results::{EventKind, Summary, TargetActivity, UsageSeries, Workload, WorkloadEvent};
-use serde_json::{Value, json};
 
 use crate::wording::target_lines::target_lines;
 
-pub fn target_fields(summary: &Summary, target: &TargetActivity) -> Value {
+pub fn target_fields(summary: &Summary, target: &TargetActivity) -> TargetFields {
     let mut queries = Vec::new();
     for query in &target.queries {
         let highest = query
             .series
             .first()
             .and_then(|(_labels, series)| series.peak());
-        queries.push(json!({"query": query.text, "highest": highest.map(|reading| reading.value)}));
+        queries.push(QueryFields {
+            query: query.text.clone(),
+            highest: highest.map(|reading| reading.value),
+        });
     }
-    json!({
-        "lines": target_lines(summary),
-        "workloads": Vec::from_iter(target.workloads_and_containers().map(workload_fields)),
-        "queries": queries,
-    })
+    TargetFields {
+        lines: target_lines(summary),
+        workloads: target
+            .workloads_and_containers()
+            .map(workload_fields)
+            .collect(),
+        queries,
+    }
 }
 
-fn workload_fields(workload: &Workload) -> Value {
+fn workload_fields(workload: &Workload) -> WorkloadFields {
     let mut at_cpu_limit = Vec::new();
     let last_reading = workload.cpu.readings().map(|reading| reading.to).max();
     for time in workload.cpu.times_at_limit() {
         // If the readings stop there, it may have stayed at its limit.
         let is_end_known = Some(time.end) < last_reading;
-        at_cpu_limit.push(json!({"from": time.start, "to": is_end_known.then_some(time.end)}));
+        at_cpu_limit.push(TimeAtLimit { from: time.start, to: is_end_known.then_some(time.end) });
     }
     let counts = workload.pods.counts.iter();
-    let pods = counts.map(|count| json!({"second": count.second, "count": count.pods}));
-    json!({
-        "name": workload.name,
-        "pods": Vec::from_iter(pods),
-        "restarts": workload.restarts,
-        "atCpuLimit": at_cpu_limit,
-        "cpu": usage_fields(&workload.cpu),
-        "memory": usage_fields(&workload.memory),
-        "throttled": workload.throttling.peak().map(|reading| reading.value),
-        "events": Vec::from_iter(workload.events.iter().map(event_fields)),
-    })
+    let pods = counts.map(|count| PodCountFields { second: count.second, count: count.pods });
+    WorkloadFields {
+        name: workload.name.clone(),
+        pods: pods.collect(),
+        restarts: workload.restarts,
+        at_cpu_limit,
+        cpu: usage_fields(&workload.cpu),
+        memory: usage_fields(&workload.memory),
+        throttled: workload.throttling.peak().map(|reading| reading.value),
+        events: workload.events.iter().map(event_fields).collect(),
+    }
 }
 
 /// `None` if nothing was measured.
-fn usage_fields(series: &UsageSeries) -> Option<Value> {
+fn usage_fields(series: &UsageSeries) -> Option<UsageFields> {
     let highest = series.peak()?;
-    Some(json!({
-        "highest": highest.value,
-        "limit": highest.allowance.limit,
-        "request": highest.allowance.request,
-    }))
+    Some(UsageFields {
+        highest: highest.value,
+        limit: highest.allowance.limit,
+        request: highest.allowance.request,
+    })
 }
 
-fn event_fields(event: &WorkloadEvent) -> Value {
+fn event_fields(event: &WorkloadEvent) -> PodEventFields {
     let kind = match event.kind {
         EventKind::KilledForMemory => "killedForMemory",
         EventKind::Exited(_) => "exited",
@@ -62,14 +71,15 @@ fn event_fields(event: &WorkloadEvent) -> Value {
         EventKind::Added => "added",
         EventKind::Removed => "removed",
     };
-    let mut fields = json!({
-        "second": event.second.max(0),
-        "kind": kind,
-        "pod": event.pod,
-        "recovered": event.recovered_second,
-    });
-    if let EventKind::Exited(code) = event.kind {
-        fields["exitCode"] = code.into();
+    PodEventFields {
+        second: event.second.max(0),
+        kind: kind.to_owned(),
+        pod: event.pod.clone(),
+        recovered: event.recovered_second,
+        exit_code: if let EventKind::Exited(code) = event.kind {
+            Some(code)
+        } else {
+            None
+        },
     }
-    fields
 }

@@ -83,8 +83,8 @@ pub fn answer_text(search: &Search) -> String {
         let percent = 100.0 * difference.change;
         let direction = if percent < 0.0 { "less" } else { "more" };
         text += &format!("; {:.0}% {direction} than before", percent.abs());
-        if difference.is_excused {
-            text += " (a bad earlier run disarms --baseline-fail)";
+        if difference.is_within_noise {
+            text += " (over --baseline-fail, but within the earlier searches' noise)";
         }
     }
     if search.lacks_baseline {

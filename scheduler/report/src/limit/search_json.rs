@@ -1,9 +1,10 @@
 //! A `--find-limit` search as JSON, in the format of k6's summary, so that the same programs can read it. The metrics
 //! come from the trial with the highest sustained load. The maximum load and all trials are under the key `tminus`.
 
-use results::history::LoadToCompare;
-use results::search::{Search, TrialVerdict};
-use serde_json::{Value, json};
+use results::Verdict;
+use results::search::{Search, Trial, TrialVerdict};
+use results::summary_file::{LimitFields, SummaryFile, TminusFields, TrialFields, to_json};
+use serde_json::Value;
 
 use super::answer_text::{answer_text, note, trial_text};
 
@@ -11,60 +12,69 @@ use super::answer_text::{answer_text, note, trial_text};
 pub const STAGE: &str = "find-limit";
 
 pub fn render(search: &Search) -> Value {
+    to_json(&summary_file(search))
+}
+
+pub fn summary_file(search: &Search) -> SummaryFile {
+    let of_best_trial = search.best_trial().map(|trial| trial.summary.clone());
+    let tested = search
+        .trials
+        .first()
+        .and_then(|trial| trial.summary.tminus.tested.clone());
+    let trials = search
+        .trials
+        .iter()
+        .map(|trial| trial_fields(search, trial));
+    let tminus = TminusFields {
+        subject: Some(search.test_name.clone()),
+        stage: Some(STAGE.to_owned()),
+        start_at: Some(search.start_at),
+        interleaved: Some(search.is_interleaved()),
+        skipped_seconds: Some(search.skipped.as_secs_f64()),
+        tested: Some(tested.unwrap_or_default()),
+        exit_code: Some(search.exit_reason().exit_code()),
+        verdict: answer_text(search),
+        amber: Verdict::of_search(search) == Verdict::Doubtful,
+        baseline: to_json(&search.difference),
+        limit: Some(limit_fields(search)),
+        trials: Some(trials.collect()),
+        ..TminusFields::default()
+    };
+    SummaryFile { tminus, ..of_best_trial.unwrap_or_default() }
+}
+
+fn limit_fields(search: &Search) -> LimitFields {
     let answer = search.answer();
-    let mut trials = Vec::new();
-    for trial in &search.trials {
-        trials.push(json!({
-            // The fraction of the script's load that this trial generated.
-            "part": trial.part.share(),
-            // What was sent, and what was served.
-            "load": search.load(trial),
-            "measured": trial.measured.rate,
-            "users": trial.measured.users,
-            "p(95)": trial.measured.p95,
-            "failed": trial.measured.failed.requests,
-            // The share of iterations that k6 dropped.
-            "leftOut": trial.measured.left_out_share,
-            "interrupted": trial.measured.interrupted_share,
-            "holds": trial.verdict == TrialVerdict::Holds,
-            "verdict": trial_text(trial),
-            // When the trial began, in seconds after the start of the search.
-            "second": trial.began_after.round(),
-            // What `--observe` saw of the target, copied from the trial's own JSON result.
-            "target": trial.summary["tminus"]["target"]["lines"],
-            "directory": trial.directory,
-        }));
+    LimitFields {
+        unit: search.unit.name().to_owned(),
+        holds: answer.holds.map(|bound| bound.load),
+        fails: answer.fails.map(|bound| bound.load),
+        held_before: answer.held_before.map(|bound| bound.load),
+        whole_load: answer.whole_load,
+        runners_needed: answer.runners_needed,
+        answer: answer_text(search),
+        note: note(search).map(str::to_owned),
     }
-    let highest_sustained = search.best_trial();
-    let no_metrics = json!({});
-    json!({
-        "metrics": highest_sustained.map_or(&no_metrics, |trial| &trial.summary["metrics"]),
-        "root_group": highest_sustained.map(|trial| &trial.summary["root_group"]),
-        "tminus": {
-            "subject": search.test_name,
-            "stage": STAGE,
-            "startAt": search.start_at,
-            "interleaved": search.is_interleaved(),
-            "skippedSeconds": search.skipped.as_secs_f64(),
-            "tested": {"scripts": LoadToCompare::of_search(search).scripts},
-            "limit": {
-                "unit": search.unit.name(),
-                "holds": answer.holds.as_ref().map(|bound| bound.load),
-                "fails": answer.fails.as_ref().map(|bound| bound.load),
-                // A load that the target sustained at first, but not later.
-                "heldBefore": answer.held_before.as_ref().map(|bound| bound.load),
-                // The script's full load, extrapolated from the highest sustained one.
-                "wholeLoad": answer.whole_load,
-                // How many runners the full load needs, if those of this search could not generate it.
-                "runnersNeeded": answer.runners_needed,
-                "answer": answer_text(search),
-                "note": note(search),
-            },
-            "trials": trials,
-            // The comparison with earlier searches.
-            "baseline": search.difference,
-            "exitCode": search.exit_reason().exit_code(),
-            "verdict": answer_text(search),
-        },
-    })
+}
+
+fn trial_fields(search: &Search, trial: &Trial) -> TrialFields {
+    let target = trial.summary.tminus.run.target.as_ref();
+    TrialFields {
+        part: trial.part.share(),
+        load: search.load(trial),
+        measured: trial.measured.rate,
+        users: trial.measured.users,
+        p95: trial.measured.p95,
+        failed: trial.measured.failed.requests,
+        left_out: trial.measured.left_out_share,
+        interrupted: trial.measured.interrupted_share,
+        holds: trial.verdict == TrialVerdict::Holds,
+        verdict: trial_text(trial),
+        second: trial.began_after.round(),
+        target: target.map(|target| target.lines.clone()),
+        directory: trial
+            .directory
+            .as_ref()
+            .map(|path| path.display().to_string()),
+    }
 }

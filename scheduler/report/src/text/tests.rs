@@ -1,7 +1,7 @@
 //! Whole results, as people see them.
 
 use model::{Error, StageKind};
-use results::{Baseline, Context, Finding, samples};
+use results::{Context, Finding, samples};
 use screen::plain_text;
 use serde_json::json;
 
@@ -13,14 +13,15 @@ fn screen(summary: &Summary, window: Window) -> String {
 }
 
 fn last_lines(summary: &Summary) -> Vec<String> {
-    let outcome = render(summary, MetricForm::Table, Window::LOG).outcome;
+    let text = render(summary, MetricForm::Table, Window::LOG);
+    let outcome = [text.outcome, text.verdict].concat();
     plain_text(&outcome).lines().map(str::to_owned).collect()
 }
 
 /// The troubled shop, held against three runs of the healthy one.
 fn regression() -> Summary {
     let healthy = crate::json::render(&samples::summary(&Shop::Healthy.finished()));
-    let baselines = Vec::from([0; 3].map(|_| Baseline::from_history(healthy.clone()))).into();
+    let baselines = Vec::from([0; 3].map(|_| samples::baseline(healthy.clone()))).into();
     let context = Context { baselines, allowed_change: Some(0.1), ..Context::default() };
     samples::summary_in(&context, &Shop::Troubled.finished())
 }

@@ -2,9 +2,10 @@
 
 use program::units::counted;
 use protocol::{RunnerName, exit};
-use results::{ENOUGH_RUNS, ExitReason, Finding, RunnerFinding, Summary};
+use results::{ExitReason, Finding, RunnerFinding, Summary};
 
-use crate::wording::obstacle_text::{not_evaluated_text, ruled_out_text, target_note_text};
+use crate::wording::comparison_lines::comparison_line;
+use crate::wording::obstacle_text::{not_evaluated_text, target_note_text};
 use crate::wording::phrases::{options_not_applied_text, with_name};
 use crate::wording::runner_text::{line_of_finding, runner_lines};
 use crate::wording::verdict::verdict;
@@ -101,38 +102,13 @@ fn line(summary: &Summary, finding: &Finding, names_stage: bool) -> Option<Strin
             format!("--min-load does not apply to {script}, which plans no number of iterations")
         }
         Finding::NotEvaluated(demand, obstacle) => not_evaluated_text(demand, obstacle),
-        Finding::NeedsWait(option) => format!("{option} was not evaluated, because it needs --wait"),
+        Finding::NeedsWait(option) => {
+            format!("{option} was not evaluated, because it needs --wait")
+        }
         Finding::OptionsNotApplied { options, .. } => {
             format!("{stage}: {}", options_not_applied_text(options))
         }
-        Finding::EmptyHistory => {
-            "the history has no earlier run yet, so --baseline-fail has nothing to compare with"
-                .to_owned()
-        }
-        Finding::HistoryRuledOut(mismatches) => ruled_out_text(mismatches),
-        Finding::SomeBaselinesIgnored => {
-            "some --baseline runs were not compared, because they are from another test or stage, or have another \
-             --skip-first"
-                .to_owned()
-        }
-        Finding::OtherInterleaving => {
-            "latencies may differ from --baseline because only one of the runs interleaved its runners' arrivals"
-                .to_owned()
-        }
-        Finding::TooFewRuns { runs, has_baseline_fail } => {
-            let advice = if *has_baseline_fail {
-                ", so --baseline-fail takes effect only"
-            } else {
-                ": compare"
-            };
-            format!(
-                "a change cannot be distinguished from noise with only {}{advice} with {ENOUGH_RUNS} or more",
-                counted(*runs, "earlier run")
-            )
-        }
-        Finding::NoisyBaselines(percent) => format!(
-            "the earlier runs vary too much for a comparison: by {percent:.0}% in p(95) of http_req_duration"
-        ),
+        Finding::Comparison(finding) => comparison_line(finding)?,
         Finding::LoadIncomplete(part) => {
             let load = part.iterations;
             let text = format!("completed {} of {} planned iterations", load.made, load.planned);
@@ -174,10 +150,6 @@ fn line(summary: &Summary, finding: &Finding, names_stage: bool) -> Option<Strin
         | Finding::ThresholdFailed(_)
         | Finding::NoSamples(_)
         | Finding::LoadTooSmall(_)
-        | Finding::Regression(_)
-        | Finding::PossibleRegression { .. }
-        | Finding::ExcusedRegression(_)
-        | Finding::BaselineOfOtherLoad
         | Finding::Exceptions { .. }
         | Finding::FailedChecks { .. }
         | Finding::FailedRequests { .. }

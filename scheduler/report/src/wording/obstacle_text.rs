@@ -2,15 +2,13 @@
 
 use program::units::clock_text;
 use protocol::measurements::SETUP;
-use results::history::Mismatch;
-use results::{Demand, Obstacle, TargetNote};
+use results::{Demand, Mismatch, Obstacle, TargetNote};
 
 /// `--min-load was not evaluated: no scenario plans its iterations`
 pub fn not_evaluated_text(demand: &Demand, obstacle: &Obstacle) -> String {
     let what = match demand {
         Demand::Threshold(name) | Demand::AddedThreshold(name) => name,
         Demand::MinLoad => "--min-load",
-        Demand::BaselineFail => "--baseline-fail",
         Demand::SkipFirst => "the test",
     };
     let why = match obstacle {
@@ -46,22 +44,30 @@ pub fn not_evaluated_text(demand: &Demand, obstacle: &Obstacle) -> String {
         Obstacle::NoLoadAfterCut => {
             "a script finished no request and no iteration after --skip-first"
         }
-        Obstacle::BaselineOfOtherTest => {
-            "--baseline is from another test or stage, or has another --skip-first"
-        }
-        Obstacle::BaselineWithoutMetrics => "--baseline has no metrics to compare with",
-        Obstacle::LostMetrics(metrics) => {
-            &format!("unlike the earlier runs, this one has no samples of {}", metrics.join(", "))
-        }
     };
     format!("{what} was not evaluated: {why}")
 }
 
 /// `--baseline-fail compared nothing, because the earlier runs planned another load, or did not pass`
 pub fn ruled_out_text(mismatches: &[Mismatch]) -> String {
+    format!("--baseline-fail compared nothing, because {}", mismatches_text(mismatches))
+}
+
+/// The same without a gate.
+pub fn unused_history_text(mismatches: &[Mismatch]) -> String {
+    let mut text = format!("--history compared nothing, because {}", mismatches_text(mismatches));
+    if mismatches.contains(&Mismatch::Failed) || mismatches.contains(&Mismatch::MoreFailedRequests)
+    {
+        text += ". `tminus compare` takes such runs too";
+    }
+    text
+}
+
+fn mismatches_text(mismatches: &[Mismatch]) -> String {
     let mut differences = Vec::new();
     for mismatch in mismatches {
         let difference = match mismatch {
+            Mismatch::NoRuns => return "there is no earlier run yet".to_owned(),
             Mismatch::OtherTest(name) => &format!("are of other tests, such as {name}"),
             Mismatch::OtherLoad => "planned another load",
             Mismatch::OtherCut => "had another --skip-first",
@@ -74,10 +80,7 @@ pub fn ruled_out_text(mismatches: &[Mismatch]) -> String {
         };
         differences.push(difference.to_owned());
     }
-    format!(
-        "--baseline-fail compared nothing, because the earlier runs {}",
-        differences.join(", or ")
-    )
+    format!("the earlier runs {}", differences.join(", or "))
 }
 
 /// What could not be observed of the target.

@@ -1,9 +1,7 @@
 //! Parts of sentences that findings, warnings and the verdict share.
 
 use program::units::{counted, number_text};
-use results::{Difference, PartOfLoad};
-
-use crate::wording::values::change_text;
+use results::PartOfLoad;
 
 /// The first text, and how many follow it: `… (2 more events)`. None if there are none.
 pub fn first_and_count(texts: &[String], noun: &str) -> Option<String> {
@@ -27,12 +25,6 @@ pub fn load_text(part: &PartOfLoad) -> String {
     let percent = (1000.0 * part.iterations.made_share()).floor() / 10.0;
     let text = format!("completed {}% of the planned iterations", number_text(percent));
     with_name(part.name.as_deref(), text)
-}
-
-/// `p(95) of http_req_duration is worse than before: +40%`
-pub(crate) fn regression_text(difference: &Difference) -> String {
-    let Difference { statistic, metric, .. } = difference;
-    format!("{statistic} of {metric} is worse than before: {}", change_text(difference))
 }
 
 /// `--threshold was not applied, because it is only for the last stage`

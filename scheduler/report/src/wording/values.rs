@@ -1,9 +1,11 @@
 //! Measured values and their changes as text.
 
 use chrono::{DateTime, Utc};
-use program::units::{counted, number_text, percent_text};
+use program::units::{counted, duration_text, number_text, percent_text};
 use protocol::RunnerName;
-use results::{Difference, Meaning, Summary, Threshold, ThresholdVerdict, is_about_target};
+use results::{
+    Difference, Meaning, Quantity, Summary, Threshold, ThresholdVerdict, is_about_target,
+};
 
 /// k6's metric with the durations of the requests that did not fail.
 pub const GOOD_REQUESTS: &str = "http_req_duration{expected_response:true}";
@@ -80,14 +82,22 @@ pub fn measured_text(summary: &Summary, threshold: &Threshold) -> MeasuredText {
 }
 
 /// A value of a number that is compared with earlier runs.
-pub fn compared_value_text(summary: &Summary, difference: &Difference, value: f64) -> String {
-    let is_share = difference.points.is_some();
-    if is_share {
-        return percent_text(value);
+pub fn quantity_text(difference: &Difference, value: f64) -> String {
+    match difference.quantity {
+        Quantity::Time => duration_text(value),
+        Quantity::Throughput | Quantity::OtherThroughput => format!("{}/s", number_text(value)),
+        Quantity::FailedShare { .. } | Quantity::PassedShare { .. } => percent_text(value),
+        Quantity::Load | Quantity::Other => number_text(value),
     }
-    summary
-        .merged
-        .format(&difference.metric, &difference.statistic, value)
+}
+
+/// The same in a run's own result, whose script may set the unit of times.
+pub fn compared_value_text(summary: &Summary, difference: &Difference, value: f64) -> String {
+    if difference.quantity == Quantity::Time {
+        summary.merged.time_text(value)
+    } else {
+        quantity_text(difference, value)
+    }
 }
 
 /// How a number differs from the median of the earlier runs, such as `+12%`. If it is itself a share, such as the
@@ -108,6 +118,7 @@ pub fn change_text(difference: &Difference) -> String {
 pub fn comparison_text(difference: &Difference) -> String {
     let change = change_text(difference);
     match difference.meaning {
+        Meaning::Usual if difference.is_within_noise => format!("{change}, within noise"),
         Meaning::Usual => change,
         Meaning::Better => format!("{change}, better"),
         Meaning::Worse => format!("{change}, worse"),

@@ -7,13 +7,14 @@ use model::Status;
 use program::units::{counted, number_text};
 use protocol::exit;
 use results::{
-    Difference, ExitReason, Finding, RunnerFinding, State, Summary, Threshold, ThresholdVerdict,
+    ComparisonFinding, ExitReason, Finding, RunnerFinding, State, Summary, Threshold,
+    ThresholdVerdict,
 };
 
+use crate::wording::comparison_lines::changes_text;
 use crate::wording::findings::line_of;
-use crate::wording::phrases::{load_text, regression_text};
+use crate::wording::phrases::load_text;
 use crate::wording::request_names::public_metric;
-use crate::wording::values::change_text;
 use crate::wording::warnings::warnings_text;
 
 /// The verdict cuts off a problem's text after this many characters. The list of problems shows the full text.
@@ -173,7 +174,9 @@ fn failed_metric_text(summary: &Summary) -> Option<String> {
     for finding in &summary.findings {
         match finding {
             Finding::ThresholdFailed(threshold) => thresholds.push(threshold),
-            Finding::Regression(difference) => regressions.push(difference),
+            Finding::Comparison(ComparisonFinding::Regression(difference)) => {
+                regressions.push(difference)
+            }
             Finding::LoadTooSmall(part) => loads.push(part),
             _ => {}
         }
@@ -184,29 +187,13 @@ fn failed_metric_text(summary: &Summary) -> Option<String> {
         [only] => reasons.push(failed_threshold_text(summary, only)),
         _ => reasons.push(failed_thresholds_text(summary, &thresholds)),
     }
-    reasons.extend(regressions_text(&regressions));
+    reasons.extend(changes_text(&regressions, "worse"));
     if let Some(part) = loads.first()
         && let Some(required_share) = part.iterations.required_share
     {
         reasons.push(format!("{}, not {}%", load_text(part), number_text(100.0 * required_share)));
     }
     (!reasons.is_empty()).then(|| reasons.join("; "))
-}
-
-/// `3 values are worse than before, most of all p(95) of http_req_duration: +40%`
-fn regressions_text(regressions: &[&Difference]) -> Option<String> {
-    let size = |difference: &Difference| difference.change.abs();
-    let all = regressions.iter();
-    let worst = all.max_by(|one, other| size(one).total_cmp(&size(other)))?;
-    if regressions.len() == 1 {
-        return Some(regression_text(worst));
-    }
-    let Difference { statistic, metric, .. } = worst;
-    let count = regressions.len();
-    let change = change_text(worst);
-    Some(format!(
-        "{count} values are worse than before, most of all {statistic} of {metric}: {change}"
-    ))
 }
 
 /// Returns a text such as `2 of 3 thresholds failed, on checks, http_req_duration`. `failed` must not be empty.

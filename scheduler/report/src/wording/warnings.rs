@@ -5,11 +5,9 @@ use program::units::counted;
 use protocol::checks;
 use results::{Finding, RunnerFinding, Severity, Summary, Trouble};
 
+use crate::wording::comparison_lines::comparison_warning;
 use crate::wording::event_lines::event_warning;
-use crate::wording::obstacle_text::ruled_out_text;
-use crate::wording::phrases::{
-    first_and_count, load_text, options_not_applied_text, regression_text, with_name,
-};
+use crate::wording::phrases::{first_and_count, load_text, options_not_applied_text, with_name};
 use crate::wording::request_names::{public_metric, public_name};
 use crate::wording::target_lines::target_warning;
 use crate::wording::values::date_text;
@@ -74,16 +72,7 @@ pub fn warning_text(summary: &Summary, finding: &Finding) -> Option<String> {
             _ => format!("{} thresholds have no samples", thresholds.len()),
         },
         Finding::OptionsNotApplied { options, .. } => options_not_applied_text(options),
-        Finding::PossibleRegression { difference, runs } => {
-            format!("{} (only {})", regression_text(difference), counted(*runs, "earlier run"))
-        }
-        Finding::ExcusedRegression(difference) => {
-            format!("{} (a bad earlier run disarms --baseline-fail)", regression_text(difference))
-        }
-        Finding::BaselineOfOtherLoad => {
-            "--baseline planned another load, so its rates were not judged".to_owned()
-        }
-        Finding::HistoryRuledOut(mismatches) => ruled_out_text(mismatches),
+        Finding::Comparison(finding) => comparison_warning(finding)?,
         Finding::LoadIncomplete(part) if !part.iterations.is_too_small() => load_text(part),
         // A line above says it too, and a failed verdict is about its reason.
         Finding::Stuck(count) if !summary.verdict().has_failed() => {
@@ -126,12 +115,6 @@ pub fn warning_text(summary: &Summary, finding: &Finding) -> Option<String> {
         | Finding::ScriptWithoutPlan(_)
         | Finding::NotEvaluated(..)
         | Finding::NeedsWait(_)
-        | Finding::Regression(_)
-        | Finding::EmptyHistory
-        | Finding::SomeBaselinesIgnored
-        | Finding::OtherInterleaving
-        | Finding::TooFewRuns { .. }
-        | Finding::NoisyBaselines(_)
         | Finding::PartialRows(_)
         | Finding::UnreachableLocalhost(_)
         | Finding::IdleScenarios(_)

@@ -2,48 +2,104 @@
 
 use std::collections::BTreeSet;
 use std::path::Path;
+use std::sync::Arc;
 use std::time::Duration;
+use std::{fs, io};
 
-use protocol::ProtocolCounts;
-use serde_json::{Value, json};
+use protocol::clean::clean_text;
 
-use crate::ScenarioRow;
-use crate::history::saved_summary;
+use crate::summary_file::SummaryFile;
 
 /// How many earlier runs it takes to know how much results usually vary.
 pub const ENOUGH_RUNS: usize = 3;
 
 #[derive(Debug, Clone)]
 pub struct Baseline {
-    /// An earlier run's result: a `summary.json`, or k6's own `--summary-export` file.
-    summary: Value,
-    /// Whether the user chose this run with `--baseline`. Otherwise, it is from the `--history` directory.
-    is_chosen_by_user: bool,
-    /// Whether it is known to be the result of another test of the same command.
+    /// Empty if the file is no result.
+    pub file: Arc<SummaryFile>,
+    /// How the user named this run. None if it is from the `--history` directory.
+    pub path: Option<String>,
+    /// Why no run at all can be compared with it.
+    pub flaw: Option<String>,
+    /// Whether it is known to be the result of another script, or of another test of the same command.
     is_of_other_test: bool,
 }
 
-/// Whether these earlier runs are a good enough basis for failing a new run that is worse. Two runs can differ by
-/// chance, so several are needed, unless the user explicitly chose what to compare with.
-pub fn can_be_judged_by(baselines: &[&Baseline]) -> bool {
-    let has_user_chosen = baselines.iter().any(|baseline| baseline.is_chosen_by_user);
-    baselines.len() >= ENOUGH_RUNS || has_user_chosen
+/// The earlier runs to compare a new run with.
+#[derive(Default)]
+pub struct Baselines {
+    pub runs: Vec<Baseline>,
+    /// Why the history has no run that can be used. Empty if it has one, or if there is no history.
+    pub ruled_out: Vec<Mismatch>,
+}
+
+/// Why the runs of a history cannot be compared with a new one.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Mismatch {
+    NoRuns,
+    /// It is a run of the test with this name.
+    OtherTest(String),
+    OtherLoad,
+    OtherCut,
+    OtherInterleaving,
+    /// It is a search that has no maximum load in the same unit.
+    OtherUnit,
+    Failed,
+    MoreFailedRequests,
+    FewerIterations,
+    Exceptions,
+}
+
+impl From<Vec<Baseline>> for Baselines {
+    fn from(runs: Vec<Baseline>) -> Self {
+        Self { runs, ruled_out: Vec::new() }
+    }
+}
+
+impl Baselines {
+    /// The runs that the user chose. Those of other `scripts` are compared only if there is nothing else, and no gate.
+    pub fn chosen(mut runs: Vec<Baseline>, scripts: &BTreeSet<String>, has_gate: bool) -> Self {
+        let fits = |run: &Baseline| run.flaw.is_none() && !run.file.has_other_scripts(scripts);
+        if has_gate || runs.iter().any(fits) {
+            for run in &mut runs {
+                run.is_of_other_test |= run.file.has_other_scripts(scripts);
+            }
+        }
+        runs.into()
+    }
+}
+
+/// How many of these runs must have a number before it can fail a new run. Two runs can differ by chance, so several
+/// are needed, unless the user explicitly chose what to compare with.
+pub fn runs_needed(baselines: &[Baseline]) -> usize {
+    let has_user_chosen = baselines.iter().any(|baseline| baseline.path.is_some());
+    if has_user_chosen { 1 } else { ENOUGH_RUNS }
 }
 
 impl Baseline {
-    /// `summary`: a `summary.json` in the `--history` directory.
-    pub fn from_history(summary: Value) -> Self {
-        Self { summary, is_chosen_by_user: false, is_of_other_test: false }
+    pub fn from_history(file: SummaryFile) -> Self {
+        Self { file: Arc::new(file), path: None, flaw: None, is_of_other_test: false }
     }
 
-    /// Reads a file that the user chose.
-    pub fn read(path: &str) -> Result<Self, String> {
-        let path = Path::new(path);
-        let summary = saved_summary::read_file(path)?;
-        if let Some(mistake) = why_not_comparable(&summary, path) {
-            return Err(mistake);
+    pub fn chosen(path: &str, file: SummaryFile) -> Self {
+        let flaw = flaw_of(&file).map(str::to_owned);
+        Self { path: Some(clean_text(path)), flaw, ..Self::from_history(file) }
+    }
+
+    /// Reads a file of `--baseline`. Only a wrong path is an error: what one bad run has left must not stop the next.
+    pub fn read(path: &str) -> io::Result<Self> {
+        Ok(Self::of_content(path, fs::read(path)?))
+    }
+
+    fn of_content(path: &str, content: Vec<u8>) -> Self {
+        match SummaryFile::parse(content, Path::new(path)) {
+            Ok(file) => Self::chosen(path, file),
+            Err(flaw) => Self { flaw: Some(flaw), ..Self::chosen(path, SummaryFile::default()) },
         }
-        Ok(Self { summary, is_chosen_by_user: true, is_of_other_test: false })
+    }
+
+    pub fn name(&self) -> &str {
+        self.path.as_deref().unwrap_or("an earlier run")
     }
 
     pub fn mark_as_other_test(&mut self) {
@@ -52,112 +108,40 @@ impl Baseline {
 
     /// Whether this is a result of the test with this name.
     pub fn is_of_test(&self, name: &str) -> bool {
-        self.summary["tminus"]["subject"] == name
-    }
-
-    /// The names of the scripts' files. Empty if they are unknown.
-    pub fn scripts(&self) -> BTreeSet<String> {
-        saved_summary::scripts(&self.summary)
-    }
-
-    pub fn has_other_scripts(&self, scripts: &BTreeSet<String>) -> bool {
-        saved_summary::are_other_scripts(&self.scripts(), scripts)
-    }
-
-    /// Empty before 0.7, and for k6's own files.
-    pub fn scenarios(&self) -> Vec<ScenarioRow> {
-        saved_summary::scenarios(&self.summary)
-    }
-
-    /// The metrics of one of this run's several scripts. None if it has no such script.
-    pub fn of_script(&self, name: &str) -> Option<Self> {
-        let scripts = self.summary["tminus"]["scripts"].as_array()?;
-        let script = scripts.iter().find(|script| script["script"] == name)?;
-        Some(Self { summary: json!({"metrics": script["metrics"]}), ..*self })
-    }
-
-    pub fn metric_names(&self) -> Vec<&str> {
-        let metrics = self.summary["metrics"].as_object().into_iter().flatten();
-        metrics.map(|(name, _)| name.as_str()).collect()
-    }
-
-    /// None if the earlier run has no samples of the metric, or lacks this statistic of it.
-    pub fn value(&self, metric: &str, statistic: &str) -> Option<f64> {
-        let fields = &self.summary["metrics"][metric];
-        if fields["count"] == 0 || (fields["passes"] == 0 && fields["fails"] == 0) {
-            return None;
-        }
-        // Only a metric of type Rate has `passes`. Only its statistic `rate` is compared, which k6 exports as `value`.
-        let is_rate_metric = fields["passes"].is_number();
-        let value = if is_rate_metric { &fields["value"] } else { &fields[statistic] };
-        value.as_f64()
-    }
-
-    /// A statistic of the requests with this name. None if the earlier run had no such requests, or if it is from
-    /// tminus 0.3.0, which did not record requests by name.
-    pub fn value_of_request(&self, name: &str, statistic: &str) -> Option<f64> {
-        self.summary["tminus"]["byRequest"][name][statistic].as_f64()
+        self.file.tminus.subject.as_deref() == Some(name)
     }
 
     /// The highest load that held, if this is the result of `--find-limit`. The target may have sustained even more.
     ///
     /// `unit`: the load's unit, such as `requests/s`.
     pub fn limit(&self, unit: &str) -> Option<f64> {
-        let limit = &self.summary["tminus"]["limit"];
-        limit["holds"].as_f64().filter(|_| limit["unit"] == unit)
+        let limit = self.file.tminus.limit.as_ref()?;
+        limit.holds.filter(|_| limit.unit == unit)
     }
 
-    pub fn protocols(&self) -> ProtocolCounts {
-        ProtocolCounts::in_summary(&self.summary)
-    }
-
-    /// Whether offsets spread the arrivals of this run's runners. None for k6's own files, which had a single runner.
-    pub fn is_interleaved(&self) -> Option<bool> {
-        let tminus_fields = self.summary.get("tminus")?;
-        Some(tminus_fields["interleaved"] == true)
-    }
-
-    /// Whether this is the result of this test's stage with this name and `--skip-first`.
-    pub fn is_of_part(&self, stage: &str, skipped: Duration) -> bool {
-        let skipped_before = self.summary["tminus"]["skippedSeconds"]
-            .as_f64()
-            .unwrap_or(0.0);
-        self.is_of_stage(stage) && skipped_before == skipped.as_secs_f64()
-    }
-
-    /// Whether this is the result of this test's stage with this name. k6's own files name no stage.
-    pub fn is_of_stage(&self, stage: &str) -> bool {
-        let stage_before = self.summary["tminus"]["stage"].as_str();
-        !self.is_of_other_test && stage_before.is_none_or(|name| name == stage)
-    }
-
-    /// Whether this is the result of a `--find-limit` in which some load held.
-    pub fn has_limit(&self) -> bool {
-        self.summary["tminus"]["limit"]["holds"].is_number()
+    /// Why a run with this stage and this `--skip-first` cannot be compared with it. Both are None if unknown.
+    pub fn why_unusable(&self, stage: Option<&str>, skipped: Option<Duration>) -> Option<String> {
+        if self.flaw.is_some() {
+            self.flaw.clone()
+        } else if self.is_of_other_test {
+            Some("it is from another test".to_owned())
+        } else if let (Some(own), Some(wanted)) = (&self.file.tminus.stage, stage)
+            && own != wanted
+        {
+            Some(clean_text(&format!("it is from the stage {own}, not {wanted}")))
+        } else if skipped.is_some_and(|skipped| skipped != self.file.skipped()) {
+            Some("it has another --skip-first".to_owned())
+        } else {
+            None
+        }
     }
 }
 
-/// Why no run could be compared with the content of this file. None if one could.
-fn why_not_comparable(summary: &Value, path: &Path) -> Option<String> {
-    const FILE_THAT_IS_MEANT: &str =
-        "use the summary.json in the --results of an earlier run, or k6's --summary-export";
-    let Some(metrics) = summary["metrics"].as_object() else {
-        return Some(format!("it is not the result of a run: {FILE_THAT_IS_MEANT}"));
-    };
-    let is_measured = |metric: &Value| {
-        ["rate", "value", "p(95)"]
-            .iter()
-            .any(|name| metric[name].is_number())
-    };
-    if summary["tminus"]["tests"][1].is_object() {
-        let files = path.with_file_name("test-*/summary.json");
-        Some(format!("it only lists the tests of a command: use {}", files.display()))
-    } else if metrics.values().any(|metric| metric["values"].is_object()) {
-        Some(format!("it comes from a script's handleSummary(): {FILE_THAT_IS_MEANT}"))
-    } else if !metrics.values().any(is_measured) {
-        Some("it has no metrics: choose a run that has generated load".to_owned())
-    } else if saved_summary::threw_throughout(summary) {
-        Some("its script threw exceptions throughout: choose another run".to_owned())
+fn flaw_of(file: &SummaryFile) -> Option<&'static str> {
+    if !file.metrics.has_any_samples() {
+        Some("it has no metrics")
+    } else if file.threw_throughout() {
+        Some("its script threw exceptions throughout")
     } else {
         None
     }
@@ -165,24 +149,31 @@ fn why_not_comparable(summary: &Value, path: &Path) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
+    use serde_json::json;
+
     use super::*;
 
     #[test]
-    fn a_file_that_would_compare_nothing_is_refused() {
+    fn a_file_that_would_compare_nothing_says_why() {
         let iterations = json!({"iterations": {"count": 10, "rate": 5}});
+        let with = |tminus| json!({"metrics": iterations, "tminus": tminus});
         for (summary, expected) in [
             (json!({"metrics": iterations}), ""),
-            (json!({"metrics": iterations, "tminus": {"iterationsThatThrew": 1}}), ""),
-            (json!({"metrics": iterations, "tminus": {"iterationsThatThrew": 10}}), "threw"),
+            (with(json!({"iterationsThatThrew": 1})), ""),
+            (with(json!({"iterationsThatThrew": 10})), "threw"),
+            (with(json!({"stage": "warm-up"})), "the stage warm-up, not main"),
+            (with(json!({"skippedSeconds": 5})), "--skip-first"),
+            (with(json!({"compared": {"before": ["a"], "after": "b"}})), "tminus compare"),
             (json!({"metrics": {"iterations": {"values": {"rate": 5}}}}), "handleSummary()"),
             (json!({"metrics": {}, "tminus": {"tests": [{}, {}]}}), "old/test-*/summary.json"),
             (json!({"metrics": {}, "tminus": {"stage": "main"}}), "no metrics"),
-            (json!({"metrics": {"cpu": [1, 2]}}), "no metrics"),
+            (json!({"metrics": {"cpu": [1, 2]}}), "not the result"),
             (json!([1]), "not the result"),
         ] {
-            let mistake = why_not_comparable(&summary, Path::new("old/summary.json"));
-            assert_eq!(mistake.is_none(), expected.is_empty(), "{summary}");
-            assert!(mistake.unwrap_or_default().contains(expected), "{summary}");
+            let baseline = Baseline::of_content("old/summary.json", summary.to_string().into());
+            let why = baseline.why_unusable(Some("main"), Some(Duration::ZERO));
+            assert_eq!(why.is_none(), expected.is_empty(), "{summary}");
+            assert!(why.unwrap_or_default().contains(expected), "{summary}");
         }
     }
 }

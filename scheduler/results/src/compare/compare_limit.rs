@@ -1,7 +1,7 @@
 //! Compares the highest load that the target sustains (`--find-limit`) with earlier searches.
 
-use crate::compare::baseline::can_be_judged_by;
-use crate::compare::difference::{ComparedMetric, Worse};
+use crate::compare::baseline::runs_needed;
+use crate::compare::difference::{ComparedValue, Quantity};
 use crate::{Baseline, Difference};
 
 /// Compares this search's maximum load with the earlier ones. None if no earlier search found a load in the same unit.
@@ -13,28 +13,21 @@ use crate::{Baseline, Difference};
 ///   does not fail the search.
 pub fn compare_limit(
     now: f64,
-    unit: &'static str,
+    unit: &str,
     baselines: &[Baseline],
     allowed_change: Option<f64>,
 ) -> Option<Difference> {
-    let mut before = Vec::new();
-    let mut baselines_with_limit = Vec::new();
-    for baseline in baselines {
-        if let Some(limit) = baseline.limit(unit) {
-            before.push(limit);
-            baselines_with_limit.push(baseline);
-        }
-    }
-    if before.is_empty() {
-        return None;
-    }
-    // With few earlier searches, a lower load may be noise. It then fails this search only if the user chose them.
-    let can_fail = can_be_judged_by(&baselines_with_limit);
-    let enforced_change = if can_fail { allowed_change } else { None };
-    // The maximum load is compared like a metric. It has no statistic such as `p(95)`, so that field holds its unit.
-    let compared =
-        ComparedMetric { metric: "limit".to_owned(), statistic: unit, worse: Worse::Lower };
-    Some(Difference::new(compared, now, before, enforced_change))
+    let before = Vec::from_iter(baselines.iter().filter_map(|baseline| baseline.limit(unit)));
+    let limit = ComparedValue {
+        metric: "limit",
+        // It has no statistic such as `p(95)`, so that field holds its unit.
+        statistic: unit,
+        quantity: Quantity::Load,
+        is_judged: before.len() >= runs_needed(baselines),
+        now,
+        before,
+    };
+    Difference::new(limit, allowed_change)
 }
 
 #[cfg(test)]
@@ -42,17 +35,15 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+    use crate::samples;
 
     #[test]
     fn a_limit_is_compared_with_those_of_the_same_unit() {
         let before = |unit: &str, holds: u64| {
             let limit = json!({"unit": unit, "holds": holds, "fails": holds + 10});
-            Baseline::from_history(
-                json!({"metrics": {}, "tminus": {"limit": limit, "exitCode": 0}}),
-            )
+            samples::baseline(json!({"metrics": {}, "tminus": {"limit": limit, "exitCode": 0}}))
         };
-        let of_another_run =
-            Baseline::from_history(json!({"metrics": {}, "tminus": {"stage": "main"}}));
+        let of_another_run = samples::baseline(json!({"metrics": {}, "tminus": {"stage": "main"}}));
         let mut baselines = vec![before("requests/s", 200), before("users", 10), of_another_run];
         let compared = compare_limit(170.0, "requests/s", &baselines, Some(0.1));
         assert!(!compared.expect("one of them has this unit").fails, "one run may be chance");
@@ -69,7 +60,7 @@ mod tests {
         for (fails, exit_code) in [(json!(210), 0), (json!(null), 0), (json!(210), 78)] {
             let limit = json!({"unit": "requests/s", "holds": 200, "fails": fails});
             let search = json!({"metrics": {}, "tminus": {"limit": limit, "exitCode": exit_code}});
-            let baselines = vec![Baseline::from_history(search); 3];
+            let baselines = vec![samples::baseline(search); 3];
             let compared = compare_limit(170.0, "requests/s", &baselines, Some(0.1));
             assert!(compared.is_some_and(|it| it.fails), "{fails} {exit_code}");
         }

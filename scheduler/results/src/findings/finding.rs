@@ -7,10 +7,9 @@ use chrono::{DateTime, Utc};
 use model::StageKind;
 use protocol::{Protocol, RunnerName, StageName};
 
-use crate::history::Mismatch;
 use crate::{
-    Difference, ExitReason, PartOfLoad, RunnerFinding, Summary, TargetNote, TestEvent, Threshold,
-    Verdict,
+    ComparisonFinding, ExitReason, PartOfLoad, RunnerFinding, Summary, TargetNote, TestEvent,
+    Threshold, Verdict,
 };
 
 /// What a finding means for the verdict.
@@ -71,29 +70,8 @@ pub enum Finding {
         kind: StageKind,
     },
 
-    // The comparison with earlier runs.
-    /// A number is worse than `--baseline-fail` allows.
-    Regression(Difference),
-    /// The same, but there are too few earlier runs to fail the test.
-    PossibleRegression {
-        difference: Difference,
-        runs: usize,
-    },
-    /// A number is worse than `--baseline-fail` allows, and passes only because some earlier runs were bad too.
-    ExcusedRegression(Difference),
-    /// All runs of `--baseline` planned another load, so no rate can fail `--baseline-fail`.
-    BaselineOfOtherLoad,
-    EmptyHistory,
-    /// The history has earlier runs, but these differences rule out all of them.
-    HistoryRuledOut(Vec<Mismatch>),
-    SomeBaselinesIgnored,
-    OtherInterleaving,
-    TooFewRuns {
-        runs: usize,
-        has_baseline_fail: bool,
-    },
-    /// The latencies of the earlier runs differ from each other by this percentage.
-    NoisyBaselines(f64),
+    /// About the comparison with earlier runs.
+    Comparison(ComparisonFinding),
 
     // What was measured.
     LoadIncomplete(PartOfLoad),
@@ -162,7 +140,6 @@ pub enum Demand {
     /// A `--threshold` with this name.
     AddedThreshold(String),
     MinLoad,
-    BaselineFail,
     SkipFirst,
 }
 
@@ -187,10 +164,6 @@ pub enum Obstacle {
     /// After a step of its clock, a runner could not tell when some samples were measured.
     UnplacedSamples,
     NoLoadAfterCut,
-    BaselineOfOtherTest,
-    BaselineWithoutMetrics,
-    /// All earlier runs have these metrics, and this one has no samples of them.
-    LostMetrics(Vec<String>),
 }
 
 impl Finding {
@@ -198,6 +171,7 @@ impl Finding {
         match self {
             Self::EarlierStage(stage) => severity_of_earlier_stage(stage),
             Self::Runner(_, finding) => finding.severity(),
+            Self::Comparison(finding) => finding.severity(),
             Self::StageFailed(problem) => Severity::Failure(problem.reason),
 
             Self::NotStarted { .. }
@@ -205,10 +179,9 @@ impl Finding {
             | Self::NeverAppeared { .. }
             | Self::AbortedFor(_) => Severity::Failure(ExitReason::Incomplete),
 
-            Self::ThresholdFailed(_)
-            | Self::LoadTooSmall(_)
-            | Self::Regression(_)
-            | Self::NotEvaluated(..) => Severity::Failure(ExitReason::ThresholdFailed),
+            Self::ThresholdFailed(_) | Self::LoadTooSmall(_) | Self::NotEvaluated(..) => {
+                Severity::Failure(ExitReason::ThresholdFailed)
+            }
 
             Self::Event(event) if event.is_warning() => Severity::Warning,
             Self::Event(_) => Severity::Note,
@@ -218,10 +191,6 @@ impl Finding {
             Self::OptionsNotApplied { .. }
             | Self::OldResult(_)
             | Self::NoSamples(_)
-            | Self::PossibleRegression { .. }
-            | Self::ExcusedRegression(_)
-            | Self::BaselineOfOtherLoad
-            | Self::HistoryRuledOut(_)
             | Self::LoadIncomplete(_)
             | Self::Stuck(_)
             | Self::Exceptions { .. }
@@ -235,12 +204,7 @@ impl Finding {
             Self::Progress(_)
             | Self::ScriptWithoutPlan(_)
             | Self::NeedsWait(_)
-            | Self::EmptyHistory
             | Self::SetupFailedInSome { .. }
-            | Self::SomeBaselinesIgnored
-            | Self::OtherInterleaving
-            | Self::TooFewRuns { .. }
-            | Self::NoisyBaselines(_)
             | Self::PartialRows(_)
             | Self::UnreachableLocalhost(_)
             | Self::IdleScenarios(_)
@@ -257,7 +221,8 @@ impl Finding {
     pub fn fails_gate(&self) -> bool {
         match self {
             Self::ThresholdFailed(threshold) => threshold.is_added,
-            Self::LoadTooSmall(_) | Self::Regression(_) => true,
+            Self::LoadTooSmall(_) => true,
+            Self::Comparison(_) => self.is_failure(),
             Self::NotEvaluated(demand, _) => !matches!(demand, Demand::Threshold(_)),
             _ => false,
         }
@@ -287,6 +252,6 @@ mod tests {
     fn a_failure_of_a_runner_is_no_failed_gate() {
         let missing = super::Finding::NeverAppeared { runners: 1 };
         assert!(missing.is_failure() && !missing.fails_gate());
-        assert!(!super::Finding::EmptyHistory.is_failure());
+        assert!(!super::Finding::PartialRows(1).is_failure());
     }
 }

@@ -17,14 +17,12 @@ use crate::{
 };
 use exceptions_threshold::judge_exceptions_threshold;
 
-/// Evaluates `--threshold`, `--min-load`, `--skip-first` and `--baseline-fail`, and adds a finding for each threshold
-/// that has failed.
+/// Evaluates `--threshold`, `--min-load` and `--skip-first`, and adds a finding for each threshold that has failed.
 pub(crate) fn check_demands(summary: &mut Summary, results: &[&RunnerResult], context: &Context) {
     if summary.complete_results() > 0 {
         summary.check_added_thresholds(results, context);
         summary.check_min_load(results, context);
         summary.check_cut(results, context.skip_first);
-        summary.check_baselines(context);
         if !context.options_not_applied.is_empty() {
             summary.findings.push(Finding::OptionsNotApplied {
                 options: context.options_not_applied.clone(),
@@ -62,11 +60,20 @@ impl Summary {
         self.complete_results() >= self.wanted
     }
 
-    fn check_baselines(&mut self, context: &Context) {
+    /// Evaluates `--baseline-fail`. Call this last, because it compares everything that `summary.json` has.
+    pub(crate) fn compare_with_baselines(&mut self, context: &Context) {
+        // Only the test itself says why its history has nothing to compare with.
+        let has_reason_to_tell = !context.baselines.ruled_out.is_empty() && !self.kind.is_warm_up();
+        let is_wanted = !context.baselines.runs.is_empty() || has_reason_to_tell;
+        if !is_wanted || self.complete_results() == 0 {
+            return;
+        }
         let allowed_change = context.allowed_change.filter(|_| self.has_all_results());
-        let comparison = compare(self, &context.baselines, allowed_change);
+        let comparison = compare(&self.file_without_words(), &context.baselines, allowed_change);
         self.differences = comparison.differences;
-        self.findings.extend(comparison.findings);
+        self.compared_steps = comparison.steps;
+        self.findings
+            .extend(comparison.findings.into_iter().map(Finding::Comparison));
     }
 
     fn check_added_thresholds(&mut self, results: &[&RunnerResult], context: &Context) {

@@ -320,7 +320,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::{Baseline, Context, ExitReason, samples};
+    use crate::{Context, ExitReason, samples};
 
     /// A runner that started 5 s before the others.
     fn first_runner() -> Runner {
@@ -371,7 +371,7 @@ mod tests {
         let requests = |count: u64| json!({"http_reqs": {"count": count, "rate": count}});
         let earlier = json!({"metrics": requests(20), "tminus": {"stage": "main"}});
         let context = Context {
-            baselines: vec![Baseline::from_history(earlier); 3].into(),
+            baselines: vec![samples::baseline(earlier); 3].into(),
             allowed_change: Some(0.1),
             ..Context::default()
         };
@@ -389,7 +389,7 @@ mod tests {
         let trend = |count: u64| json!({"count": count, "avg": 1, "min": 1, "max": 1, "p(95)": 1, "distribution": [1, 1, 1, 1, 1]});
         let earlier = json!({"metrics": {"pay": trend(5)}, "tminus": {"stage": "main"}});
         let context = Context {
-            baselines: vec![Baseline::from_history(earlier); 3].into(),
+            baselines: vec![samples::baseline(earlier); 3].into(),
             allowed_change: Some(0.1),
             ..Context::default()
         };

@@ -5,18 +5,15 @@ use std::time::Duration;
 
 use chrono::{DateTime, Utc};
 use model::Outcome;
-use protocol::{Feature, ProtocolCounts};
+use protocol::Feature;
 use serde_json::Value;
 
-use super::same_plan::{is_same_plan, is_similar_or_unknown};
-use super::{TestId, saved_summary};
+use super::TestId;
+use crate::compare::same_plan::{is_same_plan, is_similar_or_unknown};
 use crate::merge::scenario_rows::COMPLETE_SHARE;
-use crate::search::Search;
 use crate::summary::run_metadata::script_files;
-use crate::{Assessment, CompletedIterations, ScenarioRow};
-
-/// The largest fields in the object `tminus` of a `summary.json`. No comparison needs them.
-const LARGE_FIELDS: [&str; 3] = ["overTime", "requests", "runners"];
+use crate::summary_file::SummaryFile;
+use crate::{Assessment, CompletedIterations, Mismatch, ScenarioRow};
 
 /// An earlier run is not comparable if its share of failed requests, or of iterations that threw, exceeds the new
 /// run's by more than this, because these distort the other metrics.
@@ -25,22 +22,6 @@ const MAX_EXTRA_FAILED_SHARE: f64 = 0.05;
 /// An earlier run is not comparable if its share of completed iterations is lower than the new run's by more than this.
 /// Some tests fall a little short in each run, for example because k6 drops an iteration for each VU that it adds.
 const MAX_EXTRA_MISSING_SHARE: f64 = 0.1;
-
-/// Why an earlier run cannot be compared with a new one.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Mismatch {
-    /// It is a run of the test with this name.
-    OtherTest(String),
-    OtherLoad,
-    OtherCut,
-    OtherInterleaving,
-    /// It is a search that has no maximum load in the same unit.
-    OtherUnit,
-    Failed,
-    MoreFailedRequests,
-    FewerIterations,
-    Exceptions,
-}
 
 /// The load of a new run. It determines which earlier runs are comparable.
 #[derive(Debug, Clone, Default)]
@@ -86,19 +67,6 @@ impl LoadToCompare {
             skipped: merged.skipped(),
         }
     }
-
-    pub fn of_search(search: &Search) -> Self {
-        let first_trial = search.trials.first();
-        // A search has no single load, so earlier searches are not filtered by its size.
-        Self {
-            scripts: first_trial
-                .map(|trial| saved_summary::scripts(&trial.summary))
-                .unwrap_or_default(),
-            is_interleaved: search.is_interleaved(),
-            skipped: search.skipped,
-            ..Self::default()
-        }
-    }
 }
 
 pub struct PastRun {
@@ -107,9 +75,9 @@ pub struct PastRun {
     pub test_name: String,
     pub test: TestId,
     pub stage: String,
-    pub exit_code: u64,
+    pub exit_code: u8,
     /// The `summary.json`. Its largest fields are removed to save memory, because there may be thousands of runs.
-    pub summary: Value,
+    pub file: SummaryFile,
 }
 
 /// How a run went, for comparisons.
@@ -124,25 +92,20 @@ pub enum RunStatus {
 
 impl PastRun {
     /// `None` if this is not the `summary.json` of a test that started.
-    pub fn read(mut summary: Value) -> Option<Self> {
-        let tminus_fields = &summary["tminus"];
-        let start_at = tminus_fields["startAt"].as_str()?;
-        let start_at = DateTime::parse_from_rfc3339(start_at).ok()?.to_utc();
-        let test_name = tminus_fields["subject"].as_str()?.to_owned();
-        let stage = tminus_fields["stage"].as_str()?.to_owned();
-        let exit_code = tminus_fields["exitCode"].as_u64()?;
-        for field in LARGE_FIELDS {
-            summary["tminus"][field] = Value::Null;
-        }
-        // k6's tree of groups and checks can be large, too.
-        summary["root_group"] = Value::Null;
+    pub fn read(mut file: SummaryFile) -> Option<Self> {
+        // No comparison needs these.
+        file.root_group = Value::Null;
+        file.tminus.run.runners = Value::Null;
+        file.tminus.run.over_time = Vec::new();
+        file.tminus.run.requests.counts = Vec::new();
+        let test_name = file.tminus.subject.clone()?;
         Some(Self {
-            start_at,
+            start_at: file.tminus.start_at?,
             test: TestId::of(&test_name),
             test_name,
-            stage,
-            exit_code,
-            summary,
+            stage: file.tminus.stage.clone()?,
+            exit_code: file.tminus.exit_code?,
+            file,
         })
     }
 
@@ -151,48 +114,30 @@ impl PastRun {
         self.stage == stage && self.test == TestId::of(test_name)
     }
 
-    /// Whether it passed with warnings. Results up to 0.8.0 do not say.
-    pub fn is_amber(&self) -> bool {
-        self.summary["tminus"]["amber"] == true
-    }
-
-    /// The names of its scripts' files. Empty if they are unknown, as before 0.9.
-    pub fn scripts(&self) -> BTreeSet<String> {
-        saved_summary::scripts(&self.summary)
-    }
-
-    /// Whether it is known to have run other scripts than these. A command or a Job keeps its name whatever it runs.
-    pub fn has_other_scripts(&self, scripts: &BTreeSet<String>) -> bool {
-        saved_summary::are_other_scripts(&self.scripts(), scripts)
-    }
-
-    /// The number at a path such as `/metrics/http_reqs/rate`.
-    pub fn number(&self, path: &str) -> Option<f64> {
-        self.summary.pointer(path)?.as_f64()
-    }
-
     /// The share of the planned iterations that were completed. `None` if the script does not plan a number of
     /// iterations, or if the result is from tminus 0.3.0, which did not record them.
     pub fn made_share(&self) -> Option<f64> {
-        let planned = self.number("/tminus/load/planned")?;
-        let made = self.number("/tminus/load/made")?;
-        (planned > 0.0).then(|| made / planned)
+        let load = self.file.tminus.run.load?;
+        (load.planned > 0.0).then(|| load.made_share())
     }
 
     /// The share of requests that failed, in the protocol with the highest one.
     pub fn failed_share(&self) -> Option<f64> {
-        // k6 exports a Rate metric's share under the name `value`.
-        let http_share = self.number("/metrics/http_req_failed/value");
-        ProtocolCounts::in_summary(&self.summary).highest_failed_share(http_share)
+        let http_share = self.file.metrics.value("http_req_failed", "rate");
+        self.file
+            .tminus
+            .run
+            .protocols
+            .highest_failed_share(http_share)
     }
 
     /// Why a later run of the same test, with this load, cannot be compared with this one. None if it can.
     pub fn mismatch(&self, load: &LoadToCompare) -> Option<Mismatch> {
-        if self.skipped_seconds() != load.skipped.as_secs_f64() {
+        if self.file.skipped() != load.skipped {
             Some(Mismatch::OtherCut)
         } else if !self.has_same_load(load) {
             Some(Mismatch::OtherLoad)
-        } else if self.is_interleaved() != load.is_interleaved {
+        } else if self.file.is_interleaved() != load.is_interleaved {
             Some(Mismatch::OtherInterleaving)
         } else if self.exit_code != 0 {
             Some(Mismatch::Failed)
@@ -213,30 +158,20 @@ impl PastRun {
     }
 
     fn has_too_many_exceptions(&self, load: &LoadToCompare) -> bool {
-        let before = saved_summary::exception_share(&self.summary).unwrap_or(0.0);
+        let before = self.file.exception_share().unwrap_or(0.0);
         let now = load.exception_share.unwrap_or(0.0);
-        saved_summary::threw_throughout(&self.summary) || before > now + MAX_EXTRA_FAILED_SHARE
-    }
-
-    /// `--skip-first`
-    pub fn skipped_seconds(&self) -> f64 {
-        self.number("/tminus/skippedSeconds").unwrap_or(0.0)
-    }
-
-    /// Whether offsets spread the runners' arrivals, which lowers latencies. They never did up to 0.6.0.
-    pub fn is_interleaved(&self) -> bool {
-        self.summary["tminus"]["interleaved"] == true
+        self.file.threw_throughout() || before > now + MAX_EXTRA_FAILED_SHARE
     }
 
     /// Whether both runs had about the same load. True if one of the loads is unknown.
     fn has_same_load(&self, load: &LoadToCompare) -> bool {
-        let before = saved_summary::scenarios(&self.summary);
+        let before = self.file.scenarios();
         if let Some(is_same) = is_same_plan(&before, &load.scenarios, load.skipped) {
             return is_same;
         }
         // Up to 0.6.0, results only have totals.
         let planned = CompletedIterations::of(&load.scenarios, None).map(|load| load.planned);
-        let planned_before = self.number("/tminus/load/planned");
+        let planned_before = self.file.tminus.run.load.map(|load| load.planned);
         let has_looping_vus = load
             .scenarios
             .iter()
@@ -244,7 +179,7 @@ impl PastRun {
         let has_no_plan = planned.is_none() && planned_before.is_none();
         let vus = load.vus.filter(|_| has_looping_vus || has_no_plan);
         is_similar_or_unknown(planned_before, planned)
-            && is_similar_or_unknown(self.number("/metrics/vus_max/max"), vus)
+            && is_similar_or_unknown(self.file.metrics.value("vus_max", "max"), vus)
     }
 
     pub fn status(&self) -> RunStatus {
@@ -254,9 +189,9 @@ impl PastRun {
         {
             return RunStatus::Incomplete;
         }
-        match u8::try_from(self.exit_code) {
-            Ok(0) => RunStatus::Passed,
-            Ok(protocol::exit::THRESHOLDS) => RunStatus::ThresholdFailed,
+        match self.exit_code {
+            0 => RunStatus::Passed,
+            protocol::exit::THRESHOLDS => RunStatus::ThresholdFailed,
             _ => RunStatus::Incomplete,
         }
     }
@@ -267,6 +202,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+    use crate::samples;
 
     fn rows(scenarios: Value) -> Vec<ScenarioRow> {
         serde_json::from_value(scenarios).expect("they are scenarios")
@@ -281,13 +217,13 @@ mod tests {
             (json!(30), 0.28, true),
             (json!(100), 1.0, false),
         ] {
-            let before = PastRun::read(json!({
+            let before = PastRun::read(samples::file(json!({
                 "metrics": {"iterations": {"count": 100}},
                 "tminus": {
                     "subject": "shop", "stage": "main", "startAt": "2026-12-22T19:00:00Z", "exitCode": 0,
                     "iterationsThatThrew": exceptions_before,
                 },
-            }));
+            })));
             let load =
                 LoadToCompare { exception_share: Some(share_now), ..LoadToCompare::default() };
             let mismatch = before.expect("it has started").mismatch(&load);
@@ -308,7 +244,7 @@ mod tests {
                     "load": planned.map(|planned| json!({"planned": planned, "made": planned})),
                 },
             });
-            PastRun::read(summary).expect("it has started")
+            PastRun::read(samples::file(summary)).expect("it has started")
         };
         for (planned_before, planned_iterations, vus, failed_share, is_same) in [
             (Some(100), Some(101.0), Some(4.0), None, true),

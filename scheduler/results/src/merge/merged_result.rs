@@ -12,7 +12,7 @@ use protocol::{Kind, LiveMetrics, RunnerResult, without_tags};
 use serde_json::Value;
 
 use group_rows::{GroupRow, group_rows};
-pub use request_rows::{RequestRow, all_requests};
+pub use request_rows::{Latency, RequestRow, all_requests};
 use request_rows::{counts_by_protocol, rows_by_name, rows_by_scenario};
 
 use crate::merge::merge_metrics::{
@@ -168,7 +168,7 @@ impl MergedResult {
     }
 
     /// Formats a time in the unit that the script sets, or else in one that suits its length.
-    fn time_text(&self, milliseconds: f64) -> String {
+    pub fn time_text(&self, milliseconds: f64) -> String {
         match self.time_unit.as_deref() {
             Some("s") => format!("{:.2}s", milliseconds / 1e3),
             Some("ms") => format!("{milliseconds:.2}ms"),

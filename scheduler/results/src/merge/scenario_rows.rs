@@ -75,7 +75,7 @@ pub fn idle_scenarios(rows: &[ScenarioRow]) -> Vec<String> {
 }
 
 /// The iterations of all scenarios that plan a number of them.
-#[derive(Debug, Clone, Copy, PartialEq, Serialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize)]
 pub struct CompletedIterations {
     pub planned: f64,
     /// How many planned iterations completed.

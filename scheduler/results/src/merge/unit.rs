@@ -1,8 +1,10 @@
 //! Whether the values of a metric are times, sizes or plain numbers.
 
-use protocol::{RunnerResult, without_tags};
+use protocol::{BUILT_IN_METRICS, RunnerResult, without_tags};
+use serde::{Deserialize, Serialize};
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
 pub enum Unit {
     /// In milliseconds.
     Time,
@@ -18,9 +20,23 @@ pub fn metric_unit(runners: &[&RunnerResult], metric: &str) -> Unit {
     let unit = runners
         .iter()
         .find_map(|runner| runner.units.get(base_name));
-    match unit.map(String::as_str) {
-        Some("time") => Unit::Time,
-        Some("data") => Unit::Data,
+    unit.map_or(Unit::Plain, |name| unit_named(name))
+}
+
+/// None unless it is one of k6's own metrics.
+pub fn built_in_unit(metric: &str) -> Option<Unit> {
+    for (_kind, unit, names) in BUILT_IN_METRICS {
+        if names.split_whitespace().any(|name| name == metric) {
+            return Some(unit_named(unit));
+        }
+    }
+    None
+}
+
+fn unit_named(name: &str) -> Unit {
+    match name {
+        "time" => Unit::Time,
+        "data" => Unit::Data,
         _ => Unit::Plain,
     }
 }

@@ -5,12 +5,12 @@ use protocol::{Attempts, ClockSteps, Condition, Protocol, Shortage, exit};
 
 use crate::ExitReason::{Aborted, Incomplete, Invented, NoQuorum, Runner, ThresholdFailed};
 use crate::Severity::{Failure, Note, Warning};
-use crate::compare::difference::{ComparedMetric, Worse};
+use crate::compare::difference::{ComparedValue, Quantity};
 use crate::merge::percentile::Estimate;
 use crate::{
-    CompletedIterations, Demand, Difference, Finding, Loss, Medians, Obstacle, PartOfLoad,
-    RunnerFinding, Severity, StageProblem, TargetNote, TestEvent, Threshold, ThresholdVerdict,
-    Trouble, samples,
+    ComparisonFinding, CompletedIterations, Demand, Difference, Finding, Loss, Medians, Obstacle,
+    PartOfLoad, RunnerFinding, Severity, StageProblem, TargetNote, TestEvent, Threshold,
+    ThresholdVerdict, Trouble, samples,
 };
 
 /// All but `EarlierStage`, whose severity is that stage's verdict.
@@ -48,14 +48,14 @@ fn of_stage() -> Vec<(Finding, Severity)> {
             Finding::NotEvaluated(Demand::MinLoad, Obstacle::NoPlan),
             Failure(ThresholdFailed),
         ),
-        (Finding::Regression(difference()), Failure(ThresholdFailed)),
+        (
+            Finding::Comparison(ComparisonFinding::Regression(difference())),
+            Failure(ThresholdFailed),
+        ),
         (Finding::OldResult(samples::start_at()), Warning),
         (Finding::NoSamples(vec![threshold(ThresholdVerdict::NoSamples)]), Warning),
         (not_applied(StageKind::EarlierTest), Warning),
-        (Finding::PossibleRegression { difference: difference(), runs: 1 }, Warning),
-        (Finding::ExcusedRegression(difference()), Warning),
-        (Finding::BaselineOfOtherLoad, Warning),
-        (Finding::HistoryRuledOut(Vec::new()), Warning),
+        (Finding::Comparison(ComparisonFinding::WithinNoise(difference())), Warning),
         (Finding::LoadIncomplete(half_of_load(None)), Warning),
         (Finding::Stuck(1), Warning),
         (Finding::Exceptions { count: 1, are_all_counted: true }, Warning),
@@ -76,11 +76,7 @@ fn of_stage() -> Vec<(Finding, Severity)> {
         (Finding::NeedsWait("--threshold"), Note),
         (not_applied(StageKind::OwnWarmUp), Note),
         (not_applied(StageKind::AddedWarmUp), Note),
-        (Finding::EmptyHistory, Note),
-        (Finding::SomeBaselinesIgnored, Note),
-        (Finding::OtherInterleaving, Note),
-        (Finding::TooFewRuns { runs: 1, has_baseline_fail: true }, Note),
-        (Finding::NoisyBaselines(60.0), Note),
+        (Finding::Comparison(ComparisonFinding::OtherInterleaving), Note),
         (event(Trouble::Slow(medians)), Note),
         (event(Trouble::Slowing(medians)), Note),
         (Finding::PartialRows(1), Note),
@@ -162,6 +158,13 @@ fn half_of_load(required_share: Option<f64>) -> PartOfLoad {
 }
 
 fn difference() -> Difference {
-    let compared = ComparedMetric { metric: text(), statistic: "p(95)", worse: Worse::Higher };
-    Difference::new(compared, 2.0, vec![1.0], Some(0.1))
+    let value = ComparedValue {
+        metric: &text(),
+        statistic: "p(95)",
+        quantity: Quantity::Time,
+        is_judged: true,
+        now: 2.0,
+        before: vec![1.0],
+    };
+    Difference::new(value, Some(0.1)).expect("there is an earlier run")
 }

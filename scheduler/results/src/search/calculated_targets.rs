@@ -1,7 +1,6 @@
 //! Searches on simulated targets, for tests.
 
 use protocol::LoadPart;
-use serde_json::Value;
 
 use super::judge::judge_all;
 use super::next::{Step, next_step};
@@ -58,7 +57,7 @@ pub fn trial(part: LoadPart, measured: Measurements, verdict: TrialVerdict) -> T
         verdict,
         began_after: 0.0,
         directory: None,
-        summary: Value::Null,
+        summary: Default::default(),
     }
 }
 

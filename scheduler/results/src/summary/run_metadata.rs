@@ -5,7 +5,7 @@ use std::env;
 
 use protocol::measurements::MadeWith;
 use protocol::{LiveMetrics, RunnerResult};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 /// How many hosts are named at most.
 const MAX_HOSTS: usize = 5;
@@ -71,8 +71,8 @@ impl BuildServer {
     }
 }
 
-#[derive(Debug, Clone, Default, Serialize)]
-#[serde(rename_all = "camelCase")]
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
 pub struct RunMetadata {
     /// The hosts that got requests. A host is missing if the script gave all requests to it a name other than the URL.
     pub hosts: Vec<String>,
@@ -91,7 +91,7 @@ pub struct RunMetadata {
 }
 
 /// The pipeline that started tminus.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Pipeline {
     /// The commit that the pipeline runs for.
     pub commit: Option<String>,

@@ -1,29 +1,45 @@
 //! The table of this run's numbers next to those of earlier runs.
 
-use results::{Difference, Meaning, Summary};
+use results::{Difference, Meaning, Summary, main_latency};
 
-use super::origin_of_requests;
 use crate::document::{Row, Table};
 use crate::wording::marks::difference_mark;
-use crate::wording::request_names::without_origin;
+use crate::wording::request_names::{shared_origin, without_origin};
 use crate::wording::values::{compared_value_text, comparison_text};
 
-const REGRESSIONS_IN_LOG: usize = 8;
-/// If the earlier runs have no range that would show what is usual, a smaller change is not listed.
-const NOTICEABLE_CHANGE: f64 = 0.1;
+const CHANGES_IN_LOG: usize = 8;
+/// The log leaves out smaller changes of a p(99) or a single request.
+const LARGE_CHANGE_OF_DETAIL: f64 = 0.25;
 
-/// Regressions come first, the worst at the top. The log shows only them, and the p(95) of all requests.
 pub fn comparison(summary: &Summary) -> Table {
-    let mut differences = Vec::from_iter(&summary.differences);
-    let severity = |it: &Difference| if is_regression(it) { it.change.abs() } else { 0.0 };
-    differences.sort_by(|one, other| severity(other).total_cmp(&severity(one)));
-    differences.sort_by_key(|difference| !difference.fails);
-    let reference = reference(&summary.differences);
-    let origin = origin_of_requests(summary);
+    let with_unit =
+        |difference: &Difference, value| compared_value_text(summary, difference, value);
+    differences_table(&summary.differences, with_unit)
+}
+
+/// What misses the gate comes first, then other changes in either direction, and the largest of each kind at the top.
+/// The log shows only these, and the latency of all requests.
+pub fn differences_table(
+    all: &[Difference],
+    with_unit: impl Fn(&Difference, f64) -> String,
+) -> Table {
+    let mut differences = Vec::from_iter(all);
+    let size = |value: &Difference| if is_news(value) { value.change.abs() } else { 0.0 };
+    differences.sort_by(|one, other| size(other).total_cmp(&size(one)));
+    differences.sort_by_key(|value| {
+        (
+            !value.fails,
+            !value.is_within_noise,
+            !value.is_judged,
+            value.statistic == "p(99)",
+        )
+    });
+    let reference = main_latency(all).or(all.first());
+    let origin = shared_origin(all.iter().filter_map(|value| value.request.as_deref()));
 
     let mut rows = Vec::new();
     for difference in differences {
-        let text = |value| compared_value_text(summary, difference, value);
+        let text = |value| with_unit(difference, value);
         let before = &difference.before;
         let (lowest, highest) = (text(before.lowest), text(before.highest));
         let range = if lowest == highest {
@@ -39,7 +55,7 @@ pub fn comparison(summary: &Summary) -> Table {
             comparison_text(difference),
         ];
         let is_reference = reference.is_some_and(|it| std::ptr::eq(it, difference));
-        let is_minor = !is_regression(difference) && !is_reference;
+        let is_minor = !is_news(difference) && !is_reference;
         rows.push(Row { is_minor, ..Row::new(difference_mark(difference), cells) });
     }
     let columns = ["now", "before", "earlier range", "change"];
@@ -51,26 +67,12 @@ pub fn comparison(summary: &Summary) -> Table {
     };
     table
         .without_idle_columns()
-        .with_rows_in_log(REGRESSIONS_IN_LOG)
+        .with_rows_in_log(CHANGES_IN_LOG)
 }
 
-fn is_regression(difference: &Difference) -> bool {
-    // A single request never fails the run, but its latency is worse if it is higher.
-    let is_slower_request = difference.request.is_some() && difference.change > 0.0;
-    let has_no_range = difference.before.lowest == difference.before.highest;
-    let stands_out = difference.meaning != Meaning::Usual
-        || (has_no_range && difference.change.abs() >= NOTICEABLE_CHANGE);
-    let misses_gate = difference.fails || difference.is_excused;
-    misses_gate || (stands_out && (difference.is_for_the_worse || is_slower_request))
-}
-
-/// The number that people look for first.
-fn reference(differences: &[Difference]) -> Option<&Difference> {
-    let mut percentiles = differences.iter().filter(|it| it.statistic == "p(95)");
-    let of_requests = percentiles
-        .clone()
-        .find(|it| it.metric == "http_req_duration");
-    of_requests.or(percentiles.next()).or(differences.first())
+fn is_news(difference: &Difference) -> bool {
+    let is_large_enough = !difference.is_detail() || difference.size() >= LARGE_CHANGE_OF_DETAIL;
+    difference.is_within_noise || (difference.meaning != Meaning::Usual && is_large_enough)
 }
 
 /// A request is not written as a submetric, because its name in tables is not the tag that a threshold would need.

@@ -3,7 +3,7 @@
 use protocol::measurements::percentiles;
 use serde_json::{Value, json};
 
-use crate::{Baseline, Context, ENOUGH_RUNS, samples};
+use crate::{Context, ENOUGH_RUNS, samples};
 
 /// Makes a metric whose compared number is the argument.
 type MetricWith = fn(f64) -> Value;
@@ -13,7 +13,7 @@ fn counter(rate: f64) -> Value {
 }
 
 fn share(percent: f64) -> Value {
-    json!({"passes": percent, "fails": 100.0 - percent, "value": percent / 100.0})
+    json!({"passes": 1e3 * percent, "fails": 1e3 * (100.0 - percent), "value": percent / 100.0})
 }
 
 fn trend(time: f64) -> Value {
@@ -26,7 +26,7 @@ fn trend(time: f64) -> Value {
 fn regressions(metric: &str, before: Value, now: Value) -> Vec<String> {
     let script = json!({"script": "pay", "metrics": {metric: before}});
     let earlier = json!({"metrics": {metric: before}, "tminus": {"scripts": [script]}});
-    let baselines = vec![Baseline::from_history(earlier); ENOUGH_RUNS].into();
+    let baselines = vec![samples::baseline(earlier); ENOUGH_RUNS].into();
     let context = Context { baselines, allowed_change: Some(0.1), ..Context::default() };
     let outcome = samples::outcome_of_scripts(vec![
         samples::finished("browse", 0, json!({})),
@@ -53,7 +53,7 @@ fn each_metric_fails_only_if_it_is_worse_by_more_than_is_allowed() {
         ("ws_msgs_sent", counter, 100.0, [200.0, 90.0], 89.0, false),
         ("http_req_failed", share, 40.0, [0.0, 43.0], 45.0, true),
         ("browser_http_req_failed", share, 40.0, [0.0, 43.0], 45.0, false),
-        // The failed checks grow from 20 to 23, although the share of the others falls by only 4%.
+        // The failed checks grow from 20% to 23%, although the share of the others falls by only 4%.
         ("checks", share, 80.0, [100.0, 79.0], 77.0, true),
         ("http_req_duration", trend, 100.0, [50.0, 110.0], 111.0, true),
         ("iteration_duration", trend, 100.0, [50.0, 110.0], 111.0, false),

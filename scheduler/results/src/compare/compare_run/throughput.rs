@@ -1,9 +1,13 @@
-//! Compares the rates of Counters. k6 divides a count by the whole test's time, which includes setup(), teardown() and
-//! the wait for the last response. That says nothing about throughput, so only the time of sending counts here.
+//! The rates of Counters, with a count and a time that cover the same period.
+//!
+//! k6 divides a count by the whole test's time, which includes setup(), teardown() and the wait for the last response.
+//! That says nothing about throughput, so only the time in which scenarios start iterations counts here. But looping
+//! VUs finish their last iterations after that time, so the work that they did then is left out too.
 
-use std::time::Duration;
+use protocol::measurements::Scenario;
 
-use crate::{Baseline, CompletedIterations, ScenarioRow, Summary};
+use crate::summary_file::SummaryFile;
+use crate::{CompletedIterations, ScenarioRow};
 
 /// A Counter's rate in this run, and in the earlier runs that have it.
 pub struct Rates {
@@ -11,31 +15,80 @@ pub struct Rates {
     pub before: Vec<f64>,
 }
 
-/// None if k6's own rates have to be compared, because only those are known of both sides.
-pub fn rates_while_sending(metric: &str, summary: &Summary, runs: &[&Baseline]) -> Option<Rates> {
-    let skipped = summary.merged.skipped();
-    let count_now = summary.merged.value(metric, "count")?;
-    let now = count_now / sending_seconds(&summary.scenarios, skipped)?;
-    let mut before = Vec::new();
-    for run in runs {
-        if let Some(seconds) = sending_seconds(&run.scenarios(), skipped) {
-            before.extend(run.value(metric, "count").map(|count| count / seconds));
-        } else if has_sent_planned_rate(&summary.scenarios) {
-            before.extend(run.value(metric, "rate"));
-        } else {
-            return None;
-        }
-    }
-    Some(Rates { now, before })
+/// None if this run has no samples of the metric.
+pub fn rates(metric: &str, now: &SummaryFile, before: &[&SummaryFile]) -> Option<Rates> {
+    // Of a file without scenarios, only k6's own rate is known. Like is compared with like then, unless this run has
+    // sent all that it planned, which no late response can undo.
+    let are_all_known = before
+        .iter()
+        .chain([&now])
+        .all(|run| sending_seconds(run).is_some());
+    let uses_sending_time = are_all_known || has_sent_planned_rate(&now.scenarios());
+    let rate_in = |run: &SummaryFile| {
+        let while_sending = rate_while_sending(metric, run).filter(|_| uses_sending_time);
+        while_sending.or(run.metrics.value(metric, "rate"))
+    };
+    Some(Rates {
+        now: rate_in(now)?,
+        before: before.iter().copied().filter_map(rate_in).collect(),
+    })
+}
+
+fn rate_while_sending(metric: &str, run: &SummaryFile) -> Option<f64> {
+    let count = run.metrics.value(metric, "count")?;
+    Some(count * share_in_time(metric, run) / sending_seconds(run)?)
 }
 
 /// For how long any scenario started iterations after the cut of `--skip-first`. None if that is unknown.
-fn sending_seconds(rows: &[ScenarioRow], skipped: Duration) -> Option<f64> {
+fn sending_seconds(run: &SummaryFile) -> Option<f64> {
+    let rows = run.scenarios();
     let starts = rows.iter().map(|row| row.load.start);
-    let first_start = starts.reduce(f64::min)?.max(skipped.as_secs_f64());
+    let first_start = starts.reduce(f64::min)?.max(run.skipped().as_secs_f64());
     let ends = rows.iter().map(|row| row.load.end - row.load.overrun());
     let seconds = ends.reduce(f64::max)? - first_start;
     (seconds > 0.0).then_some(seconds)
+}
+
+/// How much of a count belongs to the time of sending. Each scenario weighs as much as it has counted.
+fn share_in_time(metric: &str, run: &SummaryFile) -> f64 {
+    let mut all = 0.0;
+    let mut in_time = 0.0;
+    for ScenarioRow { load, .. } in run.scenarios() {
+        let count = if metric == "http_reqs" { load.requests } else { load.completed };
+        all += count as f64;
+        in_time += count as f64 * share_of_looping_vus(&load, run).unwrap_or(1.0);
+    }
+    if all > 0.0 { in_time / all } else { 1.0 }
+}
+
+/// The planned time, as a share of the time that a VU worked. None unless VUs loop until their time is over.
+fn share_of_looping_vus(load: &Scenario, run: &SummaryFile) -> Option<f64> {
+    let vus = load.looping_vus.filter(|vus| *vus > 0.0)?;
+    let planned = load.planned_end()? - load.start.max(run.skipped().as_secs_f64());
+    if planned <= 0.0 || load.overrun() == 0.0 {
+        return None;
+    }
+    let iterations_per_vu = load.completed as f64 / vus;
+    let mut worked = planned + load.overrun();
+    // One late response must not count for all VUs. They began their last iteration in time, and need one more.
+    if iterations_per_vu > 1.0 {
+        worked = worked.min(planned + planned / (iterations_per_vu - 1.0));
+    }
+    // If the same VUs ran all of the test's iterations to their ends, the durations of these say it exactly.
+    let is_only_scenario = run.tminus.run.scenarios.len() == 1;
+    let is_constant = load.average_of_peak == Some(1.0);
+    if is_only_scenario
+        && is_constant
+        && load.interrupted == 0
+        && let Some(milliseconds) = run.metrics.value("iteration_duration", "avg")
+    {
+        // k6 leaves the wait for `minIterationDuration` out of them, but it is part of each VU's time.
+        let in_iterations = iterations_per_vu * milliseconds / 1e3;
+        if in_iterations >= planned {
+            worked = worked.min(in_iterations);
+        }
+    }
+    Some(planned / worked)
 }
 
 fn has_sent_planned_rate(rows: &[ScenarioRow]) -> bool {
@@ -52,30 +105,47 @@ mod tests {
     use super::*;
     use crate::samples;
 
+    /// `seconds`: how long an iteration takes on average. k6's own rate is always 19.
+    fn run(scenarios: &[Value], seconds: f64) -> SummaryFile {
+        let count: f64 = scenarios
+            .iter()
+            .filter_map(|row| row["completed"].as_f64())
+            .sum();
+        let iterations = json!({"count": count.max(1.0), "rate": 19});
+        let metrics =
+            json!({"iterations": iterations, "iteration_duration": {"avg": 1e3 * seconds}});
+        samples::file(json!({"metrics": metrics, "tminus": {"scenarios": scenarios}}))
+    }
+
     #[test]
-    fn only_the_time_of_sending_counts() {
-        let rate = |start: f64, end: f64| json!([{"name": "a", "planned": 100, "completed": 100, "plannedSeconds": 5, "start": start, "end": end}]);
-        let users =
-            |end: f64| json!([{"name": "a", "loopingVus": 4, "plannedSeconds": 5, "end": end}]);
-        let iterations =
-            |end: f64| json!([{"name": "a", "planned": 100, "completed": 100, "end": end}]);
-        for (before, now, expected) in [
-            (rate(0.0, 5.0), rate(0.0, 8.0), Some((20.0, 20.0))),
-            (rate(0.0, 8.0), rate(3.0, 8.0), Some((20.0, 20.0))),
-            (users(5.1), users(9.0), Some((20.0, 20.0))),
-            (iterations(5.0), iterations(10.0), Some((20.0, 10.0))),
+    fn a_count_and_its_time_cover_the_same_period() {
+        let rate = |start: f64, end: f64| json!({"name": "a", "planned": 100, "completed": 100, "plannedSeconds": 5, "start": start, "end": end});
+        let users = |completed: u64, seconds: f64, end: f64| json!({"name": "b", "loopingVus": 4, "averageOfPeak": 1, "completed": completed, "plannedSeconds": seconds, "end": end});
+        let counted = |end: f64| json!({"name": "c", "planned": 100, "completed": 100, "end": end});
+        let alone = |scenario: Value| run(&[scenario], 0.0);
+        let journeys = || run(&[users(12, 10.0, 14.55)], 4.85);
+        let mix = |users: Value| run(&[users, rate(0.0, 5.0)], 0.5);
+        for (before, now, percent) in [
+            (alone(rate(0.0, 5.0)), alone(rate(0.0, 8.0)), 0.0),
+            (alone(rate(0.0, 8.0)), alone(rate(3.0, 8.0)), 0.0),
+            (alone(counted(5.0)), alone(counted(10.0)), -50.0),
+            // One response is 4 s late.
+            (run(&[users(100, 5.0, 5.1)], 0.204), run(&[users(100, 5.0, 9.0)], 0.243), -2.0),
+            // No VU begins a third iteration any more, or only one does.
+            (journeys(), run(&[users(8, 10.0, 10.04)], 5.02), -3.0),
+            (journeys(), run(&[users(9, 10.0, 14.99)], 5.0), -3.0),
+            // Only the duration changes, or only the speed.
+            (journeys(), run(&[users(20, 20.0, 24.25)], 4.85), 0.0),
+            (run(&[users(8, 10.0, 10.2)], 5.1), run(&[users(8, 10.0, 18.0)], 9.0), -43.0),
+            (mix(users(8, 10.0, 10.04)), mix(users(12, 10.0, 14.55)), 0.0),
             // k6's own file has only its rate.
-            (Value::Null, rate(0.0, 8.0), Some((19.0, 20.0))),
-            (Value::Null, users(9.0), None),
+            (run(&[], 0.0), alone(rate(0.0, 8.0)), 5.0),
+            (run(&[], 0.0), journeys(), 0.0),
+            (journeys(), run(&[], 0.0), 0.0),
         ] {
-            let metrics = json!({"http_reqs": {"count": 100, "rate": 19}});
-            let outcome = samples::outcome(vec![samples::finished("a", 0, metrics.clone())]);
-            let mut summary = samples::summary(&outcome);
-            summary.scenarios = serde_json::from_value(now.clone()).expect("they are scenarios");
-            let earlier = json!({"metrics": metrics, "tminus": {"scenarios": before}});
-            let rates =
-                rates_while_sending("http_reqs", &summary, &[&Baseline::from_history(earlier)]);
-            assert_eq!(rates.map(|rates| (rates.before[0], rates.now)), expected, "{before} {now}");
+            let found = rates("iterations", &now, &[&before]).expect("both have iterations");
+            let change = 100.0 * (found.now / found.before[0] - 1.0);
+            assert_eq!(change.round(), percent, "{:?}", now.scenarios());
         }
     }
 }

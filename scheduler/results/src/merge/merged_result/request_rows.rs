@@ -8,7 +8,6 @@ use protocol::{
     Attempts, Interval, Metric, OTHERS, Protocol, ProtocolCounts, RunnerResult,
     take_unimportant_names,
 };
-use serde::Serialize;
 
 use crate::merge::merge_metrics::trend_value;
 use crate::merge::percentile::exact_percentile;
@@ -31,15 +30,11 @@ pub struct RequestRow {
 }
 
 /// In ms.
-#[derive(Debug, Clone, Copy, Serialize)]
+#[derive(Debug, Clone, Copy)]
 pub struct Latency {
-    #[serde(rename = "med")]
     pub median: f64,
-    #[serde(rename = "p(90)")]
     pub p90: f64,
-    #[serde(rename = "p(95)")]
     pub p95: f64,
-    #[serde(rename = "p(99)")]
     pub p99: f64,
     pub max: f64,
 }

@@ -1,0 +1,91 @@
+//! The table with each load's result before and now.
+
+use std::cmp::Ordering;
+
+use program::units::{percent_text, short_duration_text};
+use results::{ComparedSteps, Step, StepPair};
+use screen::LongNames;
+
+use crate::document::{Row, Table};
+use crate::wording::marks::{FAILED, PASSED};
+use crate::wording::step_text::{step_load_text, step_time_text};
+
+const TITLE: &str = "Steps, before → now";
+const STEPS_IN_LOG: usize = 12;
+
+/// Has no rows without `compared`.
+pub fn compared_steps_table(compared: Option<&ComparedSteps>) -> Table {
+    let pairs = compared.map_or(&[][..], |compared| &compared.steps);
+    // Of too many steps, the log skips the first ones, as long as the next one is not missed on either side.
+    let first_miss = pairs.iter().position(is_missed).unwrap_or(pairs.len());
+    let surplus = pairs.len().saturating_sub(STEPS_IN_LOG);
+    let skipped = surplus.min(first_miss.saturating_sub(1));
+    let mut rows = Vec::from_iter(pairs.iter().filter_map(row));
+    for row in rows.iter_mut().take(skipped) {
+        row.is_minor = true;
+    }
+    Table {
+        rows_in_log: STEPS_IN_LOG,
+        minor_rows: "before these",
+        long_names: LongNames::Wrap,
+        conclusion: compared.and_then(last_held_sentence),
+        ..Table::new(TITLE, &["time", "good/s", "failed", "p(95)"], rows).without_idle_columns()
+    }
+}
+
+fn is_missed(pair: &StepPair) -> bool {
+    pair.before
+        .iter()
+        .chain(&pair.now)
+        .any(|step| step.holds == Some(false))
+}
+
+fn row(pair: &StepPair) -> Option<Row> {
+    let mark = match pair.now.as_ref().and_then(|step| step.holds) {
+        Some(true) => PASSED,
+        Some(false) => FAILED,
+        None => "",
+    };
+    let has_failures = pair
+        .before
+        .iter()
+        .chain(&pair.now)
+        .any(|step| step.failed > 0);
+    let failed = both_text(pair, |step| step.failed_share().map(percent_text));
+    let cells = vec![
+        step_load_text(pair.either()?),
+        step_time_text(pair.either()?),
+        both_text(pair, |step| Some(format!("{:.1}", step.good_per_second))),
+        if has_failures { failed } else { String::new() },
+        both_text(pair, |step| step.p95.map(short_duration_text)),
+    ];
+    Some(Row::new(mark, cells))
+}
+
+/// `2.18s → 215ms`
+fn both_text(pair: &StepPair, text: fn(&Step) -> Option<String>) -> String {
+    let side = |step: Option<&Step>| step.and_then(text).unwrap_or_else(|| "–".to_owned());
+    format!("{} → {}", side(pair.before.as_ref()), side(pair.now.as_ref()))
+}
+
+fn last_held_sentence(compared: &ComparedSteps) -> Option<String> {
+    let held = compared.last_held.as_ref()?;
+    let before = held.before.as_ref().map(step_load_text);
+    let now = held.now.as_ref().map(step_load_text);
+    let text = match (before, now) {
+        (Some(before), Some(now)) => match held.load_order() {
+            Ordering::Greater => format!("The last load that held rose from {before} to {now}"),
+            Ordering::Less => format!("The last load that held fell from {before} to {now}"),
+            Ordering::Equal => format!("The last load that held is {now}, as before"),
+        },
+        (Some(before), None) => format!("No load up to the peak held, but {before} did before"),
+        (None, Some(now)) => format!("The last load that held is {now}, and none did before"),
+        (None, None) => "No load up to the peak held, as before".to_owned(),
+    };
+    let remark = if compared.has_other_thresholds {
+        " The runs had different thresholds."
+    } else {
+        ""
+    };
+    Some(format!("{text}.{remark}"))
+}

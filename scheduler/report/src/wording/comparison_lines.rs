@@ -1,0 +1,124 @@
+//! Says what a comparison with earlier runs has found.
+
+use program::units::{counted, duration_text};
+use results::{ComparisonFinding, Difference, ENOUGH_RUNS, GateObstacle, Severity};
+
+use crate::wording::obstacle_text::{ruled_out_text, unused_history_text};
+use crate::wording::values::change_text;
+
+/// The finding's line above the verdict. None if the verdict says it.
+pub fn comparison_line(finding: &ComparisonFinding) -> Option<String> {
+    let is_regression = matches!(finding, ComparisonFinding::Regression(_));
+    let is_in_verdict = is_regression || finding.severity() == Severity::Warning;
+    (!is_in_verdict).then(|| finding_text(finding))
+}
+
+/// The finding's part of an amber verdict. None for a failure or a note.
+pub fn comparison_warning(finding: &ComparisonFinding) -> Option<String> {
+    (finding.severity() == Severity::Warning).then(|| finding_text(finding))
+}
+
+fn finding_text(finding: &ComparisonFinding) -> String {
+    match finding {
+        ComparisonFinding::Regression(difference) => regression_text(difference),
+        ComparisonFinding::PossibleRegression(difference) => {
+            let runs = counted(difference.before.runs, "earlier run");
+            format!("{} (only {runs})", regression_text(difference))
+        }
+        ComparisonFinding::WithinNoise(difference) => {
+            format!("{} (within the earlier runs' noise)", regression_text(difference))
+        }
+        ComparisonFinding::NotEvaluated(obstacle) => {
+            format!("--baseline-fail was not evaluated: {}", obstacle_text(obstacle))
+        }
+        ComparisonFinding::NewTimes(metrics) => {
+            format!(
+                "--baseline-fail did not judge {}, which no earlier run has",
+                metrics.join(", ")
+            )
+        }
+        ComparisonFinding::UnknownUnits(metrics) => format!(
+            "--baseline-fail did not judge {}, because the files do not say which Trends are times",
+            metrics.join(", ")
+        ),
+        ComparisonFinding::OtherLoad { .. } => {
+            "the baseline planned another load, so its rates were not judged".to_owned()
+        }
+        ComparisonFinding::NothingCompared { mismatches, has_gate: true } => {
+            ruled_out_text(mismatches)
+        }
+        ComparisonFinding::NothingCompared { mismatches, has_gate: false } => {
+            unused_history_text(mismatches)
+        }
+        ComparisonFinding::LeftOut { path, why } => left_out_text(path, why),
+        ComparisonFinding::OtherInterleaving => {
+            "latencies may differ because only one of the runs interleaved its runners' arrivals"
+                .to_owned()
+        }
+        ComparisonFinding::TooFewRuns { runs, has_gate } => {
+            let advice = if *has_gate {
+                ", so --baseline-fail takes effect only"
+            } else {
+                ": compare"
+            };
+            format!(
+                "a change cannot be distinguished from noise with only {}{advice} with {ENOUGH_RUNS} or more",
+                counted(*runs, "earlier run")
+            )
+        }
+        ComparisonFinding::Noisy { latency, .. } => format!(
+            "the earlier runs vary too much for a comparison: from {} to {} in {}",
+            duration_text(latency.before.lowest),
+            duration_text(latency.before.highest),
+            value_name(latency)
+        ),
+        ComparisonFinding::FailedItself { path, exit_code } => {
+            format!("{path} itself failed with exit code {exit_code}")
+        }
+    }
+}
+
+pub fn left_out_text(path: &str, why: &str) -> String {
+    format!("the baseline {path} is left out, because {why}")
+}
+
+fn obstacle_text(obstacle: &GateObstacle) -> String {
+    match obstacle {
+        GateObstacle::NoUsableBaseline => "no baseline can be used".to_owned(),
+        GateObstacle::NoCommonMetric => "the baseline has no metrics to compare with".to_owned(),
+        GateObstacle::NoCommonStatistic(metrics) => format!(
+            "the runs have no percentile of {} in common. Add p(95) to summaryTrendStats",
+            metrics.join(", ")
+        ),
+        GateObstacle::LostMetrics(metrics) => {
+            format!("unlike the earlier runs, this one has no samples of {}", metrics.join(", "))
+        }
+    }
+}
+
+/// `p(95) of http_req_duration`
+fn value_name(difference: &Difference) -> String {
+    format!("{} of {}", difference.statistic, difference.metric)
+}
+
+/// `p(95) of http_req_duration is worse than before: +40%`
+fn regression_text(difference: &Difference) -> String {
+    changes_text(&[difference], "worse").unwrap_or_default()
+}
+
+/// `3 values are worse than before, most of all p(95) of http_req_duration: +40%`. None without changes.
+///
+/// `direction`: `worse` or `better`.
+pub fn changes_text(changes: &[&Difference], direction: &str) -> Option<String> {
+    let largest = changes
+        .iter()
+        .max_by(|one, other| one.change.abs().total_cmp(&other.change.abs()))?;
+    let name = value_name(largest);
+    let change = change_text(largest);
+    Some(match changes.len() {
+        1 => format!("{name} is {direction} than before: {change}"),
+        count => {
+            format!("{count} values are {direction} than before, most of all {name}: {change}")
+        }
+    })
+}

@@ -1,0 +1,129 @@
+//! What `--baseline-fail` makes of earlier runs that are few, noisy, unusable or incomplete.
+
+use serde_json::{Value, json};
+
+use super::compare;
+use crate::{Baseline, Baselines, Context, ExitReason, Mismatch, Verdict, samples};
+
+const RED: Verdict = Verdict::Failed(ExitReason::ThresholdFailed);
+const AMBER: Verdict = Verdict::Doubtful;
+const GREEN: Verdict = Verdict::Passed;
+
+fn chosen(file: Value) -> Baseline {
+    Baseline::chosen("old.json", samples::file(file))
+}
+
+fn latency(p95: u64) -> Value {
+    json!({"metrics": {"http_req_duration": {"p(95)": p95}}})
+}
+
+/// `finding`: the beginning of the first one. Empty if there must be none.
+#[track_caller]
+fn check(now: Value, baselines: Baselines, limit: Option<f64>, verdict: Verdict, finding: &str) {
+    let findings = compare(&samples::file(now.clone()), &baselines, limit).findings;
+    let found = Verdict::of_severities(findings.iter().map(|finding| finding.severity()));
+    let text = format!("{findings:?}");
+    assert_eq!((found, findings.is_empty()), (verdict, finding.is_empty()), "{now}: {text}");
+    assert!(text[1..].starts_with(finding), "{now}: {text}");
+}
+
+#[test]
+fn a_history_says_how_much_it_can_tell() {
+    let gate = Some(0.5);
+    for (now, before, limit, verdict, finding) in [
+        (200, &[100][..], gate, AMBER, "PossibleRegression"),
+        (200, &[100, 100], gate, AMBER, "PossibleRegression"),
+        (100, &[100, 100], gate, GREEN, "TooFewRuns"),
+        (200, &[100, 100, 100], gate, RED, "Regression"),
+        (160, &[80, 100, 120], gate, AMBER, "WithinNoise"),
+        (650, &[150, 800], gate, AMBER, "TooFewRuns"),
+        (650, &[150, 800, 800, 150], gate, AMBER, "Noisy"),
+        (160, &[150, 800, 800, 150], gate, GREEN, "Noisy"),
+        (100, &[100], None, GREEN, ""),
+        (130, &[100], None, GREEN, "TooFewRuns"),
+        (150, &[100, 105, 110], None, GREEN, ""),
+        (100, &[100, 60, 120], None, GREEN, "Noisy"),
+    ] {
+        let runs = Vec::from_iter(before.iter().map(|p95| samples::baseline(latency(*p95))));
+        check(latency(now), runs.into(), limit, verdict, finding);
+    }
+    for (limit, verdict) in [(gate, AMBER), (None, GREEN)] {
+        let empty = Baselines { runs: Vec::new(), ruled_out: vec![Mismatch::NoRuns] };
+        check(latency(100), empty, limit, verdict, "NothingCompared");
+    }
+}
+
+#[test]
+fn an_unusable_baseline_fails_only_a_gate_that_has_no_other() {
+    let bad = || chosen(json!({"metrics": {}}));
+    check(latency(100), vec![bad()].into(), None, GREEN, "LeftOut");
+    check(latency(100), vec![bad()].into(), Some(0.1), RED, "LeftOut");
+    check(
+        latency(100),
+        vec![bad(), chosen(latency(100))].into(),
+        Some(0.1),
+        GREEN,
+        "LeftOut",
+    );
+}
+
+#[test]
+fn no_time_drops_out_in_silence_and_nothing_else_is_missed() {
+    let trend = |value: u64| json!({"avg": value, "p(95)": value, "p(99)": value, "max": value});
+    let counter = |rate: u64| json!({"count": rate, "rate": rate});
+    let one_error = || json!({"passes": 1, "fails": 0, "value": 1});
+    let none = || json!({});
+    for (metric, before, now, verdict, finding) in [
+        ("http_req_duration", json!({"p(99)": 20}), trend(400), RED, "Regression"),
+        ("http_req_duration", json!({"avg": 20}), trend(400), RED, "Regression"),
+        ("http_req_duration", json!({"avg": 20}), trend(20), GREEN, ""),
+        ("http_req_duration", json!({"p(95)": 20, "p(99)": 1}), trend(20), GREEN, ""),
+        (
+            "http_req_duration",
+            json!({"max": 20}),
+            trend(20),
+            RED,
+            "NotEvaluated(NoCommonStat",
+        ),
+        ("http_req_duration", json!({"avg": 20}), none(), RED, "NotEvaluated(Lost"),
+        ("http_req_duration", none(), trend(20), AMBER, "NewTimes"),
+        ("http_req_waiting", trend(20), trend(400), GREEN, ""),
+        ("login_time", trend(20), trend(400), RED, "Regression"),
+        ("login_time", trend(20), none(), RED, "NotEvaluated(Lost"),
+        ("login_time{page:a}", trend(20), trend(400), GREEN, ""),
+        ("items_sold", trend(20), trend(400), GREEN, ""),
+        ("items_sold", trend(20), none(), GREEN, ""),
+        ("of_an_old_file", trend(20), trend(400), AMBER, "UnknownUnits"),
+        ("orders", counter(100), counter(1), GREEN, ""),
+        ("http_reqs", counter(100), counter(0), RED, "NotEvaluated(Lost"),
+        ("errors", one_error(), none(), GREEN, ""),
+        ("checks", one_error(), none(), RED, "NotEvaluated(Lost"),
+    ] {
+        let units = json!({"units": {"login_time": "time", "items_sold": "plain"}});
+        let run = |fields| json!({"metrics": {"iterations": counter(5), metric: fields}, "tminus": units});
+        check(run(now), vec![chosen(run(before))].into(), Some(0.1), verdict, finding);
+    }
+}
+
+#[test]
+fn more_refused_websockets_fail_the_run() {
+    let run = |failed: u64| json!({"tminus": {"protocols": {"websocket": {"requests": 40, "failed": failed}}}});
+    check(run(20), vec![samples::baseline(run(0)); 3].into(), Some(0.1), RED, "Regression");
+}
+
+#[test]
+fn a_small_script_does_not_hide_in_the_sum() {
+    let checks = |good: u64, bad: u64| json!({"checks": {"passes": good, "fails": bad, "value": good as f64 / (good + bad) as f64}});
+    let pay = json!({"script": "pay", "metrics": checks(4, 0)});
+    let before = json!({"metrics": checks(10_004, 0), "tminus": {"scripts": [pay]}});
+    let baselines = vec![samples::baseline(before); 3].into();
+    let context = Context { baselines, allowed_change: Some(0.1), ..Context::default() };
+    for (pay, has_passed) in [(checks(4, 0), true), (checks(0, 4), false), (json!({}), false)] {
+        let outcome = samples::outcome_of_scripts(vec![
+            samples::finished("browse", 0, checks(10_000, 0)),
+            samples::finished("pay", 0, pay.clone()),
+        ]);
+        let summary = samples::summary_in(&context, &outcome);
+        assert_eq!(summary.has_passed_gates(), has_passed, "{pay}");
+    }
+}

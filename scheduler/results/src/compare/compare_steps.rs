@@ -1,0 +1,185 @@
+//! Compares runs with the same plan load by load. Totals hide a gain at one load behind the overload at the next.
+
+use std::cmp::Ordering;
+
+use serde::Serialize;
+
+use super::noise::median;
+use crate::summary_file::SummaryFile;
+use crate::{Step, TurningPoints};
+
+#[derive(Debug, Clone, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct ComparedSteps {
+    /// In the order of time.
+    pub steps: Vec<StepPair>,
+    /// The last step before the peak that held. None unless thresholds have judged the steps of both sides.
+    pub last_held: Option<StepPair>,
+    /// Whether "held" means something else on each side.
+    pub has_other_thresholds: bool,
+}
+
+/// A side lacks a step that it did not reach, or that it has cut elsewhere.
+#[derive(Debug, Clone, Serialize)]
+pub struct StepPair {
+    pub before: Option<Step>,
+    pub now: Option<Step>,
+}
+
+impl StepPair {
+    /// The step that names the pair.
+    pub fn either(&self) -> Option<&Step> {
+        self.now.as_ref().or(self.before.as_ref())
+    }
+
+    /// Whether the load is higher or lower now.
+    pub fn load_order(&self) -> Ordering {
+        load_order(self.now.as_ref(), self.before.as_ref())
+    }
+}
+
+/// None unless both sides have steps.
+pub fn compare_steps(now: &SummaryFile, before: &[&SummaryFile]) -> Option<ComparedSteps> {
+    let steps_now = steps_of(now);
+    let mut runs = before.to_vec();
+    runs.retain(|run| !steps_of(run).is_empty());
+    if steps_now.is_empty() || runs.is_empty() {
+        return None;
+    }
+    // The run with the median last good load gives the earlier rows and their marks.
+    runs.sort_by(|one, other| load_order(last_held(one), last_held(other)));
+    let typical = runs[runs.len() / 2];
+    let mut unpaired = Vec::from_iter(
+        steps_of(typical)
+            .iter()
+            .map(|step| with_medians(step, &runs)),
+    );
+
+    let mut steps = Vec::new();
+    for step in steps_now {
+        let position = unpaired
+            .iter()
+            .position(|earlier| is_same_step(earlier, step));
+        let before = position.map(|position| unpaired.remove(position));
+        steps.push(StepPair { before, now: Some(step.clone()) });
+    }
+    steps.extend(
+        unpaired
+            .into_iter()
+            .map(|step| StepPair { before: Some(step), now: None }),
+    );
+    steps.sort_by_key(|pair| pair.either().map(|step| (step.from, step.to)));
+
+    let held = StepPair { before: last_held(typical).cloned(), now: last_held(now).cloned() };
+    Some(ComparedSteps {
+        steps,
+        last_held: (is_judged(typical) && is_judged(now)).then_some(held),
+        has_other_thresholds: typical.metrics.thresholds() != now.metrics.thresholds(),
+    })
+}
+
+fn steps_of(run: &SummaryFile) -> &[Step] {
+    &run.tminus.run.steps
+}
+
+fn is_judged(run: &SummaryFile) -> bool {
+    steps_of(run).iter().any(|step| step.holds.is_some())
+}
+
+fn last_held(run: &SummaryFile) -> Option<&Step> {
+    steps_of(run).get(TurningPoints::of(steps_of(run))?.last_held?)
+}
+
+fn load_order(one: Option<&Step>, other: Option<&Step>) -> Ordering {
+    let highest = |load: Option<[f64; 2]>| load.map_or(0.0, |[first, last]| first.max(last));
+    let height = |step: &Step| highest(step.vus) + highest(step.rate);
+    one.map_or(0.0, height)
+        .total_cmp(&other.map_or(0.0, height))
+}
+
+/// Whether both have the same load for most of their time. An abort or a recovery may have cut one of them short.
+fn is_same_step(one: &Step, other: &Step) -> bool {
+    let seconds = |step: &Step| step.to.saturating_sub(step.from);
+    let shared = one
+        .to
+        .min(other.to)
+        .saturating_sub(one.from.max(other.from));
+    let is_same_time = shared > seconds(one).max(seconds(other)) / 2;
+    is_same_time && one.vus == other.vus && one.rate == other.rate
+}
+
+/// This step, with the median of each number over the runs that have the step.
+fn with_medians(step: &Step, runs: &[&SummaryFile]) -> Step {
+    let all = runs.iter().flat_map(|run| steps_of(run));
+    let same = Vec::from_iter(all.filter(|other| is_same_step(step, other)));
+    let median_of = |number: fn(&Step) -> Option<f64>| {
+        let values = Vec::from_iter(same.iter().copied().filter_map(number));
+        (!values.is_empty()).then(|| median(&values))
+    };
+    let count_of = |number| median_of(number).unwrap_or(0.0).round() as u64;
+    Step {
+        requests: count_of(|step| Some(step.requests as f64)),
+        failed: count_of(|step| Some(step.failed as f64)),
+        dropped: count_of(|step| Some(step.dropped as f64)),
+        good_per_second: median_of(|step| Some(step.good_per_second)).unwrap_or(0.0),
+        median: median_of(|step| step.median),
+        p95: median_of(|step| step.p95),
+        ..step.clone()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Each step has its end, its rate and its p(95), which holds below 500.
+    fn run(steps: &[(i64, u32, u32)]) -> SummaryFile {
+        let mut file = SummaryFile::default();
+        let mut from = 0;
+        for &(to, rate, p95) in steps {
+            let rate = Some([rate.into(); 2]);
+            let holds = Some(p95 < 500);
+            let step = Step { from, to, rate, p95: Some(p95.into()), holds, ..Step::default() };
+            file.tminus.run.steps.push(step);
+            from = to;
+        }
+        file
+    }
+
+    #[test]
+    fn steps_are_paired_by_their_load_and_their_time() {
+        use Ordering::{Equal, Greater, Less};
+        let stairs = |second: u32| run(&[(10, 15, 100), (20, 30, second), (30, 45, 3000)]);
+        let aborted = || run(&[(10, 15, 700)]);
+        let backlog = run(&[(10, 15, 100), (20, 90, 3000), (25, 15, 2000), (50, 15, 110)]);
+        let spike = run(&[(10, 15, 90), (20, 90, 900), (50, 15, 95)]);
+        for (before, now, expected, order) in [
+            (vec![stairs(2000)], stairs(200), "100>100 2000>200 3000>3000", Greater),
+            (
+                vec![stairs(300), stairs(900), stairs(200)],
+                stairs(600),
+                "100>100 300>600 3000>3000",
+                Less,
+            ),
+            (vec![stairs(200), run(&[])], aborted(), "100>700 200> 3000>", Less),
+            (vec![aborted()], stairs(200), "700>100 >200 >3000", Greater),
+            (vec![backlog], spike, "100>90 3000>900 2000> 110>95", Equal),
+        ] {
+            let compared = compare_steps(&now, &Vec::from_iter(&before)).expect("both have steps");
+            let p95 = |step: &Option<Step>| {
+                String::from_iter(
+                    step.iter()
+                        .flat_map(|step| step.p95)
+                        .map(|p95| p95.to_string()),
+                )
+            };
+            let pairs = compared
+                .steps
+                .iter()
+                .map(|pair| format!("{}>{}", p95(&pair.before), p95(&pair.now)));
+            assert_eq!(Vec::from_iter(pairs).join(" "), expected);
+            assert_eq!(compared.last_held.map(|pair| pair.load_order()), Some(order), "{expected}");
+        }
+        assert!(compare_steps(&stairs(200), &[&run(&[])]).is_none());
+    }
+}

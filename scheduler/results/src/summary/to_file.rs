@@ -1,0 +1,260 @@
+//! Puts a result's numbers into the form of `summary.json`. The crate `report` adds the words.
+
+use std::collections::BTreeMap;
+
+use protocol::{Kind, Timeline, built_in_kind};
+
+use crate::merge::merged_result::Latency;
+use crate::summary_file::{
+    ClusterFields, GroupFields, IntervalFields, LatencyFields, MetricFields, Metrics,
+    NamedRequests, RequestCounts, RequestFields, RunFields, RunnersFields, ScenarioFields,
+    ScriptFields, SummaryFile, TminusFields, to_json,
+};
+use crate::{
+    MergedResult, RequestRow, RunnerGroup, ScenarioRow, Summary, TREND_STATISTICS, Threshold, Unit,
+    Verdict,
+};
+
+impl Summary {
+    pub fn file_without_words(&self) -> SummaryFile {
+        SummaryFile {
+            root_group: self.merged.root_group.clone(),
+            metrics: metrics(&self.merged, &Vec::from_iter(&self.thresholds)),
+            tminus: TminusFields {
+                subject: Some(self.test_name.clone()),
+                stage: Some(self.stage.to_string()),
+                start_at: self.start_at,
+                interleaved: Some(self.is_interleaved),
+                skipped_seconds: Some(self.merged.skipped().as_secs_f64()),
+                tested: Some(self.run_metadata.clone()),
+                exit_code: Some(self.verdict().exit_code()),
+                amber: self.verdict() == Verdict::Doubtful,
+                baseline: to_json(&self.differences),
+                baseline_steps: to_json(&self.compared_steps),
+                run: run_fields(self),
+                ..TminusFields::default()
+            },
+        }
+    }
+}
+
+fn metrics(merged: &MergedResult, thresholds: &[&Threshold]) -> Metrics {
+    let mut metrics = BTreeMap::new();
+    for (name, kind) in merged.metrics() {
+        metrics.insert(name.to_owned(), metric_fields(merged, name, kind));
+    }
+    for threshold in thresholds {
+        let metric = metrics.entry(threshold.metric.clone()).or_default();
+        // Several scripts may have the same threshold.
+        let has_failed = metric.thresholds.entry(threshold.expression.clone());
+        *has_failed.or_default() |= threshold.has_failed();
+    }
+    Metrics(metrics)
+}
+
+fn metric_fields(merged: &MergedResult, name: &str, kind: Kind) -> MetricFields {
+    let mut statistics = match kind {
+        Kind::Trend => TREND_STATISTICS.to_vec(),
+        Kind::Counter => vec!["count", "rate"],
+        Kind::Rate => vec!["passes", "fails", "value"],
+        Kind::Gauge => vec!["value", "min", "max"],
+    };
+    if kind == Kind::Trend {
+        // Add the statistics that the user chose with k6's `--summary-trend-stats`.
+        statistics.extend(merged.chosen_statistics.iter().map(String::as_str));
+    }
+    let mut fields = MetricFields::default();
+    for statistic in statistics {
+        if let Some(value) = merged.value(name, statistic) {
+            fields.set(statistic, value);
+        }
+    }
+    fields
+}
+
+fn run_fields(summary: &Summary) -> RunFields {
+    let live = &summary.merged.live_metrics;
+    let counts = live
+        .timeline
+        .intervals
+        .iter()
+        .map(|interval| interval.requests);
+    let requests = summary.merged.requests.iter();
+    RunFields {
+        wanted: Some(summary.wanted),
+        started: summary.started,
+        runners: to_json(&summary.runners),
+        unfinished: to_json(&summary.unfinished),
+        spread: to_json(&summary.spread),
+        thresholds: to_json(&summary.thresholds),
+        errors: to_json(&live.errors),
+        old_result: summary.is_old,
+        units: units_of_own_trends(&summary.merged),
+        steps: summary.steps.clone(),
+        load: summary.completed_iterations,
+        iterations_that_threw: summary.iterations_that_threw,
+        scenarios: scenarios(summary),
+        scenario_tags: scenario_tags(summary),
+        groups: groups(summary),
+        by_request: requests
+            .map(|row| (row.name.clone(), request_fields(row)))
+            .collect(),
+        protocols: live.protocols,
+        requests: RequestCounts { step: live.timeline.step, counts: counts.collect() },
+        over_time: over_time(&live.timeline),
+        failures: live.failures.clone(),
+        first_failures: live.first_failures.clone(),
+        clusters: summary.clusters.iter().map(cluster_fields).collect(),
+        scripts: scripts(summary),
+        ..RunFields::default()
+    }
+}
+
+fn units_of_own_trends(merged: &MergedResult) -> BTreeMap<String, Unit> {
+    let mut units = BTreeMap::new();
+    for (name, kind) in merged.metrics() {
+        if kind == Kind::Trend && built_in_kind(name).is_none() {
+            units.insert(name.to_owned(), merged.unit(name));
+        }
+    }
+    units
+}
+
+fn cluster_fields(cluster: &RunnerGroup) -> ClusterFields {
+    ClusterFields { cluster: cluster.name.clone(), runners: runners_fields(cluster) }
+}
+
+fn scripts(summary: &Summary) -> Vec<ScriptFields> {
+    let mut all = Vec::new();
+    for script in &summary.scripts {
+        all.push(ScriptFields {
+            script: script.name.clone(),
+            runners: runners_fields(script),
+            metrics: metrics(&script.merged, &summary.thresholds_of(Some(&script.name))),
+            over_time: over_time(&script.merged.live_metrics.timeline),
+        });
+    }
+    all
+}
+
+fn runners_fields(group: &RunnerGroup) -> RunnersFields {
+    let all = &group.merged.all_requests;
+    let iterations = group.merged.value("iterations", "count");
+    RunnersFields {
+        started: group.started,
+        requests: (all.requests > 0).then_some(all.requests),
+        failed: all.attempts().failed_share(),
+        med: all.median(),
+        p95: all.p95(),
+        iterations: iterations.map(|count| count as u64),
+    }
+}
+
+fn scenarios(summary: &Summary) -> Vec<ScenarioFields> {
+    let mut all = Vec::new();
+    for scenario in summary.scenarios_with_requests() {
+        let Some(load) = scenario.load else {
+            continue;
+        };
+        let script = scenario.script.map(str::to_owned);
+        let requests = scenario.requests.map(request_fields).unwrap_or_default();
+        all.push(ScenarioFields {
+            // The load's own count of requests includes those of old agents.
+            row: ScenarioRow { script, name: scenario.name.to_owned(), load: *load },
+            failed: scenario.requests.map(|row| row.failed),
+            latency: requests.latency,
+            partial: requests.partial,
+        });
+    }
+    all
+}
+
+fn scenario_tags(summary: &Summary) -> Vec<NamedRequests> {
+    let mut all = Vec::new();
+    for scenario in summary.scenarios_with_requests() {
+        if let (None, Some(requests)) = (scenario.load, scenario.requests) {
+            all.push(named_requests(scenario.script, scenario.name, requests));
+        }
+    }
+    all
+}
+
+/// The script's groups, in its order.
+fn groups(summary: &Summary) -> Vec<GroupFields> {
+    let mut all = Vec::new();
+    for (script, merged) in summary.merged_by_script() {
+        for group in &merged.groups {
+            all.push(GroupFields {
+                requests: named_requests(script, &group.names, &group.requests),
+                scenario: group.scenario.clone(),
+                count: group.count,
+                duration: group.duration.map(latency_fields),
+            });
+        }
+    }
+    all
+}
+
+fn named_requests(script: Option<&str>, name: &str, row: &RequestRow) -> NamedRequests {
+    NamedRequests {
+        script: script.map(str::to_owned),
+        name: name.to_owned(),
+        requests: request_fields(row),
+    }
+}
+
+fn request_fields(row: &RequestRow) -> RequestFields {
+    RequestFields {
+        requests: row.requests,
+        failed: row.failed,
+        latency: row.latency.map(latency_fields).unwrap_or_default(),
+        partial: row.is_partial,
+    }
+}
+
+fn latency_fields(Latency { median, p90, p95, p99, max }: Latency) -> LatencyFields {
+    LatencyFields {
+        med: Some(median),
+        p90: Some(p90),
+        p95: Some(p95),
+        p99: Some(p99),
+        max: Some(max),
+    }
+}
+
+fn over_time(timeline: &Timeline) -> Vec<IntervalFields> {
+    let mut all = Vec::new();
+    for (index, interval) in timeline.intervals.iter().enumerate() {
+        all.push(IntervalFields {
+            second: index * timeline.step,
+            requests: interval.requests,
+            failed: interval.failed,
+            vus: interval.vus,
+            iterations: interval.iterations,
+            dropped: interval.dropped,
+            med: interval.percentile(50.0),
+            p95: interval.percentile(95.0),
+            p99: interval.percentile(99.0),
+        });
+    }
+    all
+}
+
+#[cfg(test)]
+mod tests {
+    use protocol::RunnerResult;
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn the_statistics_that_the_user_has_chosen_are_there_as_well() {
+        let trend = json!({"count": 2, "avg": 5, "min": 4, "max": 6, "med": 5, "distribution": [4, 4, 5, 6, 6]});
+        let result = json!({"metrics": {"took": trend}, "trend_stats": ["med", "p(75)"]});
+        let result: RunnerResult = serde_json::from_value(result).expect("it is a result");
+        let metrics = metrics(&MergedResult::new(&[&result]), &[]);
+        for statistic in ["med", "p(75)", "p(95)"] {
+            assert!(metrics.value("took", statistic).is_some(), "{statistic}: {metrics:?}");
+        }
+    }
+}

@@ -1,0 +1,170 @@
+//! The content of `summary.json`. The same types write today's file, and read that of any release, or k6's own
+//! `--summary-export`. So no key may change, and each may be missing.
+//!
+//! A field of the type `Value` is written by the type that its comment names. It is read only to be written again.
+
+mod metric_fields;
+mod read_file;
+mod run_fields;
+mod search_fields;
+mod target_fields;
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use chrono::{DateTime, Utc};
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Deserializer, Serialize};
+use serde_json::Value;
+
+pub use metric_fields::{MetricFields, Metrics};
+pub use run_fields::{
+    ClusterFields, EventFields, GroupFields, IntervalFields, LatencyFields, NamedRequests,
+    RequestCounts, RequestFields, RunFields, RunnersFields, ScenarioFields, ScriptFields,
+};
+pub use search_fields::{LimitFields, TrialFields};
+pub use target_fields::{
+    PodCountFields, PodEventFields, QueryFields, TargetFields, TimeAtLimit, UsageFields,
+    WorkloadFields,
+};
+
+use crate::merge::unit::built_in_unit;
+use crate::{RunMetadata, ScenarioRow, Unit};
+
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct SummaryFile {
+    /// k6's tree of groups and checks.
+    pub root_group: Value,
+    pub metrics: Metrics,
+    /// Empty in k6's own files.
+    pub tminus: TminusFields,
+}
+
+/// What k6's format lacks. The file is about a run, a search, the tests of a command, or a comparison.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub struct TminusFields {
+    /// What was tested, such as `Job checkout in load-test`.
+    pub subject: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub stage: Option<String>,
+    pub start_at: Option<DateTime<Utc>>,
+    /// Whether offsets spread the runners' arrivals.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub interleaved: Option<bool>,
+    /// `--skip-first`
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub skipped_seconds: Option<f64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub tested: Option<RunMetadata>,
+
+    pub exit_code: Option<u8>,
+    pub verdict: String,
+    /// Whether it passed with warnings.
+    pub amber: bool,
+    pub problems: Vec<String>,
+    pub notes: Vec<String>,
+    /// A list of [`Difference`](crate::Difference), or a single one for a search.
+    pub baseline: Value,
+    /// [`ComparedSteps`](crate::ComparedSteps)
+    #[serde(skip_serializing_if = "Value::is_null")]
+    pub baseline_steps: Value,
+
+    #[serde(flatten, skip_serializing_if = "RunFields::is_absent")]
+    pub run: RunFields,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub limit: Option<LimitFields>,
+    #[serde(
+        skip_serializing_if = "Option::is_none",
+        deserialize_with = "or_default"
+    )]
+    pub trials: Option<Vec<TrialFields>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub tests: Option<Vec<TestFields>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub compared: Option<ComparedPaths>,
+}
+
+/// One of the tests that a command has started.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub struct TestFields {
+    pub script: String,
+    pub k6_exit_code: u8,
+    pub verdict: String,
+    pub directory: String,
+}
+
+/// The arguments of `tminus compare`.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct ComparedPaths {
+    pub before: Vec<String>,
+    pub after: String,
+}
+
+impl SummaryFile {
+    /// Empty before 0.7, and in k6's own files.
+    pub fn scenarios(&self) -> Vec<ScenarioRow> {
+        let scenarios = self.tminus.run.scenarios.iter();
+        scenarios.map(|scenario| scenario.row.clone()).collect()
+    }
+
+    /// The names of the scripts' files. Empty if they are unknown, as before 0.9.
+    pub fn scripts(&self) -> BTreeSet<String> {
+        let tested = self.tminus.tested.as_ref();
+        tested
+            .map(|tested| tested.scripts.clone())
+            .unwrap_or_default()
+    }
+
+    /// Whether it is known to have run other scripts than these. A command or a Job keeps its name whatever it runs.
+    pub fn has_other_scripts(&self, scripts: &BTreeSet<String>) -> bool {
+        let own = self.scripts();
+        !own.is_empty() && !scripts.is_empty() && own != *scripts
+    }
+
+    /// `--skip-first`
+    pub fn skipped(&self) -> Duration {
+        Duration::try_from_secs_f64(self.tminus.skipped_seconds.unwrap_or(0.0)).unwrap_or_default()
+    }
+
+    /// Whether offsets spread the runners' arrivals, which lowers latencies. They never did up to 0.6.0.
+    pub fn is_interleaved(&self) -> bool {
+        self.tminus.interleaved == Some(true)
+    }
+
+    /// None for a script's own metric before 0.10, and in k6's own files.
+    pub fn unit(&self, metric: &str) -> Option<Unit> {
+        built_in_unit(metric).or(self.tminus.run.units.get(metric).copied())
+    }
+
+    /// The share of iterations that ended with an exception. None if they were not counted.
+    pub fn exception_share(&self) -> Option<f64> {
+        let exceptions = self.tminus.run.iterations_that_threw?;
+        Some(exceptions as f64 / self.metrics.value("iterations", "count")?)
+    }
+
+    /// Whether the script threw an exception in nearly all iterations. Its numbers are then not those of the test.
+    pub fn threw_throughout(&self) -> bool {
+        self.exception_share().is_some_and(|share| share >= 0.9)
+    }
+
+    /// The highest load that held, if this is the result of `--find-limit`.
+    pub fn highest_load(&self) -> Option<f64> {
+        self.tminus.limit.as_ref()?.holds
+    }
+}
+
+/// A file, or one of its parts, as JSON.
+pub fn to_json(part: &impl Serialize) -> Value {
+    // Only a map whose keys are no texts could fail, and there is none.
+    serde_json::to_value(part).unwrap_or_default()
+}
+
+/// For a part that no comparison needs: another shape in another release must not make the file unreadable.
+fn or_default<'de, D: Deserializer<'de>, Part: DeserializeOwned + Default>(
+    deserializer: D,
+) -> Result<Part, D::Error> {
+    Ok(Part::deserialize(Value::deserialize(deserializer)?).unwrap_or_default())
+}

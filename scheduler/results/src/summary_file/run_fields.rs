@@ -1,0 +1,201 @@
+//! What only the `summary.json` of a single run has. Latencies are in ms, and times in seconds after the start.
+
+use std::collections::BTreeMap;
+use std::ops::Not;
+
+use protocol::ProtocolCounts;
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+use super::{Metrics, TargetFields, or_default};
+use crate::{CompletedIterations, ScenarioRow, Step, Unit};
+
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub struct RunFields {
+    /// How many runners should have started.
+    pub wanted: Option<usize>,
+    pub started: usize,
+    /// A list of [`RunnerRow`](crate::RunnerRow).
+    pub runners: Value,
+    /// A list of `UnfinishedRunner`.
+    pub unfinished: Value,
+    /// `Spread`
+    pub spread: Value,
+    /// A list of [`Threshold`](crate::Threshold).
+    pub thresholds: Value,
+    /// `ScriptErrors`
+    pub errors: Value,
+    /// Whether the test had ended before this `tminus start`.
+    #[serde(skip_serializing_if = "Not::not")]
+    pub old_result: bool,
+    /// The key metrics as the reports show them, by name.
+    pub figures: BTreeMap<String, String>,
+    /// What each of the script's own Trends measures.
+    pub units: BTreeMap<String, Unit>,
+    pub events: Vec<EventFields>,
+    pub steps: Vec<Step>,
+    pub load: Option<CompletedIterations>,
+    pub iterations_that_threw: Option<u64>,
+    pub scenarios: Vec<ScenarioFields>,
+    /// The requests whose own tag `scenario` names none of the script's scenarios.
+    pub scenario_tags: Vec<NamedRequests>,
+    pub groups: Vec<GroupFields>,
+    /// By method and name, such as `GET /orders`.
+    pub by_request: BTreeMap<String, RequestFields>,
+    pub protocols: ProtocolCounts,
+    pub requests: RequestCounts,
+    /// Empty before 0.3.
+    pub over_time: Vec<IntervalFields>,
+    /// How often requests failed for each reason.
+    pub failures: BTreeMap<String, u64>,
+    /// When each reason first occurred.
+    pub first_failures: BTreeMap<String, f64>,
+    #[serde(skip_serializing_if = "Vec::is_empty", deserialize_with = "or_default")]
+    pub clusters: Vec<ClusterFields>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub scripts: Vec<ScriptFields>,
+    #[serde(
+        skip_serializing_if = "Option::is_none",
+        deserialize_with = "or_default"
+    )]
+    pub target: Option<TargetFields>,
+}
+
+impl RunFields {
+    /// Whether the file is about something else than a single run.
+    pub(super) fn is_absent(&self) -> bool {
+        self.wanted.is_none()
+    }
+}
+
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub struct EventFields {
+    pub kind: String,
+    pub from: i64,
+    pub to: i64,
+    /// None if it is about all requests.
+    pub request: Option<String>,
+    pub text: String,
+}
+
+/// Empty without requests.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub struct LatencyFields {
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub med: Option<f64>,
+    #[serde(rename = "p(90)", skip_serializing_if = "Option::is_none")]
+    pub p90: Option<f64>,
+    #[serde(rename = "p(95)", skip_serializing_if = "Option::is_none")]
+    pub p95: Option<f64>,
+    #[serde(rename = "p(99)", skip_serializing_if = "Option::is_none")]
+    pub p99: Option<f64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub max: Option<f64>,
+}
+
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub struct RequestFields {
+    pub requests: u64,
+    pub failed: u64,
+    #[serde(flatten)]
+    pub latency: LatencyFields,
+    /// Whether some of these requests may be in `others`.
+    #[serde(skip_serializing_if = "Not::not")]
+    pub partial: bool,
+}
+
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub struct NamedRequests {
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub script: Option<String>,
+    pub name: String,
+    #[serde(flatten)]
+    pub requests: RequestFields,
+}
+
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct ScenarioFields {
+    /// Its plan, and its counts of iterations and requests.
+    #[serde(flatten)]
+    pub row: ScenarioRow,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub failed: Option<u64>,
+    #[serde(flatten)]
+    pub latency: LatencyFields,
+    #[serde(default, skip_serializing_if = "Not::not")]
+    pub partial: bool,
+}
+
+/// A `group()` of the script.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub struct GroupFields {
+    #[serde(flatten)]
+    pub requests: NamedRequests,
+    pub scenario: String,
+    pub count: u64,
+    pub duration: Option<LatencyFields>,
+}
+
+/// These counts are also in `overTime`, but programs written for version 0.2 look for them here.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub struct RequestCounts {
+    /// How many seconds an interval lasts.
+    pub step: usize,
+    pub counts: Vec<u64>,
+}
+
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub struct IntervalFields {
+    /// When the interval begins.
+    pub second: usize,
+    pub requests: u64,
+    pub failed: u64,
+    pub vus: u64,
+    pub iterations: u64,
+    pub dropped: u64,
+    pub med: Option<f64>,
+    #[serde(rename = "p(95)")]
+    pub p95: Option<f64>,
+    #[serde(rename = "p(99)")]
+    pub p99: Option<f64>,
+}
+
+/// What the runners of a cluster or a script measured.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub struct RunnersFields {
+    pub started: usize,
+    pub requests: Option<u64>,
+    /// From 0 to 1.
+    pub failed: Option<f64>,
+    pub med: Option<f64>,
+    #[serde(rename = "p(95)")]
+    pub p95: Option<f64>,
+    pub iterations: Option<u64>,
+}
+
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub struct ClusterFields {
+    pub cluster: String,
+    #[serde(flatten)]
+    pub runners: RunnersFields,
+}
+
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub struct ScriptFields {
+    pub script: String,
+    #[serde(flatten)]
+    pub runners: RunnersFields,
+    pub metrics: Metrics,
+    pub over_time: Vec<IntervalFields>,
+}
