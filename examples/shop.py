@@ -1,17 +1,39 @@
 #!/usr/bin/env python3
 """A web shop on 127.0.0.1 to try load tests on. Usage: shop.py [PORT]
 
-It answers 200 to everything. After a request for /plant-slowdown, /search becomes slow 10 s into the next test.
+It answers 200 to everything, except that /stock can take only 40 requests per second.
+After a request for /plant-slowdown, /search becomes slow 10 s into the next test.
 """
 
 import sys
+import threading
 import time
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+
+
+class Database:
+    """Answers one query at a time, in 25 ms. A query that has to wait for over 2 s times out."""
+
+    def __init__(self) -> None:
+        self.lock = threading.Lock()
+        self.free_at = 0.0
+
+    def query(self) -> bool:
+        """Waits for the answer, and returns whether there was one."""
+        with self.lock:
+            now = time.monotonic()
+            wait = max(self.free_at - now, 0) + 0.025
+            is_answered = wait <= 2
+            if is_answered:
+                self.free_at = now + wait
+        time.sleep(min(wait, 2))
+        return is_answered
 
 
 class Shop(BaseHTTPRequestHandler):
     protocol_version = "HTTP/1.1"
     disable_nagle_algorithm = True
+    database = Database()
     is_planted: bool = False
     slow_from: float | None = None
 
@@ -19,6 +41,9 @@ class Shop(BaseHTTPRequestHandler):
         self.rfile.read(int(self.headers.get("Content-Length", 0)))
         if self.path == "/plant-slowdown":
             Shop.is_planted, Shop.slow_from = True, None
+        if self.path.startswith("/stock") and not self.database.query():
+            self.send_error(503)
+            return
         time.sleep(self.search_seconds() if self.path.startswith("/search") else 0.005)
         self.send_response(200)
         self.send_header("Content-Length", "3")
