@@ -32,6 +32,7 @@ pub use live::live_metrics::{LiveMetrics, OTHERS, take_unimportant_names};
 pub use live::protocol_counts::{
     Attempts, Protocol, ProtocolCounts, WEBSOCKET_METHOD, duration_metric,
 };
+pub use live::timeline::names_over_time::FollowedNames;
 pub use live::timeline::{FEW_NAMES, Interval, Timeline};
 pub use load_part::{LoadPart, vus_in_part};
 pub use measurements::{Check, Kind, Metric, RunnerResult, checks, keep_worst_checks, percent_of};

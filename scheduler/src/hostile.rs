@@ -137,6 +137,7 @@ fn result() -> Value {
         "trend_stats": ["p(95)", "max"],
         "time_unit": "s",
         "planned": {"iterations": 20.0, "has_other_scenarios": true},
+        "load_shape": {"vus": [[0, 1], [2, 1]], "rate": [[0, 5], [2, 5], [4, 0]]},
         "threw": 3,
         "cpu_use": 0.5,
         "setup_seconds": 2.0,
@@ -144,7 +145,8 @@ fn result() -> Value {
         "aborting_thresholds": {"http_req_duration": ["p(95)<3"]},
         "unjudged": [HARMFUL_TEXT],
         "live": {
-            "timeline": {"step": 2, "successes_by_second": [2, 2, 0, 4], "moments": [interval(), interval()]},
+            "timeline": {"step": 2, "successes_by_second": [2, 2, 0, 4], "failures_by_second": [0, 9, 9, 0],
+                "moments": [interval(), interval()]},
             "requests": {"GET /": interval(), HARMFUL_TEXT: interval()},
             "failures": {"GET /: status 503": 1},
             "first_failures": {"GET /: status 503": 1.5},

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use protocol::measurements::{Breakdown, GroupSums, RequestSums};
 use protocol::{
-    Attempts, FEW_NAMES, Interval, LatencyHistogram, LiveMetrics, Metric, OTHERS, Protocol,
+    Attempts, FollowedNames, Interval, LatencyHistogram, LiveMetrics, Metric, OTHERS, Protocol,
 };
 
 use super::by_name::{ByName, MOST_NAMES, Sums};
@@ -22,6 +22,7 @@ const SHOWN_PERCENTILES: [f64; 3] = [90.0, 95.0, 99.0];
 pub struct Requests {
     /// By names such as `GET /orders`.
     by_name: ByName<NameTotals>,
+    followed_names: FollowedNames,
     by_protocol: BTreeMap<Protocol, Totals>,
     by_scenario: ByName<Totals>,
     by_group: ByName<GroupTotals>,
@@ -82,8 +83,7 @@ impl Requests {
         if let Some(second) = second {
             second.count_request(request.milliseconds, bucket);
             second.failed += u64::from(request.has_failed);
-            // With more names, the runner's status reports would get too large.
-            if self.by_name.all().len() <= FEW_NAMES {
+            if self.followed_names.follow(&tags.name) {
                 second.count_name(&tags.name, bucket);
                 if request.has_failed {
                     second.count_failure_of(&tags.name);
@@ -150,6 +150,7 @@ impl Requests {
                 live.failures.insert(name_and_reason, failures.count);
             }
         }
+        live.keep_frequent_names();
         live.keep_frequent_failures(MOST_NAMES);
         for (protocol, totals) in &self.by_protocol {
             let attempts = Attempts { requests: totals.count(), failed: totals.failed };

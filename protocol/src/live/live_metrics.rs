@@ -6,6 +6,7 @@ use std::mem;
 
 use serde::{Deserialize, Serialize};
 
+use super::timeline::names_over_time::most_frequent_names;
 use crate::{FEW_NAMES, Interval, LoggedErrors, Protocol, ProtocolCounts, Timeline};
 
 /// How many request names, and how many failure reasons, are kept for all runners together. Each runner reports at most
@@ -19,6 +20,8 @@ pub const OTHERS: &str = "others";
 #[serde(default)]
 pub struct LiveMetrics {
     pub timeline: Timeline,
+    /// Whether a runner's timeline has its most frequent names to the end, however many there are.
+    pub has_frequent_names: bool,
     /// The totals for each request name, such as `GET /orders`. Each `Interval` here covers the whole test.
     pub requests: BTreeMap<String, Interval>,
     /// How many requests failed for each reason, such as `GET /orders: status 503`.
@@ -73,14 +76,24 @@ impl LiveMetrics {
         all.keep_frequent_failures(MOST_NAMES);
         all.timeline = Timeline::of_all(&timelines);
         all.errors = LoggedErrors::of_all(errors);
-        if all.requests.len() > FEW_NAMES {
-            // Drop the latencies by name, because they may be incomplete: a runner stops recording them as soon as it
-            // has seen more than `FEW_NAMES` request names.
-            for interval in &mut all.timeline.intervals {
-                interval.forget_names();
-            }
-        }
         all
+    }
+
+    /// Leaves as many names in the timeline as a runner reports.
+    pub fn keep_frequent_names(&mut self) {
+        self.timeline
+            .keep_names(&most_frequent_names(&[&self.timeline]));
+        self.has_frequent_names = true;
+    }
+
+    /// Up to version 0.9, a runner stops recording names over time as soon as it has seen more than [`FEW_NAMES`].
+    pub(crate) fn forget_incomplete_names(&mut self) {
+        if self.requests.len() > FEW_NAMES && !self.has_frequent_names {
+            self.timeline
+                .intervals
+                .iter_mut()
+                .for_each(Interval::forget_names);
+        }
     }
 
     /// The reasons why requests failed, each with the number of these requests, the most frequent one first.

@@ -2,15 +2,17 @@
 //!
 //! All runners start at the same instant, so their seconds line up, and their metrics for each second can be added up.
 
+pub mod names_over_time;
+
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
 use crate::LatencyHistogram;
+use names_over_time::{MOST_FOLLOWED_NAMES, most_frequent_names};
 
-/// If a test has more request names than this, a timeline only contains metrics for all requests together. Metrics for
-/// each name would be too large for a report, and their chart unreadable.
+/// A timeline has the metrics of this many request names: the most frequent. More would be too large for a report.
 pub const FEW_NAMES: usize = 20;
 
 /// A timeline has at most 240 intervals. Each is 1 s long. If the test takes more than 4 minutes, each becomes 2 s
@@ -36,8 +38,7 @@ pub struct Interval {
     /// The shortest and the longest of these times, in µs. None without requests.
     #[serde(rename = "range", skip_serializing_if = "Option::is_none")]
     pub latency_range: Option<(u64, u64)>,
-    /// The latencies for each request name, such as `GET /orders`. Empty once the test has used more than [`FEW_NAMES`]
-    /// different names.
+    /// The latencies for each request name, such as `GET /orders`. A result has only the [`FEW_NAMES`].
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub by_name: BTreeMap<String, LatencyHistogram>,
     /// How many of the requests failed.
@@ -139,8 +140,8 @@ impl Interval {
         self.requests = self.requests.saturating_add(other.requests);
         self.latency.add(&other.latency);
         for (name, latency) in &other.by_name {
-            // Stop adding names once there are more than `FEW_NAMES`, because no chart shows that many.
-            let has_room = self.by_name.len() <= FEW_NAMES || self.by_name.contains_key(name);
+            let has_room =
+                self.by_name.len() < MOST_FOLLOWED_NAMES || self.by_name.contains_key(name);
             if has_room {
                 self.by_name.entry(name.clone()).or_default().add(latency);
             }
@@ -176,6 +177,9 @@ pub struct Timeline {
     /// are seconds, or longer than [`LONGEST_STEP_WITH_SECONDS`], and in results up to version 0.8.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub successes_by_second: Vec<u32>,
+    /// The same for [`Interval::failed`]. Also empty in results of version 0.9.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub failures_by_second: Vec<u32>,
 }
 
 impl Default for Timeline {
@@ -185,6 +189,7 @@ impl Default for Timeline {
             intervals: Vec::new(),
             skipped: Duration::ZERO,
             successes_by_second: Vec::new(),
+            failures_by_second: Vec::new(),
         }
     }
 }
@@ -200,16 +205,13 @@ impl Timeline {
         self.extend_to(index + 1);
         self.intervals[index].add_same_runner(interval);
         if has_successes_by_second(self.step) {
-            self.add_successes(second, interval.successes());
+            self.count_second(second, interval);
         }
     }
 
-    fn add_successes(&mut self, second: usize, successes: u64) {
-        if self.successes_by_second.len() <= second {
-            self.successes_by_second.resize(second + 1, 0);
-        }
-        let sum = &mut self.successes_by_second[second];
-        *sum = sum.saturating_add(u32::try_from(successes).unwrap_or(u32::MAX));
+    fn count_second(&mut self, second: usize, interval: &Interval) {
+        add_at(&mut self.successes_by_second, second, interval.successes());
+        add_at(&mut self.failures_by_second, second, interval.failed);
     }
 
     /// Returns this timeline with longer intervals. `step` is their length in seconds. It must be a power of two, and
@@ -231,12 +233,15 @@ impl Timeline {
         }
         if self.step == 1 {
             for (second, interval) in self.intervals.iter().enumerate() {
-                longer.add_successes(second, interval.successes());
+                longer.count_second(second, interval);
             }
         } else {
             longer
                 .successes_by_second
                 .clone_from(&self.successes_by_second);
+            longer
+                .failures_by_second
+                .clone_from(&self.failures_by_second);
         }
         longer
     }
@@ -249,21 +254,24 @@ impl Timeline {
             all.step = all.step.max(timeline.step);
             all.skipped = all.skipped.max(timeline.skipped);
         }
-        let mut are_all_seconds_known = true;
-        for timeline in runners {
-            let Self { intervals, successes_by_second, .. } = timeline.with_step(all.step);
-            all.extend_to(intervals.len());
-            for (sum, interval) in all.intervals.iter_mut().zip(&intervals) {
+        let frequent_names = most_frequent_names(runners);
+        let mut successes = Some(Vec::new());
+        let mut failures = Some(Vec::new());
+        for timeline in runners
+            .iter()
+            .filter(|timeline| !timeline.intervals.is_empty())
+        {
+            let mut own = timeline.with_step(all.step);
+            own.keep_names(&frequent_names);
+            all.extend_to(own.intervals.len());
+            for (sum, interval) in all.intervals.iter_mut().zip(&own.intervals) {
                 sum.add_other_runner(interval);
             }
-            are_all_seconds_known &= intervals.is_empty() || !successes_by_second.is_empty();
-            for (second, successes) in successes_by_second.into_iter().enumerate() {
-                all.add_successes(second, successes.into());
-            }
+            successes = successes.and_then(|sums| add_seconds(sums, &own.successes_by_second));
+            failures = failures.and_then(|sums| add_seconds(sums, &own.failures_by_second));
         }
-        if !are_all_seconds_known {
-            all.successes_by_second.clear();
-        }
+        all.successes_by_second = successes.unwrap_or_default();
+        all.failures_by_second = failures.unwrap_or_default();
         all
     }
 
@@ -300,6 +308,21 @@ impl Timeline {
             self.intervals.resize(count, Interval::default());
         }
     }
+}
+
+/// Adds a runner's count of each second. None if it reports none.
+fn add_seconds(mut sums: Vec<u32>, of_runner: &[u32]) -> Option<Vec<u32>> {
+    for (second, count) in of_runner.iter().enumerate() {
+        add_at(&mut sums, second, u64::from(*count));
+    }
+    (!of_runner.is_empty()).then_some(sums)
+}
+
+fn add_at(by_second: &mut Vec<u32>, second: usize, count: u64) {
+    if by_second.len() <= second {
+        by_second.resize(second + 1, 0);
+    }
+    by_second[second] = by_second[second].saturating_add(u32::try_from(count).unwrap_or(u32::MAX));
 }
 
 fn has_successes_by_second(step: usize) -> bool {

@@ -121,6 +121,8 @@ impl LiveMetrics {
         }
         let seconds = self.timeline.intervals.len() * self.timeline.step;
         self.timeline.successes_by_second.truncate(seconds);
+        self.timeline.failures_by_second.truncate(seconds);
+        self.forget_incomplete_names();
         clean_map(&mut self.requests, Interval::clean);
         clean_map(&mut self.failures, |count| *count = clean_count(*count));
         clean_map(&mut self.first_failures, |seconds| *seconds = clean_number(*seconds));
@@ -247,7 +249,8 @@ impl RunnerResult {
                 + map_memory(&live.failures, no_heap_memory)
                 + map_memory(&live.first_failures, no_heap_memory)
                 + texts_memory(&live.remarks)
-                + size_of_val(&live.timeline.successes_by_second[..]);
+                + size_of_val(&live.timeline.successes_by_second[..])
+                + size_of_val(&live.timeline.failures_by_second[..]);
             for error in &live.errors.most_frequent {
                 sum += size_of_val(error) + STRING_OVERHEAD + error.message.len();
             }

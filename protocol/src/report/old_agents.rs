@@ -26,6 +26,9 @@
 //! | | `uneven_split`, `has_many_series` | no warning |
 //! | | `late_names` | only a row that a runner lacks counts as partial |
 //! | 0.10 | [`Feature::HandedSettings`], `is_quiet` | the Job must set variables; only `tminus`' own command line counts |
+//! | 0.10 | `load_shape` | that of another runner with the same script, or else no steps |
+//! | | `failures_by_second` | a burst of failures has the times of its intervals |
+//! | | `has_frequent_names` | with over 20 request names, none is known over time |
 
 use std::mem;
 

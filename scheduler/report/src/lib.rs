@@ -15,6 +15,7 @@ pub mod markdown;
 pub mod text;
 
 // Their content.
+mod complete_intervals;
 mod document;
 mod wording;
 

@@ -82,7 +82,7 @@ fn all_sections(summary: &Summary, form: MetricForm, window: Window) -> Vec<Vec<
     let table = |table: Table| table_section(&table, window);
     vec![
         heading(summary, window),
-        over_time::lines(&summary.merged.live_metrics.timeline, window.columns),
+        over_time::lines(summary, window.columns),
         totals::lines(summary, form, window),
         table(tables::runner_groups("Scripts", &summary.scripts)),
         table(tables::runner_groups("Clusters", &summary.clusters)),

@@ -6,7 +6,9 @@
 #[cfg(test)]
 mod event_tests;
 mod failure_bursts;
+mod lasting_rises;
 mod load_growth;
+mod named_latencies;
 mod request_series;
 mod scored_stretches;
 #[cfg(test)]
@@ -19,8 +21,10 @@ use std::ops::Range;
 use protocol::measurements::Scenario;
 use protocol::{Attempts, LiveMetrics, Timeline};
 
-use crate::median;
+use crate::{TestLoad, median};
 use failure_bursts::find_failure_bursts;
+use lasting_rises::find_lasting_rises;
+use named_latencies::{leave_out_events, names};
 use request_series::Requests;
 use slow_times::find_slow_times;
 use stalls::find_stalls;
@@ -50,7 +54,11 @@ pub enum Trouble {
         script: Option<usize>,
     },
     /// Far more requests failed than in the rest of the test.
-    Failures(Attempts),
+    Failures {
+        attempts: Attempts,
+        /// Whether `attempts` has the requests of all names, even if the event is about one.
+        counts_all_names: bool,
+    },
     /// Latencies rose, and came back down.
     Slow(Medians),
     /// Latencies rose and stayed high, although the load did not grow. Its start may be seconds late.
@@ -69,7 +77,7 @@ impl Trouble {
     pub fn name(self) -> &'static str {
         match self {
             Self::Stall { .. } => "stall",
-            Self::Failures(_) => "failures",
+            Self::Failures { .. } => "failures",
             Self::Slow(_) => "slow",
             Self::Slowing(_) => "slowing",
         }
@@ -79,7 +87,7 @@ impl Trouble {
 impl TestEvent {
     /// Whether it makes the verdict amber.
     pub fn is_warning(&self) -> bool {
-        matches!(self.trouble, Trouble::Stall { .. } | Trouble::Failures(_))
+        matches!(self.trouble, Trouble::Stall { .. } | Trouble::Failures { .. })
     }
 
     pub fn is_stall(&self) -> bool {
@@ -90,7 +98,12 @@ impl TestEvent {
 /// The events in the order of time, except those that ended within `--skip-first`.
 ///
 /// `runners`: how many runners `live` adds up.
-pub fn find_events(live: &LiveMetrics, scenarios: &[Scenario], runners: usize) -> Vec<TestEvent> {
+pub fn find_events(
+    live: &LiveMetrics,
+    scenarios: &[Scenario],
+    load: Option<&TestLoad>,
+    runners: usize,
+) -> Vec<TestEvent> {
     let timeline = &live.timeline;
     let had_cpu = |event: &TestEvent| !was_short_of_cpu(timeline, &event.time, runners);
     let mut requests = Requests::new(live);
@@ -101,11 +114,13 @@ pub fn find_events(live: &LiveMetrics, scenarios: &[Scenario], runners: usize) -
     requests.leave_out(&events);
 
     let bursts = find_failure_bursts(&requests);
-    requests.leave_out(&bursts);
+    let mut names = names(&requests, &bursts);
     events.extend(bursts);
 
-    let slow_times = find_slow_times(&requests, scenarios);
-    events.extend(slow_times.into_iter().filter(had_cpu));
+    let slow_times = find_slow_times(&names, &requests);
+    leave_out_events(&mut names, &slow_times, timeline);
+    let rises = find_lasting_rises(&names, &requests, scenarios, load);
+    events.extend(slow_times.into_iter().chain(rises).filter(had_cpu));
 
     events.retain(|event| event.time.end as f64 > timeline.skipped.as_secs_f64());
     events.sort_by_key(|event| event.time.start);
@@ -134,6 +149,11 @@ fn intervals_of(timeline: &Timeline, time: &Range<i64>) -> Range<usize> {
     let first = time.start.max(0) as usize / timeline.step;
     let after_last = (time.end.max(0) as usize).div_ceil(timeline.step);
     first.min(count)..after_last.min(count)
+}
+
+/// The same with the seconds in which an event began and ended.
+fn intervals_around(timeline: &Timeline, time: &Range<i64>) -> Range<usize> {
+    intervals_of(timeline, &(time.start - 1..time.end + 1))
 }
 
 /// The seconds that these intervals cover.

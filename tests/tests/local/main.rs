@@ -45,6 +45,7 @@ mod split;
 mod stage_failures;
 mod start_command;
 mod start_precision;
+mod steps;
 mod teardown;
 mod test_data;
 mod unlike_scripts;

@@ -6,22 +6,18 @@
 use maud::{Markup, html};
 use program::units::{duration_text, number_text};
 use protocol::measurements::Corners;
-use protocol::{FEW_NAMES, Interval, Timeline};
-use results::{
-    LimitedMetric, MergedResult, State, Summary, TargetActivity, TestEvent, is_named, limit,
-};
+use protocol::{Interval, Timeline};
+use results::{LimitedMetric, State, Summary, TargetActivity, TestEvent, is_named, limit};
 
 use super::line_chart::{
     BLUE, COLOURS, Chart, GREY, LimitLine, Line, Mark, RED, Shade, VIOLET, YELLOW,
 };
 use super::target_charts::{marks, target_charts};
+use crate::complete_intervals::complete_intervals;
 use crate::document::tables::origin_of_requests;
 use crate::document::threshold_limits::misses;
 use crate::wording::request_names::without_origin;
 use crate::wording::values::whole_number_text;
-
-/// The last interval still counts as complete if the test ended at most this share of an interval too early.
-const INTERVAL_TOLERANCE: f64 = 0.1;
 
 /// Whether and how a chart draws a threshold.
 enum Placement {
@@ -75,20 +71,6 @@ fn draw_section(summary: &Summary, charts: Vec<Chart>) -> Markup {
 fn shade(event: &TestEvent) -> Shade {
     let class = if event.is_warning() { "unsure" } else { "other" };
     Shade { seconds: event.time.clone(), name: event.trouble.name(), class }
-}
-
-/// The timeline of `merged`, without its last interval if the test ended partway through it. That interval has fewer
-/// requests, which would look as if the target had broken down.
-fn complete_intervals(summary: &Summary, merged: &MergedResult) -> Timeline {
-    let mut timeline = merged.live_metrics.timeline.clone();
-    if summary.state == State::Ended && summary.has_results() {
-        let seconds_per_interval = timeline.step as f64;
-        let intervals = merged.load_seconds / seconds_per_interval;
-        let complete = (intervals + INTERVAL_TOLERANCE).floor() as usize;
-        // Keep one interval even if the test was shorter, so that there is something to draw.
-        timeline.intervals.truncate(complete.max(1));
-    }
-    timeline
 }
 
 /// A line with a value for each interval of the timeline.
@@ -169,15 +151,18 @@ fn charts_by_script(summary: &Summary, whole_test: &Timeline) -> [Chart; 2] {
 }
 
 fn latency_by_request(summary: &Summary, timeline: &Timeline) -> Option<Chart> {
-    // If all requests have the same name, this chart would only repeat the first one. Above `FEW_NAMES` names, the
-    // runners do not report the latency of each.
-    let name_count = summary.merged.live_metrics.requests.len();
-    if !(2..=FEW_NAMES).contains(&name_count) {
+    // Runners report the latencies over time only for the most frequent names.
+    let known = timeline.total().by_name;
+    // With a single name, this chart would only repeat the first one.
+    if known.len() < 2 {
         return None;
     }
     let mut lines = Vec::new();
     let slowest_first = summary.merged.requests.iter().map(|row| &row.name);
-    for (colour, name) in slowest_first.take(COLOURS).enumerate() {
+    let drawn = slowest_first
+        .filter(|name| known.contains_key(*name))
+        .take(COLOURS);
+    for (colour, name) in drawn.enumerate() {
         lines.push(line(name, colour, timeline, |interval| {
             let latency = interval.by_name.get(name)?;
             latency.percentile(95.0)

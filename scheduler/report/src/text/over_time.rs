@@ -7,9 +7,11 @@
 
 use program::units::{clock_text, short_duration_text};
 use protocol::{Interval, Timeline};
+use results::Summary;
 use screen::fit::width;
 use screen::{Line, Point, Sparkline, Tone};
 
+use crate::complete_intervals::complete_intervals;
 use crate::wording::marks::FAILED;
 use crate::wording::values::rounded_text;
 
@@ -32,7 +34,8 @@ struct Columns {
 }
 
 /// Empty if the test is too short for a chart, or if nothing was measured over time.
-pub fn lines(timeline: &Timeline, columns: usize) -> Vec<Line> {
+pub fn lines(summary: &Summary, columns: usize) -> Vec<Line> {
+    let timeline = &drawn_timeline(summary);
     let total = timeline.total();
     let has_measured = total.requests > 0 || total.iterations > 0;
     let room = columns.saturating_sub(LABEL_WIDTH + SCALE_WIDTH);
@@ -62,6 +65,19 @@ pub fn lines(timeline: &Timeline, columns: usize) -> Vec<Line> {
         lines.push(failures_line(&chart, total.failed));
     }
     lines
+}
+
+/// The complete intervals. The last one gets the failures that came after it, so that none goes unmarked.
+fn drawn_timeline(summary: &Summary) -> Timeline {
+    let mut timeline = complete_intervals(summary, &summary.merged);
+    let left_out = &summary.merged.live_metrics.timeline.intervals[timeline.intervals.len()..];
+    if let Some(last) = timeline.intervals.last_mut() {
+        last.failed = left_out
+            .iter()
+            .map(|interval| interval.failed)
+            .fold(last.failed, u64::saturating_add);
+    }
+    timeline
 }
 
 /// Adds up neighbouring intervals if there are too many, and repeats them if there are few.
@@ -150,5 +166,33 @@ fn with_label_and_scale(label: &str, chart: &Line, scale: &str) -> Line {
         line.and(Tone::Faint, scale)
     } else {
         line
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use protocol::LatencyHistogram;
+    use results::samples;
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn a_last_partial_second_is_no_spike_but_its_failures_count() {
+        for (load_seconds, has_spike) in [(10.1, false), (11.0, true)] {
+            let mut summary =
+                samples::summary(&samples::outcome(vec![samples::finished("a", 0, json!({}))]));
+            summary.merged.load_seconds = load_seconds;
+            for second in 0..=10 {
+                let milliseconds = if second < 10 { 5.0 } else { 900.0 };
+                let mut interval =
+                    Interval { failed: u64::from(second == 10), ..Interval::default() };
+                interval.count_request(milliseconds, LatencyHistogram::bucket_of(milliseconds));
+                summary.merged.live_metrics.timeline.add(second, &interval);
+            }
+            let text = format!("{:?}", lines(&summary, 80));
+            assert_eq!(text.contains('↑'), has_spike, "{text}");
+            assert!(text.contains("1 in all"), "{text}");
+        }
     }
 }

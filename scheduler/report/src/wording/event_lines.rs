@@ -3,8 +3,8 @@
 
 use std::slice;
 
-use program::units::{counted, short_duration_text};
-use protocol::Attempts;
+use program::units::{clock_text, counted, short_duration_text};
+use protocol::{Attempts, Timeline};
 use results::{Medians, Summary, TestEvent, Trouble};
 
 use crate::document::Line;
@@ -84,11 +84,15 @@ fn event_text(summary: &Summary, event: &TestEvent) -> String {
                 .unwrap_or_default();
             format!("{almost}no {successful}response{to_part} {when}")
         }
-        (Trouble::Failures(Attempts { requests, failed }), Some(name)) => {
+        (Trouble::Failures { attempts, counts_all_names: false }, Some(name)) => {
+            let Attempts { requests, failed } = attempts;
             format!("{name} failed {failed} of {} {when}", counted(requests as usize, "time"))
         }
-        (Trouble::Failures(Attempts { requests, failed }), None) => {
-            format!("{failed} of {requests} requests failed {when}")
+        (Trouble::Failures { attempts: Attempts { requests, failed }, .. }, name) => {
+            let mostly = name
+                .map(|name| format!(", mostly {name}"))
+                .unwrap_or_default();
+            format!("{failed} of {requests} requests failed {when}{mostly}")
         }
         (Trouble::Slow(medians), Some(name)) => {
             format!("{name} was slow {when}: its {}", slow_text(medians))
@@ -97,11 +101,29 @@ fn event_text(summary: &Summary, event: &TestEvent) -> String {
             format!("requests were slow {when}: their {}", slow_text(medians))
         }
         (Trouble::Slowing(medians), Some(name)) => {
-            format!("{name} grew slower: its {}", rise_text(medians))
+            format!(
+                "{name} grew slower: its {}{}",
+                rise_text(medians),
+                end_text(event, &live.timeline)
+            )
         }
         (Trouble::Slowing(medians), None) => {
-            format!("requests grew slower: their {}", rise_text(medians))
+            format!(
+                "requests grew slower: their {}{}",
+                rise_text(medians),
+                end_text(event, &live.timeline)
+            )
         }
+    }
+}
+
+/// ` by 1:20` for a rise that was followed only until the load changed. Empty if it reaches the test's last tenth.
+fn end_text(rise: &TestEvent, timeline: &Timeline) -> String {
+    let test_seconds = (timeline.intervals.len() * timeline.step) as i64;
+    if rise.time.end >= test_seconds * 9 / 10 {
+        String::new()
+    } else {
+        format!(" by {}", clock_text(rise.time.end))
     }
 }
 
@@ -156,8 +178,17 @@ mod tests {
     #[test]
     fn each_event_has_a_sentence() {
         let timeouts = Trouble::Stall { has_successes: true, has_failures: true, script: None };
-        let failures = Trouble::Failures(Attempts { requests: 50, failed: 48 });
+        let attempts = Attempts { requests: 50, failed: 48 };
+        let failures = Trouble::Failures { attempts, counts_all_names: false };
         for (event, expected) in [
+            (
+                (Trouble::Failures { attempts, counts_all_names: true }, 0, Some(SEARCH)),
+                "!48 of 50 requests failed from 0:00 to 0:05, mostly GET /search.",
+            ),
+            (
+                (Trouble::Slowing(MEDIANS), 15, None),
+                "Requests grew slower: their median rose from 131ms to 315ms by 0:20.",
+            ),
             ((STALL, 20, None), "!No response from 0:20 to 0:25."),
             ((timeouts, 55, None), "!Almost no successful response from 0:55 to the end."),
             ((failures, 0, None), "!48 of 50 requests failed from 0:00 to 0:05."),

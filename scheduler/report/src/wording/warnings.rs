@@ -40,7 +40,8 @@ pub fn warnings_text(summary: &Summary) -> Option<String> {
 /// checks and exceptions that followed from them. The tables still have each count.
 fn repeats_burst(summary: &Summary, finding: &Finding) -> bool {
     let named_event = summary.events().find(|event| event.is_warning());
-    let Some(Trouble::Failures(burst)) = named_event.map(|event| event.trouble) else {
+    let Some(Trouble::Failures { attempts: burst, .. }) = named_event.map(|event| event.trouble)
+    else {
         return false;
     };
     let is_same = |count: u64| count.abs_diff(burst.failed) <= count / SAME_WITHIN_ONE_IN;
@@ -197,7 +198,10 @@ mod tests {
 
     #[test]
     fn the_failures_of_a_burst_are_counted_once() {
-        let trouble = Trouble::Failures(Attempts { requests: 60, failed: 60 });
+        let trouble = Trouble::Failures {
+            attempts: Attempts { requests: 60, failed: 60 },
+            counts_all_names: true,
+        };
         for (failed, parts) in [(60, 1), (65, 1), (90, 4)] {
             let mut summary = samples::summary(&samples::outcome(Vec::new()));
             let check = serde_json::json!({"path": "::ok", "passes": 9, "fails": failed});

@@ -29,11 +29,19 @@ fn shop(faults: &[(i32, i32, Option<usize>, Effect)]) -> SimulatedTest {
     }
 }
 
+fn events_of(live: &LiveMetrics, test: &SimulatedTest) -> Vec<TestEvent> {
+    find_events(live, &[test.scenario()], Some(&test.planned_load()), 1)
+}
+
+fn events_text(live: &LiveMetrics, test: &SimulatedTest) -> String {
+    text_of(events_of(live, test))
+}
+
 /// Such as `stall 10-15, slow GET /1 20-30`, with times rounded to 5 s.
-fn events_text(live: &LiveMetrics, scenario: Scenario) -> String {
+fn text_of(events: Vec<TestEvent>) -> String {
     let rounded = |second: i64| (second + 2) / 5 * 5;
     let mut texts = Vec::new();
-    for TestEvent { trouble, time, request } in find_events(live, &[scenario], 1) {
+    for TestEvent { trouble, time, request } in events {
         let kind = trouble.name();
         let name = request.map(|name| format!(" {name}")).unwrap_or_default();
         texts.push(format!("{kind}{name} {}-{}", rounded(time.start), rounded(time.end)));
@@ -80,12 +88,95 @@ fn planted_troubles_are_found() {
             shop(&[leak, (25, 30, None, AddedMs(900.0))]),
             "slowing GET /1 10-40, slow 25-30",
         ),
+        (many_names(shop(&[(15, 25, None, AddedMs(150.0))])), "slow 15-25"),
+        // The ramp has raised the latencies too.
+        (
+            SimulatedTest {
+                ramp_share: 0.4,
+                ..shop(&[(10, 99, None, AddedMs(200.0)), (30, 99, Some(1), AddedMs(600.0))])
+            },
+            "slowing GET /1 30-40",
+        ),
+        (SimulatedTest { ramp_share: 0.4, ..shop(&[(10, 99, None, AddedMs(200.0))]) }, ""),
+        // Timeouts alone are no slow time.
+        (
+            shop(&[(10, 20, None, FailedShare(1.0)), (10, 20, None, AddedMs(200.0))]),
+            "failures 10-20",
+        ),
         // More load explains these.
         (ramping(shop(&[leak])), ""),
         (ramping(looping(shop(&[leak]))), ""),
     ] {
-        assert_eq!(events_text(&test.run(1), test.scenario()), expected, "{test:?}");
+        assert_eq!(events_text(&test.run(1), &test), expected, "{test:?}");
     }
+}
+
+#[test]
+fn a_gradual_leak_after_a_ramp_is_always_named() {
+    for (seconds, rate) in [(90.0, 7.0), (4800.0, 0.3)] {
+        let test = SimulatedTest {
+            seconds,
+            load: Load::IterationsPerSecond(rate),
+            ramp_share: 0.1,
+            ..shop(&[(0, 9999, Some(1), AddedMsPerSecond(150.0 / seconds))])
+        };
+        for seed in 0..10 {
+            let text = events_text(&test.run(seed), &test);
+            assert!(
+                text.starts_with("slowing GET /1") && !text.contains(','),
+                "{seconds} s, seed {seed}: {text}"
+            );
+        }
+    }
+}
+
+#[test]
+fn a_load_that_was_fast_before_a_spike_must_be_fast_after_it() {
+    let test = shop(&[(15, 99, None, AddedMs(300.0))]);
+    let mut live = test.run(1);
+    live.timeline.intervals[20].iterations += 200;
+    for (last_rate, expected) in [(1.0, "slowing 25-40"), (2.0, "")] {
+        let mut load = test.planned_load();
+        load.shape.rate.0 =
+            vec![(0.0, 1.0), (15.0, 1.0), (20.0, 9.0), (25.0, last_rate), (40.0, last_rate)];
+        assert_eq!(text_of(find_events(&live, &[test.scenario()], Some(&load), 1)), expected);
+    }
+}
+
+#[test]
+fn a_burst_in_long_intervals_has_its_seconds_or_else_those_of_its_intervals() {
+    for (from, are_seconds_known, time, requests, failed) in [
+        (1930, true, 1930..1938, 24, 24),
+        (1919, true, 1919..1927, 24, 24),
+        (1930, false, 1920..1952, 96, 24),
+    ] {
+        let outage = shop(&[(from, from + 8, None, FailedShare(1.0))]);
+        let test =
+            SimulatedTest { seconds: 4800.0, load: Load::IterationsPerSecond(1.0), ..outage };
+        let mut live = test.run(1);
+        if !are_seconds_known {
+            live.timeline.failures_by_second.clear();
+        }
+        let trouble =
+            Trouble::Failures { attempts: Attempts { requests, failed }, counts_all_names: true };
+        assert_eq!(events_of(&live, &test), [TestEvent { trouble, time, request: None }]);
+    }
+}
+
+#[test]
+fn a_slow_time_includes_the_burst_of_failures_at_its_worst() {
+    let faults = [
+        (10, 25, None, AddedMs(300.0)),
+        (15, 25, None, AddedMs(900.0)),
+        (15, 25, None, FailedShare(0.5)),
+    ];
+    let test = shop(&faults);
+    let events = events_of(&test.run(1), &test);
+    assert!(
+        matches!(events[0].trouble, Trouble::Slow(Medians { raised: 900.0.., .. })),
+        "{events:?}"
+    );
+    assert_eq!(text_of(events), "slow 10-25, failures 15-25");
 }
 
 #[test]
@@ -97,7 +188,7 @@ fn only_failures_are_reported_while_the_runners_wait_for_a_cpu() {
         let mut live = test.run(1);
         live.timeline.intervals[9].milliseconds_without_cpu = 5000;
         live.timeline.intervals[10].milliseconds_without_cpu = 2000;
-        assert_eq!(events_text(&live, test.scenario()), expected, "{effect:?}");
+        assert_eq!(events_text(&live, &test), expected, "{effect:?}");
     }
 }
 
@@ -106,7 +197,7 @@ fn what_ended_within_the_skipped_beginning_is_no_event() {
     let test = shop(&[(0, 5, None, FailedShare(1.0)), (20, 25, None, Freeze)]);
     let mut live = test.run(1);
     live.timeline.skipped = Duration::from_secs(10);
-    assert_eq!(events_text(&live, test.scenario()), "stall 20-25");
+    assert_eq!(events_text(&live, &test), "stall 20-25");
 }
 
 #[test]
@@ -128,7 +219,7 @@ fn responses_that_never_resume_are_a_stall_only_if_the_plan_went_on_and_iteratio
             stuck: Some(stuck),
             ..test.scenario()
         };
-        assert_eq!(events_text(&live, scenario), expected, "{scenario:?}");
+        assert_eq!(text_of(find_events(&live, &[scenario], None, 1)), expected, "{scenario:?}");
     }
 }
 
@@ -178,7 +269,7 @@ fn a_thousand_healthy_tests_have_no_event() {
     let mut false_alarms = Vec::new();
     for seed in 0..1000 {
         let test = healthy_test(&mut StdRng::seed_from_u64(seed));
-        let events = events_text(&test.run(seed), test.scenario());
+        let events = events_text(&test.run(seed), &test);
         if !events.is_empty() {
             false_alarms.push(format!("seed {seed}: {events} in {test:?}"));
         }

@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use protocol::Attempts;
+use protocol::{Attempts, Timeline};
 
 use super::request_series::{RequestSeries, Requests};
 use super::scored_stretches::{best_stretch, stretches};
@@ -46,7 +46,7 @@ pub fn find_failure_bursts(requests: &Requests) -> Vec<TestEvent> {
         let failed = requests.all.failed_in(&burst);
         let predicted = predicted_failures(requests, &burst, &is_elsewhere);
         if failed >= FEWEST_FAILURES && failed >= BURST_FACTOR * predicted {
-            bursts.push(event(requests, &burst));
+            bursts.push(event(requests, &burst, normal_share));
         }
     }
     bursts
@@ -115,10 +115,15 @@ fn without_stray_failures(
     burst: Range<usize>,
     normal_share: f64,
 ) -> Range<usize> {
-    let own_share = requests.all.failed_in(&burst) / requests.all.requests_in(&burst).max(1.0);
-    let scores = scores(requests, normal_share.max(own_share / 4.0));
+    let scores = scores(requests, stray_share(requests, &burst, normal_share));
     let (core, _score) = best_stretch(&scores, burst);
     core
+}
+
+/// Up to this share, failures are no part of this burst.
+fn stray_share(requests: &Requests, burst: &Range<usize>, normal_share: f64) -> f64 {
+    let own_share = requests.all.failed_in(burst) / requests.all.requests_in(burst).max(1.0);
+    normal_share.max(own_share / 4.0)
 }
 
 /// How many requests would fail in these intervals if each name failed as often as elsewhere.
@@ -150,20 +155,57 @@ fn share_elsewhere(series: &RequestSeries, is_elsewhere: &[bool]) -> f64 {
     failed / requests
 }
 
-fn event(requests: &Requests, burst: &Range<usize>) -> TestEvent {
+fn event(requests: &Requests, burst: &Range<usize>, normal_share: f64) -> TestEvent {
     let most_failures = SHARE_OF_ONE_NAME * requests.all.failed_in(burst);
     let can_name_one = requests.has_named_failures && requests.by_name.len() > 1;
     let mut named = requests.by_name.iter().filter(|_| can_name_one);
     let series = named
         .find(|series| series.failed_in(burst) >= most_failures)
         .unwrap_or(&requests.all);
+    let request = series.name.map(str::to_owned);
+    if let Some(seconds) = exact_seconds(requests, burst, normal_share) {
+        let attempts = attempts_in(requests.timeline, seconds.clone());
+        let trouble = Trouble::Failures { attempts, counts_all_names: true };
+        return TestEvent { trouble, time: seconds_of(&seconds, 1), request };
+    }
     let attempts = Attempts {
         requests: series.requests_in(burst) as u64,
         failed: series.failed_in(burst) as u64,
     };
-    TestEvent {
-        trouble: Trouble::Failures(attempts),
-        time: seconds_of(burst, requests.timeline.step),
-        request: series.name.map(str::to_owned),
+    let trouble = Trouble::Failures { attempts, counts_all_names: request.is_none() };
+    TestEvent { trouble, time: seconds_of(burst, requests.timeline.step), request }
+}
+
+/// When a burst began and ended within long intervals. None if their seconds are unknown.
+fn exact_seconds(
+    requests: &Requests,
+    burst: &Range<usize>,
+    normal_share: f64,
+) -> Option<Range<usize>> {
+    let timeline = requests.timeline;
+    let stray_share = stray_share(requests, burst, normal_share);
+    // A few of its seconds may be in the interval before or after it, which then looks normal.
+    let first = burst.start.saturating_sub(1) * timeline.step;
+    let after_last = ((burst.end + 1) * timeline.step).min(timeline.failures_by_second.len());
+    let mut scores = vec![0.0; after_last];
+    for (second, score) in scores.iter_mut().enumerate().skip(first) {
+        if requests.is_explained.get(second / timeline.step) == Some(&false) {
+            let attempts = attempts_in(timeline, second..second + 1);
+            *score = attempts.failed as f64 - stray_share * attempts.requests as f64;
+        }
     }
+    let mut parts = stretches(&scores, first..after_last, LEAST_SCORE);
+    parts.retain(|part| {
+        part.start < burst.end * timeline.step && burst.start * timeline.step < part.end
+    });
+    Some(parts.first()?.start..parts.last()?.end)
+}
+
+fn attempts_in(timeline: &Timeline, seconds: Range<usize>) -> Attempts {
+    let sum = |by_second: &[u32]| -> u64 {
+        let counts = by_second.get(seconds.clone()).unwrap_or_default();
+        counts.iter().copied().map(u64::from).sum()
+    };
+    let failed = sum(&timeline.failures_by_second);
+    Attempts { requests: failed + sum(&timeline.successes_by_second), failed }
 }

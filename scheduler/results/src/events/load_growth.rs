@@ -5,10 +5,44 @@ use std::ops::Range;
 use protocol::measurements::Scenario;
 use protocol::{Interval, Timeline};
 
+use crate::TestLoad;
+use crate::load_phase::{Load, LoadPhase, load_phases};
+
 /// From this factor on, the load has grown.
 const GROWTH_FACTOR: f64 = 1.2;
 /// A rate is measured over this many intervals.
 const RATE_INTERVALS: usize = 5;
+
+/// For each load that is planned as a plateau, the intervals of all plateaus that have it.
+pub fn times_of_equal_load(
+    timeline: &Timeline,
+    scenarios: &[Scenario],
+    load: Option<&TestLoad>,
+) -> Vec<Vec<Range<usize>>> {
+    // A late runner adds load that is in no plan, and so does a later scenario with a number of iterations.
+    let Some(load) = load.filter(|load| load.incomplete_from > 0.0) else {
+        return Vec::new();
+    };
+    let mut plateaus = load_phases(&load.shape);
+    plateaus.retain(LoadPhase::is_plateau);
+    for scenario in scenarios
+        .iter()
+        .filter(|scenario| scenario.planned_seconds.is_none())
+    {
+        plateaus.retain(|plateau| {
+            !(plateau.time.start + 1.0..plateau.time.end).contains(&scenario.start)
+        });
+    }
+    let mut by_load: Vec<(Load, Vec<Range<usize>>)> = Vec::new();
+    for plateau in plateaus {
+        let intervals = plateau.intervals(timeline.step);
+        match by_load.iter_mut().find(|(load, _)| *load == plateau.first) {
+            Some((_, times)) => times.push(intervals),
+            None => by_load.push((plateau.first, vec![intervals])),
+        }
+    }
+    by_load.into_iter().map(|(_load, times)| times).collect()
+}
 
 pub fn has_load_grown(timeline: &Timeline, scenarios: &[Scenario], during: &Range<usize>) -> bool {
     let intervals = &timeline.intervals;

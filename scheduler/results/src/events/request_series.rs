@@ -3,25 +3,29 @@
 use std::collections::BTreeSet;
 use std::ops::Range;
 
-use protocol::{FEW_NAMES, Interval, LatencyHistogram, LiveMetrics, OTHERS, Timeline};
+use protocol::{Interval, LatencyHistogram, LiveMetrics, OTHERS, Timeline};
 
-use super::{TestEvent, intervals_of};
+use super::{TestEvent, intervals_around};
 
-/// The names are used if they cover this share of the requests, or of the failures. A lost runner reports none.
+/// The names stand for all requests, or all failures, if they cover this share. A lost runner reports none.
 const NAMED_SHARE: f64 = 0.99;
 /// To find its usual latency, a name's requests are divided into this many consecutive parts.
 const PARTS: u64 = 5;
+/// A median needs fewer requests, and a shorter part has less of a gradual rise in it.
+const PARTS_FOR_MEDIAN: u64 = 10;
 const FEWEST_REQUESTS_OF_PART: u64 = 10;
 /// If this share of an interval's requests failed, its latencies say little, because failures are often quick.
 const MANY_FAILURES: f64 = 0.2;
 
 pub struct Requests<'a> {
     pub timeline: &'a Timeline,
-    /// The totals of the whole test by name, which are known even if `by_name` is empty.
+    /// The totals of the whole test by name, also of the names that `by_name` lacks.
     totals: Vec<&'a Interval>,
     pub all: RequestSeries<'a>,
-    /// Empty if the test has too many names.
+    /// The most frequent names.
     pub by_name: Vec<RequestSeries<'a>>,
+    /// Whether `by_name` has all requests.
+    pub are_all_named: bool,
     /// Whether `by_name` has the failures too. Agents up to version 0.8 do not report them.
     pub has_named_failures: bool,
     /// For each interval, whether an event has explained it.
@@ -44,27 +48,23 @@ impl<'a> Requests<'a> {
         for interval in &timeline.intervals {
             names.extend(interval.by_name.keys());
         }
-        let mut by_name = Vec::new();
-        if names.len() <= FEW_NAMES {
-            by_name.extend(
-                names
-                    .into_iter()
-                    .map(|name| RequestSeries::of_name(name, timeline)),
-            );
-        }
+        let by_name = Vec::from_iter(
+            names
+                .into_iter()
+                .map(|name| RequestSeries::of_name(name, timeline)),
+        );
         let all = RequestSeries::of_all(timeline);
         let named_requests: f64 = by_name.iter().flat_map(|series| &series.requests).sum();
         let named_failures: f64 = by_name.iter().flat_map(|series| &series.failed).sum();
-        if named_requests < NAMED_SHARE * all.requests.iter().sum::<f64>() {
-            by_name.clear();
-        }
+        let are_all_named = named_requests >= NAMED_SHARE * all.requests.iter().sum::<f64>();
         let are_failures_named = named_failures >= NAMED_SHARE * all.failed.iter().sum::<f64>();
         let single_names = live.requests.iter().filter(|(name, _)| *name != OTHERS);
         Self {
             timeline,
             totals: single_names.map(|(_name, totals)| totals).collect(),
             all,
-            has_named_failures: are_failures_named && !by_name.is_empty(),
+            has_named_failures: are_failures_named && are_all_named,
+            are_all_named,
             by_name,
             is_explained: vec![false; timeline.intervals.len()],
         }
@@ -73,7 +73,7 @@ impl<'a> Requests<'a> {
     /// Marks the times of these events as explained, with the seconds in which they began and ended.
     pub fn leave_out(&mut self, events: &[TestEvent]) {
         for TestEvent { time, .. } in events {
-            let intervals = intervals_of(self.timeline, &(time.start - 1..time.end + 1));
+            let intervals = intervals_around(self.timeline, time);
             self.is_explained[intervals].fill(true);
         }
     }
@@ -87,12 +87,22 @@ impl<'a> Requests<'a> {
             .filter(move |totals| totals.requests >= enough)
     }
 
+    /// How many requests of a series failed in an interval. If that is unknown, they failed as often as all others.
+    pub fn failures_of(&self, series: &RequestSeries, index: usize) -> f64 {
+        let share = self.timeline.intervals[index].failed_share();
+        let estimate = if self.has_named_failures {
+            0.0
+        } else {
+            share * series.requests[index]
+        };
+        series.failed[index].max(estimate)
+    }
+
     /// The latencies of a series, without the intervals in which many requests failed.
     pub fn latencies_of_successes(&self, series: &RequestSeries) -> Vec<LatencyHistogram> {
-        let counted = if self.has_named_failures { series } else { &self.all };
         let mut latencies = series.latencies.clone();
         for (index, latency) in latencies.iter_mut().enumerate() {
-            if counted.failed[index] > MANY_FAILURES * counted.requests[index] {
+            if self.failures_of(series, index) > MANY_FAILURES * series.requests[index] {
                 *latency = LatencyHistogram::default();
             }
         }
@@ -144,17 +154,22 @@ impl<'a> RequestSeries<'a> {
 
 /// The latency in ms that three quarters of the requests kept in the best part of the test. None without requests.
 pub fn usual_latency(latencies: &[LatencyHistogram]) -> Option<f64> {
-    lowest_percentile(latencies, 75.0)
+    lowest_percentile(latencies, 75.0, PARTS)
 }
 
-/// The lowest value that a percentile has in any of the consecutive [`PARTS`] of the requests.
-pub fn lowest_percentile(latencies: &[LatencyHistogram], percent: f64) -> Option<f64> {
+/// The median in the best part of the test.
+pub fn lowest_median(latencies: &[LatencyHistogram]) -> Option<f64> {
+    lowest_percentile(latencies, 50.0, PARTS_FOR_MEDIAN)
+}
+
+/// The lowest value that a percentile has in any of this many consecutive parts of the requests.
+fn lowest_percentile(latencies: &[LatencyHistogram], percent: f64, parts: u64) -> Option<f64> {
     let all = sum_of(latencies);
-    let part_size = (all.count() / PARTS).max(FEWEST_REQUESTS_OF_PART);
+    let part_size = (all.count() / parts).max(FEWEST_REQUESTS_OF_PART);
     let mut lowest = all.percentile(percent)?;
     // Parts end with an interval, so the last one is too small. Going backwards too gives the end a part of its own.
-    let forwards = Vec::from_iter(latencies);
-    let backwards = Vec::from_iter(latencies.iter().rev());
+    let forwards = Vec::from_iter(latencies.iter().filter(|latency| !latency.0.is_empty()));
+    let backwards = Vec::from_iter(forwards.iter().copied().rev());
     for intervals in [forwards, backwards] {
         let mut part = LatencyHistogram::default();
         for latency in intervals {

@@ -3,10 +3,12 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-use protocol::measurements::Scenario;
+use protocol::measurements::{Corners, LoadShape, Scenario};
 use protocol::{Interval, LatencyHistogram, LiveMetrics};
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
+
+use crate::TestLoad;
 
 #[derive(Debug, Clone)]
 pub struct SimulatedTest {
@@ -77,6 +79,13 @@ impl SimulatedTest {
             simulation.live.timeline.add(*second, interval);
         }
         LiveMetrics::of_all([&simulation.live].into_iter())
+    }
+
+    /// The rules look only at its form, and not at its height.
+    pub fn planned_load(&self) -> TestLoad {
+        let corners = vec![(0.0, 0.0), (self.ramp_share * self.seconds, 1.0), (self.seconds, 1.0)];
+        let shape = LoadShape { rate: Corners(corners), ..LoadShape::default() };
+        TestLoad { shape, end: self.seconds, incomplete_from: f64::INFINITY }
     }
 
     pub fn scenario(&self) -> Scenario {

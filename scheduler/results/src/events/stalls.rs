@@ -82,10 +82,10 @@ pub fn find_stalls(requests: &Requests, scenarios: &[Scenario]) -> Vec<TestEvent
 }
 
 fn watched_series<'a>(requests: &'a Requests) -> Vec<Watched<'a>> {
-    let all_series = if requests.by_name.is_empty() {
-        slice::from_ref(&requests.all)
-    } else {
+    let all_series = if requests.are_all_named {
         &requests.by_name
+    } else {
+        slice::from_ref(&requests.all)
     };
     let mut watched = Vec::new();
     for series in all_series {
@@ -104,7 +104,7 @@ fn has_held_requests(
 ) -> bool {
     let timeline = requests.timeline;
     let mut held = count_held(watched, gap, gap.intervals_with_release(timeline));
-    if requests.by_name.is_empty() {
+    if !requests.are_all_named {
         held -= count_always_slow(requests, gap);
     }
     let other_intervals = (0..is_elsewhere.len()).filter(|index| is_elsewhere[*index]);

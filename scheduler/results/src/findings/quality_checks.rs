@@ -28,7 +28,12 @@ pub(crate) fn doubts(summary: &Summary) -> Vec<Finding> {
         }
     }
     let scenarios = Vec::from_iter(summary.scenarios.iter().map(|row| row.load));
-    let mut events = find_events(&summary.merged.live_metrics, &scenarios, summary.merged.runners);
+    let mut events = find_events(
+        &summary.merged.live_metrics,
+        &scenarios,
+        summary.load.as_ref(),
+        summary.merged.runners,
+    );
     add_stalls_of_parts(summary, &mut events);
     findings.extend(events.into_iter().map(Finding::Event));
     findings.extend(missing_load(summary));

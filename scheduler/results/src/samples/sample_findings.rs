@@ -67,7 +67,13 @@ fn of_stage() -> Vec<(Finding, Severity)> {
             event(Trouble::Stall { has_successes: false, has_failures: false, script: None }),
             Warning,
         ),
-        (event(Trouble::Failures(Attempts { requests: 2, failed: 1 })), Warning),
+        (
+            event(Trouble::Failures {
+                attempts: Attempts { requests: 2, failed: 1 },
+                counts_all_names: true,
+            }),
+            Warning,
+        ),
         (Finding::SkippedScenarios(vec![text()]), Warning),
         (Finding::TargetDisrupted, Warning),
         (Finding::Progress(text()), Note),

@@ -41,7 +41,7 @@ fn explains(known: &TestEvent, stall: &TestEvent) -> bool {
 }
 
 fn stalls(live: &LiveMetrics, scenarios: &[Scenario], runners: usize) -> Vec<TestEvent> {
-    let mut events = find_events(live, scenarios, runners);
+    let mut events = find_events(live, scenarios, None, runners);
     events.retain(TestEvent::is_stall);
     events
 }

@@ -1,0 +1,39 @@
+//! A test whose load varies gets a result for each load.
+
+use std::fs;
+
+use serde_json::{Value, json};
+use tminus_tests::{Local, number, script};
+
+/// Returns when the first step begins.
+fn check_steps(options: &str) -> f64 {
+    let local = Local::default();
+    // The threshold holds over the whole test.
+    let log = local
+        .start(&[&script("two-steps.js")], options)
+        .ends_with(0);
+    let read = |file| {
+        fs::read_to_string(local.directory.path().join("out").join(file)).expect("it is written")
+    };
+    for text in [log, read("summary.md"), read("report.html")] {
+        assert!(text.contains("0.7 held at 20 iter./s, and was missed at 40."), "{text}");
+    }
+    for expected in ["planned: 40", "95th percentile by request"] {
+        assert!(read("report.html").contains(expected), "{expected}");
+    }
+    let summary: Value = serde_json::from_str(&read("summary.json")).expect("it is JSON");
+    let steps = &summary["tminus"]["steps"];
+    assert_eq!(steps[1]["rate"], json!([40.0, 40.0]), "{steps}");
+    assert_eq!([&steps[0]["holds"], &steps[1]["holds"]], [true, false], "{steps}");
+    number(&steps[0]["from"])
+}
+
+#[test]
+fn the_shares_of_a_split_load_add_up_to_the_scripts_steps() {
+    assert_eq!(check_steps("--runners 2 --split"), 0.0);
+}
+
+#[test]
+fn the_steps_of_a_single_runner_begin_after_its_setup() {
+    assert!(check_steps("--runners 1") >= 1.0);
+}
