@@ -134,6 +134,7 @@ fuzz: ## Looks for input that makes a program panic: SECONDS=60 of each kind
 .PHONY: nightly
 nightly: ## Runs what is too long for each change, as root: all releases, searches, many faults, fuzzing, arm64, Kubernetes 1.29
 	$(MAKE) test-compatibility test-slow test-target fuzz test-nodes
+	TMINUS_SEED=$$(date +%s)00000 TMINUS_ROUNDS=20000 $(CARGO_TEST) --lib random_histories
 	TMINUS_ROUNDS=100 $(MAKE) faults
 	KUBERNETES=1.29.4 $(MAKE) test-cluster
 
