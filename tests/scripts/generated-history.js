@@ -8,10 +8,7 @@ const queueTime = new Trend('queue_time', true);
 export const options = OPTIONS;
 
 export default function () {
-  // Twice each, because three failures could be chance.
-  const url = `${__ENV.TARGET}/${__ENV.REGRESSION === 'http_req_failed' ? 'refused' : 'load'}/shop`;
-  http.batch([url, url]);
-  const isFine = () => __ENV.REGRESSION !== 'checks';
-  check(null, { 'is paid': isFine, 'is sent': isFine });
+  http.get(`${__ENV.TARGET}/${__ENV.REGRESSION === 'http_req_failed' ? 'refused' : 'load'}/shop`);
+  check(null, { 'is paid': () => __ENV.REGRESSION !== 'checks' });
   queueTime.add(__ENV.REGRESSION === 'queue_time' ? 1000 : 10);
 }

@@ -8,7 +8,9 @@ use program::terminal::print_json;
 use program::units::number_text;
 use protocol::clean::clean_text;
 use results::summary_file::{ComparedPaths, SummaryFile, TminusFields, to_json};
-use results::{Baseline, FinishedRuns, Meaning, OutputDirectory, Severity, Verdict};
+use results::{
+    Baseline, ComparisonFinding, FinishedRuns, Meaning, OutputDirectory, Severity, Verdict,
+};
 use screen::{LongNames, Stream, Window};
 
 use crate::Pages;
@@ -65,7 +67,7 @@ fn tables(runs: &FinishedRuns) -> [Table; 3] {
     [
         runs_table(runs),
         compared_steps_table(runs.comparison.steps.as_ref()),
-        Table { minor_rows: "that changed little", ..differences },
+        Table { minor_rows: "without a clear change", ..differences },
     ]
 }
 
@@ -152,9 +154,12 @@ fn lines(runs: &FinishedRuns, is_wanted: fn(Severity) -> bool) -> Vec<String> {
     wanted.filter_map(comparison_line).collect()
 }
 
-/// Without a gate nothing fails, but a change for the worse is not green.
+/// Without a gate nothing fails, but a change for the worse or a lost metric is not green.
 fn verdict_kind(runs: &FinishedRuns) -> VerdictKind {
-    if runs.allowed_change.is_none() && changes(runs, Meaning::Worse, "worse").is_some() {
+    let mut findings = runs.comparison.findings.iter();
+    let is_incomplete = findings.any(|finding| matches!(finding, ComparisonFinding::Incomplete(_)));
+    let is_worse = changes(runs, Meaning::Worse, "worse").is_some();
+    if runs.allowed_change.is_none() && (is_worse || is_incomplete) {
         VerdictKind::Doubtful
     } else {
         runs.verdict().into()

@@ -14,11 +14,10 @@ use crate::cli::CompareOptions;
 const SUMMARY: &str = "summary.json";
 
 pub fn compare(options: &CompareOptions) -> Result<ExitReason, Error> {
-    let before = options
-        .before
-        .iter()
-        .map(|path| read_run(path))
-        .collect::<Result<_, _>>()?;
+    let mut before = Vec::new();
+    for path in earlier_paths(options) {
+        before.push(read_run(path)?);
+    }
     let after = read_run(&options.after)?;
     check(
         after.file.metrics.has_any_samples(),
@@ -39,6 +38,18 @@ pub fn compare(options: &CompareOptions) -> Result<ExitReason, Error> {
     }
     comparison::print(&runs, &pages, options.output);
     Ok(runs.verdict().reason())
+}
+
+/// In `tminus compare runs/* runs/new`, the new run must not be among its own earlier runs.
+fn earlier_paths(options: &CompareOptions) -> Vec<&PathBuf> {
+    let file_of = |path: &Path| summary_path(path).ok().map(|file| resolved(&file));
+    let after = file_of(&options.after);
+    let others = Vec::from_iter(options.before.iter().filter(|path| file_of(path) != after));
+    if others.is_empty() {
+        Vec::from_iter(&options.before)
+    } else {
+        others
+    }
 }
 
 fn read_run(path: &Path) -> Result<Baseline, Error> {

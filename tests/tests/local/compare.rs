@@ -59,7 +59,7 @@ fn a_gain_is_shown_in_each_format_and_its_loss_fails_the_gate() {
     assert_eq!(page.matches("<path").count(), 4, "two runs in two charts: {page}");
     assert!(!page.contains("<script"), "{page}");
 
-    compare(directory, "new old --results both --baseline-fail 10%", 99);
+    compare(directory, "new old old --results both --baseline-fail 10%", 99);
     assert!(read(directory, "both/junit.xml").contains("<failure"));
 }
 

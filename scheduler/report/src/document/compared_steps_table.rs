@@ -41,7 +41,7 @@ fn is_missed(pair: &StepPair) -> bool {
 }
 
 fn row(pair: &StepPair) -> Option<Row> {
-    let mark = match pair.now.as_ref().and_then(|step| step.holds) {
+    let mark = match pair.either()?.holds {
         Some(true) => PASSED,
         Some(false) => FAILED,
         None => "",

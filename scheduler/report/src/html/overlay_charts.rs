@@ -34,8 +34,12 @@ pub fn overlay_charts(runs: &FinishedRuns) -> (Markup, Markup) {
             Some(interval.failed as f64 / seconds)
         }),
     ];
-    let draw = |charts: [Option<Markup>; 2]| html! { @for chart in charts.into_iter().flatten() { (chart) } };
-    (draw(first), draw(others))
+    (section(first), section(others))
+}
+
+fn section(charts: [Option<Markup>; 2]) -> Markup {
+    let drawn = Vec::from_iter(charts.into_iter().flatten());
+    html! { @if !drawn.is_empty() { section.charts { @for chart in drawn { (chart) } } } }
 }
 
 /// None if all values are 0, or there are none.

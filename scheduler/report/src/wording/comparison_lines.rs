@@ -31,6 +31,9 @@ fn finding_text(finding: &ComparisonFinding) -> String {
         ComparisonFinding::NotEvaluated(obstacle) => {
             format!("--baseline-fail was not evaluated: {}", obstacle_text(obstacle))
         }
+        ComparisonFinding::Incomplete(obstacle) => {
+            format!("the comparison is incomplete: {}", obstacle_text(obstacle))
+        }
         ComparisonFinding::NewTimes(metrics) => {
             format!(
                 "--baseline-fail did not judge {}, which no earlier run has",

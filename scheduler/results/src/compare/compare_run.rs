@@ -58,8 +58,8 @@ pub fn compare(
     findings.extend(judge_regressions(&mut differences, needed));
     if has_gate && runs.len() < needed {
         findings.push(ComparisonFinding::TooFewRuns { runs: runs.len(), has_gate });
-    } else if has_gate {
-        findings.extend(what_the_gate_misses(compared.gaps(), &differences));
+    } else {
+        findings.extend(what_is_missing(compared.gaps(), &differences, has_gate));
     }
     if let Some(latency) = main_latency(&differences) {
         findings.extend(doubt(latency, allowed_change));
@@ -142,7 +142,11 @@ pub(super) fn judge_regressions(
     }
 }
 
-fn what_the_gate_misses(gaps: Gaps, differences: &[Difference]) -> Vec<ComparisonFinding> {
+fn what_is_missing(
+    gaps: Gaps,
+    differences: &[Difference],
+    has_gate: bool,
+) -> Vec<ComparisonFinding> {
     let mut obstacles = Vec::new();
     if !gaps.lost.is_empty() {
         obstacles.push(GateObstacle::LostMetrics(gaps.lost));
@@ -152,6 +156,12 @@ fn what_the_gate_misses(gaps: Gaps, differences: &[Difference]) -> Vec<Compariso
     }
     if obstacles.is_empty() && differences.is_empty() {
         obstacles.push(GateObstacle::NoCommonMetric);
+    }
+    if !has_gate {
+        return obstacles
+            .into_iter()
+            .map(ComparisonFinding::Incomplete)
+            .collect();
     }
     let mut findings = Vec::from_iter(obstacles.into_iter().map(ComparisonFinding::NotEvaluated));
     if !gaps.new_times.is_empty() {

@@ -15,6 +15,8 @@ pub enum ComparisonFinding {
     WithinNoise(Difference),
     /// `--baseline-fail` could not be evaluated.
     NotEvaluated(GateObstacle),
+    /// The same obstacle without a gate.
+    Incomplete(GateObstacle),
     /// `--baseline-fail` did not judge these times, because no earlier run has them.
     NewTimes(Vec<String>),
     /// It did not judge these Trends, because no file says whether they are times.
@@ -74,7 +76,10 @@ impl ComparisonFinding {
             // A gate must pass without earlier runs, or a history could never begin.
             Self::OtherLoad { has_gate } | Self::NothingCompared { has_gate, .. } => *has_gate,
             Self::Noisy { may_hide_regression, .. } => *may_hide_regression,
-            Self::LeftOut { .. } | Self::OtherInterleaving | Self::TooFewRuns { .. } => false,
+            Self::Incomplete(_)
+            | Self::LeftOut { .. }
+            | Self::OtherInterleaving
+            | Self::TooFewRuns { .. } => false,
         };
         if is_warning { Severity::Warning } else { Severity::Note }
     }

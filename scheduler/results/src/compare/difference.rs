@@ -130,13 +130,19 @@ impl Quantity {
         (now - before).abs() / divisor.max(MIN_DIVISOR)
     }
 
-    /// How many failures this value would mean in this run. None if it is no share.
-    fn failures(self, value: f64) -> Option<f64> {
-        match self {
-            Self::FailedShare { attempts } => Some(value * attempts),
-            Self::PassedShare { attempts } => Some((1.0 - value) * attempts),
-            _ => None,
-        }
+    fn is_share(self) -> bool {
+        matches!(self, Self::FailedShare { .. } | Self::PassedShare { .. })
+    }
+
+    /// Whether this is a share whose count of failures differs from the earlier ones only by chance.
+    fn has_stray_failures(self, now: f64, before: &[f64]) -> bool {
+        let (attempts, flawless) = match self {
+            Self::FailedShare { attempts } => (attempts, 0.0_f64),
+            Self::PassedShare { attempts } => (attempts, 1.0),
+            _ => return false,
+        };
+        let failures = |share: &f64| (share - flawless).abs() * attempts;
+        is_chance(failures(&now), &Vec::from_iter(before.iter().map(failures)), attempts)
     }
 }
 
@@ -163,14 +169,7 @@ impl Difference {
         let direction = quantity.direction(now, before.median);
         let size = quantity.size_of_change(now, before.median);
 
-        let failures = quantity.failures(now);
-        let earlier_failures = Vec::from_iter(
-            value
-                .before
-                .iter()
-                .filter_map(|share| quantity.failures(*share)),
-        );
-        let is_stray = failures.is_some_and(|count| is_chance(count, &earlier_failures));
+        let is_stray = quantity.has_stray_failures(now, &value.before);
         let is_beyond_noise = (now - before.median).abs() > before.noise && !is_stray;
         let is_too_large = allowed_change.is_some_and(|allowed| size > allowed);
         let is_over_limit = is_judged && direction == Meaning::Worse && is_too_large;
@@ -189,7 +188,7 @@ impl Difference {
             now,
             before,
             change: (now - before.median) / before.median.max(MIN_DIVISOR),
-            points: failures.is_some().then_some(100.0 * (now - before.median)),
+            points: quantity.is_share().then_some(100.0 * (now - before.median)),
             is_outside: has_range && (now < before.lowest || before.highest < now),
             meaning: if stands_out { direction } else { Meaning::Usual },
             fails,
@@ -268,6 +267,10 @@ mod tests {
             (failed, 0.002, &[0.0; 3], 0.1, "red"),
             (failed, 0.002, &[0.0, 0.0, 0.001], 0.1, "green"),
             (failed, 0.005, &[0.0, 0.0, 0.04], 0.1, "red"),
+            // 2 and 4 of only 50 after none, and 4 after 1.
+            (PassedShare { attempts: 50.0 }, 0.96, &[1.0], 0.1, "green"),
+            (PassedShare { attempts: 50.0 }, 0.92, &[1.0], 0.1, "red"),
+            (PassedShare { attempts: 50.0 }, 0.92, &[0.98], 0.1, "green"),
             // 18, 30 and 80 failures after 14, 17 and 15.
             (passed, 0.991, &[0.993, 0.9915, 0.9925], 0.1, "green"),
             (passed, 0.985, &[0.993, 0.9915, 0.9925], 0.1, "green"),

@@ -16,8 +16,16 @@ pub struct FinishedRuns {
 }
 
 impl FinishedRuns {
-    pub fn compare(before: Vec<Baseline>, after: Baseline, allowed_change: Option<f64>) -> Self {
+    pub fn compare(
+        mut before: Vec<Baseline>,
+        after: Baseline,
+        allowed_change: Option<f64>,
+    ) -> Self {
         let has_gate = allowed_change.is_some();
+        // Whoever has mended a script that threw may want to see the difference. Only a gate must not rely on such a run.
+        if !has_gate && before.iter().all(|run| run.file.threw_throughout()) {
+            before.iter_mut().for_each(|run| run.flaw = None);
+        }
         let baselines = Baselines::chosen(before, &after.file.scripts(), has_gate);
         let mut comparison = match &after.file.tminus.limit {
             Some(limit) => compare_searches(&after.file, &limit.unit, &baselines, allowed_change),

@@ -30,6 +30,7 @@ pub fn differences_table(
         (
             !value.fails,
             !value.is_within_noise,
+            !is_news(value),
             !value.is_judged,
             value.statistic == "p(99)",
         )

@@ -106,6 +106,11 @@ fn no_time_drops_out_in_silence_and_nothing_else_is_missed() {
 }
 
 #[test]
+fn a_latency_that_is_gone_is_named_without_a_gate_too() {
+    check(json!({}), vec![chosen(latency(100))].into(), None, GREEN, "Incomplete(Lost");
+}
+
+#[test]
 fn more_refused_websockets_fail_the_run() {
     let run = |failed: u64| json!({"tminus": {"protocols": {"websocket": {"requests": 40, "failed": failed}}}});
     check(run(20), vec![samples::baseline(run(0)); 3].into(), Some(0.1), RED, "Regression");
@@ -114,13 +119,13 @@ fn more_refused_websockets_fail_the_run() {
 #[test]
 fn a_small_script_does_not_hide_in_the_sum() {
     let checks = |good: u64, bad: u64| json!({"checks": {"passes": good, "fails": bad, "value": good as f64 / (good + bad) as f64}});
-    let pay = json!({"script": "pay", "metrics": checks(4, 0)});
-    let before = json!({"metrics": checks(10_004, 0), "tminus": {"scripts": [pay]}});
+    let pay = json!({"script": "pay", "metrics": checks(3, 0)});
+    let before = json!({"metrics": checks(1003, 0), "tminus": {"scripts": [pay]}});
     let baselines = vec![samples::baseline(before); 3].into();
     let context = Context { baselines, allowed_change: Some(0.1), ..Context::default() };
-    for (pay, has_passed) in [(checks(4, 0), true), (checks(0, 4), false), (json!({}), false)] {
+    for (pay, has_passed) in [(checks(3, 0), true), (checks(0, 3), false), (json!({}), false)] {
         let outcome = samples::outcome_of_scripts(vec![
-            samples::finished("browse", 0, checks(10_000, 0)),
+            samples::finished("browse", 0, checks(1000, 0)),
             samples::finished("pay", 0, pay.clone()),
         ]);
         let summary = samples::summary_in(&context, &outcome);
