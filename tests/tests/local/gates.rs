@@ -87,6 +87,11 @@ fn a_run_that_cannot_begin_leaves_no_earlier_result() {
             fs::create_dir(local.directory.path().join(directory)).expect("there is room");
             let file = format!("{directory}/summary.json");
             write(&local, &file, r#"{"tminus": {"verdict": "passed"}}"#);
+            write(
+                &local,
+                &format!("{directory}/.tminus-part"),
+                directory.trim_start_matches("out/"),
+            );
             local.directory.path().join(file)
         });
         let mut tminus = Command::new(program("tminus"));

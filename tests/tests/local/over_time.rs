@@ -229,7 +229,7 @@ fn a_run_is_compared_with_earlier_ones() {
         &usual,
         "1",
         "load.js",
-        &["--baseline", "samples.json"],
+        &["--baseline", "samples.json", "--baseline-fail", "10%"],
     ));
     assert!(wrong.ends_with(64).contains("--baseline"));
 }
