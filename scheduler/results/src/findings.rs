@@ -3,6 +3,7 @@
 //! In: the runners' states and the merged result. Out: findings, from which the verdict follows.
 
 pub mod command;
+pub mod deciding;
 pub mod finding;
 pub mod option_checks;
 pub mod quality_checks;

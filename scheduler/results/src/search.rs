@@ -16,6 +16,7 @@ mod judge;
 mod measured;
 mod next;
 mod recovery;
+mod search_verdict;
 mod trial_verdict;
 
 use std::path::PathBuf;

@@ -12,6 +12,7 @@ use chrono::{DateTime, SubsecRound, Utc};
 use model::{Error, Outcome, StageKind};
 use protocol::{AddedThreshold, RunnerResult, StageName};
 
+use crate::findings::deciding::deciding_finding;
 use crate::findings::option_checks::check_demands;
 use crate::findings::quality_checks::doubts;
 use crate::findings::unfinished::UnfinishedRunner;
@@ -20,7 +21,6 @@ use crate::merge::start_spread::{Spread, spread};
 use crate::steps::find_steps;
 use crate::summary::run_metadata::unreachable_localhost;
 use crate::thresholds::judge_own_thresholds;
-use crate::verdict::deciding_finding;
 use crate::{
     Assessment, Baselines, ComparedSteps, CompletedIterations, Difference, ExitReason, Finding,
     MeasuredByRunner, MergedResult, Pipeline, RunMetadata, RunnerGroup, RunnerRow, ScenarioRow,

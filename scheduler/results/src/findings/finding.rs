@@ -1,4 +1,4 @@
-//! A finding is a fact about a test stage that the user should know. The [`Verdict`](crate::Verdict) follows from the
+//! A finding is a fact about a test stage that the user should know. The [`Verdict`] follows from the
 //! findings alone, and the crate `report` puts them into words.
 
 use std::rc::Rc;
@@ -8,19 +8,9 @@ use model::StageKind;
 use protocol::{Protocol, RunnerName, StageName};
 
 use crate::{
-    ComparisonFinding, ExitReason, PartOfLoad, RunnerFinding, Summary, TargetNote, TestEvent,
-    Threshold, Verdict,
+    ComparisonFinding, ExitReason, PartOfLoad, RunnerFinding, Severity, Summary, TargetNote,
+    TestEvent, Threshold, Verdict,
 };
-
-/// What a finding means for the verdict.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Severity {
-    /// It changes nothing.
-    Note,
-    /// The test can pass, but its numbers may be unreliable, or hide something.
-    Warning,
-    Failure(ExitReason),
-}
 
 #[derive(Debug, Clone)]
 pub enum Finding {

@@ -1,0 +1,89 @@
+//! Which findings decide the verdict.
+
+use crate::{Finding, Severity, Verdict};
+
+impl Verdict {
+    pub fn of_findings(findings: &[Finding]) -> Self {
+        Self::of_severities(findings_that_count(findings).map(Finding::severity))
+    }
+}
+
+/// The first finding that is the reason for the exit code. None if that is 0.
+pub(crate) fn deciding_finding(findings: &[Finding]) -> Option<&Finding> {
+    let failure = Severity::Failure(Verdict::of_findings(findings).reason());
+    findings_that_count(findings).find(|finding| finding.severity() == failure)
+}
+
+/// An error that ends a stage for all runners also causes their problems, such as being killed. So only that error
+/// counts then, and the stages before.
+fn findings_that_count(findings: &[Finding]) -> impl Iterator<Item = &Finding> {
+    let is_stage_error = |finding: &Finding| matches!(finding, Finding::StageFailed(_));
+    let has_stage_error = findings.iter().any(is_stage_error);
+    findings.iter().filter(move |finding| {
+        !has_stage_error || is_stage_error(finding) || matches!(finding, Finding::EarlierStage(_))
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use std::rc::Rc;
+
+    use model::{RunnerEnd, Stage};
+
+    use super::*;
+    use crate::{ExitReason, RunnerFinding, StageProblem, samples};
+
+    fn runner_fails(code: u8) -> Finding {
+        let end = RunnerEnd { code, reason: None, at: None };
+        Finding::Runner("a".into(), RunnerFinding::Failed(end))
+    }
+
+    fn stage_fails(reason: ExitReason) -> Finding {
+        Finding::StageFailed(StageProblem {
+            error: "an error".to_owned(),
+            reason,
+            had_start_time: true,
+            is_explained_by_runners: false,
+        })
+    }
+
+    fn earlier(stage: &str, finding: Finding) -> Finding {
+        let mut summary = samples::summary(&samples::outcome(Vec::new()));
+        summary.kind = Stage::named(&[stage.into(), "main".into()])[0].kind;
+        summary.findings = vec![finding];
+        Finding::EarlierStage(Rc::new(summary))
+    }
+
+    #[test]
+    fn the_worst_finding_of_any_stage_decides_in_any_order() {
+        use ExitReason::{Aborted, Incomplete, NoQuorum, Runner, ThresholdFailed};
+        use Verdict::{Doubtful, Failed, Passed};
+        let note = || Finding::PartialRows(1);
+        let warning = || Finding::Stuck(1);
+        let missing = || Finding::NeverAppeared { runners: 1 };
+        for (mut findings, expected) in [
+            (vec![], Passed),
+            (vec![note()], Passed),
+            (vec![note(), warning()], Doubtful),
+            (vec![warning(), missing()], Failed(Incomplete)),
+            (vec![missing(), runner_fails(99)], Failed(ThresholdFailed)),
+            (vec![runner_fails(99), runner_fails(137)], Failed(Runner(137))),
+            (vec![runner_fails(137), stage_fails(Aborted)], Failed(Aborted)),
+            (vec![runner_fails(99), stage_fails(Incomplete)], Failed(Incomplete)),
+            (vec![earlier("search", note())], Passed),
+            (vec![earlier("search", warning())], Doubtful),
+            (vec![earlier("warm-up", warning())], Passed),
+            (vec![earlier("warm-up", missing()), warning()], Failed(Incomplete)),
+            (vec![earlier("search", missing()), runner_fails(99)], Failed(ThresholdFailed)),
+            (
+                vec![earlier("search", runner_fails(137)), stage_fails(NoQuorum)],
+                Failed(Runner(137)),
+            ),
+        ] {
+            assert_eq!(Verdict::of_findings(&findings), expected, "{findings:?}");
+            findings.reverse();
+            assert_eq!(Verdict::of_findings(&findings), expected, "{findings:?}");
+            assert_eq!(deciding_finding(&findings).is_some(), expected.has_failed());
+        }
+    }
+}

@@ -1,0 +1,34 @@
+//! The verdict of a whole search.
+
+use super::Search;
+use crate::{Severity, Verdict};
+
+impl Verdict {
+    pub fn of_search(search: &Search) -> Self {
+        let mut severities = vec![Severity::Failure(search.exit_reason())];
+        let is_within_noise = search
+            .difference
+            .as_ref()
+            .is_some_and(|limit| limit.is_within_noise);
+        if is_within_noise || !search.history_ruled_out.is_empty() {
+            severities.push(Severity::Warning);
+        }
+        Self::of_severities(severities)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::Mismatch;
+    use crate::search::calculated_targets::{answers, search_on};
+
+    #[test]
+    fn a_search_that_could_not_be_compared_is_amber() {
+        let mut search =
+            search_on(|load, _second| answers(load, if load < 100.0 { 10.0 } else { 900.0 }));
+        assert_eq!(Verdict::of_search(&search), Verdict::Passed);
+        search.history_ruled_out.push(Mismatch::OtherUnit);
+        assert_eq!(Verdict::of_search(&search), Verdict::Doubtful);
+    }
+}
