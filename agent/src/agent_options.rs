@@ -257,7 +257,7 @@ fn text_or_empty(number: Option<u32>) -> String {
 
 #[derive(Debug, Clone, Args)]
 pub struct ClockSource {
-    /// Time source: HOST[:PORT],… = these NTP servers; `none` = this machine's clock, unchecked; `auto` = the cloud's
+    /// Time source: `HOST[:PORT],…` = these NTP servers; `none` = this machine's clock, unchecked; `auto` = the cloud's
     /// NTP server, or else this machine's clock, with the kernel's estimate of its error if there is one
     #[arg(value_name = "SOURCE", long, default_value = "auto")]
     pub ntp: TimeSource,

@@ -25,7 +25,7 @@ const HELP_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Parses a command line that runs k6 directly. None if it starts k6 only through another program, or not at all.
 ///
-/// `directory`: where to put a link named `k6` that points to this program. [`ask_for_help`] needs it.
+/// `directory`: where to put a link named `k6` that points to this program. `ask_for_help` needs it.
 pub async fn k6_command(words: &[OsString], directory: &Path) -> Option<K6Command> {
     // Look for a `k6` whose subcommand is `run`. It need not be the first word, as in `sudo -u load k6 run script.js`,
     // or even the first `k6`: in `gosu k6 k6 run script.js`, that is a user name.

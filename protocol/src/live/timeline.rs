@@ -174,7 +174,7 @@ pub struct Timeline {
     #[serde(default, skip_serializing_if = "Duration::is_zero")]
     pub skipped: Duration,
     /// The [`Interval::successes`] of each second, because longer intervals hide a short stall. Empty if the intervals
-    /// are seconds, or longer than [`LONGEST_STEP_WITH_SECONDS`], and in results up to version 0.8.
+    /// are seconds, or longer than `LONGEST_STEP_WITH_SECONDS`, and in results up to version 0.8.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub successes_by_second: Vec<u32>,
     /// The same for [`Interval::failed`]. Also empty in results of version 0.9.

@@ -13,7 +13,7 @@ const LARGEST_COUNT: u64 = 1 << 50;
 /// Larger numbers are replaced by this one, so that multiplying two and summing over all runners cannot overflow.
 const LARGEST_NUMBER: f64 = 1e100;
 
-/// Makes a text safe to show: it has a single line, no control characters, and at most [`LONGEST_TEXT`] characters. All
+/// Makes a text safe to show: it has a single line, no control characters, and at most `LONGEST_TEXT` characters. All
 /// other characters are kept, in any language.
 pub fn clean_text(text: &str) -> String {
     let mut clean = String::new();

@@ -62,7 +62,7 @@ pub struct JobOptions {
     /// Share the script's load between the runners, instead of having each one generate the full load
     #[arg(long)]
     pub split: bool,
-    /// NTP servers for the runners: HOST[:PORT],… or `none` [default: the cloud provider's NTP server, or else the
+    /// NTP servers for the runners: `HOST[:PORT],…` or `none` [default: the cloud provider's NTP server, or else the
     /// node's clock]
     #[arg(long, value_name = "SERVERS", help_heading = PODS)]
     pub ntp: Option<String>,

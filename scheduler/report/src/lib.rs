@@ -1,6 +1,6 @@
 //! Shows the result of a run or a search to people and programs.
 //!
-//! For people, the verdict, tables and charts are first collected in a format-neutral struct, [`document::Document`].
+//! For people, the verdict, tables and charts are first collected in a format-neutral struct, `document::Document`.
 //! It is then rendered as HTML, Markdown or terminal text. Programs get JSON and JUnit, whose keys and test names must
 //! never change.
 
