@@ -16,7 +16,7 @@ pub struct ObserveOptions {
     #[arg(long, value_name = "PODS", group = QUESTIONS)]
     pub observe: Vec<PodSelection>,
     /// The Prometheus server to use for the observed pods' CPU throttling and for each --query. SERVICE is
-    /// `NAMESPACE/[https:]NAME:PORT[/PATH`], such as monitoring/prometheus:9090 or mimir/https:gateway:443/prometheus
+    /// `NAMESPACE/[https:]NAME:PORT[/PATH]`, such as monitoring/prometheus:9090 or mimir/https:gateway:443/prometheus
     #[arg(long, value_name = "SERVICE", requires = QUESTIONS)]
     pub prometheus: Option<ServicePort>,
     /// Chart this Prometheus query in the HTML report. A comment at its end is the title: 'sum(up) # Servers'. Can be repeated
