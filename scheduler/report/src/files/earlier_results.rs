@@ -27,7 +27,9 @@ pub fn remove_earlier_results(directory: &OutputDirectory, needed: &[PathBuf]) {
         let name = entry.file_name().to_string_lossy().into_owned();
         let is_directory = entry.file_type().is_ok_and(|kind| kind.is_dir());
         let part = directory.join(&name);
-        if is_directory && (is_marked(&part) || listed.contains(&name)) {
+        if is_directory
+            && (is_marked(&part) || listed.contains(&name) || is_stage_of_cluster(&part, &name))
+        {
             remove_part(&part, needed);
         }
     }
@@ -46,13 +48,24 @@ pub fn remove_part(part: &OutputDirectory, needed: &[PathBuf]) {
 
 /// The tests and trials that the result in this directory lists. Versions up to 0.9 did not mark their directories.
 fn listed_parts(directory: &OutputDirectory) -> Vec<String> {
-    let json = fs::read(directory.path().join(JSON)).unwrap_or_default();
-    let summary: SummaryFile = serde_json::from_slice(&json).unwrap_or_default();
+    let summary = summary_in(directory);
     let last_test = summary.tminus.tests.map_or(0, |tests| tests.len());
     let last_trial = summary.tminus.trials.map_or(0, |trials| trials.len());
     let tests = (1..=last_test).map(|number| format!("test-{number}"));
     let trials = (1..=last_trial).map(|number| format!("trial-{number:02}"));
     tests.chain(trials).collect()
+}
+
+/// Recognises the unmarked stages of version 0.9. In a cluster, the user names only the directory above a result.
+fn is_stage_of_cluster(directory: &OutputDirectory, name: &str) -> bool {
+    let fields = summary_in(directory).tminus;
+    fields.stage.as_deref() == Some(name) && fields.run.runners[0]["node"].is_string()
+}
+
+/// Empty if there is none.
+fn summary_in(directory: &OutputDirectory) -> SummaryFile {
+    let json = fs::read(directory.path().join(JSON)).unwrap_or_default();
+    serde_json::from_slice(&json).unwrap_or_default()
 }
 
 #[cfg(test)]
@@ -111,13 +124,17 @@ mod tests {
     }
 
     #[test]
-    fn the_unmarked_parts_of_an_older_version_are_removed_if_its_result_lists_them() {
+    fn the_unmarked_parts_of_an_older_version_are_removed_if_its_results_show_them() {
         let temporary = tempfile::tempdir().expect("there is room");
         let directory = |name: &str| OutputDirectory::named_by_user(temporary.path().join(name));
-        let parts = ["test-1", "trial-01", "test-2"].map(directory);
-        parts.iter().for_each(|part| write_result(part, &json!({})));
+        let parts = ["test-1", "trial-01", "test-2", "main", "warm-up"].map(directory);
+        let in_cluster = json!({"stage": "main", "runners": [{"node": "a"}]});
+        parts
+            .iter()
+            .for_each(|part| write_result(part, &in_cluster));
+        write_result(&directory("warm-up"), &json!({"stage": "warm-up", "runners": [{}]}));
         write_result(&directory(""), &json!({"tests": [{}], "trials": [{}]}));
         remove_earlier_results(&directory(""), &[]);
-        assert_eq!(parts.map(|part| part.path().exists()), [false, false, true]);
+        assert_eq!(parts.map(|part| part.path().exists()), [false, false, true, false, true]);
     }
 }
