@@ -122,7 +122,9 @@ async fn run_k6(
         report.skipped = options.settings.skipped().unwrap_or_default();
         report.arrivals = Some(test.arrivals(options));
         report.samples_may_not_fit = test.samples_may_not_fit;
-        report.repeated_number = test.script.repeated_number(options.settings.split);
+        report.repeated_number = test
+            .script
+            .repeated_number(options.settings.split, options.index().is_some());
         report.uneven_split = test.uneven_split(options);
         report.is_quiet = test.command.switch("quiet") == Some(true);
         report.has_no_summary = test.has_no_summary;

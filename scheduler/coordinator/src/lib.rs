@@ -238,10 +238,6 @@ impl<P: Backend> Run<P> {
         self.is_cancelled
     }
 
-    pub fn is_aborted(&self) -> bool {
-        self.published.abort.is_some()
-    }
-
     /// Awaits what follows a stage's load. Returns None after a signal, which ends all later waits too.
     pub async fn unless_cancelled<T>(
         &mut self,

@@ -38,9 +38,16 @@ impl RunSoFar {
     /// The stages before `first` that have a start time.
     pub fn started_before(&self, first: &Stage) -> Vec<StartedStage> {
         let mut started = Vec::new();
-        for (stage, published) in self.stages.iter().take_while(|(stage, _)| stage != first) {
+        for ((stage, published), (_, next)) in self.stages.iter().zip(&self.stages[1..]) {
+            if stage == first {
+                break;
+            }
             if published.plan.is_some() {
-                started.push(StartedStage { stage: stage.clone(), was_judged: published.is_over });
+                started.push(StartedStage {
+                    stage: stage.clone(),
+                    was_judged: published.is_over,
+                    has_ended_run: next.abort.is_some() && next.plan.is_none(),
+                });
             }
         }
         started

@@ -71,6 +71,8 @@ pub struct StartedStage {
     pub stage: Stage,
     /// Whether that command has followed it to its end, and shown its result.
     pub was_judged: bool,
+    /// Whether the run was aborted before the next stage started.
+    pub has_ended_run: bool,
 }
 
 impl UnshownRun {
@@ -109,11 +111,11 @@ pub async fn start_stages(
     let mut goes_on = true;
     // `--at` is for the first stage that this command starts.
     let fixed_start = run.options.at.take();
-    for StartedStage { stage, was_judged } in started_by_others {
+    for StartedStage { stage, was_judged, has_ended_run } in started_by_others {
         if *was_judged {
             let summary = judge_again(run, options, stage).await;
             // The other command has decided whether the run goes on after a failure.
-            goes_on = !(summary.verdict().has_failed() && run.is_aborted());
+            goes_on = !(summary.verdict().has_failed() && *has_ended_run);
             earlier.push(Rc::new(summary));
         } else {
             goes_on = run_earlier_stage(run, options, stage, target, &mut earlier).await?;

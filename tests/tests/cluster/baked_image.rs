@@ -223,9 +223,10 @@ fn a_job_that_would_give_a_wrong_result_gets_no_load() {
             "TMINUS_RUNNERS is 4, but this test needs 2",
         ),
         (&reader.job(2, "TMINUS_SPLIT=false"), "--split", "TMINUS_SPLIT is false"),
+        (&job, "--split --runners 1", "--split needs all 2 pods"),
         (&without_index, "--split", "completionMode: Indexed"),
         (&reader.job(2, "TMINUS_GRACE=long"), "", "TMINUS_GRACE: invalid value"),
-        (&without_index, "", "reads TMINUS_INDEX"),
+        (&without_index, "", "picks data by TMINUS_INDEX"),
     ] {
         reader.deploy(job);
         let output = reader.start(&format!("--wait {options}")).ends_with(64);

@@ -73,7 +73,9 @@ pub struct Script {
     /// The numbers that this code counts over all runners.
     numbers_over_runners: Vec<RepeatedNumber>,
     /// Whether that code reads `TMINUS_INDEX`.
-    pub uses_runner_index: bool,
+    uses_runner_index: bool,
+    /// Whether it picks data by that index, or combines it with `TMINUS_RUNNERS`, as the manual's recipe does.
+    pub needs_runner_index: bool,
     /// The script with its files and options, as `k6 archive` packed them. None if that failed, or if there is no disk
     /// space for the archive.
     pub archive: Option<Archive>,
@@ -89,10 +91,10 @@ impl Script {
 
     /// A number by which the script picks data, and that repeats in each runner. None if the script tells the runners
     /// apart.
-    pub fn repeated_number(&self, is_split: bool) -> Option<RepeatedNumber> {
+    pub fn repeated_number(&self, is_split: bool, has_index: bool) -> Option<RepeatedNumber> {
         let repeats = |number: &RepeatedNumber| !(is_split && number.is_unique_with_split());
         let repeated = self.picking_numbers.iter().copied().find(repeats);
-        repeated.filter(|_| !self.uses_runner_index)
+        repeated.filter(|_| !(self.uses_runner_index && has_index))
     }
 
     /// What goes wrong if this many runners split the load. None if nothing does.
@@ -103,6 +105,8 @@ impl Script {
     /// `code`: all of the user's own modules, without comments.
     fn find_numbers(&mut self, code: &str) {
         self.uses_runner_index = has_name(code, "TMINUS_INDEX");
+        self.needs_runner_index = self.uses_runner_index
+            && (has_name(code, "TMINUS_RUNNERS") || picks_by(code, "TMINUS_INDEX"));
         for number in RepeatedNumber::ALL {
             let is_picking = picks_by(code, number.name());
             if is_picking {
@@ -388,6 +392,20 @@ mod tests {
     use super::*;
 
     #[test]
+    fn a_script_needs_its_index_only_to_pick_data() {
+        for (code, expected) in [
+            ("const user = users[__ENV.TMINUS_INDEX];", true),
+            ("const row = __VU * __ENV.TMINUS_RUNNERS + Number(__ENV.TMINUS_INDEX);", true),
+            ("console.log(__ENV.TMINUS_INDEX);", false),
+            ("const rate = 600 / __ENV.TMINUS_RUNNERS;", false),
+        ] {
+            let mut script = Script::default();
+            script.find_numbers(code);
+            assert_eq!(script.needs_runner_index, expected, "{code}");
+        }
+    }
+
+    #[test]
     fn only_vus_alone_replace_the_scenarios() {
         let by_rate = json!({"shop": {"executor": "constant-arrival-rate"}});
         for (options, iterations) in [
@@ -420,7 +438,7 @@ mod tests {
         ] {
             let mut script = Script::default();
             script.find_numbers(&without_comments(code, Comments::Slashes));
-            assert_eq!(script.repeated_number(is_split), expected, "{code}");
+            assert_eq!(script.repeated_number(is_split, true), expected, "{code}");
         }
     }
 

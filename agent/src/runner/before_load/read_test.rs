@@ -44,9 +44,9 @@ pub async fn read_test(
         return Err(EndReason::NotReady(options.ready_timeout));
     };
     let test = test_or_panic.expect("reading the script's options does not panic")?;
-    if test.script.uses_runner_index && options.index().is_none() && has_others_in_job {
+    if test.script.needs_runner_index && options.index().is_none() && has_others_in_job {
         return Err(EndReason::Usage(
-            "the script reads TMINUS_INDEX, but the pods have no index: add `completionMode: Indexed` to the Job".to_owned(),
+            "the script picks data by TMINUS_INDEX, but the pods have no index: add `completionMode: Indexed` to the Job".to_owned(),
         ));
     }
     Ok((test, options))

@@ -70,20 +70,17 @@ fn is_meant_as_stage(container: &PodContainer, all: &[PodContainer]) -> bool {
     let has_image_of_stage = stages
         .iter()
         .any(|stage| stage.spec.image == container.spec.image);
-    let has_regular_stage = stages.iter().any(|stage| !stage.is_init);
+    let lacks_main_test = all
+        .iter()
+        .filter_map(PodContainer::stage)
+        .all(|name| is_named_as_warm_up(&name));
     if container.runs_k6() {
-        return has_image_of_stage
-            || stages.is_empty()
-            || (!container.is_init && !has_regular_stage);
+        return has_image_of_stage || stages.is_empty() || (!container.is_init && lacks_main_test);
     }
     // The image decides what this container runs. It must be the main test if nothing else can be.
     let is_only_regular =
         !container.is_init && all.iter().filter(|other| !other.is_init).count() == 1;
-    let has_only_warm_ups = all
-        .iter()
-        .filter_map(PodContainer::stage)
-        .all(|name| is_named_as_warm_up(&name));
-    is_only_regular && has_only_warm_ups
+    is_only_regular && lacks_main_test
 }
 
 /// Whether TMINUS_RUN can be the Job's UID. With any other value, the agent and `tminus` never find each other.
@@ -148,6 +145,7 @@ mod tests {
         for (init, containers, says) in [
             (json!([other, warm_up]), json!([main, collector]), &[][..]),
             (json!([main]), json!([other]), &[]),
+            (json!([main]), json!([collector]), &[]),
             (json!([]), json!([k6("m", json!([set("TMINUS_RUN", "$(UID)")]))]), &[]),
             (json!([warm_up]), json!([k6("m", json!([]))]), &[run_in_main]),
             (json!([warm_up]), json!([other]), &["container o:\n  - name: TMINUS_RUN"]),

@@ -2,7 +2,7 @@
 
 use coordinator::RunnerSettings;
 use kube::ResourceExt;
-use model::{Error, Stage};
+use model::{Error, Stage, check};
 use protocol::{SPLIT_VARIABLE, SettingsError, StageName, StageSettings};
 
 use super::{Jobs, Member};
@@ -14,6 +14,13 @@ impl Jobs {
     /// Fails if a Job's variables contradict the Job or the command. Its agents would tell that too, but only after the
     /// wait for their nodes, and after any warm-up.
     pub fn check_settings(&self, of_main_test: &StageSettings) -> Result<(), Error> {
+        let pods = self.count_pods(|_| true);
+        check(
+            !of_main_test.split || of_main_test.runners >= Some(pods),
+            format!(
+                "--split needs all {pods} pods, because each gets a share: leave out --runners"
+            ),
+        )?;
         for member in &self.members {
             let job = &member.watched.job;
             if self.members.len() > 1 {
@@ -46,11 +53,13 @@ impl Jobs {
         if !self.has_several_scripts {
             runners = runners.max(of_command.runners.unwrap_or_default());
         }
-        // In these cases, a Job may rightly count runners that this command does not see as its own.
+        // In these cases, a Job may rightly count other runners than its own pods.
         let is_cluster_missing =
             member.cluster_name().is_some() && of_command.runners > Some(self.count_pods(|_| true));
         let are_numbered_in_jobs = self.members.iter().any(Member::numbers_its_runners);
-        if is_cluster_missing || are_numbered_in_jobs {
+        let agrees_with_command =
+            !self.has_several_scripts && member.own_count() == of_command.runners;
+        if is_cluster_missing || agrees_with_command || are_numbered_in_jobs {
             runners = member.own_count().unwrap_or(runners);
         }
         StageSettings {
