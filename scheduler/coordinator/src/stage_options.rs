@@ -41,8 +41,9 @@ pub struct StageOptions {
     /// If a runner is killed or its node is lost: `continue` without it, or `abort` the others
     #[arg(value_name = "POLICY", long, default_value = "continue")]
     pub on_lost: Others,
-    /// If k6 fails in a runner: `continue` with the others, or `abort` them [default: abort after
-    /// exec.test.abort(), an overload or a failed threshold with abortOnFail, otherwise continue]
+    /// If k6 fails in a runner: `continue` with the others, or `abort` them. Only with `continue` does the main test
+    /// follow a failed warm-up [default: abort after exec.test.abort(), an overload or a failed threshold with
+    /// abortOnFail; after other failures, the other runners finish]
     #[arg(value_name = "POLICY", long)]
     pub on_failure: Option<Others>,
 }
