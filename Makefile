@@ -133,9 +133,15 @@ fuzz: ## Looks for input that makes a program panic: SECONDS=60 of each kind
 
 .PHONY: nightly
 nightly: ## Runs what is too long for each change, as root: all releases, searches, many faults, fuzzing, arm64, Kubernetes 1.29
-	$(MAKE) test-compatibility test-slow test-target fuzz test-nodes
+	$(MAKE) test-compatibility test-slow test-target fuzz test-nodes many-histories many-faults oldest-kubernetes
+
+# Each part is a target, so that `make --keep-going nightly` runs them all.
+.PHONY: many-histories many-faults oldest-kubernetes
+many-histories:
 	TMINUS_SEED=$$(date +%s)00000 TMINUS_ROUNDS=20000 $(CARGO_TEST) --lib random_histories
+many-faults:
 	TMINUS_ROUNDS=100 $(MAKE) faults
+oldest-kubernetes:
 	KUBERNETES=1.29.4 $(MAKE) test-cluster
 
 .PHONY: bench

@@ -28,10 +28,10 @@ with_api_server() {
     lane=$!
     in_two_clusters
     wait $lane
+    suite cluster --test-threads 6 --skip alone:: --skip api_server_away:: --skip observed:: --skip two_clusters:: \
+        --skip cut_off:: --skip arm64::
     # Waits for the end of the third cluster.
     flock "$TMINUS_THIRD_CLUSTER" true
-    suite cluster --test-threads 4 --skip alone:: --skip api_server_away:: --skip observed:: --skip two_clusters:: \
-        --skip cut_off:: --skip arm64::
     unset TMINUS_LATE_TOLERANCE
     suite cluster --test-threads 1 alone::
 }
@@ -44,6 +44,8 @@ fi
 tests=$(dirname "$0")
 # With dozens of pods on one machine, any runner can be seconds late.
 export TMINUS_LATE_TOLERANCE=1m
+# Kubernetes and kubectl take most of the CPU time, and need less if they collect garbage less often. No pod gets this.
+export GOGC=400
 TMINUS_THIRD_CLUSTER=$(mktemp)
 export TMINUS_THIRD_CLUSTER
 flock --no-fork "$TMINUS_THIRD_CLUSTER" "$tests/cluster.sh" "$0" without_api_server &

@@ -246,7 +246,12 @@ key=/run/kubernetes/apiserver.key
 # With this certificate, the API server passes requests on to extensions such as metrics-server. It is its own CA.
 openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=front-proxy -addext extendedKeyUsage=clientAuth \
     -keyout /run/front-proxy.key -out /run/front-proxy.crt 2>/dev/null
-start kube-apiserver --etcd-servers http://127.0.0.1:2379 --secure-port 443 --cert-dir /run/kubernetes \
+# Kubernetes 1.29 has admission policies only as a beta feature, which is off by default.
+beta_features=()
+if [[ ${KUBERNETES-} == 1.29.* ]]; then
+    beta_features=(--feature-gates ValidatingAdmissionPolicy=true --runtime-config admissionregistration.k8s.io/v1beta1)
+fi
+start kube-apiserver "${beta_features[@]}" --etcd-servers http://127.0.0.1:2379 --secure-port 443 --cert-dir /run/kubernetes \
     --advertise-address 10.89.0.1 --service-cluster-ip-range 10.96.0.0/24 --kubelet-preferred-address-types InternalIP \
     --authorization-mode RBAC --token-auth-file /run/tokens.csv --service-account-key-file $key \
     --service-account-signing-key-file $key --service-account-issuer https://kubernetes.default.svc \
