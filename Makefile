@@ -107,15 +107,12 @@ test-target: cluster-programs ## Observes a target and searches for its limit, o
 	$(IN_CLUSTER) $(CARGO_TEST) --test cluster --offline -- --test-threads 3 observed::
 
 .PHONY: test-nodes
-test-nodes: ## Runs one load test in pods for amd64 and, emulated, for arm64, on a real Kubernetes, as root
-	$(BUILD_STATIC)
+test-nodes: cluster-programs ## Runs one load test in pods for amd64 and, emulated, for arm64, on a real Kubernetes, as root
 	mkdir -p target/nodes
-	cp target/$(HOST)/debug/tminus target/$(HOST)/debug/tminus-scheduler target/nodes
-	@# Both agents come along, and would be too large with what only a debugger needs.
-	strip -o target/nodes/tminus-agent target/$(HOST)/debug/tminus-agent
+	@# Both agents are sent to the pods. Two debug builds would be too large for that, even without their symbols.
+	ln -f target/cluster/* target/debug/tminus target/nodes
 	cp "$$(CARGO_PROFILE_DEV_STRIP=symbols tools/build.sh arm64 --package tminus-agent $(LOCKED))/tminus-agent" \
 		target/nodes/tminus-agent-arm64
-	$(CARGO_TEST) --test cluster --no-run
 	TMINUS_ARM64=.tools/arm64 TMINUS_PROGRAMS=target/nodes \
 		tests/cluster.sh $(CARGO_TEST) --test cluster --offline -- arm64::
 

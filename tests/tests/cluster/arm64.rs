@@ -40,6 +40,7 @@ fn a_job_on_mixed_nodes_has_one_start_and_one_result() {
     command.env_remove("TMINUS_AGENT");
     let mut run = Process::start(&mut command);
     let pods = until("six pods", || {
+        assert!(!run.has_ended(), "{}", run.output());
         let pods = kubectl(&["-n", "mixed", "get", "pods", "-o", "name"]);
         let pods: Vec<String> = pods.lines().map(str::to_owned).collect();
         (pods.len() == 6).then_some(pods)
