@@ -237,9 +237,9 @@ impl Metrics {
             }
             Meaning::DroppedIterations(part) => {
                 self.scenarios
-                    .add(*part, ScenarioEvent::IterationsDropped(value as u64), at);
+                    .add(*part, ScenarioEvent::IterationsDropped(count_of(value)), at);
                 if let Some(second) = self.over_time.second_of(at) {
-                    second.dropped += value as u64;
+                    second.dropped += count_of(value);
                 }
             }
             Meaning::StreamOpened(part) => {
@@ -249,7 +249,7 @@ impl Metrics {
                 self.scenarios
                     .add(*part, ScenarioEvent::MessageReceived, at)
             }
-            Meaning::Vus => self.over_time.set_vus(at, value as u64),
+            Meaning::Vus => self.over_time.set_vus(at, count_of(value)),
             Meaning::InitializedVus => self.scenarios.set_initialized_vus(value),
         }
     }
@@ -313,6 +313,11 @@ impl Metrics {
             .write_to(&mut live, |time| self.over_time.seconds_after_start(time));
         live
     }
+}
+
+/// A sample's number of VUs or iterations, capped so that no sum of them overflows.
+fn count_of(value: f64) -> u64 {
+    u64::from(value as u32)
 }
 
 /// Returns the position in `metrics`.

@@ -308,6 +308,24 @@ orders,10000000";
     }
 
     #[test]
+    fn no_value_of_k6s_own_metrics_keeps_later_rows_from_being_counted() {
+        let names = "dropped_iterations vus vus_max iterations iteration_duration group_duration checks \
+            http_req_duration http_req_blocked http_req_failed grpc_req_duration ws_connecting";
+        for value in ["1e19", "-1e19", "1e308", "-1e308", "+Inf", "-Inf", "NaN"] {
+            let mut rows = "metric_name,timestamp,metric_value,group\n".to_owned();
+            for second in [1_000_000_000, 1_000_000_000, 1_000_000_001, 1_000_001_000] {
+                for name in names.split(' ') {
+                    rows += &format!("{name},{},{value},\n", second * SECOND);
+                }
+            }
+            rows += "orders,1000001000000000000,3,\n";
+            let mut metrics = metrics_of(&rows, &[]);
+            metrics.over_time.end();
+            assert_eq!(sum_of(&metrics, "orders"), Some(3.0), "{value}");
+        }
+    }
+
+    #[test]
     fn requests_and_checks_are_counted_in_their_second() {
         let rows = "\
 metric_name,timestamp,metric_value,check,error,expected_response,group,method,name,status,extra_tags,metadata
