@@ -95,8 +95,7 @@ optimized() {
 get_released() {
     for release in "${RELEASED[@]}"; do
         if [[ ${release%=*} == "$1" ]]; then
-            # With --examples, dependencies get the features that they have in tests, and are not compiled again.
-            get "released-$1" released "$1" "${release#*=}" --workspace --examples --bin tminus-agent --bin tminus-scheduler
+            get "released-$1" released "$1" "${release#*=}" --workspace --bin tminus-agent --bin tminus-scheduler
             echo ".tools/released-$1"
             return
         fi
