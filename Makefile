@@ -6,7 +6,6 @@ HOST := $(shell rustc --print host-tuple)
 
 # Statically linked programs run in any image, so releases and test clusters have them.
 CARGO_STATIC := RUSTFLAGS='-C target-feature=+crt-static' cargo build $(LOCKED) --target $(HOST)
-BUILD_STATIC := $(CARGO_STATIC) --package tminus-agent --package tminus-scheduler
 
 # With --package instead of --workspace, cargo would build many dependencies a second time, with fewer features.
 CARGO_TEST := cargo test $(LOCKED) --workspace
@@ -41,7 +40,7 @@ demo: ## Starts four real k6 runners at the same instant on this machine
 
 .PHONY: build
 build: ## Builds both programs, static, into target/…/release
-	$(BUILD_STATIC) --release
+	$(CARGO_STATIC) --package tminus-agent --package tminus-scheduler --release
 
 .PHONY: dist
 dist: build ## Packs both programs and the examples for any Linux: tminus-VERSION-linux-ARCH.tar.gz; for another architecture: ARCH=arm64

@@ -236,10 +236,11 @@ impl Metrics {
                 }
             }
             Meaning::DroppedIterations(part) => {
+                let dropped = capped_count(value);
                 self.scenarios
-                    .add(*part, ScenarioEvent::IterationsDropped(count_of(value)), at);
+                    .add(*part, ScenarioEvent::IterationsDropped(dropped), at);
                 if let Some(second) = self.over_time.second_of(at) {
-                    second.dropped += count_of(value);
+                    second.dropped += dropped;
                 }
             }
             Meaning::StreamOpened(part) => {
@@ -249,7 +250,7 @@ impl Metrics {
                 self.scenarios
                     .add(*part, ScenarioEvent::MessageReceived, at)
             }
-            Meaning::Vus => self.over_time.set_vus(at, count_of(value)),
+            Meaning::Vus => self.over_time.set_vus(at, capped_count(value)),
             Meaning::InitializedVus => self.scenarios.set_initialized_vus(value),
         }
     }
@@ -316,8 +317,9 @@ impl Metrics {
 }
 
 /// A sample's number of VUs or iterations, capped so that no sum of them overflows.
-fn count_of(value: f64) -> u64 {
-    u64::from(value as u32)
+fn capped_count(value: f64) -> u64 {
+    let count = value as u64;
+    count.min(u64::from(u32::MAX))
 }
 
 /// Returns the position in `metrics`.

@@ -313,6 +313,7 @@ orders,10000000";
             http_req_duration http_req_blocked http_req_failed grpc_req_duration ws_connecting";
         for value in ["1e19", "-1e19", "1e308", "-1e308", "+Inf", "-Inf", "NaN"] {
             let mut rows = "metric_name,timestamp,metric_value,group\n".to_owned();
+            // Values are added up within a second, and again when a long test joins its seconds into intervals.
             for second in [1_000_000_000, 1_000_000_000, 1_000_000_001, 1_000_001_000] {
                 for name in names.split(' ') {
                     rows += &format!("{name},{},{value},\n", second * SECOND);
