@@ -63,19 +63,17 @@ pub fn notes_on_old_agents(runners: &[Runner], published: &Published) -> Vec<Str
 }
 
 /// Chooses the runner that runs teardown() for all. Prefers the one that ran setup(), and falls back to the first ready
-/// runner. `None` without `--setup once`.
-pub fn choose_runner_for_teardown(runners: &[Runner], published: &Published) -> Option<RunnerName> {
-    let shared_setup = published.setup_data.as_ref()?;
-    let mut ready = Vec::new();
-    for runner in runners {
-        if runner.status == Status::Ready {
-            ready.push(runner.name.clone());
-        }
-    }
-    if ready.contains(&shared_setup.runner) {
-        return Some(shared_setup.runner.clone());
-    }
-    ready.first().cloned()
+/// runner that shares its data. `None` without `--setup once`.
+///
+/// Only the reports decide, because the runners may get a message before this scheduler does.
+pub fn choose_runner_for_teardown(runners: &[Runner]) -> Option<RunnerName> {
+    let stored_parts = |runner: &Runner| runner.report.as_ref()?.setup_parts;
+    let mut ready = runners
+        .iter()
+        .filter(|runner| runner.status == Status::Ready && stored_parts(runner).is_some());
+    let has_run_setup = |runner: &&Runner| stored_parts(runner) > Some(0);
+    let chosen = ready.clone().find(has_run_setup).or_else(|| ready.next())?;
+    Some(chosen.name.clone())
 }
 
 /// Whether the load is over everywhere, and the runners that have not ended yet are waiting to run teardown().
@@ -153,16 +151,16 @@ mod tests {
 
     #[test]
     fn the_runner_that_has_run_setup_runs_teardown_unless_it_is_lost() {
-        let data = SharedSetup { runner: "b".into(), parts: 2 };
-        let published = Published { setup_data: Some(data), ..Published::default() };
-        let ready = |name| Runner { status: Status::Ready, ..runner(name, 0) };
-        assert_eq!(
-            choose_runner_for_teardown(&[ready("a"), ready("b")], &published),
-            Some("b".into())
-        );
-        assert_eq!(
-            choose_runner_for_teardown(&[ready("a"), ready("c")], &published),
-            Some("a".into())
-        );
+        let ready = |name, parts| Runner { status: Status::Ready, ..runner(name, parts) };
+        let lost = Runner { status: Status::Ended(RunnerEnd::killed(None)), ..runner("b", 2) };
+        let with_own_setup = Runner { report: None, ..ready("a", 0) };
+        for (runners, expected) in [
+            (vec![ready("a", 0), ready("b", 2)], Some("b")),
+            (vec![ready("a", 0), lost.clone(), ready("c", 0)], Some("a")),
+            (vec![with_own_setup.clone(), lost, ready("c", 0)], Some("c")),
+            (vec![with_own_setup], None),
+        ] {
+            assert_eq!(choose_runner_for_teardown(&runners), expected.map(RunnerName::from));
+        }
     }
 }

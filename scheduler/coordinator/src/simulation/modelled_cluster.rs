@@ -172,6 +172,10 @@ impl Backend for Connection {
     fn publish(&self, _stage: &StageName, message: Message) -> Publishing<Published> {
         if let Message::Plan(plan) = &message {
             let mut cluster = self.cluster();
+            assert!(
+                cluster.delivered.max_wait.is_some(),
+                "a plan comes before any message was read"
+            );
             let agents = cluster.agents.clone();
             let proposal = Proposal { plan: plan.clone(), at: self.began.elapsed(), agents };
             cluster.proposals.push(proposal);

@@ -82,7 +82,7 @@ impl<P: Backend> Run<P> {
             late_tolerance: self.options.late_tolerance,
             scheduler_judges_thresholds,
             wrong_clocks,
-            runner_for_teardown: setup_turns::choose_runner_for_teardown(runners, &self.published),
+            runner_for_teardown: setup_turns::choose_runner_for_teardown(runners),
             announces_teardown: wait_for == WaitFor::AllEnded,
             longest_load: longest_load(runners),
             runner_for_summary,

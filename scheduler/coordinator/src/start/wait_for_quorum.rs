@@ -44,6 +44,8 @@ const GIVE_UP_MISSING_OBJECT_AFTER: Duration = Duration::from_secs(10);
 /// interruption.
 #[derive(Default)]
 struct Gathering {
+    /// Whether the stage's messages have arrived. Until then, an abort or an earlier scheduler's settings are unknown.
+    has_read_messages: bool,
     /// How long the runners have had to become ready. Time in a Kueue queue does not count, nor the wait for `--at`.
     waiting_timer: ConditionTimer,
     /// The time measured by `waiting_timer` so far.
@@ -89,6 +91,7 @@ impl<P: Backend> Run<P> {
             if let Some(reason) = self.published.abort.clone() {
                 return Err(Error::Aborted(reason));
             }
+            gathering.has_read_messages |= self.published.max_wait.is_some();
             // `update` returns how long its condition has been true. `is_queued` means that Kueue holds the Job back.
             let is_waiting_for_runners = !self.is_queued && !gathering.is_setup_held_back;
             gathering.waited = gathering.waiting_timer.update(is_waiting_for_runners);
@@ -124,7 +127,9 @@ impl<P: Backend> Run<P> {
                 if let Some(supervisor) = &self.supervisor {
                     supervisor.check_runners(&self.outcome)?;
                 }
-                if let Some(plan) = self.publish_plan(wait_for).await? {
+                if gathering.has_read_messages
+                    && let Some(plan) = self.publish_plan(wait_for).await?
+                {
                     self.warn_of_runners();
                     self.warn_of_memory();
                     return Ok(plan);
