@@ -59,10 +59,13 @@ pub fn runners(stage: &StageName, cluster: &ClusterState) -> Vec<Runner> {
         let name = RunnerName::new(pod.name_any());
         // Remove the report, so that only those without a pod remain after this loop.
         let report = reports_of_stage.remove(&name);
-        let has_started_test = report.as_ref().is_some_and(|report| report.start.is_some());
+        // The report of its start may still be on its way, for example after an outage of the API server.
+        let may_have_started = report
+            .as_ref()
+            .is_some_and(|report| report.start.is_some() || report.phase == Phase::Armed);
         let is_being_deleted = pod.meta().deletion_timestamp.is_some();
         // A runner that has started its test may still finish it before its pod is gone.
-        let status = if is_being_deleted && !has_started_test {
+        let status = if is_being_deleted && !may_have_started {
             ended_without_code("pod being deleted")
         } else {
             let status_of_container = container_status(pod, stage, cluster.now);
@@ -325,6 +328,28 @@ mod tests {
             report.phase = phase;
             let status = status(json!({}), json!(null), &[report]);
             assert_eq!(status.to_string(), says);
+        }
+    }
+
+    #[test]
+    fn a_pod_that_is_being_deleted_may_finish_its_test_once_it_has_the_start_time() {
+        let pod = json!({"metadata": {"name": "a", "deletionTimestamp": "1970-01-01T00:00:00Z"}});
+        for (phase, is_lost) in
+            [(Phase::Starting, true), (Phase::Ready, true), (Phase::Armed, false)]
+        {
+            let report = Report { phase, ..Report::new(&StageName::main(), &"a".into()) };
+            let seen = ClusterState {
+                job: Arc::default(),
+                pods: vec![Arc::new(serde_json::from_value(pod.clone()).expect("it is a pod"))],
+                events: Vec::new(),
+                reports: vec![Arc::new(report)],
+                now: DateTime::UNIX_EPOCH,
+            };
+            assert_eq!(
+                runners(&StageName::main(), &seen)[0].status.is_lost(),
+                is_lost,
+                "{phase:?}"
+            );
         }
     }
 

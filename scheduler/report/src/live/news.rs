@@ -2,7 +2,7 @@
 
 use std::collections::{HashMap, HashSet};
 
-use model::{GroupedRunners, Outcome, Status};
+use model::{GroupedRunners, Outcome, Runner, Status};
 use program::units::clock_text;
 use protocol::error_message::pattern;
 use protocol::{ExitMeaning, Problem, ProblemSource, RunnerName};
@@ -135,8 +135,13 @@ impl NewsDesk {
         if view.outcome.aborted_for.is_some() {
             return Vec::new();
         }
+        let lacks_runners = lacks_runners(view);
         let mut runners = GroupedRunners::default();
         for runner in &view.outcome.runners {
+            // As in the result, a runner that was replaced before the start is no loss.
+            if !lacks_runners && !runner.has_started(view.outcome.plan.as_ref()) {
+                continue;
+            }
             let was_aborted = matches!(&runner.status, Status::Ended(end) if end.meaning() == ExitMeaning::Aborted);
             let is_gone = runner.status.is_lost() || (runner.has_failed() && !was_aborted);
             // If no runner is left, the result follows at once.
@@ -151,6 +156,16 @@ impl NewsDesk {
             .map(|text| News { second, mark: FAILED, text })
             .collect()
     }
+}
+
+/// Whether too few runners have started or are about to. Old reports cannot tell.
+fn lacks_runners(view: &LiveView) -> bool {
+    let outcome = view.outcome;
+    let takes_part = |runner: &&Runner| {
+        matches!(runner.status, Status::Ready | Status::Armed | Status::Running)
+            || runner.has_started(outcome.plan.as_ref())
+    };
+    view.are_reports_current && outcome.runners.iter().filter(takes_part).count() < outcome.wanted
 }
 
 /// Errors that differ only in numbers and IDs are of one kind. A request's status is no such number.
@@ -181,7 +196,33 @@ fn problem_news(second: i64, problem: &Problem) -> News {
 
 #[cfg(test)]
 mod tests {
+    use chrono::TimeDelta;
+    use model::samples;
+    use protocol::exit;
+    use serde_json::json;
+
     use super::*;
+    use crate::live::LiveTest;
+
+    #[test]
+    fn a_runner_is_a_loss_only_if_it_has_started_or_the_test_lacks_it() {
+        let evicted = samples::not_started("a", exit::SIGKILLED, "evicted");
+        let killed = samples::finished("a", exit::SIGKILLED, json!({}));
+        // One other runner is running.
+        for (case, gone, wanted, are_reports_current, losses) in [
+            ("replaced", &evicted, 1, true, 0),
+            ("not replaced", &evicted, 2, true, 1),
+            ("its start may be unreported", &evicted, 2, false, 0),
+            ("started", &killed, 2, true, 1),
+            ("started before an outage", &killed, 2, false, 1),
+        ] {
+            let runners = vec![gone.clone(), samples::with_status("b", Status::Running)];
+            let outcome = Outcome { wanted, ..samples::outcome(runners) };
+            let mut test = LiveTest::default();
+            let view = test.update(&outcome, None, TimeDelta::zero(), are_reports_current);
+            assert_eq!(NewsDesk::default().new_losses(&view).len(), losses, "{case}");
+        }
+    }
 
     #[test]
     fn a_reason_that_many_requests_share_is_told_once() {
