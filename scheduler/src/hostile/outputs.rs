@@ -46,7 +46,9 @@ pub fn show(runners: Vec<Runner>, plan: protocol::Plan) {
         }
     }
     let json = json.to_string();
-    assert!(!json.contains("\\u") && !json.contains(is_forbidden), "{json}");
+    // JSON writes a control character as `\u001b`, and a printable backslash as two.
+    let has_escaped_control = json.replace(r"\\", "").contains(r"\u");
+    assert!(!has_escaped_control && !json.contains(is_forbidden), "{json}");
     assert!(json.len() < LONGEST_OUTPUT);
 
     let results = outcome.reported.results.values().flatten().cloned();

@@ -91,10 +91,10 @@ fn the_runners_of_a_script_spread_over_nodes_that_could_each_hold_all() {
     // These nodes have no kubelet. Kubernetes prefers the first, because it stays emptier.
     for (name, cpus) in [("large", 1000), ("small-1", 1), ("small-2", 1)] {
         apply(&format!(
-            "{{apiVersion: v1, kind: Node, \
-            metadata: {{name: {name}, labels: {{pool: spread, kubernetes.io/os: linux, kubernetes.io/hostname: {name}}}}}, \
-            spec: {{taints: [{{key: spread, effect: NoSchedule}}]}}, \
-            status: {{capacity: {{cpu: {cpus}, memory: {cpus}Gi, pods: 100}}}}}}"
+            "apiVersion: v1\nkind: Node\n\
+            metadata: {{name: {name}, labels: {{pool: spread, kubernetes.io/os: linux, kubernetes.io/hostname: {name}}}}}\n\
+            spec: {{taints: [{{key: spread, effect: NoSchedule}}]}}\n\
+            status: {{capacity: {{cpu: {cpus}, memory: {cpus}Gi, pods: 100}}}}"
         ));
     }
     let job = Job::new("spread", 0);
