@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use chrono::{DateTime, Utc};
-use model::{Error, Runner};
+use model::{Error, Runner, Status};
 use program::warn_once;
 use protocol::{
     LatePolicy, LiveReports, MOST_RUNNERS_FOR_EACH_SECOND, Message, Offsets, Plan, VERSION,
@@ -113,21 +113,15 @@ impl<P: Backend> Run<P> {
         let runners_now = self.time.runners_now(now).unwrap_or(now);
         // This is zero if the start time has passed.
         let until_start = (plan.start_at - runners_now).to_std().unwrap_or_default();
-        let has_started = until_start.is_zero();
-        let longest_wait = if has_started {
-            SHARE_PLAN_TIMEOUT
-        } else {
-            // Leave the other half of the time for aborting the runners that already have the plan.
-            SHARE_PLAN_TIMEOUT.min(until_start / 2)
-        };
+        let deadline = time_to_share(&plan, &self.outcome.runners, until_start);
+        let longest_wait = deadline.unwrap_or(SHARE_PLAN_TIMEOUT);
         let shared = self
             .backend
             .share_plan(&self.outcome.stage, &plan, longest_wait)
             .await;
         match shared {
             Ok(()) => Ok(plan),
-            // Only warn, because an earlier scheduler started the test, and it is already running.
-            Err(error) if has_started => {
+            Err(error) if deadline.is_none() => {
                 warn_once(error);
                 Ok(plan)
             }
@@ -146,6 +140,19 @@ impl<P: Backend> Run<P> {
     }
 }
 
+/// How soon all clusters must confirm the plan, or the test is aborted. `None` if the start does not depend on that,
+/// because an earlier scheduler has started the test, or has given all runners the plan.
+fn time_to_share(plan: &Plan, runners: &[Runner], until_start: Duration) -> Option<Duration> {
+    let has_plan =
+        |runner: &&Runner| runner.status == Status::Armed || runner.reported_start().is_some();
+    let have_all_the_plan = runners.iter().filter(has_plan).count() >= plan.runners;
+    if until_start.is_zero() || have_all_the_plan {
+        return None;
+    }
+    // Leave the other half of the time for aborting the runners that already have the plan.
+    Some(SHARE_PLAN_TIMEOUT.min(until_start / 2))
+}
+
 /// How long the load of any of these runners can last, as far as they have reported that.
 fn longest_load(runners: &[Runner]) -> Option<Duration> {
     let reports = runners.iter().filter_map(|runner| runner.report.as_ref());
@@ -153,4 +160,30 @@ fn longest_load(runners: &[Runner]) -> Option<Duration> {
     texts
         .filter_map(|text| humantime::parse_duration(text).ok())
         .max()
+}
+
+#[cfg(test)]
+mod tests {
+    use model::samples;
+
+    use super::*;
+
+    #[test]
+    fn the_clusters_must_confirm_a_plan_only_while_a_runner_still_needs_it() {
+        let plan = Plan { runners: 2, ..samples::plan() };
+        for (second_runner, milliseconds_left, expected) in [
+            (Status::Ready, 5_000, Some(2_500)),
+            (Status::Ready, 600_000, Some(30_000)),
+            (Status::Ready, 0, None),
+            // No API server could answer a scheduler that is restarted so shortly before the start.
+            (Status::Armed, 2, None),
+        ] {
+            let runners = [
+                samples::with_status("a", Status::Armed),
+                samples::with_status("b", second_runner),
+            ];
+            let time = time_to_share(&plan, &runners, Duration::from_millis(milliseconds_left));
+            assert_eq!(time, expected.map(Duration::from_millis), "{milliseconds_left}");
+        }
+    }
 }
