@@ -35,6 +35,8 @@ pub enum TeardownEnd {
 pub struct End {
     pub reason: EndReason,
     pub exit_code: u8,
+    /// None for a signal that came too late to stop anything: if a runner passed, its reason counts as an error of k6.
+    pub reason_in_report: Option<String>,
     /// The last errors of k6, one per line.
     pub k6_errors: String,
 }
@@ -57,7 +59,9 @@ pub fn decide_end(facts: EndFacts) -> End {
         0 if facts.agent_finds_failed_threshold => exit::THRESHOLDS,
         code => code,
     };
-    End { reason, exit_code, k6_errors: k6_exit.errors }
+    let is_harmless_signal = matches!(reason, EndReason::Signal(_)) && exit_code == 0;
+    let reason_in_report = reason.explanation().filter(|_| !is_harmless_signal);
+    End { reason, exit_code, reason_in_report, k6_errors: k6_exit.errors }
 }
 
 /// Whether k6's exit says more than what happened first.
@@ -183,6 +187,7 @@ mod tests {
             (aborted(), 108, "", 108, "k6's error"),
             (aborted(), 99, "aborting logged-abort", 99, by_threshold),
             (signal(), 103, "teardown", 105, "stopped by SIGTERM"),
+            (signal(), 0, "teardown", 0, ""),
             (signal(), 137, "", 137, "stopped by SIGTERM"),
             (not_resumed(), 105, "", 73, "k6 did not resume: refused"),
             (not_resumed(), 137, "died", 137, "k6's error"),
@@ -192,7 +197,7 @@ mod tests {
         ] {
             let case = format!("{trigger}, {k6_code}, {also}");
             let end = decide_end(facts(trigger, k6_code, also));
-            let explanation = end.reason.explanation().unwrap_or_default();
+            let explanation = end.reason_in_report.unwrap_or_default();
             assert_eq!(end.exit_code, exit_code, "{case}");
             assert!(explanation.starts_with(reason), "{case}: {explanation}");
             assert_eq!(explanation.is_empty(), reason.is_empty(), "{case}: {explanation}");

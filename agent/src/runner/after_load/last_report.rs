@@ -37,23 +37,23 @@ impl Runner<'_> {
         if let Some(result) = &result {
             self.keep_metrics_for_own_summary(result);
         }
-        let End { reason: end, exit_code, k6_errors } = decide_end(EndFacts {
-            trigger,
-            k6_exit,
-            has_k6_died,
-            has_k6_failed: self.has_k6_failed.get(),
-            teardown: self.teardown.end(),
-            reads_log: self.test.reads_log(),
-            failed_aborting_thresholds: result
-                .as_ref()
-                .map(failed_aborting_thresholds)
-                .unwrap_or_default(),
-            agent_finds_failed_threshold: result
-                .as_ref()
-                .is_some_and(|result| self.agent_finds_failed_threshold(result)),
-        });
+        let End { reason: end, exit_code, mut reason_in_report, k6_errors } =
+            decide_end(EndFacts {
+                trigger,
+                k6_exit,
+                has_k6_died,
+                has_k6_failed: self.has_k6_failed.get(),
+                teardown: self.teardown.end(),
+                reads_log: self.test.reads_log(),
+                failed_aborting_thresholds: result
+                    .as_ref()
+                    .map(failed_aborting_thresholds)
+                    .unwrap_or_default(),
+                agent_finds_failed_threshold: result
+                    .as_ref()
+                    .is_some_and(|result| self.agent_finds_failed_threshold(result)),
+            });
         let meaning = ExitMeaning::of(exit_code);
-        let mut reason_in_report = end.explanation();
         end.log_reason(&k6_errors, &self.options.termination_log);
         info!("exit code {exit_code}");
 
