@@ -166,11 +166,9 @@ impl<P: Backend> Run<P> {
     fn runners_at_start(&self) -> HashSet<RunnerName> {
         let mut runners_at_start = HashSet::new();
         for runner in &self.outcome.runners {
-            let is_active =
-                matches!(runner.status, Status::Ready | Status::Armed | Status::Running);
             // If this scheduler continues a run that an earlier one started, a runner may have ended since its start.
             let has_started = runner.reported_start().is_some();
-            if is_active || has_started {
+            if runner.status.is_ready_or_running() || has_started {
                 runners_at_start.insert(runner.name.clone());
             }
         }

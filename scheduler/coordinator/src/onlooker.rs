@@ -82,8 +82,7 @@ fn is_stage_over(published: &Published, runners: &[Runner]) -> bool {
     }
     let mut statuses = runners.iter().map(|runner| &runner.status);
     if published.plan.is_some() || published.abort.is_some() {
-        return !statuses
-            .any(|status| matches!(status, Status::Ready | Status::Armed | Status::Running));
+        return !statuses.any(|status| status.is_ready_or_running());
     }
     !runners.is_empty()
         && statuses.all(|status| matches!(status, Status::Ended(_) | Status::Lost(_)))

@@ -67,13 +67,20 @@ pub fn notes_on_old_agents(runners: &[Runner], published: &Published) -> Vec<Str
 ///
 /// Only the reports decide, because the runners may get a message before this scheduler does.
 pub fn choose_runner_for_teardown(runners: &[Runner]) -> Option<RunnerName> {
-    let stored_parts = |runner: &Runner| runner.report.as_ref()?.setup_parts;
-    let mut ready = runners
-        .iter()
-        .filter(|runner| runner.status == Status::Ready && stored_parts(runner).is_some());
-    let has_run_setup = |runner: &&Runner| stored_parts(runner) > Some(0);
-    let chosen = ready.clone().find(has_run_setup).or_else(|| ready.next())?;
-    Some(chosen.name.clone())
+    let mut candidates = Vec::new();
+    for runner in runners {
+        if runner.status == Status::Ready
+            && let Some(report) = &runner.report
+            && let Some(parts) = report.setup_parts
+        {
+            let has_run_setup = parts > 0;
+            if has_run_setup {
+                return Some(runner.name.clone());
+            }
+            candidates.push(runner.name.clone());
+        }
+    }
+    candidates.first().cloned()
 }
 
 /// Whether the load is over everywhere, and the runners that have not ended yet are waiting to run teardown().

@@ -333,6 +333,11 @@ impl Status {
         self.to_string()
     }
 
+    /// Whether the runner can start the test at any time, or is running it.
+    pub fn is_ready_or_running(&self) -> bool {
+        matches!(self, Self::Ready | Self::Armed | Self::Running)
+    }
+
     /// Whether the runner was ended from outside: its process was killed, or its pod or node is gone.
     pub fn is_lost(&self) -> bool {
         match self {

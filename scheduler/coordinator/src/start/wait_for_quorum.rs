@@ -91,6 +91,7 @@ impl<P: Backend> Run<P> {
             if let Some(reason) = self.published.abort.clone() {
                 return Err(Error::Aborted(reason));
             }
+            // Every scheduler sends `MaxWait`. Remember having seen it, because the ConfigMap may be deleted.
             gathering.has_read_messages |= self.published.max_wait.is_some();
             // `update` returns how long its condition has been true. `is_queued` means that Kueue holds the Job back.
             let is_waiting_for_runners = !self.is_queued && !gathering.is_setup_held_back;

@@ -2,7 +2,7 @@
 
 use std::collections::{HashMap, HashSet};
 
-use model::{GroupedRunners, Outcome, Runner, Status};
+use model::{GroupedRunners, Outcome, Status};
 use program::units::clock_text;
 use protocol::error_message::pattern;
 use protocol::{ExitMeaning, Problem, ProblemSource, RunnerName};
@@ -161,11 +161,13 @@ impl NewsDesk {
 /// Whether too few runners have started or are about to. Old reports cannot tell.
 fn lacks_runners(view: &LiveView) -> bool {
     let outcome = view.outcome;
-    let takes_part = |runner: &&Runner| {
-        matches!(runner.status, Status::Ready | Status::Armed | Status::Running)
-            || runner.has_started(outcome.plan.as_ref())
-    };
-    view.are_reports_current && outcome.runners.iter().filter(takes_part).count() < outcome.wanted
+    let mut taking_part = 0;
+    for runner in &outcome.runners {
+        if runner.status.is_ready_or_running() || runner.has_started(outcome.plan.as_ref()) {
+            taking_part += 1;
+        }
+    }
+    view.are_reports_current && taking_part < outcome.wanted
 }
 
 /// Errors that differ only in numbers and IDs are of one kind. A request's status is no such number.
