@@ -25,6 +25,7 @@ readonly RELEASED=(
     0.7.0=d733ad21f5dcface070a23c402b2606af8244b00
     0.8.0=1d1af8d5359f6640239f16cc9f7dd07c0c81fbc9
     0.9.0=49f12e8dc556c81817f8ab1abc0716c3361c41bc
+    0.10.0=9d7777ea498c627f0a6945dd500f78a7bebe6f7b
 )
 
 # get DIRECTORY RECIPE [ARG]…: calls the function RECIPE to fill .tools/DIRECTORY, if there is no such directory yet.
