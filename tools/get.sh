@@ -160,7 +160,8 @@ arm64() {
     local lists=$1/apt libraries
     (
         use_own_package_lists "$lists" 'APT::Architectures { "amd64"; "arm64"; };'
-        unpack "$1" rustc-web gcc-aarch64-linux-gnu libc6-dev-arm64-cross qemu-user-static
+        # The linker needs the libsframe of this very libbinutils, also if the result is used on another distribution.
+        unpack "$1" rustc-web gcc-aarch64-linux-gnu libbinutils libc6-dev-arm64-cross qemu-user-static
         # The libraries of Rust need no others for arm64, as programs are linked to those above.
         libraries=$(apt-get --simulate install libstd-rust-web-dev:arm64 | awk '$1 == "Inst" && $2 ~ /^libstd-rust/ { print $2 }')
         cd "$1"

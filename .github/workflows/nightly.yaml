@@ -2,7 +2,6 @@ name: Nightly
 on:
   schedule: [{cron: "17 2 * * *"}]
   workflow_dispatch:
-  workflow_call: # release.yaml
 permissions: {contents: read}
 jobs:
   test:

@@ -21,10 +21,6 @@ jobs:
     needs: version
     uses: ./.github/workflows/ci.yaml
 
-  nightly:
-    needs: version
-    uses: ./.github/workflows/nightly.yaml
-
   build:
     strategy:
       matrix:
@@ -61,7 +57,7 @@ jobs:
           path: tminus-scheduler-darwin-*
 
   publish:
-    needs: [test, nightly, build, macos]
+    needs: [test, build, macos]
     runs-on: ubuntu-24.04
     permissions:
       contents: write # for the release
