@@ -1,5 +1,5 @@
 //! The names of runners and of test stages, such as a warm-up and the main test. Each has its own type, so that the
-//! compiler messages if they are mixed up.
+//! compiler rejects one in place of the other.
 
 use std::fmt;
 use std::ops::Deref;

@@ -1,6 +1,7 @@
-//! Retries failed requests to the API server, because kube does not.
+//! Retries failed requests to the API server. kube's own retries are turned off, because they can wait for minutes.
 //!
-//! - [`retry_while_busy`] gives up after a minute. It is for single requests while a user waits.
+//! - [`retry_while_busy`] gives up after a minute, or after 10 s without any response. It is for single requests while
+//!   a user waits.
 //! - [`retry_while_away`] retries for as long as the API server is unreachable. It is for requests that must succeed
 //!   for the load test to go on.
 //! - [`retry_unless_refused`] is like [`retry_while_away`], but gives up at the first rejection, unless the API server
