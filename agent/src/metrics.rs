@@ -243,12 +243,18 @@ impl Metrics {
                     second.dropped += dropped;
                 }
             }
-            Meaning::StreamOpened(part) => {
-                self.scenarios.add(*part, ScenarioEvent::SessionOpened, at)
+            Meaning::StreamOpened(part) => self.open_session(*part, at),
+            Meaning::MessageSent => {
+                if let Some(second) = self.over_time.second_of(at) {
+                    second.messages.sent += 1;
+                }
             }
             Meaning::MessageReceived(part) => {
                 self.scenarios
-                    .add(*part, ScenarioEvent::MessageReceived, at)
+                    .add(*part, ScenarioEvent::MessageReceived, at);
+                if let Some(second) = self.over_time.second_of(at) {
+                    second.messages.received += 1;
+                }
             }
             Meaning::Vus => self.over_time.set_vus(at, capped_count(value)),
             Meaning::InitializedVus => self.scenarios.set_initialized_vus(value),
@@ -262,14 +268,21 @@ impl Metrics {
 
     fn add_request_to_part(&mut self, request: &Request, part: SampleSource) {
         self.scenarios.add(part, ScenarioEvent::Request, request.at);
-        let session_event = match request.tags.protocol {
+        match request.tags.protocol {
             Protocol::WebSocket | Protocol::Grpc if request.has_failed => {
-                ScenarioEvent::SessionRefused
+                self.scenarios
+                    .add(part, ScenarioEvent::SessionRefused, request.at);
             }
-            Protocol::WebSocket => ScenarioEvent::SessionOpened,
-            Protocol::Grpc | Protocol::Http | Protocol::Browser => return,
-        };
-        self.scenarios.add(part, session_event, request.at);
+            Protocol::WebSocket => self.open_session(part, request.at),
+            Protocol::Grpc | Protocol::Http | Protocol::Browser => {}
+        }
+    }
+
+    fn open_session(&mut self, part: SampleSource, at: SteadyTime) {
+        self.scenarios.add(part, ScenarioEvent::SessionOpened, at);
+        if let Some(second) = self.over_time.second_of(at) {
+            second.messages.sessions += 1;
+        }
     }
 
     fn add_to_first_load(&mut self, sample: Option<LoadSample>, time: SampleTime, value: f64) {

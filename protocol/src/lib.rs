@@ -24,11 +24,13 @@ pub mod store;
 mod thresholds;
 
 pub use exit::ExitMeaning;
+pub use live::failure_cause::FailureCause;
 pub use live::highlights::{
     Highlights, MOST_HIGHLIGHTED_REQUESTS, NEWEST_PROBLEMS, Problem, ProblemSource,
 };
 pub use live::latency_histogram::LatencyHistogram;
 pub use live::live_metrics::{LiveMetrics, OTHERS, take_unimportant_names};
+pub use live::message_counts::MessageCounts;
 pub use live::protocol_counts::{
     Attempts, Protocol, ProtocolCounts, WEBSOCKET_METHOD, duration_metric,
 };

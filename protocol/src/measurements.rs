@@ -27,7 +27,7 @@ pub use checks::{Check, checks, in_one_group, is_in_one_group, keep_worst_checks
 pub use load_shape::{Corners, LoadShape};
 pub use made_with::MadeWith;
 pub use packing::{deflate, inflate};
-pub use scenario::{ALL_SCENARIOS, PlannedLoad, Scenario, Scenarios, peak_rate};
+pub use scenario::{ALL_SCENARIOS, EARLY_END_SECONDS, PlannedLoad, Scenario, Scenarios, peak_rate};
 pub use trend_stats::{FEW_SAMPLES, USUAL_STATS, percent_of, percentiles, quantiles};
 pub use uneven_split::{ScenarioVus, UnevenSplit, VuShare};
 

@@ -102,6 +102,7 @@ fn interval() -> Value {
     json!({
         "requests": 5, "took": latency, "by_name": {"GET /": latency, "GET /a": latency},
         "failed": 1, "failed_by_name": {"GET /": 1}, "vus": 2, "iterations": 4, "dropped": 0, "stalled": 500,
+        "messages": {"sessions": 1, "sent": 7, "received": 6},
     })
 }
 

@@ -87,7 +87,8 @@ impl OverTime {
             && *first.key() < end
         {
             let (second, interval) = first.remove_entry();
-            let is_idle = interval.vus == 0 && interval.requests == 0 && interval.iterations == 0;
+            let is_idle =
+                interval.vus == 0 && interval.responses() == 0 && interval.iterations == 0;
             // Skip idle seconds, because k6 may wait for the other runners after its test, and that time is not part of
             // the test. If more load follows, the timeline fills the gap with empty seconds.
             if !is_idle {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use program::url_text::{without_ids, without_url_secrets};
 use protocol::error_message::shortened;
 use protocol::measurements::GroupPath;
-use protocol::{Protocol, Shortage};
+use protocol::{FailureCause, Protocol, Shortage};
 
 use super::Tags;
 use super::groups::path_of_tag;
@@ -129,13 +129,11 @@ fn failure(tags: &impl Tags) -> RequestFailure {
         let mut words: Vec<&str> = error.split_whitespace().collect();
         words.retain(|word| !word.contains("->"));
         shortened(&without_url_secrets(&words.join(" ")), LONGEST_TEXT)
-    } else if !status.is_empty() {
-        format!("status {status}")
-    } else if tags.is_enabled("status") {
+    } else if !status.is_empty() || tags.is_enabled("status") {
         // k6 has no tag for the error of a WebSocket.
-        "no response".to_owned()
+        FailureCause::of_status(status).to_string()
     } else {
-        "(systemTags lacks status)".to_owned()
+        FailureCause::Unknown.to_string()
     };
     RequestFailure { reason, shortage: shortage_of_error(error) }
 }

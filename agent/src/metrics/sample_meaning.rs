@@ -37,6 +37,7 @@ pub enum Meaning {
     Iterations,
     DroppedIterations(SampleSource),
     StreamOpened(SampleSource),
+    MessageSent,
     MessageReceived(SampleSource),
     Vus,
     InitializedVus,
@@ -97,6 +98,7 @@ impl Meaning {
             | "ws_msgs_received"
             | "grpc_streams_msgs_received" => None,
             "data_received" => Some(Self::DataReceived),
+            "ws_msgs_sent" | "grpc_streams_msgs_sent" => Some(Self::MessageSent),
             "iterations" => Some(Self::Iterations),
             "vus" => Some(Self::Vus),
             "vus_max" => Some(Self::InitializedVus),

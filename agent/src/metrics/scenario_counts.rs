@@ -2,7 +2,7 @@
 
 use load::{PlannedScenario, ScenarioLoad};
 use protocol::error_message::shortened;
-use protocol::measurements::{ALL_SCENARIOS, Scenario, Scenarios};
+use protocol::measurements::{ALL_SCENARIOS, EARLY_END_SECONDS, Scenario, Scenarios};
 
 use super::connection_tags::{ConnectionTags, TagsOfIterations};
 use super::scenario_event::ScenarioEvent;
@@ -12,8 +12,6 @@ use crate::clock::{Nanoseconds, SteadyTime};
 
 /// How many characters of a script's own tag `scenario` are kept.
 const LONGEST_NAME: usize = 100;
-/// A test that ends this much before its time was stopped.
-const EARLY_END_SECONDS: f64 = 0.1;
 
 /// What the samples show about the parts of a test.
 #[derive(Debug, Default)]
@@ -164,7 +162,7 @@ impl ScenarioCounts {
         for (plan, counts) in &self.named {
             let mut scenario = plan.scenario;
             scenario.start += setup_seconds;
-            counts.add_to(&mut scenario, time);
+            counts.add_to(&mut scenario, time, Some(plan));
             plan.count_new_vus(&mut scenario, self.initialized_vus);
             scenarios.insert(plan.load.name.clone(), scenario);
         }
@@ -176,8 +174,14 @@ impl ScenarioCounts {
         let mut parts = scenarios.into_values();
         let mut all = parts.next().unwrap_or_default();
         parts.for_each(|scenario| all.add(&scenario));
-        self.unnamed.add_to(&mut all, time);
-        if let [(plan, _)] = &self.named[..] {
+        let only_plan = match &self.named[..] {
+            [(plan, _)] => Some(plan),
+            _ => None,
+        };
+        // Without the tag `group`, setup() and teardown() would count as arrivals.
+        self.unnamed
+            .add_to(&mut all, time, only_plan.filter(|_| has_tag("group")));
+        if let Some(plan) = only_plan {
             plan.count_new_vus(&mut all, self.initialized_vus);
         }
         if !has_tag("group") {
@@ -241,7 +245,8 @@ impl Counts {
         }
     }
 
-    fn add_to(&self, scenario: &mut Scenario, time: TestTime) {
+    /// `plan`: None if the samples may be of several scenarios.
+    fn add_to(&self, scenario: &mut Scenario, time: TestTime, plan: Option<&PlannedScenario>) {
         scenario.start = scenario.start.min(time.seen_over_after);
         // A scenario lasts as long as planned even if its last iteration ends sooner, unless the test is stopped.
         let planned_end = scenario.planned_end().unwrap_or(scenario.start);
@@ -257,7 +262,11 @@ impl Counts {
             .least_seconds
             .is_none_or(|least| seconds_until_over < least - EARLY_END_SECONDS);
         let mut stuck = scenario.stuck_iterations();
-        if self.progress.has_hung(started_at, was_stopped) {
+        let arrivals_within = |seconds| plan?.arrivals_within(seconds);
+        if self
+            .progress
+            .has_hung(started_at, was_stopped, arrivals_within)
+        {
             stuck += self.progress.interrupted();
         }
         scenario.interrupted += self.progress.interrupted();

@@ -113,7 +113,13 @@ impl Progress {
     ///
     /// - `started_at`: when the scenario began.
     /// - `was_stopped`: whether the test ended before its time, which cuts off iterations without any grace time.
-    pub fn has_hung(&self, started_at: SteadyTime, was_stopped: bool) -> bool {
+    /// - `arrivals_within`: how many iterations were due in its first seconds. None without an arrival rate.
+    pub fn has_hung(
+        &self,
+        started_at: SteadyTime,
+        was_stopped: bool,
+        arrivals_within: impl Fn(f64) -> Option<f64>,
+    ) -> bool {
         if self.holds_quiet_sessions() {
             return false;
         }
@@ -122,7 +128,15 @@ impl Progress {
             return true;
         }
         let was_listening = last_cut.is_some_and(|cut| self.was_listening_until(cut));
-        if was_listening || self.completed < ENOUGH_COMPLETED {
+        if was_listening || self.completed == 0 {
+            return false;
+        }
+        let cut_after = last_cut.map(|cut| cut.at.seconds_since(started_at));
+        let young = cut_after.and_then(|seconds| self.young_iterations(seconds, arrivals_within));
+        if young.is_some_and(|young| self.interrupted() as f64 > young) {
+            return true;
+        }
+        if self.completed < ENOUGH_COMPLETED {
             return false;
         }
         if self.grace_seconds > 0.0 && !was_stopped {
@@ -135,6 +149,18 @@ impl Progress {
     fn last_cut(&self) -> Option<IterationEnd> {
         let second = self.seconds.values().rfind(|ends| ends.interrupted() > 0)?;
         Some(second.last_end)
+    }
+
+    /// How many iterations an arrival rate began so shortly before this second that they were not yet far older than
+    /// any that completed.
+    fn young_iterations(
+        &self,
+        second: f64,
+        arrivals_within: impl Fn(f64) -> Option<f64>,
+    ) -> Option<f64> {
+        let oldest_seconds = (MARGIN * self.longest_iteration_seconds).max(1.0);
+        let from = (second - oldest_seconds).max(0.0);
+        Some((arrivals_within(second)? - arrivals_within(from)?).ceil())
     }
 
     /// Whether the scenario is there to keep connections open, on which at most a greeting arrives.
@@ -279,7 +305,7 @@ mod tests {
         ] {
             events.push(cut(20, 32.0));
             assert_eq!(
-                progress(2.0, &events).has_hung(SteadyTime::EPOCH, false),
+                progress(2.0, &events).has_hung(SteadyTime::EPOCH, false, |_| None),
                 has_hung,
                 "{what}"
             );
@@ -335,9 +361,33 @@ mod tests {
         ] {
             for (grace_seconds, was_stopped) in [(0.0, false), (30.0, true)] {
                 let progress = progress(grace_seconds, &events);
-                let has_hung = progress.has_hung(SteadyTime::EPOCH, was_stopped);
+                let has_hung = progress.has_hung(SteadyTime::EPOCH, was_stopped, |_| None);
                 assert_eq!(u64::from(has_hung) * progress.interrupted(), stuck, "{what}");
             }
+        }
+    }
+
+    #[test]
+    fn under_a_rate_iterations_hung_if_more_were_cut_off_than_had_just_begun() {
+        let ten_per_second = |seconds: f64| Some(10.0 * seconds.min(30.0));
+        for (what, grace_seconds, seconds, interrupted, has_hung) in [
+            ("long journeys", 0.0, 3.0, 30, false),
+            ("they got slower at the end", 0.0, 3.0, 55, false),
+            ("every fifth hangs", 0.0, 3.0, 84, true),
+            ("journeys outlast the grace time", 2.0, 3.0, 10, false),
+            ("every fifth of these hangs", 2.0, 3.0, 68, true),
+            ("quick ones", 0.0, 0.01, 1, false),
+            ("every tenth of these hangs", 0.0, 0.01, 30, true),
+        ] {
+            let end = 30.0 + grace_seconds;
+            let events =
+                [completed(seconds, 300 - interrupted, seconds, end), cut(interrupted, end)];
+            let progress = progress(grace_seconds, &events);
+            assert_eq!(
+                progress.has_hung(SteadyTime::EPOCH, false, ten_per_second),
+                has_hung,
+                "{what}"
+            );
         }
     }
 }

@@ -295,3 +295,26 @@ fn the_names_of_checks_and_groups_are_short_and_have_no_secrets() {
         assert!(name.len() < 500 && !name.contains("hidden"), "{name}");
     }
 }
+
+#[test]
+fn sessions_and_messages_are_counted_by_second() {
+    let mut metrics = metrics_of(json!({"a": users()}));
+    add(
+        &mut metrics,
+        100,
+        "status=101",
+        &[("ws_connecting", 1.0), ("ws_msgs_sent", 1.0)],
+    );
+    add(&mut metrics, 200, "status=503", &[("ws_connecting", 1.0)]);
+    add(&mut metrics, 300, "", &[("grpc_streams", 1.0), ("grpc_streams_msgs_sent", 1.0)]);
+    add(
+        &mut metrics,
+        1100,
+        "",
+        &[("ws_msgs_received", 1.0), ("grpc_streams_msgs_received", 1.0)],
+    );
+    let seconds = metrics.over_time.seconds(0..2).into_values();
+    let counts = seconds.map(|second| second.messages);
+    let listed = Vec::from_iter(counts.map(|all| [all.sessions, all.sent, all.received]));
+    assert_eq!(listed, [[2, 2, 0], [0, 0, 2]]);
+}

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use crate::LatencyHistogram;
+use crate::{LatencyHistogram, MessageCounts};
 use names_over_time::{MOST_FOLLOWED_NAMES, most_frequent_names};
 
 /// A timeline has the metrics of this many request names: the most frequent. More would be too large for a report.
@@ -46,6 +46,9 @@ pub struct Interval {
     /// How many of the requests in `by_name` failed. Empty in results up to version 0.8.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub failed_by_name: BTreeMap<String, u64>,
+    /// Empty in results up to version 0.10.
+    #[serde(skip_serializing_if = "MessageCounts::is_empty")]
+    pub messages: MessageCounts,
     /// How many VUs were active.
     pub vus: u64,
     /// How many iterations finished.
@@ -101,6 +104,11 @@ impl Interval {
         self.requests.saturating_sub(self.failed)
     }
 
+    /// How many requests finished and messages arrived.
+    pub fn responses(&self) -> u64 {
+        self.requests.saturating_add(self.messages.received)
+    }
+
     /// The time in ms within which this percentage of the requests finished. None if there are no requests.
     pub fn percentile(&self, percent: f64) -> Option<f64> {
         let in_bucket = self.latency.percentile(percent)?;
@@ -153,6 +161,7 @@ impl Interval {
             }
         }
         self.failed = self.failed.saturating_add(other.failed);
+        self.messages.add(other.messages);
         self.iterations = self.iterations.saturating_add(other.iterations);
         self.dropped = self.dropped.saturating_add(other.dropped);
         self.milliseconds_without_cpu = self

@@ -138,6 +138,9 @@ impl Interval {
         for count in [
             &mut self.requests,
             &mut self.failed,
+            &mut self.messages.sessions,
+            &mut self.messages.sent,
+            &mut self.messages.received,
             &mut self.vus,
             &mut self.iterations,
             &mut self.dropped,

@@ -14,6 +14,9 @@ pub type Scenarios = BTreeMap<String, Scenario>;
 /// The name of a script's scenarios together, if a runner cannot tell them apart.
 pub const ALL_SCENARIOS: &str = "";
 
+/// A scenario that ends this much before its time was stopped.
+pub const EARLY_END_SECONDS: f64 = 0.1;
+
 /// One scenario, in one runner or in several together. Times are in seconds after the start.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
@@ -126,6 +129,19 @@ impl Scenario {
     pub fn stuck_iterations(&self) -> u64 {
         let of_old_agent = if self.has_long_iterations { 0 } else { self.interrupted };
         self.stuck.unwrap_or(of_old_agent).min(self.interrupted)
+    }
+
+    /// How many iterations of an arrival rate were under way as usual when its planned end cut them off. If none ever
+    /// completed, nothing shows what is usual.
+    pub fn cut_by_planned_end(&self) -> u64 {
+        let has_reached_end = self
+            .planned_end()
+            .is_some_and(|planned_end| self.end >= planned_end - EARLY_END_SECONDS);
+        if self.planned.is_some() && has_reached_end && self.completed > 0 {
+            self.interrupted - self.stuck_iterations()
+        } else {
+            0
+        }
     }
 
     /// How fast its iterations were worked off: 0.5 if that took twice as long as starting them.

@@ -29,6 +29,7 @@
 //! | 0.10 | `load_shape` | that of another runner with the same script, or else no steps |
 //! | | `failures_by_second` | a burst of failures has the times of its intervals |
 //! | | `has_frequent_names` | with over 20 request names, none is known over time |
+//! | 0.11 | an interval's `messages` | messages without replies are no stall |
 
 use std::mem;
 

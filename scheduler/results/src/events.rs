@@ -8,6 +8,7 @@ mod event_tests;
 mod failure_bursts;
 mod lasting_rises;
 mod load_growth;
+mod message_stalls;
 mod named_latencies;
 mod request_series;
 mod scored_stretches;
@@ -22,8 +23,11 @@ use protocol::measurements::Scenario;
 use protocol::{Attempts, LiveMetrics, Timeline};
 
 use crate::{TestLoad, median};
+pub(crate) use failure_bursts::FEWEST_FAILURES as FEWEST_FAILURES_OF_BURST;
 use failure_bursts::find_failure_bursts;
 use lasting_rises::find_lasting_rises;
+use message_stalls::find_message_stalls;
+pub use message_stalls::{Unanswered, unanswered_times};
 use named_latencies::{leave_out_events, names};
 use request_series::Requests;
 use slow_times::find_slow_times;
@@ -53,11 +57,19 @@ pub enum Trouble {
         /// If only one script stalled, its position in [`Summary::scripts`](crate::Summary::scripts).
         script: Option<usize>,
     },
+    /// The stall of WebSockets or gRPC streams: messages stopped arriving while the script went on sending.
+    Unanswered {
+        sent: u64,
+        /// As for [`Stall`](Self::Stall).
+        script: Option<usize>,
+    },
     /// Far more requests failed than in the rest of the test.
     Failures {
         attempts: Attempts,
         /// Whether `attempts` has the requests of all names, even if the event is about one.
         counts_all_names: bool,
+        /// Whether the script expects their statuses.
+        is_expected: bool,
     },
     /// Latencies rose, and came back down.
     Slow(Medians),
@@ -76,7 +88,7 @@ impl Trouble {
     /// Its name in JSON and in charts.
     pub fn name(self) -> &'static str {
         match self {
-            Self::Stall { .. } => "stall",
+            Self::Stall { .. } | Self::Unanswered { .. } => "stall",
             Self::Failures { .. } => "failures",
             Self::Slow(_) => "slow",
             Self::Slowing(_) => "slowing",
@@ -87,11 +99,15 @@ impl Trouble {
 impl TestEvent {
     /// Whether it makes the verdict amber.
     pub fn is_warning(&self) -> bool {
-        matches!(self.trouble, Trouble::Stall { .. } | Trouble::Failures { .. })
+        self.is_stall() || matches!(self.trouble, Trouble::Failures { is_expected: false, .. })
     }
 
     pub fn is_stall(&self) -> bool {
-        matches!(self.trouble, Trouble::Stall { .. })
+        matches!(self.trouble, Trouble::Stall { .. } | Trouble::Unanswered { .. })
+    }
+
+    pub fn overlaps(&self, other: &Self) -> bool {
+        self.time.start < other.time.end && other.time.start < self.time.end
     }
 }
 
@@ -112,6 +128,12 @@ pub fn find_events(
     let mut events = find_stalls(&requests, scenarios);
     events.retain(had_cpu);
     requests.leave_out(&events);
+
+    for stall in find_message_stalls(timeline, scenarios) {
+        if had_cpu(&stall) && !events.iter().any(|known| known.overlaps(&stall)) {
+            events.push(stall);
+        }
+    }
 
     let bursts = find_failure_bursts(&requests);
     let mut names = names(&requests, &bursts);

@@ -29,7 +29,7 @@ pub use compare::comparison_finding::{ComparisonFinding, GateObstacle};
 pub use compare::difference::{Difference, Meaning, Quantity, main_latency};
 pub use compare::finished_runs::FinishedRuns;
 pub use compare::noise::median;
-pub use events::{Medians, TestEvent, Trouble};
+pub use events::{Medians, TestEvent, Trouble, Unanswered, unanswered_times};
 pub use findings::command;
 pub use findings::finding::{Demand, Finding, Obstacle, StageProblem};
 pub use findings::quality_checks::MANY_FAILED_REQUESTS;

@@ -65,9 +65,18 @@ pub fn key_metrics(summary: &Summary) -> Vec<KeyMetric> {
         let percent = (100.0 * load.made_share()).floor();
         let mut findings = summary.findings.iter();
         let misses_min_load = findings.any(|finding| matches!(finding, Finding::LoadTooSmall(_)));
+        let mut text = format!("{percent}% of {}", number_text(load.planned));
+        let cuts = summary
+            .scenarios
+            .iter()
+            .map(|row| row.load.cut_by_planned_end());
+        let cut_off = cuts.fold(0, u64::saturating_add);
+        if cut_off > 0 {
+            text += &format!(", counting {cut_off} cut off");
+        }
         key_metrics.push(KeyMetric {
             name: "Iterations completed",
-            text: format!("{percent}% of {}", number_text(load.planned)),
+            text,
             has_failed: misses_min_load,
             is_in_k6: false,
         });

@@ -42,6 +42,7 @@ pub fn all_charts(summary: &Summary) -> (Markup, Markup) {
     let target = summary.target.as_ref().unwrap_or(&no_target);
     let mut first = vec![latency_chart(summary, timeline, marks(target))];
     let mut others = vec![requests(timeline, marks(target))];
+    others.extend(messages(timeline));
     others.extend(target_charts(target, timeline));
     others.extend(charts_by_script(summary, timeline));
     others.extend(latency_by_request(summary, timeline));
@@ -216,6 +217,22 @@ fn limit_lines(
         });
     }
     lines
+}
+
+/// None without messages on WebSockets or gRPC streams.
+fn messages(timeline: &Timeline) -> Option<Chart> {
+    let total = timeline.total().messages;
+    if total.sent == 0 && total.received == 0 {
+        return None;
+    }
+    let seconds = timeline.step as f64;
+    let lines = vec![
+        line("sent", GREY, timeline, |interval| Some(interval.messages.sent as f64 / seconds)),
+        line("received", BLUE, timeline, |interval| {
+            Some(interval.messages.received as f64 / seconds)
+        }),
+    ];
+    Some(Chart::of_requests("Messages per second", timeline, lines, number_text))
 }
 
 fn requests(timeline: &Timeline, marks: Vec<Mark>) -> Chart {

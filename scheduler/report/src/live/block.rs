@@ -19,11 +19,12 @@ use screen::fit::width;
 use screen::{Column, Grid, GridRow, Line, LongNames, Need, Point, Sparkline, Tone, Window};
 
 use super::sentences::{
-    alerts, requests_text, runners_text, share_done, short_parts, shown_age, time_text, title,
+    alerts, has_received_messages, requests_text, runners_text, share_done, short_parts, shown_age,
+    time_text, title,
 };
 use super::{LiveView, RequestTotals};
 use crate::text::marked_sentence;
-use crate::text::over_time::{LABEL_WIDTH, p95_point, rate_point, scale_text};
+use crate::text::over_time::{LABEL_WIDTH, RECEIVED_LABEL, p95_point, rate_point, scale_text};
 use crate::wording::marks::{FAILED, NOTE, mark_prefix};
 use crate::wording::request_names::{shared_origin, without_origin};
 use crate::wording::values::rounded_text;
@@ -154,6 +155,11 @@ fn charts(view: &LiveView, columns: usize) -> Vec<Line> {
         let rates = Sparkline::new(&points(|it| rate_point(it.iterations as f64)));
         let so_far = format!("{} so far", view.iterations_so_far());
         lines.push(line("iter./s", &rates, newest.iterations.to_string(), so_far));
+    }
+    if has_received_messages(view) {
+        let rates = Sparkline::new(&points(|it| rate_point(it.messages.received as f64)));
+        let value = newest.messages.received.to_string();
+        lines.push(line(RECEIVED_LABEL, &rates, value, scale_text(&rates, rounded_text)));
     }
     let vus = Sparkline::new(&points(|it| Point::Value(it.vus as f64)));
     let details = match newest.dropped {

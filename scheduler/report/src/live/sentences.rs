@@ -4,7 +4,8 @@ use std::time::Duration;
 
 use model::GroupedRunners;
 use program::units::{clock_text, counted, short_duration_text};
-use protocol::Interval;
+use protocol::{Interval, MessageCounts};
+use results::unanswered_times;
 
 use super::{LiveView, reporting_runners};
 use crate::limit::answer_text::share_text;
@@ -100,6 +101,9 @@ pub(super) fn short_parts(view: &LiveView) -> Vec<String> {
                 let p95 = short_duration_text(p95);
                 format!("{when} {}/s with p(95) {p95}", newest.requests)
             }
+            None if newest.messages.received > 0 => {
+                format!("{when} {}/s", counted(newest.messages.received as usize, "message"))
+            }
             None if view.requests_so_far().requests > 0 => format!("{when} no response"),
             None => format!("{when} {}/s", counted(newest.iterations as usize, "iteration")),
         });
@@ -123,7 +127,35 @@ pub fn log_line(view: &LiveView) -> String {
 
 /// What is wrong at the moment.
 pub fn alerts(view: &LiveView) -> Vec<String> {
-    [delay(view), silence(view)].into_iter().flatten().collect()
+    let stall = unanswered_messages(view).or_else(|| silence(view));
+    [delay(view), stall].into_iter().flatten().collect()
+}
+
+/// Whether any arrived in the last minutes.
+pub(super) fn has_received_messages(view: &LiveView) -> bool {
+    view.seconds
+        .values()
+        .any(|second| second.messages.received > 0)
+}
+
+/// `No reply to 40 messages, since 0:21.`
+fn unanswered_messages(view: &LiveView) -> Option<String> {
+    let (newest_second, _) = view.newest()?;
+    let known = (0..=newest_second)
+        .rev()
+        .map_while(|second| view.seconds.get(&second));
+    let mut counts = Vec::from_iter(known.map(|second| second.messages));
+    counts.reverse();
+    let seconds_per_count = 1;
+    let last = unanswered_times(&counts, seconds_per_count)
+        .pop()
+        .filter(|time| !time.has_ended)?;
+    let since = newest_second + 1 - (counts.len() - last.intervals.start) as u32;
+    Some(format!(
+        "No reply to {} messages, since {}.",
+        last.sent,
+        clock_text(since.into())
+    ))
 }
 
 /// Why the numbers are older than they should be.
@@ -155,16 +187,24 @@ fn silence(view: &LiveView) -> Option<String> {
     if newest.vus == 0 {
         return None;
     }
-    if view.requests_so_far().requests == 0 && view.iterations_so_far() == 0 {
+    let has_had_response = view.requests_so_far().requests > 0 || has_received_messages(view);
+    if !has_had_response && view.iterations_so_far() == 0 {
         let is_overdue = end >= FIRST_RESPONSE_WITHIN;
         return is_overdue.then(|| "No response and no finished iteration yet.".to_owned());
     }
-    let is_silent = |second: &u32| view.seconds.get(second).is_some_and(|it| it.requests == 0);
+    let is_silent = |second: &u32| {
+        view.seconds
+            .get(second)
+            .is_some_and(|it| it.responses() == 0)
+    };
     let since = (0..end).rev().take_while(is_silent).last()?;
     let seconds = end - since;
     let before = steady_seconds_before(since, view)?;
-    let fewest_responses = before.iter().map(|interval| interval.requests).min()?;
-    let usual_responses = before.iter().map(|interval| interval.requests).max()?;
+    if were_sessions_only_opened(&before) {
+        return None;
+    }
+    let fewest_responses = before.iter().map(|interval| interval.responses()).min()?;
+    let usual_responses = before.iter().map(|interval| interval.responses()).max()?;
     let vus_before = before.iter().map(|interval| interval.vus).min()?;
 
     let is_load_over = view
@@ -182,6 +222,13 @@ fn silence(view: &LiveView) -> Option<String> {
         text += &format!(" Active VUs rose from {vus_before} to {}.", newest.vus);
     }
     Some(text)
+}
+
+/// A test that holds idle sessions gets no more responses once all are open.
+fn were_sessions_only_opened(seconds: &[&Interval]) -> bool {
+    let messages = MessageCounts::sum(seconds.iter().map(|second| &second.messages));
+    let has_any_ended = seconds.iter().any(|second| second.iterations > 0);
+    messages.sessions > 0 && !messages.has_more_than_greetings() && !has_any_ended
 }
 
 /// None if the test is too young, or if one of these seconds is unknown.

@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use protocol::MessageCounts;
 use screen::{Line, Window, plain_text};
 
 use super::*;
@@ -63,6 +64,30 @@ fn a_stall_is_told_while_it_lasts() {
     let told = Vec::from_iter((1..45).filter(|seconds| is_told(Shop::Troubled, *seconds)));
     assert_eq!(told, [21, 22, 23, 24, 25]);
     assert!(!(1..45).any(|seconds| is_told(Shop::Healthy, seconds)));
+}
+
+#[test]
+fn a_received_message_is_a_response() {
+    let outcome = Shop::Healthy.after(16);
+    // In each of 10 seconds, and then of 6 more: how many sessions are opened, and messages sent and received.
+    for (first, then, now, expected) in [
+        ([5, 0, 5], [0, 0, 40], "now 40 messages/s", ""),
+        ([5, 0, 5], [0, 0, 0], "now no response", ""),
+        ([0, 0, 40], [0, 0, 0], "now no response", "No response for 6 s, since 0:10."),
+        ([1, 8, 8], [1, 8, 0], "now", "No reply to 48 messages, since 0:10."),
+    ] {
+        let mut test = LiveTest::default();
+        for second in 0..16 {
+            let [sessions, sent, received] = if second < 10 { first } else { then };
+            let messages = MessageCounts { sessions, sent, received };
+            let interval =
+                Interval { requests: sessions, messages, vus: 50, ..Interval::default() };
+            test.seconds.insert(second, interval);
+        }
+        let view = test.update(&outcome, None, TimeDelta::seconds(16), true);
+        assert_eq!(alerts(&view).concat(), expected);
+        assert!(log_line(&view).contains(now), "{}", log_line(&view));
+    }
 }
 
 #[test]

@@ -17,6 +17,8 @@ use crate::wording::values::rounded_text;
 
 /// The room for a chart's name.
 pub(crate) const LABEL_WIDTH: usize = 12;
+/// The name of the chart of received messages.
+pub(crate) const RECEIVED_LABEL: &str = "msgs in/s";
 /// The room for what follows a chart, such as `  up to 332ms, ↑ 4.71s`.
 const SCALE_WIDTH: usize = 24;
 /// A short test gets at most this many columns for each second.
@@ -37,7 +39,7 @@ struct Columns {
 pub fn lines(summary: &Summary, columns: usize) -> Vec<Line> {
     let timeline = &drawn_timeline(summary);
     let total = timeline.total();
-    let has_measured = total.requests > 0 || total.iterations > 0;
+    let has_measured = total.responses() > 0 || total.iterations > 0;
     let room = columns.saturating_sub(LABEL_WIDTH + SCALE_WIDTH);
     if timeline.intervals.len() < 2 || !has_measured || room < TICK_DISTANCE {
         return Vec::new();
@@ -53,6 +55,9 @@ pub fn lines(summary: &Summary, columns: usize) -> Vec<Line> {
     if total.latency.count() > 0 {
         let p95 = Vec::from_iter(chart.intervals.iter().map(p95_point));
         lines.push(chart_line("p(95)", Sparkline::with_clipped_spikes(&p95), short_duration_text));
+    }
+    if total.messages.received > 0 {
+        lines.push(rate_line(RECEIVED_LABEL, &chart, |interval| interval.messages.received));
     }
     if total.vus > 0 {
         let vus = chart

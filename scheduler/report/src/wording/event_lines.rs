@@ -84,7 +84,12 @@ fn event_text(summary: &Summary, event: &TestEvent) -> String {
                 .unwrap_or_default();
             format!("{almost}no {successful}response{to_part} {when}")
         }
-        (Trouble::Failures { attempts, counts_all_names: false }, Some(name)) => {
+        (Trouble::Unanswered { sent, script }, _) => {
+            let of_script =
+                script.map(|position| format!(" of {}", summary.scripts[position].name));
+            format!("no reply to {sent} messages{} {when}", of_script.unwrap_or_default())
+        }
+        (Trouble::Failures { attempts, counts_all_names: false, .. }, Some(name)) => {
             let Attempts { requests, failed } = attempts;
             format!("{name} failed {failed} of {} {when}", counted(requests as usize, "time"))
         }
@@ -179,15 +184,23 @@ mod tests {
     fn each_event_has_a_sentence() {
         let timeouts = Trouble::Stall { has_successes: true, has_failures: true, script: None };
         let attempts = Attempts { requests: 50, failed: 48 };
-        let failures = Trouble::Failures { attempts, counts_all_names: false };
+        let failures = Trouble::Failures { attempts, counts_all_names: false, is_expected: false };
         for (event, expected) in [
             (
-                (Trouble::Failures { attempts, counts_all_names: true }, 0, Some(SEARCH)),
-                "!48 of 50 requests failed from 0:00 to 0:05, mostly GET /search.",
+                (
+                    Trouble::Failures { attempts, counts_all_names: true, is_expected: true },
+                    0,
+                    Some(SEARCH),
+                ),
+                "48 of 50 requests failed from 0:00 to 0:05, mostly GET /search.",
             ),
             (
                 (Trouble::Slowing(MEDIANS), 15, None),
                 "Requests grew slower: their median rose from 131ms to 315ms by 0:20.",
+            ),
+            (
+                (Trouble::Unanswered { sent: 40, script: None }, 20, None),
+                "!No reply to 40 messages from 0:20 to 0:25.",
             ),
             ((STALL, 20, None), "!No response from 0:20 to 0:25."),
             ((timeouts, 55, None), "!Almost no successful response from 0:55 to the end."),

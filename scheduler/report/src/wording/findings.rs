@@ -119,6 +119,9 @@ fn line(summary: &Summary, finding: &Finding, names_stage: bool) -> Option<Strin
              requests are in no metric",
             counted(*count as usize, "iteration")
         ),
+        Finding::UnlistedStatus(status) => format!(
+            "status {status} counts as a failure: if the script expects it, add it to http.expectedStatuses()"
+        ),
         Finding::PartialRows(count) => format!(
             "{} of requests and groups may be incomplete: a runner keeps 100 names, and adds up the rest as \"others\"",
             counted(*count, "row")

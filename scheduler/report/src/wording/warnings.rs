@@ -116,6 +116,7 @@ pub fn warning_text(summary: &Summary, finding: &Finding) -> Option<String> {
         | Finding::ScriptWithoutPlan(_)
         | Finding::NotEvaluated(..)
         | Finding::NeedsWait(_)
+        | Finding::UnlistedStatus(_)
         | Finding::PartialRows(_)
         | Finding::UnreachableLocalhost(_)
         | Finding::IdleScenarios(_)
@@ -201,6 +202,7 @@ mod tests {
         let trouble = Trouble::Failures {
             attempts: Attempts { requests: 60, failed: 60 },
             counts_all_names: true,
+            is_expected: false,
         };
         for (failed, parts) in [(60, 1), (65, 1), (90, 4)] {
             let mut summary = samples::summary(&samples::outcome(Vec::new()));

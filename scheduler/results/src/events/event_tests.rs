@@ -157,9 +157,51 @@ fn a_burst_in_long_intervals_has_its_seconds_or_else_those_of_its_intervals() {
         if !are_seconds_known {
             live.timeline.failures_by_second.clear();
         }
-        let trouble =
-            Trouble::Failures { attempts: Attempts { requests, failed }, counts_all_names: true };
+        let trouble = Trouble::Failures {
+            attempts: Attempts { requests, failed },
+            counts_all_names: true,
+            is_expected: false,
+        };
         assert_eq!(events_of(&live, &test), [TestEvent { trouble, time, request: None }]);
+    }
+}
+
+#[test]
+fn an_outage_is_named_even_if_the_script_reacts_with_another_request() {
+    // How often the script logs in at its start, and after each failure, and whether that fails too.
+    for (first_logins, logins_per_failure, do_logins_fail) in
+        [(0, 1, false), (0, 1, true), (5, 1, false), (5, 3, true), (30, 3, false)]
+    {
+        for endpoints in [1, 30] {
+            let test = SimulatedTest {
+                endpoints: vec![QUICK; endpoints],
+                is_journey: false,
+                ..shop(&[(20, 25, None, FailedShare(1.0))])
+            };
+            let mut live = test.run(1);
+            let totals = live.requests.entry("login".to_owned()).or_default();
+            for (second, interval) in live.timeline.intervals.iter_mut().enumerate() {
+                let logins = if second == 0 {
+                    first_logins
+                } else {
+                    logins_per_failure * interval.failed
+                };
+                let has_failed = do_logins_fail && second > 0;
+                for _ in 0..logins {
+                    interval.count_name("login", 0);
+                    if has_failed {
+                        interval.count_failure_of("login");
+                    }
+                    for sum in [&mut *interval, &mut *totals] {
+                        sum.count_request(1.0, 0);
+                        sum.failed += u64::from(has_failed);
+                    }
+                }
+            }
+            let text = events_text(&live, &test);
+            let case = (first_logins, logins_per_failure, do_logins_fail, endpoints);
+            assert!(text.starts_with("failures") && text.ends_with(" 20-25"), "{case:?}: {text}");
+        }
     }
 }
 

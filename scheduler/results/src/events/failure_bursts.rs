@@ -17,10 +17,19 @@ const PAUSE_SECONDS: usize = 3;
 const PAUSE_REQUESTS: f64 = 20.0;
 const PAUSE_REQUESTS_OF_FAILING_NAMES: f64 = 5.0;
 /// A burst has at least this many failures, and this many times as many as the rest of the test predicts.
-const FEWEST_FAILURES: f64 = 10.0;
+pub const FEWEST_FAILURES: f64 = 10.0;
 const BURST_FACTOR: f64 = 4.0;
+/// A name is a *reaction* to a burst if its part of the requests is this many times as large there as elsewhere.
+const REACTION_FACTOR: f64 = 2.0;
 /// A burst is about one name if that has this share of its failures.
 const SHARE_OF_ONE_NAME: f64 = 0.9;
+
+/// The failures in some intervals, and how many there would be if the requests failed as often as elsewhere.
+#[derive(Default)]
+struct Failures {
+    seen: f64,
+    predicted: f64,
+}
 
 pub fn find_failure_bursts(requests: &Requests) -> Vec<TestEvent> {
     let normal_share = normal_share(&requests.all);
@@ -43,9 +52,7 @@ pub fn find_failure_bursts(requests: &Requests) -> Vec<TestEvent> {
     let mut bursts = Vec::new();
     for candidate in candidates {
         let burst = without_stray_failures(requests, candidate, normal_share);
-        let failed = requests.all.failed_in(&burst);
-        let predicted = predicted_failures(requests, &burst, &is_elsewhere);
-        if failed >= FEWEST_FAILURES && failed >= BURST_FACTOR * predicted {
+        if is_unusual(requests, &burst, &is_elsewhere) {
             bursts.push(event(requests, &burst, normal_share));
         }
     }
@@ -126,33 +133,73 @@ fn stray_share(requests: &Requests, burst: &Range<usize>, normal_share: f64) -> 
     normal_share.max(own_share / 4.0)
 }
 
-/// How many requests would fail in these intervals if each name failed as often as elsewhere.
-fn predicted_failures(requests: &Requests, burst: &Range<usize>, is_elsewhere: &[bool]) -> f64 {
-    let predicted =
-        |series: &RequestSeries| share_elsewhere(series, is_elsewhere) * series.requests_in(burst);
-    if requests.has_named_failures {
-        return requests.by_name.iter().map(predicted).sum();
-    }
-    // The burst may be the only time at which the script makes a request that always fails that often.
-    let burst_share = requests.all.failed_in(burst) / requests.all.requests_in(burst).max(1.0);
-    let mut of_failing_names = 0.0;
-    for totals in requests.totals_of_frequent_names() {
-        if totals.failed_share() >= 0.75 * burst_share {
-            of_failing_names += totals.failed as f64;
-        }
-    }
-    predicted(&requests.all).max(of_failing_names)
+/// Whether far more requests failed in these intervals than the rest of the test predicts.
+fn is_unusual(requests: &Requests, burst: &Range<usize>, is_elsewhere: &[bool]) -> bool {
+    let failures = if requests.has_named_failures {
+        failures_by_name(requests, burst, is_elsewhere)
+    } else {
+        failures_without_names(requests, burst, is_elsewhere)
+    };
+    failures.seen >= FEWEST_FAILURES && failures.are_far_too_many()
 }
 
-fn share_elsewhere(series: &RequestSeries, is_elsewhere: &[bool]) -> f64 {
-    // Begin with two failures, so that a name that is rare elsewhere counts as one that may always fail.
-    let mut failed = 2.0;
-    let mut requests = 2.0;
-    for index in (0..is_elsewhere.len()).filter(|index| is_elsewhere[*index]) {
-        failed += series.failed[index];
-        requests += series.requests[index];
+/// The requests with which a script reacts to an outage, such as a new login, are too rare elsewhere to predict
+/// anything. So they do not count against it.
+fn failures_by_name(requests: &Requests, burst: &Range<usize>, is_elsewhere: &[bool]) -> Failures {
+    let all_in_burst = requests.all.requests_in(burst);
+    let all_elsewhere = sum_where(&requests.all.requests, is_elsewhere).max(1.0);
+    let mut sum = Failures::default();
+    for series in &requests.by_name {
+        let usual_part = sum_where(&series.requests, is_elsewhere) / all_elsewhere;
+        let is_reaction = series.requests_in(burst) > REACTION_FACTOR * usual_part * all_in_burst;
+        let own = Failures::of(series, burst, is_elsewhere);
+        // A failing request gets more frequent too, if the script repeats it.
+        if !is_reaction || own.are_far_too_many() {
+            sum.seen += own.seen;
+            sum.predicted += own.predicted;
+        }
     }
-    failed / requests
+    sum
+}
+
+/// The burst may be the only time at which the script makes a request that always fails that often.
+fn failures_without_names(
+    requests: &Requests,
+    burst: &Range<usize>,
+    is_elsewhere: &[bool],
+) -> Failures {
+    let mut failures = Failures::of(&requests.all, burst, is_elsewhere);
+    let burst_share = failures.seen / requests.all.requests_in(burst).max(1.0);
+    for totals in requests.totals_of_frequent_names() {
+        if totals.failed_share() >= 0.75 * burst_share {
+            failures.seen -= totals.failed as f64;
+        }
+    }
+    failures
+}
+
+impl Failures {
+    fn of(series: &RequestSeries, burst: &Range<usize>, is_elsewhere: &[bool]) -> Self {
+        // Begin with two failures, so that a name that is rare elsewhere counts as one that may always fail.
+        let failed = 2.0 + sum_where(&series.failed, is_elsewhere);
+        let requests = 2.0 + sum_where(&series.requests, is_elsewhere);
+        Self {
+            seen: series.failed_in(burst),
+            predicted: failed / requests * series.requests_in(burst),
+        }
+    }
+
+    fn are_far_too_many(&self) -> bool {
+        self.seen >= BURST_FACTOR * self.predicted
+    }
+}
+
+fn sum_where(counts: &[f64], is_counted: &[bool]) -> f64 {
+    let counted = counts
+        .iter()
+        .zip(is_counted)
+        .filter(|(_count, is_counted)| **is_counted);
+    counted.map(|(count, _)| count).sum()
 }
 
 fn event(requests: &Requests, burst: &Range<usize>, normal_share: f64) -> TestEvent {
@@ -165,14 +212,15 @@ fn event(requests: &Requests, burst: &Range<usize>, normal_share: f64) -> TestEv
     let request = series.name.map(str::to_owned);
     if let Some(seconds) = exact_seconds(requests, burst, normal_share) {
         let attempts = attempts_in(requests.timeline, seconds.clone());
-        let trouble = Trouble::Failures { attempts, counts_all_names: true };
+        let trouble = Trouble::Failures { attempts, counts_all_names: true, is_expected: false };
         return TestEvent { trouble, time: seconds_of(&seconds, 1), request };
     }
     let attempts = Attempts {
         requests: series.requests_in(burst) as u64,
         failed: series.failed_in(burst) as u64,
     };
-    let trouble = Trouble::Failures { attempts, counts_all_names: request.is_none() };
+    let trouble =
+        Trouble::Failures { attempts, counts_all_names: request.is_none(), is_expected: false };
     TestEvent { trouble, time: seconds_of(burst, requests.timeline.step), request }
 }
 

@@ -93,6 +93,8 @@ pub enum Finding {
         failed: u64,
         all: u64,
     },
+    /// Most failed requests have a status of 4xx, which the script could list as expected. This is the most frequent.
+    UnlistedStatus(u16),
     Event(TestEvent),
     /// This many rows of requests and groups may lack samples, which are in the row `others`.
     PartialRows(usize),
@@ -195,6 +197,7 @@ impl Finding {
             | Self::ScriptWithoutPlan(_)
             | Self::NeedsWait(_)
             | Self::SetupFailedInSome { .. }
+            | Self::UnlistedStatus(_)
             | Self::PartialRows(_)
             | Self::UnreachableLocalhost(_)
             | Self::IdleScenarios(_)

@@ -1,5 +1,6 @@
 //! Finds what k6 lets pass, but what can make a result worthless: events, missing load, exceptions and failures.
 
+mod expected_statuses;
 mod failing_runners;
 mod many_failures;
 mod stalls_of_parts;
@@ -9,6 +10,7 @@ use model::StageKind;
 use crate::events::find_events;
 use crate::merge::scenario_rows::incomplete_parts;
 use crate::{Finding, RunnerFinding, Summary, ThresholdVerdict, Workload};
+use expected_statuses::{advice_on_statuses, mark_expected_bursts};
 use failing_runners::failing_runners;
 pub use many_failures::MANY_FAILED_REQUESTS;
 use many_failures::{failed_checks, failed_requests};
@@ -34,12 +36,14 @@ pub(crate) fn doubts(summary: &Summary) -> Vec<Finding> {
         summary.load.as_ref(),
         summary.merged.runners,
     );
+    mark_expected_bursts(summary, &mut events);
     add_stalls_of_parts(summary, &mut events);
     findings.extend(events.into_iter().map(Finding::Event));
     findings.extend(missing_load(summary));
     findings.extend(exceptions(summary));
     findings.extend(failed_checks(summary));
     findings.extend(failed_requests(summary));
+    findings.extend(advice_on_statuses(summary, &findings));
     findings.extend(failing_runners(summary));
     findings.extend(partial_rows(summary));
     let mut without_samples = summary.thresholds.clone();

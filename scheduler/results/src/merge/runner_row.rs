@@ -2,7 +2,9 @@
 
 use chrono::{DateTime, TimeDelta, Utc};
 use model::{Outcome, Runner, Status};
-use protocol::{Attempts, ExitMeaning, Feature, Plan, RunnerName, RunnerResult, Shortage};
+use protocol::{
+    Attempts, ExitMeaning, FailureCause, Feature, Plan, RunnerName, RunnerResult, Shortage,
+};
 use serde::Serialize;
 
 use crate::merge::merged_result::all_requests;
@@ -60,6 +62,8 @@ pub struct MeasuredByRunner {
     pub requests: Option<f64>,
     /// The same requests, with those that failed.
     pub attempts: Attempts,
+    /// How many of these failures may be due to the runner's network or address.
+    pub kept_out: u64,
     /// The 95th percentile of their durations, in milliseconds.
     pub p95: Option<f64>,
     /// The resources that the runner lacked, such as CPU or memory. Its latencies may then be too high.
@@ -92,6 +96,9 @@ impl MeasuredByRunner {
             measured.attempts = requests.attempts();
             measured.p95 = requests.p95();
         }
+        if let Some(live) = &result.live {
+            measured.kept_out = live.count_failures(may_depend_on_sender);
+        }
         if measured.shortages.contains(&Shortage::WaitedForCpu)
             && let Some(live) = &result.live
         {
@@ -105,6 +112,12 @@ impl MeasuredByRunner {
         }
         measured
     }
+}
+
+/// A request got no response, or that of a firewall or a proxy: Forbidden, Proxy Authentication Required, or gRPC's
+/// PERMISSION_DENIED. Any other status is the target's answer, whoever asks.
+fn may_depend_on_sender(cause: FailureCause) -> bool {
+    matches!(cause, FailureCause::NoResponse | FailureCause::Status(403 | 407 | 7))
 }
 
 impl RunnerRow {

@@ -78,7 +78,7 @@ pub fn idle_scenarios(rows: &[ScenarioRow]) -> Vec<String> {
 #[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize)]
 pub struct CompletedIterations {
     pub planned: f64,
-    /// How many planned iterations completed.
+    /// How many planned iterations completed, or were [cut off by the planned end](Scenario::cut_by_planned_end).
     pub made: f64,
     /// The share of planned iterations that must complete (`--min-load`). None if any share is enough.
     #[serde(rename = "minShare")]
@@ -96,7 +96,7 @@ impl CompletedIterations {
             let planned = load.judged_plan().unwrap_or(0.0);
             sum.planned += planned;
             // k6 may start one more at the very end, which does not make up for another scenario.
-            sum.made += planned.min(load.completed as f64);
+            sum.made += planned.min(load.completed as f64 + load.cut_by_planned_end() as f64);
         }
         (sum.planned >= 1.0).then_some(sum)
     }
@@ -159,7 +159,8 @@ pub fn incomplete_parts(
     }
     for row in rows {
         // A small scenario can also miss its plan by rounding.
-        let has_lost_iterations = row.load.dropped > 0 || row.load.interrupted > 0;
+        let has_lost_iterations =
+            row.load.dropped > 0 || row.load.interrupted > row.load.cut_by_planned_end();
         if let Some(iterations) = CompletedIterations::of([row], None)
             && !iterations.is_complete()
             && has_lost_iterations
@@ -255,6 +256,32 @@ mod tests {
             let rows = scenario_rows(None, &Vec::from_iter(&runners), wanted);
             let load = CompletedIterations::of(&rows, None);
             assert_eq!(load.map(|load| (load.planned, load.made)), expected, "{rows:?}");
+        }
+    }
+
+    #[test]
+    fn an_iteration_that_the_planned_end_cuts_off_counts_unless_it_hung() {
+        let healthy = Scenario {
+            planned: Some(40.0),
+            planned_seconds: Some(20.0),
+            end: 20.0,
+            completed: 34,
+            interrupted: 6,
+            stuck: Some(0),
+            ..Scenario::default()
+        };
+        for (what, load, made) in [
+            ("healthy", healthy, 40.0),
+            ("some were dropped", Scenario { completed: 30, dropped: 4, ..healthy }, 36.0),
+            ("they hung", Scenario { stuck: Some(6), ..healthy }, 34.0),
+            ("an old agent cannot tell", Scenario { stuck: None, ..healthy }, 34.0),
+            ("aborted", Scenario { end: 19.0, ..healthy }, 34.0),
+            ("maxDuration was over", Scenario { planned_seconds: None, ..healthy }, 34.0),
+            ("none ever ended", Scenario { completed: 0, interrupted: 40, ..healthy }, 0.0),
+        ] {
+            let row = ScenarioRow { script: None, name: "visits".to_owned(), load };
+            let iterations = CompletedIterations::of([&row], None);
+            assert_eq!(iterations.map(|iterations| iterations.made), Some(made), "{what}");
         }
     }
 }

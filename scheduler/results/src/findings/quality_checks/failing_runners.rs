@@ -1,8 +1,11 @@
 //! Finds the few runners that have nearly all failed requests, as when a firewall does not know one node's address.
+//!
+//! Runners take turns, and so does a balancer or a rate limit. So one runner can get all of a target's bad answers, and
+//! is named only for failures that may depend on the sender.
 
 use protocol::Attempts;
 
-use crate::{Finding, RunnerFinding, Summary};
+use crate::{Finding, MeasuredByRunner, RunnerFinding, Summary};
 
 /// Fewer failures can be in one runner by chance.
 const FEWEST_FAILURES: u64 = 10;
@@ -14,17 +17,17 @@ pub fn failing_runners(summary: &Summary) -> Vec<Finding> {
     let mut findings = Vec::new();
     for (script, _merged) in summary.merged_by_script() {
         let mut names = Vec::new();
-        let mut attempts = Vec::new();
+        let mut runners = Vec::new();
         for row in &summary.runners {
             if let Some(measured) = &row.measured
                 && measured.attempts.requests > 0
                 && (script.is_none() || row.script.as_deref() == script)
             {
                 names.push(&row.runner);
-                attempts.push(measured.attempts);
+                runners.push(measured);
             }
         }
-        if let Some(Outliers { positions, here, elsewhere }) = outliers(&attempts) {
+        if let Some(Outliers { positions, here, elsewhere }) = outliers(&runners) {
             for position in positions {
                 let finding = RunnerFinding::HasMostFailures { here, elsewhere };
                 findings.push(Finding::Runner(names[position].clone(), finding));
@@ -41,12 +44,16 @@ struct Outliers {
     elsewhere: Attempts,
 }
 
-fn outliers(runners: &[Attempts]) -> Option<Outliers> {
+fn outliers(runners: &[&MeasuredByRunner]) -> Option<Outliers> {
     let share = |attempts: &Attempts| attempts.failed_share().unwrap_or(0.0);
-    let highest_share = runners.iter().map(share).reduce(f64::max)?;
+    let highest_share = runners
+        .iter()
+        .map(|runner| share(&runner.attempts))
+        .reduce(f64::max)?;
     let mut outliers = Outliers::default();
-    for (position, attempts) in runners.iter().enumerate() {
-        if attempts.failed >= FEWEST_FAILURES && MARGIN * share(attempts) > highest_share {
+    for (position, MeasuredByRunner { attempts, kept_out, .. }) in runners.iter().enumerate() {
+        let is_kept_out = *kept_out >= FEWEST_FAILURES && *kept_out > attempts.failed / 2;
+        if is_kept_out && MARGIN * share(attempts) > highest_share {
             outliers.positions.push(position);
             outliers.here.add(*attempts);
         } else {
@@ -63,7 +70,35 @@ fn outliers(runners: &[Attempts]) -> Option<Outliers> {
 
 #[cfg(test)]
 mod tests {
+    use protocol::{LiveMetrics, RunnerResult};
+
     use super::*;
+
+    /// The positions of the runners that are named if all failures have this reason.
+    fn named(runners: &[(u64, u64)], reason: &str) -> Vec<usize> {
+        let mut measured = Vec::new();
+        for (failed, requests) in runners.iter().copied() {
+            let failures = [(format!("GET /: {reason}"), failed)].into();
+            let live = Some(LiveMetrics { failures, ..LiveMetrics::default() });
+            let of_result =
+                MeasuredByRunner::new(&RunnerResult { live, ..RunnerResult::default() }, 1);
+            measured
+                .push(MeasuredByRunner { attempts: Attempts { requests, failed }, ..of_result });
+        }
+        outliers(&Vec::from_iter(&measured))
+            .unwrap_or_default()
+            .positions
+    }
+
+    #[test]
+    fn no_runner_is_named_for_what_the_target_answered() {
+        for (status, is_named) in
+            [(403, true), (500, false), (429, false), (404, false), (14, false)]
+        {
+            let named = named(&[(0, 30), (30, 30)], &format!("status {status}"));
+            assert_eq!(!named.is_empty(), is_named, "{status}");
+        }
+    }
 
     #[test]
     fn a_few_runners_are_named_if_nearly_all_failures_are_theirs() {
@@ -79,12 +114,7 @@ mod tests {
             (vec![(50, 100), (50, 100), (0, 100)], vec![]),
             (vec![(50, 1000), (0, 10)], vec![]),
         ] {
-            let attempts = Vec::from_iter(
-                runners
-                    .iter()
-                    .map(|&(failed, requests)| Attempts { requests, failed }),
-            );
-            assert_eq!(outliers(&attempts).unwrap_or_default().positions, expected, "{runners:?}");
+            assert_eq!(named(&runners, "dial: i/o timeout"), expected, "{runners:?}");
         }
     }
 }

@@ -4,14 +4,15 @@
 use protocol::{Attempts, Protocol, checks, tags_of_metric};
 use protocol::{measurements::ALL_SCENARIOS, without_tags};
 
+use super::expected_statuses::are_grpc_failures_expected;
 use crate::{Finding, MergedResult, Summary};
 
 /// A few failures are normal. From this share on, they are worth a warning.
 pub const MANY_FAILED_REQUESTS: f64 = 0.01;
 
-const CHECKS: &str = "checks";
+pub(super) const CHECKS: &str = "checks";
 
-fn are_many_failed(attempts: Attempts) -> bool {
+pub(super) fn are_many_failed(attempts: Attempts) -> bool {
     attempts.failed_share() >= Some(MANY_FAILED_REQUESTS)
 }
 
@@ -79,14 +80,16 @@ pub fn failed_requests(summary: &Summary) -> Vec<Finding> {
     findings
 }
 
-/// How many of a script's requests failed without a threshold that sets how many may.
-fn unlimited_failures(
+/// How many of a script's requests failed without a threshold that sets how many may, and without being expected.
+pub(super) fn unlimited_failures(
     summary: &Summary,
     script: Option<&str>,
     merged: &MergedResult,
     protocol: Protocol,
 ) -> u64 {
-    if are_requests_limited(summary, script, protocol, None) {
+    let are_expected =
+        protocol == Protocol::Grpc && are_grpc_failures_expected(summary, script, merged);
+    if are_expected || are_requests_limited(summary, script, protocol, None) {
         return 0;
     }
     let mut failed = merged.live_metrics.protocols.of(protocol).failed;
@@ -143,7 +146,7 @@ fn are_requests_limited(
 }
 
 /// Whether a script has a threshold on a whole metric, or on all its samples from this scenario.
-fn is_limited(
+pub(super) fn is_limited(
     summary: &Summary,
     script: Option<&str>,
     metric: &str,

@@ -23,7 +23,9 @@ pub fn add_stalls_of_parts(summary: &Summary, events: &mut Vec<TestEvent>) {
             found.extend(stalls_of_names(&merged.live_metrics, merged.runners));
         }
         for mut stall in found {
-            if let Trouble::Stall { script: stalled_script, .. } = &mut stall.trouble {
+            if let Trouble::Stall { script: stalled_script, .. }
+            | Trouble::Unanswered { script: stalled_script, .. } = &mut stall.trouble
+            {
                 *stalled_script = script.and(Some(position));
             }
             if !events.iter().any(|known| explains(known, &stall)) {
@@ -35,9 +37,8 @@ pub fn add_stalls_of_parts(summary: &Summary, events: &mut Vec<TestEvent>) {
 }
 
 fn explains(known: &TestEvent, stall: &TestEvent) -> bool {
-    let overlaps = known.time.start < stall.time.end && stall.time.start < known.time.end;
     // A single request that suddenly gets slow leaves a gap too.
-    overlaps && (known.is_warning() || stall.request.is_some())
+    known.overlaps(stall) && (known.is_warning() || stall.request.is_some())
 }
 
 fn stalls(live: &LiveMetrics, scenarios: &[Scenario], runners: usize) -> Vec<TestEvent> {

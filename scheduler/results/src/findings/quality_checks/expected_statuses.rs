@@ -1,0 +1,186 @@
+//! Tells the failed requests that a script expects, such as the 401 before a new login, from those that are an alarm.
+//!
+//! k6 does not say whether a check has looked at a response. But a script that has a threshold on its checks, none of
+//! which failed, got what it asked for.
+
+use protocol::{FailureCause, Protocol, checks, without_tags};
+
+use super::many_failures::{CHECKS, are_many_failed, is_limited, unlimited_failures};
+use crate::events::FEWEST_FAILURES_OF_BURST;
+use crate::{Finding, MergedResult, Summary, TestEvent, Trouble};
+
+const GRPC_NOT_FOUND: u16 = 5;
+const GRPC_ALREADY_EXISTS: u16 = 6;
+
+/// Marks the bursts as expected if the unexpected failures of the whole test are too few for one.
+pub fn mark_expected_bursts(summary: &Summary, events: &mut [TestEvent]) {
+    let mut expected: u64 = 0;
+    for (script, merged) in summary.merged_by_script() {
+        expected = expected.saturating_add(expected_failures(summary, script, merged));
+    }
+    let failed = summary.merged.live_metrics.timeline.total().failed;
+    let unexpected = failed.saturating_sub(expected);
+    for event in events {
+        if let Trouble::Failures { is_expected, .. } = &mut event.trouble {
+            *is_expected = (unexpected as f64) < FEWEST_FAILURES_OF_BURST;
+        }
+    }
+}
+
+/// Whether a script's gRPC calls fail rarely, apart from the statuses that it expects. No threshold can allow these.
+pub fn are_grpc_failures_expected(
+    summary: &Summary,
+    script: Option<&str>,
+    merged: &MergedResult,
+) -> bool {
+    let live = &merged.live_metrics;
+    let mut calls = live.protocols.of(Protocol::Grpc);
+    calls.failed = live.count_failures(|cause| may_be_of_grpc(cause) && !is_grpc_answer(cause));
+    live.count_failures(is_grpc_answer) > 0
+        && !are_many_failed(calls)
+        && have_all_checks_passed(summary, script, merged)
+}
+
+/// Advice for the `findings` that warn of failed HTTP requests, if most of these have a status of 4xx.
+pub fn advice_on_statuses(summary: &Summary, findings: &[Finding]) -> Option<Finding> {
+    let live = &summary.merged.live_metrics;
+    let are_most = client_errors_of_http(&summary.merged) > live.count_failures(|_| true) / 2;
+    if !are_most || !findings.iter().any(warns_of_failed_requests) {
+        return None;
+    }
+    let mut causes = live.failure_causes();
+    match causes.find(|(cause, _count)| is_client_error(*cause))? {
+        (FailureCause::Status(status), _count) => Some(Finding::UnlistedStatus(status)),
+        _ => None,
+    }
+}
+
+fn warns_of_failed_requests(finding: &Finding) -> bool {
+    match finding {
+        Finding::Event(event) => event.is_warning() && !event.is_stall(),
+        _ => matches!(finding, Finding::FailedRequests { protocol: Protocol::Http, .. }),
+    }
+}
+
+fn expected_failures(summary: &Summary, script: Option<&str>, merged: &MergedResult) -> u64 {
+    if !have_all_checks_passed(summary, script, merged) {
+        return 0;
+    }
+    let of_grpc = merged.live_metrics.count_failures(is_grpc_answer);
+    if are_http_failures_allowed(summary, script, merged) {
+        of_grpc.saturating_add(client_errors_of_http(merged))
+    } else {
+        of_grpc
+    }
+}
+
+fn have_all_checks_passed(summary: &Summary, script: Option<&str>, merged: &MergedResult) -> bool {
+    let all = checks(&merged.root_group);
+    is_limited(summary, script, CHECKS, None)
+        && all.iter().any(|check| check.passes > 0)
+        && all.iter().all(|check| check.fails == 0)
+}
+
+fn are_http_failures_allowed(
+    summary: &Summary,
+    script: Option<&str>,
+    merged: &MergedResult,
+) -> bool {
+    let rate = Protocol::Http.failure_metric();
+    let mut thresholds = summary.thresholds_of(None);
+    thresholds.extend(summary.thresholds_of(script));
+    thresholds.retain(|threshold| Some(without_tags(&threshold.metric)) == rate);
+    unlimited_failures(summary, script, merged, Protocol::Http) == 0
+        && !thresholds.iter().any(|threshold| threshold.has_failed())
+}
+
+/// At least this many HTTP requests got a 4xx. WebSockets and browsers get such statuses too.
+fn client_errors_of_http(merged: &MergedResult) -> u64 {
+    let live = &merged.live_metrics;
+    live.count_failures(is_client_error)
+        .saturating_sub(live.protocols.of(Protocol::WebSocket).failed)
+        .saturating_sub(live.protocols.of(Protocol::Browser).failed)
+}
+
+fn is_client_error(cause: FailureCause) -> bool {
+    matches!(cause, FailureCause::Status(400..500))
+}
+
+/// Whether a gRPC status is an ordinary answer to a question.
+fn is_grpc_answer(cause: FailureCause) -> bool {
+    matches!(cause, FailureCause::Status(GRPC_NOT_FOUND | GRPC_ALREADY_EXISTS))
+}
+
+fn may_be_of_grpc(cause: FailureCause) -> bool {
+    matches!(cause, FailureCause::Status(..100) | FailureCause::Unknown)
+}
+
+#[cfg(test)]
+mod tests {
+    use protocol::{Attempts, Interval, ProtocolCounts};
+    use serde_json::json;
+
+    use super::*;
+    use crate::findings::quality_checks::doubts;
+    use crate::{Verdict, samples};
+
+    /// A test with 3,000 requests, whose `failures` all come within one second. Its `thresholds` hold.
+    fn findings(
+        protocol: Protocol,
+        failures: &[(u16, u64)],
+        thresholds: &[&str],
+        failed_checks: u64,
+    ) -> Vec<Finding> {
+        let mut metrics = json!({});
+        for metric in thresholds {
+            metrics[metric] =
+                json!({"passes": 1, "fails": 1, "value": 0.5, "thresholds": {"rate<1": false}});
+        }
+        let runner = samples::finished("a", 0, metrics);
+        let mut summary = samples::summary(&samples::outcome(vec![runner]));
+        summary.merged.root_group =
+            json!({"checks": {"ok": {"path": "::ok", "passes": 3000, "fails": failed_checks}}});
+        let live = &mut summary.merged.live_metrics;
+        live.timeline.intervals = vec![Interval { requests: 100, ..Interval::default() }; 30];
+        for (status, count) in failures {
+            live.failures.insert(format!("a: status {status}"), *count);
+            live.timeline.intervals[9].failed += count;
+        }
+        let failed = live.timeline.total().failed;
+        live.protocols = ProtocolCounts::default();
+        live.protocols
+            .add(protocol, Attempts { requests: 3000, failed });
+        doubts(&summary)
+    }
+
+    #[test]
+    fn statuses_are_expected_only_if_thresholds_and_checks_vouch_for_them() {
+        use Protocol::{Grpc, Http, WebSocket};
+        let both = &["checks", "http_req_failed"][..];
+        for (protocol, failures, thresholds, failed_checks, expected) in [
+            (Http, &[(401, 60)][..], both, 0, "green"),
+            (Http, &[(429, 60), (503, 2)], both, 0, "green"),
+            (Http, &[(429, 60), (503, 10)], both, 0, "amber, 429"),
+            (Http, &[(503, 60)], both, 0, "amber"),
+            (Http, &[(401, 60)], both, 1, "amber, 401"),
+            (Http, &[(404, 60)], &["checks"], 0, "amber, 404"),
+            (Http, &[(404, 60)], &["http_req_failed"], 0, "amber, 404"),
+            (WebSocket, &[(429, 60)], both, 0, "amber"),
+            (Grpc, &[(5, 40), (6, 20)], &["checks"], 0, "green"),
+            (Grpc, &[(5, 40), (14, 40)], &["checks"], 0, "amber"),
+            (Grpc, &[(5, 60)], &["checks"], 1, "amber"),
+            (Grpc, &[(5, 60)], &[], 0, "amber"),
+        ] {
+            let findings = findings(protocol, failures, thresholds, failed_checks);
+            let is_green = Verdict::of_findings(&findings) == Verdict::Passed;
+            let mut text = if is_green { "green" } else { "amber" }.to_owned();
+            for finding in &findings {
+                if let Finding::UnlistedStatus(status) = finding {
+                    text += &format!(", {status}");
+                }
+            }
+            assert_eq!(text, expected, "{failures:?} {thresholds:?}: {findings:?}");
+            assert!(matches!(findings[0], Finding::Event(_)), "a burst is always named");
+        }
+    }
+}
