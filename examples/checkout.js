@@ -1,15 +1,12 @@
 // Buyers of a web shop: each looks at the products, fills a basket and pays.
 //
-//   TARGET   where the shop is, for instance http://127.0.0.1:8080
+//   TARGET   where the shop is (default http://127.0.0.1:8080)
 //   LOAD     the fraction of the full load to make, for instance 0.25 for a warm-up (default 1)
 import http from 'k6/http';
 import { check, group } from 'k6';
 
-const target = __ENV.TARGET;
+const target = __ENV.TARGET || 'http://127.0.0.1:8080';
 const load = Number(__ENV.LOAD || 1);
-if (!target) {
-  throw new Error('set TARGET to the URL of the shop');
-}
 
 const params = { headers: { 'Content-Type': 'application/json' } };
 

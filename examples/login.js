@@ -1,11 +1,13 @@
 // Each virtual user logs in with an account of its own, over all runners: one row of users.csv.
 //
-//   TARGET   where the shop is, for instance http://127.0.0.1:8080
+//   TARGET   where the shop is (default http://127.0.0.1:8080)
 import { check } from 'k6';
 import exec from 'k6/execution';
 import csv from 'k6/experimental/csv';
 import { open } from 'k6/experimental/fs';
 import http from 'k6/http';
+
+const target = __ENV.TARGET || 'http://127.0.0.1:8080';
 
 // Each row is a list such as ['ann', 'correct horse']. Like a SharedArray, k6 has it in memory only once.
 const users = await csv.parse(await open('./users.csv'), { skipFirstLine: true });
@@ -21,6 +23,6 @@ export default function () {
   const number = (exec.vu.idInInstance - 1) * runners + runner;
   // With fewer rows than virtual users, some share one.
   const [name, password] = users[number % users.length];
-  const response = http.post(`${__ENV.TARGET}/login`, JSON.stringify({ name, password }));
+  const response = http.post(`${target}/login`, JSON.stringify({ name, password }));
   check(response, { 'is logged in': (r) => r.status === 200 });
 }

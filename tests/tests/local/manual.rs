@@ -1,11 +1,13 @@
 //! The manual says what the programs say, and its links lead somewhere.
 
 use std::collections::BTreeSet;
-use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::{fs, thread};
 
-use tminus_tests::{program, project};
+use tminus_tests::{program, project, until};
+
+use crate::lesson_page::Lesson;
 
 /// An option as `--help` shows it.
 struct HelpOption {
@@ -177,6 +179,59 @@ fn all_links_lead_somewhere() {
         }
     }
     assert!(broken.is_empty(), "{}", broken.join("\n"));
+}
+
+/// The `tminus local` commands in the pages that run a script of `examples/`. Those of a page are in its order.
+fn commands_with_examples() -> Vec<Vec<String>> {
+    let mut by_page = Vec::new();
+    for page in pages() {
+        let text = fs::read_to_string(&page).expect("it can be read");
+        let commands = text.lines().filter_map(|line| line.strip_prefix("$ "));
+        let wanted = commands.filter(|command| {
+            command.starts_with("tminus local ") && command.contains("examples/")
+        });
+        by_page.push(Vec::from_iter(wanted.map(str::to_owned)));
+    }
+    by_page.retain(|commands| !commands.is_empty());
+    by_page
+}
+
+/// Runs the commands as a reader does, in a directory that has `examples/`, and with the shop.
+fn run_as_typed(commands: &[String]) {
+    let reader = Lesson::begin();
+    // The shop's usual port may be taken, so it chooses one.
+    let shop = reader.start("exec python3 examples/shop.py 0");
+    let url = until("the shop's address", || shop.output().strip_suffix('\n').map(str::to_owned));
+    for command in commands {
+        let mut run = reader.start(&format!("TARGET={url} TMINUS_LATE_TOLERANCE=1m {command}"));
+        let code = run.code();
+        let output = run.output();
+        // Some examples are meant to fail a threshold, and any can on a busy machine.
+        assert!([0, 99].contains(&code) && output.contains("report: "), "{command}\n{output}");
+    }
+}
+
+#[test]
+fn the_commands_with_examples_run_as_typed() {
+    let by_page = commands_with_examples();
+    assert!(by_page.len() >= 3, "{by_page:?}");
+    thread::scope(|scope| {
+        for commands in &by_page {
+            scope.spawn(|| run_as_typed(commands));
+        }
+    });
+}
+
+/// The test above has to set `TARGET`, which the pages do not.
+#[test]
+fn each_example_finds_the_shop_by_default() {
+    for file in fs::read_dir(project().join("examples")).expect("it is there") {
+        let path = file.expect("it can be read").path();
+        if path.extension().is_some_and(|extension| extension == "js") {
+            let code = fs::read_to_string(&path).expect("it can be read");
+            assert!(code.contains("__ENV.TARGET || 'http://127.0.0.1:8080'"), "{}", path.display());
+        }
+    }
 }
 
 /// The version of k6 stands where it is used. A new one has to reach all of these places.
