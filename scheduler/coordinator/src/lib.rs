@@ -341,6 +341,7 @@ pub fn outcome_before_start<P: Backend>(backend: &P, stage: &Stage, wanted: usiz
         runners: Vec::new(),
         reported: ReportedMetrics::default(),
         is_in_cluster: !P::IS_ONE_MACHINE,
+        is_login_rejected: false,
         // The user may start agents on any machine that can reach their directory.
         share_a_clock: backend.starts_agents(),
         shows_k6: backend.has_single_runner(),

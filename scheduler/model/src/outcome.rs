@@ -31,6 +31,8 @@ pub struct Outcome {
     /// The metrics that the runners sent in their status reports during the test.
     pub reported: ReportedMetrics,
     pub is_in_cluster: bool,
+    /// Whether no reports can arrive at the moment, because an API server rejects this program's login.
+    pub is_login_rejected: bool,
     /// Whether all runners are known to have one clock. If so, clock errors do not affect the gap between their starts.
     pub share_a_clock: bool,
     /// Whether the terminal shows all of k6's output, as it does for `tminus local` with a single runner.

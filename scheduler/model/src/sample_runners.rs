@@ -53,6 +53,7 @@ pub fn outcome(runners: Vec<Runner>) -> Outcome {
         runners,
         reported,
         is_in_cluster: true,
+        is_login_rejected: false,
         share_a_clock: false,
         shows_k6: false,
     }

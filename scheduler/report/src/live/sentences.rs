@@ -162,6 +162,9 @@ fn unanswered_messages(view: &LiveView) -> Option<String> {
 fn delay(view: &LiveView) -> Option<String> {
     let runners = view.outcome.runners.iter();
     let overloaded = runners.filter(|runner| runner.is_overloaded()).count();
+    if view.outcome.is_login_rejected {
+        return Some("The login has expired: log in again. The runners go on.".to_owned());
+    }
     if !view.are_reports_current {
         return Some("The API server does not answer. The runners go on without it.".to_owned());
     }

@@ -150,6 +150,7 @@ fn line(summary: &Summary, finding: &Finding, names_stage: bool) -> Option<Strin
         // The verdict and the tables show these.
         Finding::EarlierStage(_)
         | Finding::OldResult(_)
+        | Finding::IgnoredThreshold(_)
         | Finding::ThresholdFailed(_)
         | Finding::NoSamples(_)
         | Finding::LoadTooSmall(_)

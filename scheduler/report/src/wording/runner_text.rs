@@ -113,6 +113,10 @@ fn text(finding: &RunnerFinding, known_code: Option<u8>) -> Option<String> {
             early_end_text(*seconds, thresholds)
         }
         RunnerFinding::Failed(end) | RunnerFinding::CommandFailed(end) => end_text(end, known_code)?,
+        RunnerFinding::StillRunning(container) => {
+            format!("the container {container} is still running after k6, so its later steps may yet fail")
+        }
+        RunnerFinding::MissedWarmUp(cause) => text(cause, known_code)?,
         RunnerFinding::CutShort => {
             "cut short by exec.test.abort() in another runner. If that only ends its test data, use \
              `--on-failure continue`"

@@ -68,6 +68,11 @@ pub fn warning_text(summary: &Summary, finding: &Finding) -> Option<String> {
             None => format!("stage {} has warnings", earlier.stage),
         },
         Finding::OldResult(start_at) => old_result_text(*start_at),
+        Finding::IgnoredThreshold(threshold) => {
+            let metric = public_metric(&threshold.metric);
+            let name = threshold.with_script(&format!("{metric} {}", threshold.expression));
+            format!("{name} failed, which the command ignores")
+        }
         Finding::NoSamples(thresholds) => match &thresholds[..] {
             [only] => only.with_script(&format!("{} has no samples", public_metric(&only.metric))),
             _ => format!("{} thresholds have no samples", thresholds.len()),
@@ -134,6 +139,8 @@ fn runner_warning(finding: &RunnerFinding) -> Option<String> {
         RunnerFinding::Shortage(shortage) => format!("a runner {shortage}"),
         RunnerFinding::ClockSet(_) => "a runner's clock was set".to_owned(),
         RunnerFinding::Absent { .. } => "a runner was cut off for a while".to_owned(),
+        RunnerFinding::StillRunning(_) => "a runner's container has not ended".to_owned(),
+        RunnerFinding::MissedWarmUp(_) => "a runner missed the warm-up".to_owned(),
         RunnerFinding::Unexpected
         | RunnerFinding::DidNotStart { .. }
         | RunnerFinding::Lost(_)

@@ -45,6 +45,8 @@ pub enum Finding {
 
     // What the script and the user demand.
     ThresholdFailed(Threshold),
+    /// It failed in a stage before the main test whose command ignores k6's exit code, as with `|| true`.
+    IgnoredThreshold(Threshold),
     /// These thresholds passed without any samples, as in k6.
     NoSamples(Vec<Threshold>),
     /// Fewer iterations completed than `--min-load` requires.
@@ -182,6 +184,7 @@ impl Finding {
 
             Self::OptionsNotApplied { .. }
             | Self::OldResult(_)
+            | Self::IgnoredThreshold(_)
             | Self::NoSamples(_)
             | Self::LoadIncomplete(_)
             | Self::Stuck(_)

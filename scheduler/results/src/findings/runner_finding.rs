@@ -31,6 +31,10 @@ pub enum RunnerFinding {
     CutShort,
     /// k6 passed, but the user's command around it did not.
     CommandFailed(RunnerEnd),
+    /// k6 has finished, but the container with this name had not when tminus stopped waiting.
+    StillRunning(String),
+    /// `--min-runners` has let a warm-up do without this runner. Contains what happened to it.
+    MissedWarmUp(Box<RunnerFinding>),
     Late {
         seconds: f64,
     },
@@ -123,6 +127,8 @@ impl RunnerFinding {
             | Self::MistakenForTrend(_) => Severity::Failure(ExitReason::ThresholdFailed),
             Self::ClockSet(steps) if steps.largest_at_second < 0 => Severity::Note,
             Self::Absent { .. }
+            | Self::StillRunning(_)
+            | Self::MissedWarmUp(_)
             | Self::Shortage(_)
             | Self::Overloaded { .. }
             | Self::ClockSet(_) => Severity::Warning,
