@@ -209,7 +209,7 @@ pub(crate) fn difference_case(difference: &Difference, with_unit: impl Fn(f64) -
     Case {
         name: format!("{} {}", difference.metric, difference.statistic),
         status: if difference.fails { Failed } else { Passed },
-        text: format!("{now}, before {before}: {}", comparison_text(difference)),
+        text: format!("before {before}, now {now}: {}", comparison_text(difference)),
     }
 }
 

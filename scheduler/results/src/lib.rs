@@ -3,7 +3,7 @@
 //! [`assess_runners`] evaluates each runner. [`judge`] then evaluates the whole stage, and returns a [`Summary`]. That
 //! is plain data, which the crate `report` formats. Its [`Verdict`] is a function of its [`Finding`]s.
 
-mod compare;
+pub mod compare;
 mod events;
 mod findings;
 pub mod history;
