@@ -100,6 +100,12 @@ cluster-programs: cluster-tools
 test-cluster: cluster-programs ## Runs the tests on a real Kubernetes, as root; with another version: KUBERNETES=1.29.4
 	TMINUS_PROGRAMS=target/cluster tests/cluster-suites.sh
 
+.PHONY: test-pipelines
+test-pipelines: cluster-programs ## Runs pipelines of 0.9.0 with either program upgraded first, on a real Kubernetes, as root
+	@tools/get.sh released-0.9.0 released-0.10.0 >/dev/null
+	cargo build $(LOCKED) --workspace --test compatibility
+	$(IN_CLUSTER) $(CARGO_TEST) --test compatibility --offline -- --ignored pipelines::
+
 .PHONY: test-target
 test-target: cluster-programs ## Observes a target and searches for its limit, on a real Kubernetes, as root
 	@tools/get.sh metrics-server prometheus >/dev/null
@@ -129,7 +135,7 @@ fuzz: ## Looks for input that makes a program panic: SECONDS=60 of each kind
 
 .PHONY: nightly
 nightly: ## Runs what is too long for each change, as root: all releases, searches, many faults, fuzzing, arm64, Kubernetes 1.29
-	$(MAKE) test-compatibility test-slow test-target fuzz test-nodes many-histories many-faults oldest-kubernetes
+	$(MAKE) test-compatibility test-pipelines test-slow test-target fuzz test-nodes many-histories many-faults oldest-kubernetes
 
 # Each part is a target, so that `make --keep-going nightly` runs them all.
 .PHONY: many-histories many-faults oldest-kubernetes
