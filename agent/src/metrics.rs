@@ -20,6 +20,7 @@ mod series_count;
 mod stuck_iterations;
 #[cfg(test)]
 mod tests;
+mod threshold_tallies;
 
 use load::PlannedScenario;
 use protocol::{LiveMetrics, Protocol};
@@ -40,6 +41,7 @@ pub use scenario_counts::{SampleSource, TestTime};
 use scenario_event::ScenarioEvent;
 pub use selection::{Selection, Tags};
 use series_count::SeriesCount;
+pub use threshold_tallies::{TalliedThreshold, ThresholdTallies};
 
 use crate::clock::SteadyTime;
 
@@ -64,6 +66,7 @@ pub struct Metrics {
     data_sent: Option<(SteadyTime, SampleSource, ConnectionTags)>,
     /// The totals for each second of the test.
     pub over_time: OverTime,
+    pub tallies: ThresholdTallies,
     /// When k6 sent its first request, and when it got its first response.
     pub first_load: FirstLoad,
     /// How many iterations have finished.
@@ -94,6 +97,8 @@ pub struct MetricTotals {
 pub struct Series {
     /// Positions in [`Metrics::metrics`]: first the metric itself, then its submetrics that match the tags.
     metric_positions: Vec<usize>,
+    /// Positions in [`Metrics::tallies`].
+    tally_positions: Vec<usize>,
     meaning: Meaning,
     judged: Option<JudgedSeries>,
 }
@@ -131,6 +136,7 @@ impl Metrics {
             open_request: None,
             data_sent: None,
             over_time: OverTime::default(),
+            tallies: ThresholdTallies::default(),
             first_load: FirstLoad::default(),
             iterations: 0,
             series_count: SeriesCount::default(),
@@ -160,6 +166,7 @@ impl Metrics {
         }
         Series {
             metric_positions,
+            tally_positions: self.tallies.positions(metric, tags),
             meaning: Meaning::of(metric, tags, &self.scenarios, &mut self.groups),
             judged: self
                 .judged
@@ -181,6 +188,11 @@ impl Metrics {
             for position in &series.metric_positions {
                 self.metrics[*position].add(value, time);
             }
+        }
+        if !series.tally_positions.is_empty()
+            && let Some(second) = self.over_time.number_of_second(time.at)
+        {
+            self.tallies.add(&series.tally_positions, second, value);
         }
         if matches!(series.meaning, Meaning::OnlyValue) {
             self.data_sent = None;

@@ -64,6 +64,9 @@ pub use thresholds::added_threshold::{
 };
 pub use thresholds::built_in_metrics::{BUILT_IN_METRICS, built_in_kind};
 pub use thresholds::condition::{Condition, has_failed};
+pub use thresholds::stop::Stop;
+pub use thresholds::tallies::{Tallies, TalliesByThreshold};
+pub use thresholds::tally::{Tally, TallyRule};
 
 use chrono::{DateTime, Datelike, Utc};
 

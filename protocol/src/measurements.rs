@@ -14,6 +14,7 @@ mod received;
 mod scenario;
 mod trend_stats;
 mod uneven_split;
+mod vu_ramps;
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -30,11 +31,12 @@ pub use packing::{deflate, inflate};
 pub use scenario::{ALL_SCENARIOS, EARLY_END_SECONDS, PlannedLoad, Scenario, Scenarios, peak_rate};
 pub use trend_stats::{FEW_SAMPLES, USUAL_STATS, percent_of, percentiles, quantiles};
 pub use uneven_split::{ScenarioVus, UnevenSplit, VuShare};
+pub use vu_ramps::VuRamps;
 
 /// Stands for setup() among the names of scenarios.
 pub const SETUP: &str = "setup()";
 
-use crate::{LiveMetrics, RunnerName, Shortage};
+use crate::{LiveMetrics, RunnerName, Shortage, Tallies, TalliesByThreshold};
 
 /// A runner's result. `metrics` and `root_group` have the names and the structure of k6's `--summary-export`.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
@@ -63,6 +65,9 @@ pub struct RunnerResult {
     /// The load that its scenarios plan over time. None if that is unknown, and in results up to version 0.9.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub load_shape: Option<LoadShape>,
+    /// The thresholds on Trends and Rates over time. Empty in results up to version 0.10.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub tallies: TalliesByThreshold,
     /// The durations of each kind of request in `live`, as Trends.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub request_durations: BTreeMap<String, Metric>,
@@ -167,6 +172,14 @@ impl RunnerResult {
             scenario.start += seconds;
             scenario.end += seconds;
         }
+    }
+
+    pub fn tallies_of(&self, metric: &str, expression: &str) -> Option<&Tallies> {
+        self.tallies.get(metric)?.get(expression)
+    }
+
+    pub fn all_tallies(&mut self) -> impl Iterator<Item = &mut Tallies> {
+        self.tallies.values_mut().flat_map(BTreeMap::values_mut)
     }
 
     pub fn is_type_unknown(&self, metric: &str) -> bool {

@@ -5,3 +5,6 @@
 pub mod added_threshold;
 pub mod built_in_metrics;
 pub mod condition;
+pub mod stop;
+pub mod tallies;
+pub mod tally;

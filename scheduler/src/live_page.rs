@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use kubernetes::observe::Observation;
-use model::Outcome;
+use model::{Outcome, seconds_reported_by_all};
 use protocol::{LiveMetrics, Plan, RunnerResult};
-use report::live::{News, RequestTotals, seconds_reported_by_all};
+use report::live::{News, RequestTotals};
 use results::{Finding, OutputDirectory, TargetActivity, summarize_so_far};
 use tokio::time::Instant;
 

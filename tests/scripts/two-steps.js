@@ -1,8 +1,10 @@
-// Two plateaus with 25 request names. The requests of the second fail.
+// Two plateaus with 25 request names. The script counts the responses of the second as errors.
 import http from 'k6/http';
 import { sleep } from 'k6';
 import exec from 'k6/execution';
+import { Rate } from 'k6/metrics';
 
+const errors = new Rate('errors');
 const plateau = { executor: 'constant-arrival-rate', duration: '3s', preAllocatedVUs: 40 };
 
 export const options = {
@@ -11,7 +13,7 @@ export const options = {
     high: { ...plateau, rate: 40, startTime: '3s' },
     counted: { executor: 'shared-iterations', vus: 2, iterations: 2 },
   },
-  thresholds: { http_req_failed: ['rate<0.7'] },
+  thresholds: { errors: ['rate<0.7'], 'http_req_waiting{method:GET}': ['avg<60000'], iterations: ['count>0'] },
 };
 
 export function setup() {
@@ -19,8 +21,8 @@ export function setup() {
 }
 
 export default function () {
-  http.get(__ENV.TARGET, {
+  const response = http.get(__ENV.TARGET, {
     tags: { name: `page ${exec.scenario.iterationInInstance % 25}` },
-    responseCallback: http.expectedStatuses(exec.scenario.name === 'high' ? 418 : 200),
   });
+  errors.add(response.status !== (exec.scenario.name === 'high' ? 418 : 200));
 }

@@ -1,6 +1,6 @@
 //! What a runner should do in each scenario: its part of the script's load.
 
-use protocol::measurements::{LoadShape, Scenario};
+use protocol::measurements::{LoadShape, Scenario, VuRamps};
 
 use crate::{ScenarioLoad, ScriptLoad};
 
@@ -26,7 +26,8 @@ impl PlannedScenario {
         let whole = if self.load.has_rate() {
             LoadShape { rate: corners, ..LoadShape::default() }
         } else {
-            LoadShape { vus: corners, ..LoadShape::default() }
+            let vu_ramps = VuRamps::of_scenario(&corners);
+            LoadShape { vus: corners, vu_ramps, ..LoadShape::default() }
         };
         whole.scaled(self.share).delayed(self.load.start_seconds)
     }

@@ -47,6 +47,7 @@ pub fn runner_result(
     }
     add_what_cut_hides(&mut result, &whole, metrics);
     result.load_seconds = whole.load_seconds;
+    result.tallies = whole.tallies;
     // Only the totals leave out the skipped part.
     let LiveMetrics { requests, protocols, .. } = result.live.unwrap_or_default();
     result.live = whole
@@ -106,6 +107,7 @@ fn result_of(
             Some(UnknownTypes { metrics: metrics_without_type, reason: reason.to_owned() });
     }
     add_thresholds(&mut result, thresholds);
+    result.tallies = metrics.tallies.for_result();
     for (name, info) in &known_metrics.by_name {
         if let Some(unit) = info.unit() {
             result.units.insert(name.clone(), unit.to_owned());

@@ -38,14 +38,16 @@ impl OverTime {
         time.whole_milliseconds_since(start) as f64 / 1e3
     }
 
-    /// The totals of the second that contains this time. None if the start time is unknown, or if this time is before
-    /// it, as for the samples of setup().
-    pub fn second_of(&mut self, time: SteadyTime) -> Option<&mut Interval> {
+    /// The second of the test that contains this time, from 0. None if the start time is unknown, or if this time is
+    /// before it, as for the samples of setup().
+    pub fn number_of_second(&self, time: SteadyTime) -> Option<u32> {
         let milliseconds = time.whole_milliseconds_since(self.start?);
-        if milliseconds < 0 {
-            return None;
-        }
-        let second = (milliseconds / 1000) as u32;
+        (milliseconds >= 0).then_some((milliseconds / 1000) as u32)
+    }
+
+    /// The totals of the [second that contains this time](Self::number_of_second).
+    pub fn second_of(&mut self, time: SteadyTime) -> Option<&mut Interval> {
+        let second = self.number_of_second(time)?;
         if !self.open_seconds.contains_key(&second) {
             self.begin_second(second);
         }

@@ -1,11 +1,15 @@
 //! The load that is planned for each moment: of a scenario, a runner or a whole test.
 
+use std::ops::Range;
+
 use serde::{Deserialize, Serialize};
+
+use super::VuRamps;
 
 /// A shape with more corners counts as unknown, because a part of them would be a wrong shape.
 const MOST_CORNERS: usize = 1000;
 /// No test has more seconds, VUs or iterations per second.
-const LARGEST_NUMBER: f64 = 1e9;
+pub(super) const LARGEST_NUMBER: f64 = 1e9;
 
 /// VUs and rates are kept apart, because they cannot be added up.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -15,6 +19,9 @@ pub struct LoadShape {
     pub vus: Corners,
     /// The iterations per second of arrival rates.
     pub rate: Corners,
+    /// The parts of `vus` that k6 rounds. Empty in results of version 0.10.
+    #[serde(skip_serializing_if = "VuRamps::is_empty")]
+    pub vu_ramps: VuRamps,
 }
 
 /// Pairs of a time in seconds after the start and a load, in the order of time. The load changes linearly between two
@@ -27,7 +34,9 @@ impl LoadShape {
     pub fn sum<'a>(shapes: impl IntoIterator<Item = &'a Self>) -> Option<Self> {
         let mut sum = Self::default();
         for shape in shapes {
-            sum = Self { vus: sum.vus.plus(&shape.vus), rate: sum.rate.plus(&shape.rate) };
+            sum.vus = sum.vus.plus(&shape.vus);
+            sum.rate = sum.rate.plus(&shape.rate);
+            sum.vu_ramps.add(&shape.vu_ramps);
             if !sum.is_sound() {
                 return None;
             }
@@ -39,15 +48,27 @@ impl LoadShape {
         for (_second, load) in self.vus.0.iter_mut().chain(&mut self.rate.0) {
             *load *= factor;
         }
+        self.vu_ramps.scale(factor);
         self
     }
 
     pub fn delayed(mut self, seconds: f64) -> Self {
-        for (second, _load) in self.vus.0.iter_mut().chain(&mut self.rate.0) {
-            // With whole ms, a scenario that ends after 0.1 s + 0.2 s meets one that starts at 0.3 s.
-            *second = (1e3 * (*second + seconds)).round() / 1e3;
-        }
+        self.vus.delay(seconds);
+        self.rate.delay(seconds);
+        self.vu_ramps.delay(seconds);
         self
+    }
+
+    /// The VUs that k6 runs at the beginning and at the end of a time that has no corner inside.
+    pub fn running_vus(&self, time: &Range<f64>) -> [f64; 2] {
+        let [at_start, at_end] = self.vu_ramps.rounding(time);
+        [self.vus.after(time.start) + at_start, self.vus.before(time.end) + at_end]
+    }
+
+    pub(super) fn all_corners(&self) -> impl Iterator<Item = &Corners> {
+        [&self.vus, &self.rate]
+            .into_iter()
+            .chain(self.vu_ramps.all_corners())
     }
 
     /// The times of all corners, in order, and each once.
@@ -57,7 +78,7 @@ impl LoadShape {
 
     /// Whether it is safe to calculate with a shape that was received from a runner.
     pub fn is_sound(&self) -> bool {
-        self.vus.is_sound() && self.rate.is_sound()
+        self.all_corners().all(Corners::is_sound) && self.vu_ramps.is_sound()
     }
 }
 
@@ -80,6 +101,13 @@ impl Corners {
         };
         let share = (second - from) / (to - from);
         (1.0 - share) * first + share * last
+    }
+
+    pub(super) fn delay(&mut self, seconds: f64) {
+        for (second, _load) in &mut self.0 {
+            // With whole ms, a scenario that ends after 0.1 s + 0.2 s meets one that starts at 0.3 s.
+            *second = (1e3 * (*second + seconds)).round() / 1e3;
+        }
     }
 
     fn plus(&self, other: &Self) -> Self {

@@ -56,7 +56,15 @@ impl RunnerResult {
     /// Makes the result smaller by one step that leaves it complete, but less precise. Returns false if there is no
     /// such step left.
     pub(super) fn lower_precision(&mut self) -> bool {
-        self.halve_interval_count() || self.coarsen_breakdown() || self.leave_out_exact_values()
+        self.halve_interval_count()
+            || self.leave_out_tallies()
+            || self.coarsen_breakdown()
+            || self.leave_out_exact_values()
+    }
+
+    /// Returns false if there are none.
+    fn leave_out_tallies(&mut self) -> bool {
+        !mem::take(&mut self.tallies).is_empty()
     }
 
     /// Takes the samples from the Trends of scenarios and groups, or else most percentiles. Returns false if they have
@@ -99,8 +107,11 @@ impl RunnerResult {
         if live.timeline.intervals.len() <= FEW_INTERVALS {
             return false;
         }
-        let seconds_per_interval = live.timeline.step;
-        live.timeline = live.timeline.with_step(2 * seconds_per_interval);
+        let seconds_per_interval = 2 * live.timeline.step;
+        live.timeline = live.timeline.with_step(seconds_per_interval);
+        for tallies in self.all_tallies() {
+            tallies.lengthen_to(seconds_per_interval);
+        }
         true
     }
 

@@ -15,7 +15,7 @@ use crate::report::clean::{
     clean_count, clean_map, clean_metric_name, clean_names, clean_number, clean_text, clean_texts,
     is_statistic_of_trend,
 };
-use crate::{Interval, LatencyHistogram, LiveMetrics, Report};
+use crate::{Interval, LatencyHistogram, LiveMetrics, Report, Tallies};
 
 /// How many of a runner's warnings, such as `was short of memory`, are kept. A real runner sends only a few.
 const MOST_REMARKS: usize = 10;
@@ -63,6 +63,11 @@ impl RunnerResult {
             self.scenarios.pop_last();
         }
         self.load_shape.take_if(|shape| !shape.is_sound());
+        clean_names(&mut self.tallies, clean_metric_name);
+        for by_expression in self.tallies.values_mut() {
+            by_expression.retain(|_expression, tallies| tallies.is_sound());
+            clean_map(by_expression, Tallies::clean);
+        }
         clean_texts(&mut self.repeated_thresholds);
         clean_texts(&mut self.skipped_metrics);
         clean_texts(&mut self.teardown_metrics);
@@ -242,8 +247,13 @@ impl RunnerResult {
                 + texts_memory(&breakdown.late_names);
         }
         if let Some(shape) = &self.load_shape {
-            sum += size_of_val(&shape.vus.0[..]) + size_of_val(&shape.rate.0[..]);
+            for corners in shape.all_corners() {
+                sum += size_of_val(&corners.0[..]);
+            }
         }
+        sum += map_memory(&self.tallies, |by_expression| {
+            map_memory(by_expression, |tallies| size_of_val(&tallies.intervals[..]))
+        });
         if let Some(unknown) = &self.unknown_types {
             sum += texts_memory(&unknown.metrics);
         }

@@ -30,10 +30,13 @@
 //! | | `failures_by_second` | a burst of failures has the times of its intervals |
 //! | | `has_frequent_names` | with over 20 request names, none is known over time |
 //! | 0.11 | an interval's `messages` | messages without replies are no stall |
+//! | | `is_main_process` | `tminus` waits for the end of the container |
+//! | | `tallies` | the thresholds on all HTTP requests, or on one name, are tallied from the timeline |
+//! | | a load shape's `vu_ramps` | all scenarios of a runner count as one, unless it has a share of their VUs |
 
 use std::mem;
 
-use crate::measurements::{ALL_SCENARIOS, Scenario};
+use crate::measurements::{ALL_SCENARIOS, Scenario, VuRamps};
 use crate::{LiveMetrics, Phase, Report, RunnerResult, ScaledLoad, Timeline};
 
 /// Something whose absence cannot be told from a field alone, because a new agent may omit that field too.
@@ -118,6 +121,12 @@ impl RunnerResult {
     /// The second step, for a result that was unpacked from this report.
     pub fn upgrade(&mut self, report: &Report) {
         self.agent_version.clone_from(&report.version);
+        if let Some(shape) = &mut self.load_shape
+            && shape.vu_ramps.is_empty()
+            && shape.vus.0.iter().all(|(_second, vus)| vus.fract() == 0.0)
+        {
+            shape.vu_ramps = VuRamps::of_scenario(&shape.vus);
+        }
         if self.scenarios.is_empty() {
             self.add_scenario_from_totals(report.scaled_load);
         }

@@ -7,7 +7,10 @@ use std::time::Duration;
 use serde::de::Error;
 
 use super::{StoreError, decode};
-use crate::{Plan, RunnerName, SharedSetup, StageName, StageSettings, WrongClock, is_plausible};
+use crate::clean::first_clean_line;
+use crate::{
+    Plan, RunnerName, SharedSetup, StageName, StageSettings, Stop, WrongClock, is_plausible,
+};
 
 /// The keys of the messages for the whole run. All other keys begin with a stage's name.
 const ABORT: &str = "abort";
@@ -42,6 +45,8 @@ pub enum Message {
     SetupData(SharedSetup),
     /// This runner must not start, and its times do not count as it reports them. `number` counts these messages from 0.
     WrongClock { number: usize, clock: WrongClock },
+    /// Only for later schedulers: `--stop-if-missed` is the reason for the run's abort.
+    Stop(Stop),
     /// The load of all runners is over, so teardown() can run.
     TearDown,
     /// All of the stage's runners have finished. A runner that becomes ready only now has no test to join.
@@ -84,6 +89,7 @@ impl Message {
             Self::WrongClock { number, clock } => {
                 (key(&format!("wrong-clock-{number}")), serde_json::to_string(clock)?)
             }
+            Self::Stop(stop) => (key("stop"), serde_json::to_string(stop)?),
             Self::TearDown => (key("teardown"), String::new()),
             Self::Over => (key("over"), String::new()),
             Self::MetricsOfAll(packed) => (key("figures"), packed.clone()),
@@ -117,6 +123,7 @@ pub struct Published {
     pub chosen_for_setup: Vec<RunnerName>,
     pub setup_data: Option<SharedSetup>,
     pub wrong_clocks: Vec<WrongClock>,
+    pub stop: Option<Stop>,
     pub tear_down: bool,
     pub is_over: bool,
     pub metrics_of_all: Option<String>,
@@ -163,6 +170,10 @@ impl Published {
         }
         if let Some(json) = stage_entry("setup-data") {
             published.setup_data = Some(decode(json)?);
+        }
+        if let Some(json) = stage_entry("stop") {
+            let stop: Stop = decode(json)?;
+            published.stop = Some(Stop { threshold: first_clean_line(&stop.threshold), ..stop });
         }
         let metrics_key_prefix = format!("{stage}.{METRICS_FOR}");
         for (key, metrics) in entries {

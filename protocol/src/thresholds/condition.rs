@@ -3,7 +3,7 @@
 use crate::{Kind, Metric, percent_of};
 
 /// Compares a value (first) with the condition's limit (second).
-type Compare = fn(&f64, &f64) -> bool;
+pub(super) type Compare = fn(&f64, &f64) -> bool;
 
 /// k6's operators. The first one that an expression contains is used, so `<=` must come before `<`, `>=` before `>`,
 /// and `===` before `==`.
@@ -26,7 +26,7 @@ pub struct Condition<'a> {
     /// What is compared with the limit, such as `p(95)` or `avg`.
     pub statistic: &'a str,
     /// The function for the operator, such as `<`.
-    compare: Compare,
+    pub(super) compare: Compare,
     /// The number after the operator, such as `500`.
     pub limit: f64,
     /// The operator and the limit as the user wrote them: `< 500`

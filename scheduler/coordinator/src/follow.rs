@@ -6,11 +6,12 @@ use std::collections::HashSet;
 use std::time::Duration;
 
 use chrono::{SecondsFormat, TimeDelta};
-use model::{Error, Runner, Status, name_with_node};
+use model::{Error, Runner, Status, SummedSeconds, name_with_node};
 use program::units::counted;
 use program::warn_once;
-use protocol::{ExitMeaning, Message, Phase, RunMessage, RunnerName};
+use protocol::{Feature, Message, Phase, RunMessage, RunnerName};
 
+use crate::brake::Brake;
 use crate::early_warnings::memory_notes;
 use crate::start::interleave::line_about_offsets;
 use crate::{
@@ -41,9 +42,13 @@ impl<P: Backend> Run<P> {
         let mut past_start_timer = ConditionTimer::default();
         let mut silence_timer = ConditionTimer::default();
         let mut report_times_before = Vec::new();
+        let mut seconds = SummedSeconds::default();
+        let mut brake = Brake::new(&self.options.stop_if_missed);
+        self.warn_of_unguarded_runners();
         loop {
             self.update_runners_and_messages().await?;
             self.announce_wrong_clocks().await?;
+            self.stop_if_missed(&mut brake, &mut seconds).await?;
 
             // The stage is over when there is no runner left to wait for.
             let runners = &self.outcome.runners;
@@ -123,6 +128,56 @@ impl<P: Backend> Run<P> {
             let are_reports_current = self.are_reports_current;
             let activity = Activity::Running { since_start, are_reports_current };
             (self.progress_hook)(&self.outcome, activity);
+        }
+    }
+
+    /// Aborts the run if `--stop-if-missed` says so, or did in an earlier scheduler of the same run.
+    async fn stop_if_missed(
+        &mut self,
+        brake: &mut Brake,
+        seconds: &mut SummedSeconds,
+    ) -> Result<(), Error> {
+        let is_ending = self.published.abort.is_some()
+            || self.published.tear_down
+            || self.outcome.aborted_for.is_some();
+        if !is_ending
+            && !self.options.stop_if_missed.is_empty()
+            && let Some(elapsed) = self.since_start().and_then(|time| time.to_std().ok())
+        {
+            seconds.update(&self.outcome, elapsed);
+            if let Some(stop) = brake.update(seconds, elapsed.as_secs() as u32) {
+                // This comes before the abort, so that any scheduler that sees the abort knows its reason.
+                self.publish(Message::Stop(stop)).await?;
+            }
+        }
+        if self.outcome.stop.is_none()
+            && let Some(stop) = self.published.stop.clone()
+        {
+            let reason = stop.to_string();
+            if self.published.abort.is_none() {
+                self.say(&format!("aborting the runners (--stop-if-missed): {reason}"));
+                self.notify_in_background(RunMessage::Abort(reason.clone()));
+            }
+            self.outcome.aborted_for = Some(reason);
+            self.outcome.stop = Some(stop);
+        }
+        Ok(())
+    }
+
+    fn warn_of_unguarded_runners(&self) {
+        if self.options.stop_if_missed.is_empty() {
+            return;
+        }
+        for runner in &self.outcome.runners {
+            if let Some(report) = &runner.report
+                && report.lacks(Feature::LiveMetrics)
+            {
+                warn_once(format!(
+                    "{} has tminus-agent {}, whose requests --stop-if-missed cannot see",
+                    runner.name, report.version
+                ));
+                return;
+            }
         }
     }
 
@@ -266,7 +321,7 @@ impl<P: Backend> Run<P> {
             self.outcome.aborted_for = Some(reason);
             return Ok(());
         }
-        if runners.iter().all(has_ended_without_abort) {
+        if runners.iter().all(Runner::has_ended_without_abort) {
             // The abort came after all runners had ended, and changed nothing.
             return Ok(());
         }
@@ -280,13 +335,6 @@ fn has_sent_last_report(runner: &Runner) -> bool {
         Some(report) => report.phase == Phase::Finished,
         // This runner never reported at all, so no last report is expected either.
         None => true,
-    }
-}
-
-pub(super) fn has_ended_without_abort(runner: &Runner) -> bool {
-    match &runner.status {
-        Status::Ended(end) => end.meaning() != ExitMeaning::Aborted,
-        _ => false,
     }
 }
 

@@ -3,12 +3,13 @@
 //!
 //! 1. `start` polls the runners until enough are ready, chooses the start time by their `clocks`, and publishes it in
 //!    the start plan, once. Before that, `early_warnings` says what the user must know.
-//! 2. `follow` follows the runners until they end.
+//! 2. `follow` follows the runners until they end, or until the `brake` of `--stop-if-missed` stops them.
 //!
 //! A [`Backend`] hides where the runners are.
 
 mod absences;
 mod backend;
+mod brake;
 mod clocks;
 mod early_warnings;
 mod follow;
@@ -338,6 +339,7 @@ pub fn outcome_before_start<P: Backend>(backend: &P, stage: &Stage, wanted: usiz
         plan: None,
         error: None,
         aborted_for: None,
+        stop: None,
         runners: Vec::new(),
         reported: ReportedMetrics::default(),
         is_in_cluster: !P::IS_ONE_MACHINE,

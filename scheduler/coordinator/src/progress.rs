@@ -8,8 +8,6 @@ use model::{GroupedRunners, Runner, Status, Waiting};
 use program::units::counted;
 use protocol::{Plan, Published, exit};
 
-use crate::follow::has_ended_without_abort;
-
 pub const OVERLOAD_WARNING: &str = "a runner is overloaded: k6 cannot write its samples in time, so live metrics and \
     abortOnFail are late, and the test ends early if memory gets short. Use more runners, with less load on each";
 
@@ -62,7 +60,7 @@ pub fn status_of_stage(stage: &str, published: &Published, runners: &[Runner]) -
         .iter()
         .filter(|runner| runner.reported_start().is_some())
         .peekable();
-    let ran_to_end = started.peek().is_some() && started.all(has_ended_without_abort);
+    let ran_to_end = started.peek().is_some() && started.all(Runner::has_ended_without_abort);
     let abort = published.abort.as_ref().filter(|_| !ran_to_end);
     let course = match (&published.plan, abort) {
         (Some(plan), Some(reason)) => format!("aborted: {reason}; start time {}", plan.start_at),

@@ -6,6 +6,8 @@ use chrono::{DateTime, Utc};
 use clap::{Args, ValueEnum};
 use protocol::LatePolicy;
 
+use crate::brake::stop_condition::StopCondition;
+
 /// How a stage is started and followed.
 #[derive(Debug, Clone, Args)]
 #[command(next_help_heading = "Starting and stopping")]
@@ -46,6 +48,15 @@ pub struct StageOptions {
     /// abortOnFail; after other failures, the other runners finish]
     #[arg(value_name = "POLICY", long)]
     pub on_failure: Option<Others>,
+    /// Stop the test, and exit with 99, if the last 10 s of all runners keep missing a threshold for some time, such as
+    /// 'http_req_failed: rate<0.1 for 30s'. The metric can be http_req_failed, http_req_duration or http_reqs, and the
+    /// time defaults to 30s. Can be repeated
+    #[arg(
+        value_name = "METRIC: CONDITION for TIME",
+        long,
+        value_delimiter = '\n'
+    )]
+    pub stop_if_missed: Vec<StopCondition>,
 }
 
 /// What the other runners do when one is lost or fails.

@@ -11,6 +11,7 @@ mod runner_state;
 pub mod samples;
 mod script_names;
 mod stage;
+mod summed_seconds;
 
 pub use error::{Error, check, on_file};
 pub use grouped_runners::{GroupedRunners, name_with_node};
@@ -21,3 +22,4 @@ pub use runner_state::{
 };
 pub use script_names::script_names;
 pub use stage::{Stage, StageKind, is_named_as_warm_up};
+pub use summed_seconds::{SummedSeconds, reporting_runners, seconds_reported_by_all};

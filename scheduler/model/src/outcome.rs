@@ -1,7 +1,7 @@
 //! How a test stage (a warm-up or the main test) went, or is going. `coordinator` collects this, and `results`
 //! evaluates it.
 
-use protocol::{Plan, StageName};
+use protocol::{Plan, StageName, Stop};
 
 use crate::{Error, ReportedMetrics, Runner, StageKind};
 
@@ -24,8 +24,10 @@ pub struct Outcome {
     pub plan: Option<Plan>,
     /// Why the stage did not start, or why tminus stopped waiting for its end.
     pub error: Option<Error>,
-    /// If one runner's failure aborted the others: its name, and what happened to it.
+    /// If one runner's failure aborted the others: its name, and what happened to it. If `stop` did, its text.
     pub aborted_for: Option<String>,
+    /// None unless `--stop-if-missed` has aborted the runners.
+    pub stop: Option<Stop>,
     /// The runners, each with its latest known status.
     pub runners: Vec<Runner>,
     /// The metrics that the runners sent in their status reports during the test.

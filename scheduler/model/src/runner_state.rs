@@ -219,6 +219,10 @@ impl Runner {
             .is_some_and(|report| report.ended_by_script_abort())
     }
 
+    pub fn has_ended_without_abort(&self) -> bool {
+        matches!(&self.status, Status::Ended(end) if end.meaning() != ExitMeaning::Aborted)
+    }
+
     /// Whether the runner itself failed. A failed threshold does not count.
     pub fn has_failed(&self) -> bool {
         match &self.status {

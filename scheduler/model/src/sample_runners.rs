@@ -50,6 +50,7 @@ pub fn outcome(runners: Vec<Runner>) -> Outcome {
         plan: Some(plan()),
         error: None,
         aborted_for: None,
+        stop: None,
         runners,
         reported,
         is_in_cluster: true,

@@ -97,6 +97,8 @@ pub struct Table {
     pub rows_in_log: usize,
     /// What the minor rows have in common, as in `and 4 that passed`.
     pub minor_rows: &'static str,
+    /// Whether the rows follow each other in time. The log then shows all but the minor ones, and marks each gap.
+    pub is_sequence: bool,
     /// The log drops these columns before it shortens a name.
     pub spare_columns: &'static [&'static str],
     /// The log drops these columns last.
@@ -104,6 +106,7 @@ pub struct Table {
     pub long_names: LongNames,
 }
 
+#[derive(Clone)]
 pub struct Row {
     /// Such as ✗. Can be empty.
     pub mark: &'static str,
@@ -162,6 +165,7 @@ impl Table {
             conclusion: None,
             rows_in_log: 0,
             minor_rows: "",
+            is_sequence: false,
             spare_columns: &[],
             essential_columns: &["failed", "p(95)"],
             long_names: LongNames::Shorten,
@@ -173,8 +177,36 @@ impl Table {
         Self { rows_in_log, ..self }
     }
 
+    /// The rows for a log that has room for about `most`, and a text that counts any others.
+    pub fn shortened(&self, most: usize) -> (Vec<Row>, Option<String>) {
+        if self.is_sequence {
+            return (self.rows_with_gaps(), None);
+        }
+        let rows = self.most_important_rows(most);
+        let rest = self.rest_text(&rows);
+        (rows.into_iter().cloned().collect(), rest)
+    }
+
+    /// Replaces minor rows that follow each other with one that counts them: `… 3 more`.
+    fn rows_with_gaps(&self) -> Vec<Row> {
+        let mut rows = Vec::new();
+        for group in self
+            .rows
+            .chunk_by(|one, next| one.is_minor && next.is_minor)
+        {
+            if let [only] = group {
+                rows.push(only.clone());
+            } else {
+                let mut cells = vec![format!("… {} more", group.len())];
+                cells.resize(1 + self.columns.len(), String::new());
+                rows.push(Row::new("", cells));
+            }
+        }
+        rows
+    }
+
     /// Chooses about this many rows: those with the most failures, the slowest, and then the first. They keep their order.
-    pub fn most_important_rows(&self, most: usize) -> Vec<&Row> {
+    fn most_important_rows(&self, most: usize) -> Vec<&Row> {
         let mut candidates = Vec::from_iter(self.rows.iter().enumerate());
         candidates.retain(|(_position, row)| !row.is_minor);
         let count = shown_count(candidates.len(), most);
@@ -197,7 +229,7 @@ impl Table {
     }
 
     /// Counts the rows other than these: `and 2 more (1 with failures), and 4 that passed`. None if there are none.
-    pub fn rest_text(&self, shown: &[&Row]) -> Option<String> {
+    fn rest_text(&self, shown: &[&Row]) -> Option<String> {
         let has_failures = |row: &&Row| row.failures > 0;
         let minor = self.rows.iter().filter(|row| row.is_minor).count();
         let more = self.rows.len() - minor - shown.len();

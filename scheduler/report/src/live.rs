@@ -12,24 +12,18 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use chrono::TimeDelta;
-use model::{MetricsOfRunner, Outcome, Runner, Status};
-use protocol::{Attempts, Feature, Interval, Report};
+use model::{Outcome, Status, SummedSeconds};
+use protocol::{Attempts, Interval, Report};
 
 pub use block::{block_lines, has_room_for_path};
 pub use news::{News, NewsDesk};
 pub use request_totals::RequestTotals;
 pub use sentences::{alerts, log_line};
 
-/// How many of the last seconds are kept. No chart is wider.
-const KEPT_SECONDS: u32 = 200;
-/// A runner's next report can correct this many of its last seconds.
-const CORRECTED_SECONDS: u32 = 3;
-
 /// What the runners of a stage have measured together in each of the last seconds.
 #[derive(Default)]
 pub struct LiveTest {
-    /// The first second after the start time is 0. A second is missing if a runner's report of it never arrived.
-    seconds: BTreeMap<u32, Interval>,
+    seconds: SummedSeconds,
     /// Whether the test goes on if this program is stopped.
     is_for_onlooker: bool,
 }
@@ -59,65 +53,16 @@ impl LiveTest {
         are_reports_current: bool,
     ) -> LiveView<'a> {
         let elapsed = since_start.to_std().unwrap_or_default();
-        if let Some(reported) = seconds_reported_by_all(outcome) {
-            // A forged report must not move the charts into the future.
-            self.add_seconds_before(reported.min(elapsed.as_secs() as u32 + 2), outcome);
-        }
+        self.seconds.update(outcome, elapsed);
         LiveView {
             outcome,
             trial,
             elapsed,
             are_reports_current,
-            seconds: &self.seconds,
+            seconds: &self.seconds.by_second,
             is_for_onlooker: self.is_for_onlooker,
         }
     }
-
-    fn add_seconds_before(&mut self, end: u32, outcome: &Outcome) {
-        let known = self.seconds.keys().next_back().map_or(0, |last| last + 1);
-        if end <= known {
-            return;
-        }
-        let oldest_kept = end.saturating_sub(KEPT_SECONDS);
-        for second in known.saturating_sub(CORRECTED_SECONDS).max(oldest_kept)..end {
-            if let Some(sum) = sum_of_second(second, outcome) {
-                self.seconds.insert(second, sum);
-            }
-        }
-        self.seconds.retain(|second, _| *second >= oldest_kept);
-    }
-}
-
-/// The runners that generate load, or are about to, and report what they measure in each second.
-fn reporting_runners(outcome: &Outcome) -> impl Iterator<Item = (&Runner, &MetricsOfRunner)> {
-    outcome.runners.iter().filter_map(|runner| {
-        let is_active = matches!(runner.status, Status::Armed | Status::Running);
-        let reports_seconds = !runner.report.as_ref()?.lacks(Feature::LiveMetrics);
-        let metrics = outcome.reported.of_runner(&runner.name)?;
-        // The seconds of a runner with a wrong clock are not those of the others.
-        (is_active && reports_seconds && runner.clock_ahead.is_none()).then_some((runner, metrics))
-    })
-}
-
-/// Later seconds would show only a part of the load. None if there is no runner to wait for.
-pub fn seconds_reported_by_all(outcome: &Outcome) -> Option<u32> {
-    let runners = reporting_runners(outcome);
-    runners.map(|(_runner, metrics)| metrics.seconds).min()
-}
-
-/// None if the second is missing in the reports of a running runner.
-fn sum_of_second(second: u32, outcome: &Outcome) -> Option<Interval> {
-    if reporting_runners(outcome).any(|(_runner, metrics)| !metrics.recent.contains_key(&second)) {
-        return None;
-    }
-    let mut sum = Interval::default();
-    // A runner that has ended counts for the seconds before that.
-    for (_runner, metrics) in outcome.reported.of_all() {
-        if let Some(interval) = metrics.recent.get(&second) {
-            sum.add_other_runner(interval);
-        }
-    }
-    Some(sum)
 }
 
 impl LiveView<'_> {

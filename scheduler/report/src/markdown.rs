@@ -57,7 +57,7 @@ fn metrics_table(key_metrics: &[KeyMetric]) -> String {
 /// The most important rows of a table. Empty if the table is only for the HTML report.
 fn short_table(table: &Table) -> String {
     // The Markdown is as short as the log, so it shows the same rows.
-    let rows = table.most_important_rows(table.rows_in_log.min(MOST_ROWS));
+    let (rows, rest) = table.shortened(table.rows_in_log.min(MOST_ROWS));
     if rows.is_empty() {
         return String::new();
     }
@@ -72,7 +72,7 @@ fn short_table(table: &Table) -> String {
     for row in &rows {
         text += &row_text(row);
     }
-    if let Some(rest) = table.rest_text(&rows) {
+    if let Some(rest) = rest {
         text += &format!("| | {rest} |\n");
     }
     text.extend(table.total.as_deref().map(row_text));

@@ -19,6 +19,7 @@ pub mod search;
 mod steps;
 mod summary;
 pub mod summary_file;
+mod threshold_course;
 mod thresholds;
 mod verdict;
 
@@ -58,6 +59,7 @@ pub use steps::step::{Step, StepDoubt};
 pub use steps::turning_points::TurningPoints;
 pub use summary::run_metadata::{Pipeline, RunMetadata};
 pub use summary::{Context, State, Summary, judge, summarize_not_started, summarize_so_far};
+pub use threshold_course::ThresholdCourse;
 pub use thresholds::{Threshold, ThresholdVerdict};
 pub use verdict::exit_reason::ExitReason;
 pub use verdict::{Severity, Verdict};

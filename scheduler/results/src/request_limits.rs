@@ -1,12 +1,11 @@
-//! The thresholds that can be judged for a part of a test, because a timeline has what they are about.
+//! The thresholds that are about what a timeline has: the latency or the failures of requests.
 
-use protocol::{Condition, Interval, LatencyHistogram};
+use protocol::{Condition, Interval, LatencyHistogram, Tally, TallyRule};
 
 use crate::Threshold;
 
 /// A threshold on the latency or on the failures of requests.
 pub struct Limit<'a> {
-    pub threshold: &'a Threshold,
     /// The parsed expression, such as `p(95)<500`.
     condition: Condition<'a>,
     pub metric: LimitedMetric<'a>,
@@ -30,7 +29,7 @@ pub fn limit(threshold: &Threshold) -> Option<Limit<'_>> {
     } else {
         latency_metric(&threshold.metric, &condition)?
     };
-    Some(Limit { threshold, condition, metric })
+    Some(Limit { condition, metric })
 }
 
 /// Recognizes a percentile of `http_req_duration` or `http_req_duration{name:/orders}`. None for any other metric, and
@@ -53,11 +52,6 @@ impl Limit<'_> {
     pub fn value(&self) -> f64 {
         self.condition.limit
     }
-
-    /// None if the interval has none of its requests.
-    pub fn holds_in(&self, interval: &Interval) -> Option<bool> {
-        Some(self.condition.holds(self.metric.measured(interval)?))
-    }
 }
 
 impl LimitedMetric<'_> {
@@ -69,20 +63,16 @@ impl LimitedMetric<'_> {
         }
     }
 
-    /// How many of an interval's requests it is about.
-    pub(crate) fn requests_in(&self, interval: &Interval) -> u64 {
-        self.request()
-            .map_or(interval.requests, |name| latency_of(name, interval).count())
-    }
-
-    /// The value in one interval of the timeline. None if there was no such request.
-    fn measured(&self, interval: &Interval) -> Option<f64> {
+    /// Its samples in one interval of the timeline.
+    pub(crate) fn tally(&self, rule: &TallyRule, interval: &Interval) -> Tally {
         match self {
-            Self::Latency { percent, request: None } => interval.percentile(*percent),
-            Self::Latency { percent, request: Some(name) } => {
-                latency_of(name, interval).percentile(*percent)
+            Self::Latency { request: None, .. } => {
+                rule.tally_of_latencies(&interval.latency, interval.latency_range)
             }
-            Self::FailedShare => (interval.requests > 0).then(|| interval.failed_share()),
+            Self::Latency { request: Some(name), .. } => {
+                rule.tally_of_latencies(&latency_of(name, interval), interval.latency_range)
+            }
+            Self::FailedShare => rule.tally_of_failures(interval),
         }
     }
 }

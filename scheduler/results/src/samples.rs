@@ -4,6 +4,7 @@ mod sample_findings;
 
 pub use model::samples::*;
 use model::{Outcome, Runner, Script};
+use protocol::{Condition, Report, RunnerResult, TallyRule};
 pub use sample_findings::findings;
 
 use crate::summary_file::SummaryFile;
@@ -37,4 +38,34 @@ pub fn file(json: serde_json::Value) -> SummaryFile {
 /// A run in a history.
 pub fn baseline(json: serde_json::Value) -> Baseline {
     Baseline::from_history(file(json))
+}
+
+/// Gives a finished runner the tallies of its thresholds. `values`: a metric's samples in one of the `seconds`.
+pub fn with_tallies(
+    runner: Runner,
+    seconds: usize,
+    values: impl Fn(&str, usize) -> Vec<f64>,
+) -> Runner {
+    let mut report = Report::clone(&runner.report.expect("it has ended"));
+    let packed = report.result.as_ref().expect("it has a result");
+    let mut result = RunnerResult::unpack(packed).expect("it was packed");
+    for (name, metric) in &result.metrics {
+        for expression in metric.thresholds.keys() {
+            let Some(rule) = Condition::parse(expression)
+                .as_ref()
+                .and_then(TallyRule::of)
+            else {
+                continue;
+            };
+            let of_metric = result.tallies.entry(name.clone()).or_default();
+            let tallies = of_metric.entry(expression.clone()).or_default();
+            for second in 0..seconds {
+                for value in values(name, second) {
+                    tallies.add(second, rule.tally(1, value));
+                }
+            }
+        }
+    }
+    report.result = Some(result.pack().expect("it is small"));
+    from_report(report)
 }

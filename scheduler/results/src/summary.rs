@@ -20,6 +20,7 @@ use crate::merge::group::{groups_by_cluster, groups_by_script};
 use crate::merge::start_spread::{Spread, spread};
 use crate::steps::find_steps;
 use crate::summary::run_metadata::unreachable_localhost;
+use crate::threshold_course::add_courses;
 use crate::thresholds::judge_own_thresholds;
 use crate::{
     Assessment, Baselines, ComparedSteps, CompletedIterations, Difference, ExitReason, Finding,
@@ -69,6 +70,8 @@ pub struct Summary {
     pub load: Option<TestLoad>,
     /// The result at each load. Empty unless the load varies.
     pub steps: Vec<Step>,
+    /// The longer steps that an aborted ramp has in common with a run that got further.
+    pub coarser_steps: Vec<Step>,
     /// How many iterations the scenarios plan, and how many completed. None if they plan no fixed number.
     pub completed_iterations: Option<CompletedIterations>,
     /// How many iterations ended with an exception. None if no runner counted them.
@@ -228,7 +231,8 @@ pub fn judge(outcome: &Outcome, assessment: Assessment, context: &Context) -> Su
             .push(Finding::UnreachableLocalhost(address));
     }
     summary.findings.extend(doubts(&summary));
-    summary.steps = find_steps(&summary);
+    add_courses(&mut summary, &results);
+    (summary.steps, summary.coarser_steps) = find_steps(&summary);
     summary.compare_with_baselines(context);
     summary
 }
@@ -255,6 +259,7 @@ fn findings_of_run(
 ) -> Vec<Finding> {
     let has_failed_runner = of_runners.iter().any(Finding::is_failure);
     let mut findings = Vec::from_iter(earlier_stages.iter().cloned().map(Finding::EarlierStage));
+    findings.extend(outcome.stop.clone().map(Finding::Stopped));
     findings.extend(of_runners);
     if let Some(error) = &outcome.error {
         // `Impossible` says that too few runners are left, and `Stuck` that too few can become ready. Neither says why.
@@ -268,6 +273,7 @@ fn findings_of_run(
         }));
     } else if let Some(cause) = &outcome.aborted_for
         && !has_failed_runner
+        && outcome.stop.is_none()
     {
         findings.push(Finding::AbortedFor(cause.clone()));
     }
@@ -336,6 +342,7 @@ fn summary_without_results(outcome: &Outcome, state: State, runners: Vec<RunnerR
         scenarios: Vec::new(),
         load: None,
         steps: Vec::new(),
+        coarser_steps: Vec::new(),
         completed_iterations: None,
         iterations_that_threw: None,
         differences: Vec::new(),

@@ -9,7 +9,7 @@ use serde::Serialize;
 use crate::merge::merge_metrics::{merged_value, metric_kind, metrics_with_samples};
 use crate::merge::percentile::Estimate;
 use crate::observed::target_threshold::check_target_threshold;
-use crate::{Assessment, Obstacle};
+use crate::{Assessment, Obstacle, ThresholdCourse};
 
 /// The statistics for thresholds in k6, except percentiles.
 const STATISTICS: [&str; 7] = ["count", "rate", "value", "avg", "min", "med", "max"];
@@ -44,6 +44,9 @@ pub struct Threshold {
     /// Whether it is from `--threshold`.
     #[serde(skip)]
     pub is_added: bool,
+    /// None if it cannot be judged for a part of the test.
+    #[serde(skip)]
+    pub course: Option<ThresholdCourse>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
@@ -80,6 +83,7 @@ impl Threshold {
             verdict,
             failing_runners: 0,
             is_added: false,
+            course: None,
         }
     }
 
@@ -105,6 +109,11 @@ impl Threshold {
     /// Whether this threshold fails the run.
     pub fn has_failed(&self) -> bool {
         matches!(self.verdict, ThresholdVerdict::Failed | ThresholdVerdict::NotEvaluated)
+    }
+
+    /// Whether its samples fail the run, and nobody can tell in which part of the test they did.
+    pub fn has_failed_at_unknown_time(&self) -> bool {
+        self.verdict == ThresholdVerdict::Failed && self.course.is_none()
     }
 
     /// Whether the limit lies between the bounds of the estimate. If so, the exact value might change the verdict.

@@ -20,7 +20,7 @@ use super::TestOptions;
 const NOT_STORED: [&str; 2] = ["output", "results"];
 
 /// A later command adds its values of these options to the stored ones, because the run's gates depend on them.
-const ADDED_UP: [&str; 2] = ["threshold", "observe"];
+const ADDED_UP: [&str; 3] = ["threshold", "stop-if-missed", "observe"];
 
 /// The values of each option, by its name without `--`. A switch has none.
 pub type StoredOptions = BTreeMap<String, Vec<String>>;

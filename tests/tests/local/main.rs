@@ -46,6 +46,7 @@ mod stage_failures;
 mod start_command;
 mod start_precision;
 mod steps;
+mod stop_if_missed;
 mod teardown;
 mod test_data;
 mod unlike_scripts;

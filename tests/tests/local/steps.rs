@@ -25,6 +25,7 @@ fn check_steps(options: &str) -> f64 {
     let steps = &summary["tminus"]["steps"];
     assert_eq!(steps[1]["rate"], json!([40.0, 40.0]), "{steps}");
     assert_eq!([&steps[0]["holds"], &steps[1]["holds"]], [true, false], "{steps}");
+    assert_eq!(steps[1]["missed"], json!(["errors rate<0.7"]), "{steps}");
     number(&steps[0]["from"])
 }
 

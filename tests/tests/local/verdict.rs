@@ -95,6 +95,7 @@ const CASES: &[Case] = &[
         says: &[
             "exit code 99: runner-2: ended early after ",
             " s by broken rate<0.6, which was 100.00%\n",
+            "broken rate<0.6 holds over all runners, but abortOnFail judges each runner alone. --stop-if-missed",
         ],
     },
     Case {

@@ -3,7 +3,7 @@
 use std::io;
 
 use program::K6Command;
-use protocol::Condition;
+use protocol::{Condition, Kind, TallyRule};
 use serde_json::Value;
 use tracing::warn;
 
@@ -14,6 +14,7 @@ use crate::k6::known_metrics::{command_for_kinds, kinds_in_log};
 use crate::k6::script::archive::Archive;
 use crate::k6::script::script_facts::with_variables;
 use crate::k6::script::script_thresholds::{ScriptThreshold, remove_thresholds, thresholds};
+use crate::metrics::{TalliedThreshold, ThresholdTallies};
 
 impl LoadTest {
     /// Finds the types of the metrics whose thresholds the agent evaluates. Fails if one of these metrics does not
@@ -90,6 +91,22 @@ impl LoadTest {
             }
         }
         Ok(())
+    }
+
+    /// Empty tallies for the thresholds that can be judged for a part of the test.
+    pub(super) fn threshold_tallies(&self) -> ThresholdTallies {
+        let mut tallied = Vec::new();
+        for ScriptThreshold { selection, expression, .. } in &self.thresholds {
+            // The type of a script's own metric may still be unknown. `tminus` ignores any tallies that do not fit it.
+            let kind = self.known_metrics.kind(&selection.metric);
+            if !matches!(kind, Some(Kind::Counter | Kind::Gauge))
+                && let Some(condition) = Condition::parse(expression)
+                && let Some(rule) = TallyRule::of(&condition)
+            {
+                tallied.push(TalliedThreshold::new(selection.clone(), expression.clone(), rule));
+            }
+        }
+        ThresholdTallies::new(tallied)
     }
 
     /// The thresholds from `--threshold` that the script has too.

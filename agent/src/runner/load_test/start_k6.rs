@@ -64,6 +64,7 @@ impl LoadTest {
             )
         };
         let mut metrics = new_metrics();
+        metrics.tallies = self.threshold_tallies();
         if options.settings.skipped().is_some() {
             metrics.judged =
                 Some(Box::new(JudgedPart::new(new_metrics(), metrics_with_thresholds.clone())));

@@ -80,6 +80,9 @@ impl Cluster {
             Message::MaxWait(wait) => published.max_wait = published.max_wait.or(Some(wait)),
             Message::SetupFollows => published.setup_follows = true,
             Message::SetUpNow => published.set_up_now = true,
+            Message::Stop(stop) => {
+                published.stop.get_or_insert(stop);
+            }
             Message::Over => published.is_over = true,
             Message::WrongClock { number, clock } => {
                 if number == published.wrong_clocks.len() {

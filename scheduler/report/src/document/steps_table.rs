@@ -11,6 +11,7 @@ use crate::wording::marks::{FAILED, PASSED};
 use crate::wording::step_text::{step_load_text, step_time_text, steps_sentence};
 
 const STEPS_IN_LOG: usize = 12;
+const GOOD_PER_SECOND_CELL: usize = 2;
 
 pub fn steps_table(summary: &Summary) -> Table {
     let in_log = positions_in_log(&summary.steps);
@@ -18,10 +19,16 @@ pub fn steps_table(summary: &Summary) -> Table {
     for (position, step) in summary.steps.iter().enumerate() {
         rows.push(Row { is_minor: !in_log.contains(&position), ..row(step) });
     }
+    // A script may measure only metrics of its own.
+    if summary.steps.iter().all(|step| step.requests == 0) {
+        for row in &mut rows {
+            row.cells[GOOD_PER_SECOND_CELL].clear();
+        }
+    }
     let columns = ["time", "good/s", "failed", "dropped", "median", "p(95)"];
     Table {
         rows_in_log: STEPS_IN_LOG,
-        minor_rows: "more",
+        is_sequence: true,
         spare_columns: &["median"],
         long_names: LongNames::Wrap,
         conclusion: steps_sentence(&summary.steps, &summary.thresholds),
@@ -55,9 +62,15 @@ fn positions_in_log(steps: &[Step]) -> BTreeSet<usize> {
     let mut kept = BTreeSet::from([0, points.peak, steps.len() - 1]);
     // The steps that the sentence names stay, however often the mark changes.
     kept.extend(
-        [points.last_held, points.first_missed, points.held_again]
-            .into_iter()
-            .flatten(),
+        [
+            points.highest_held,
+            points.missed,
+            points.doubted,
+            points.held_again,
+            points.still_missed,
+        ]
+        .into_iter()
+        .flatten(),
     );
     for next in 1..steps.len() {
         if steps[next - 1].holds != steps[next].holds && kept.len() + 2 <= STEPS_IN_LOG {
@@ -71,6 +84,16 @@ fn positions_in_log(steps: &[Step]) -> BTreeSet<usize> {
 mod tests {
     use super::*;
     use crate::wording::step_text::tests::steps;
+
+    #[test]
+    fn the_log_marks_where_it_leaves_steps_out() {
+        let mut summary = results::samples::summary(&results::samples::outcome(Vec::new()));
+        summary.steps = steps("✓1 ✓2 ✓3 ✓4 ✗5 ✗6 ✗7 ✗6 ✗5 ✗4 ✓3 ✓2 ✓1");
+        let (rows, rest) = steps_table(&summary).shortened(STEPS_IN_LOG);
+        let names = Vec::from_iter(rows.iter().map(|row| row.cells[0].replace(" iter./s", "")));
+        assert_eq!(names.join(", "), "1, … 2 more, 4, 5, 6, 7, … 2 more, 4, 3, 2, 1");
+        assert_eq!(rest, None);
+    }
 
     #[test]
     fn a_long_table_keeps_the_steps_at_which_something_changed() {

@@ -107,13 +107,7 @@ fn request_row(name: String, row: &RequestRow) -> Row {
 pub fn thresholds(summary: &Summary) -> Table {
     let mut thresholds = Vec::new();
     for threshold in &summary.thresholds {
-        let timeline = &summary.merged_for(threshold).live_metrics.timeline;
-        let missed = match results::limit(threshold) {
-            Some(limit) => threshold_limits::misses(&limit, timeline, summary),
-            // Only the latency and the failures of requests can be checked over time.
-            None => Vec::new(),
-        };
-        thresholds.push((threshold, missed));
+        thresholds.push((threshold, threshold_limits::misses(threshold, summary)));
     }
     thresholds.sort_by_key(|(threshold, missed)| {
         let missed_from = missed.first().map_or(i64::MAX, |time| time.start);

@@ -1,30 +1,34 @@
-//! Finds the times at which a threshold on requests was missed.
+//! Finds the times at which a threshold was missed.
 
 use std::ops::Range;
 
 use program::units::{duration_text, number_text};
-use protocol::{Interval, Timeline};
-use results::{Limit, LimitedMetric, Summary};
+use results::{LimitedMetric, Summary, Threshold, ThresholdCourse, limit};
+
+use crate::wording::request_names::public_metric;
 
 /// The times at which the threshold was missed, in seconds after the start.
-pub fn misses(limit: &Limit, timeline: &Timeline, summary: &Summary) -> Vec<Range<i64>> {
+pub fn misses(threshold: &Threshold, summary: &Summary) -> Vec<Range<i64>> {
     // If a threshold passes for the whole test, an occasional slow second does not count.
-    if !limit.threshold.has_failed() {
+    let Some(course) = threshold.course.as_ref().filter(|_| threshold.has_failed()) else {
         return Vec::new();
-    }
-    let mut misses =
-        stretches(&timeline.judged_part(), |interval| Some(!limit.holds_in(interval)?));
+    };
+    let mut misses = missed_stretches(course, summary.merged.skipped().as_secs_f64());
     for stall in summary.events().filter(|event| event.is_stall()) {
-        move_into_stall(&mut misses, &stall.time, timeline.step as i64);
+        move_into_stall(&mut misses, &stall.time, course.tallies.step as i64);
     }
     misses
 }
 
-/// `p(95) exceeded 200ms`, `checkout: p(95) of /orders exceeded 1s`, or `failed requests exceeded 1%`
-pub fn exceeded_text(limit: &Limit) -> String {
-    let statistic = &limit.threshold.statistic;
+/// `p(95) exceeded 200ms`, `checkout: p(95) of /orders exceeded 1s`, `failed requests exceeded 1%`, or
+/// `checks rate>0.99 was missed`
+pub fn exceeded_text(threshold: &Threshold) -> String {
+    let Some(limit) = limit(threshold) else {
+        return format!("{} was missed", public_metric(&threshold.name()));
+    };
+    let statistic = &threshold.statistic;
     let duration = duration_text(limit.value());
-    limit.threshold.with_script(&match limit.metric {
+    threshold.with_script(&match limit.metric {
         LimitedMetric::Latency { request: None, .. } => {
             format!("{statistic} exceeded {duration}")
         }
@@ -37,21 +41,20 @@ pub fn exceeded_text(limit: &Limit) -> String {
     })
 }
 
-/// The uninterrupted times for which a condition held, in seconds after the start.
+/// The uninterrupted times in which the threshold did not hold. An interval without samples does not interrupt one.
 ///
-/// `condition`: returns `None` for an interval without requests, which does not interrupt a time.
-fn stretches(
-    timeline: &Timeline,
-    condition: impl Fn(&Interval) -> Option<bool>,
-) -> Vec<Range<i64>> {
+/// `skipped`: the seconds of `--skip-first`.
+fn missed_stretches(course: &ThresholdCourse, skipped: f64) -> Vec<Range<i64>> {
     let mut stretches = Vec::new();
     let mut current: Option<Range<i64>> = None;
-    for (index, interval) in timeline.intervals.iter().enumerate() {
-        let start = (index * timeline.step) as i64;
-        let end = start + timeline.step as i64;
-        match condition(interval) {
-            Some(true) => current.get_or_insert(start..end).end = end,
-            Some(false) => stretches.extend(current.take()),
+    for (seconds, tally) in course.tallies.with_times() {
+        if (seconds.start as f64) < skipped {
+            continue;
+        }
+        let time = seconds.start as i64..seconds.end as i64;
+        match course.rule.holds(tally) {
+            Some(false) => current.get_or_insert(time.clone()).end = time.end,
+            Some(true) => stretches.extend(current.take()),
             None => {}
         }
     }
@@ -84,8 +87,8 @@ fn move_into_stall(misses: &mut Vec<Range<i64>>, stall: &Range<i64>, step: i64) 
 mod tests {
     use std::collections::BTreeMap;
 
-    use protocol::{LatencyHistogram, LiveMetrics, Report, RunnerResult};
-    use results::{limit, samples};
+    use protocol::{Interval, LatencyHistogram, LiveMetrics, Report, RunnerResult, Timeline};
+    use results::samples;
     use serde_json::json;
 
     use super::*;
@@ -138,8 +141,7 @@ mod tests {
         report.result = Some(result.pack().expect("it is small"));
         runner.report = Some(report.into());
         let summary = samples::summary(&samples::outcome(vec![runner]));
-        let limit = limit(&summary.thresholds[0]).expect("it is about latency");
-        assert_eq!(misses(&limit, &summary.merged.live_metrics.timeline, &summary), []);
+        assert_eq!(misses(&summary.thresholds[0], &summary), []);
     }
 
     #[test]
@@ -167,28 +169,51 @@ mod tests {
                 "thresholds": thresholds,
             })
         };
+        let rate = |expression: &str| json!({"passes": 1, "fails": 5, "value": 0.16, "thresholds": {expression: true}});
         let metrics = json!({
             "http_req_duration": trend(json!({"p(95)<500": true, "p(95)<5000": false, "max<500": true})),
             "http_req_duration{name:/orders}": trend(json!({"med<500": true})),
-            "http_req_failed": {"passes": 1, "fails": 5, "value": 0.16, "thresholds": {"rate<0.01": true}},
+            "http_req_failed": rate("rate<0.01"),
+            "errors": rate("rate<0.1"),
         });
-        let runner = samples::finished("a", 99, metrics);
-        let summary = samples::summary(&samples::outcome(vec![runner]));
-        let mut missed = Vec::new();
-        for threshold in &summary.thresholds {
-            let misses = limit(threshold).map(|limit| misses(&limit, &timeline(), &summary));
-            let text = stretches_text(&misses.unwrap_or_default(), &timeline());
-            missed.push((threshold.expression.as_str(), text.unwrap_or_default()));
+        let result = RunnerResult {
+            metrics: serde_json::from_value(metrics).expect("they are metrics"),
+            live: Some(LiveMetrics { timeline: timeline(), ..LiveMetrics::default() }),
+            ..RunnerResult::default()
+        };
+        let finished = samples::finished("a", 99, json!({}));
+        let mut report = Report::clone(finished.report.as_ref().expect("it has ended"));
+        report.result = Some(result.pack().expect("it is small"));
+        let old_agent = samples::from_report(report);
+        let new_agent =
+            samples::with_tallies(old_agent.clone(), 8, |metric, second| match metric {
+                "errors" | "http_req_failed" => vec![f64::from(second >= 6)],
+                _ => vec![if (2..4).contains(&second) { 10.0 } else { 900.0 }],
+            });
+        let slow = "from 0:00 to 0:02 and from 0:04 to the end";
+        let failing = "from 0:06 to the end";
+        // An old agent's timeline has neither the highest latency nor the script's own metrics.
+        for (runner, of_max, of_errors) in [(old_agent, "", ""), (new_agent, slow, failing)] {
+            let summary = samples::summary(&samples::outcome(vec![runner]));
+            let mut missed = BTreeMap::new();
+            for threshold in &summary.thresholds {
+                let text = stretches_text(&misses(threshold, &summary), &timeline());
+                missed.insert(threshold.expression.as_str(), text.unwrap_or_default());
+            }
+            let expected = [
+                ("max<500", of_max),
+                ("med<500", slow),
+                ("p(95)<500", slow),
+                ("p(95)<5000", ""),
+                ("rate<0.01", failing),
+                ("rate<0.1", of_errors),
+            ];
+            assert_eq!(
+                missed,
+                expected
+                    .map(|(expression, text)| (expression, text.to_owned()))
+                    .into()
+            );
         }
-        missed.sort_by_key(|(expression, _)| *expression);
-        let expected = [
-            // The charts do not show the highest latency.
-            ("max<500", ""),
-            ("med<500", "from 0:00 to 0:02 and from 0:04 to the end"),
-            ("p(95)<500", "from 0:00 to 0:02 and from 0:04 to the end"),
-            ("p(95)<5000", ""),
-            ("rate<0.01", "from 0:06 to the end"),
-        ];
-        assert_eq!(missed, expected.map(|(expression, text)| (expression, text.to_owned())));
     }
 }

@@ -208,12 +208,19 @@ fn limit_lines(
             Placement::WithLine(colour) => colour,
             Placement::WithoutLine => GREY,
         };
+        // The chart may end before the test's last, incomplete interval.
+        let end = (timeline.intervals.len() * timeline.step) as i64;
+        let mut missed = misses(threshold, summary);
+        missed.retain(|time| time.start < end);
+        if let Some(last) = missed.last_mut() {
+            last.end = last.end.min(end);
+        }
         lines.push(LimitLine {
             name: threshold.with_script(&threshold.expression),
             colour,
             value: limit.value(),
             // The chart shades the intervals in which the threshold was missed.
-            missed: misses(&limit, timeline, summary),
+            missed,
         });
     }
     lines

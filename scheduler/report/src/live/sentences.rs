@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
-use model::GroupedRunners;
+use model::{GroupedRunners, reporting_runners};
 use program::units::{clock_text, counted, short_duration_text};
 use protocol::{Interval, MessageCounts};
 use results::unanswered_times;
 
-use super::{LiveView, reporting_runners};
+use super::LiveView;
 use crate::limit::answer_text::share_text;
 
 /// Numbers that are older than this show their age.

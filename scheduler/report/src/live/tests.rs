@@ -82,7 +82,7 @@ fn a_received_message_is_a_response() {
             let messages = MessageCounts { sessions, sent, received };
             let interval =
                 Interval { requests: sessions, messages, vus: 50, ..Interval::default() };
-            test.seconds.insert(second, interval);
+            test.seconds.by_second.insert(second, interval);
         }
         let view = test.update(&outcome, None, TimeDelta::seconds(16), true);
         assert_eq!(alerts(&view).concat(), expected);

@@ -7,15 +7,14 @@ use crate::wording::marks::{mark_prefix, tone_of_mark};
 
 /// Empty if the table has no rows, or is only for the HTML report.
 pub fn table_lines(table: &Table, columns: usize) -> Vec<Line> {
-    let rows = table.most_important_rows(table.rows_in_log);
+    let (rows, rest) = table.shortened(table.rows_in_log);
     if rows.is_empty() {
         return Vec::new();
     }
-    let rest = table.rest_text(&rows);
     let mut grid = Grid {
         title: upper_case_title(&table.title),
         columns: Vec::new(),
-        rows: Vec::from_iter(rows.into_iter().map(|row| grid_row(table, row))),
+        rows: Vec::from_iter(rows.iter().map(|row| grid_row(table, row))),
         long_names: table.long_names,
     };
     grid.rows

@@ -7,6 +7,7 @@ use results::{ExitReason, Finding, RunnerFinding, Summary};
 use crate::wording::comparison_lines::comparison_line;
 use crate::wording::obstacle_text::{not_evaluated_text, target_note_text};
 use crate::wording::phrases::{options_not_applied_text, with_name};
+use crate::wording::request_names::public_metric;
 use crate::wording::runner_text::{line_of_finding, runner_lines};
 use crate::wording::verdict::verdict;
 
@@ -98,6 +99,12 @@ fn line(summary: &Summary, finding: &Finding, names_stage: bool) -> Option<Strin
             "each runner runs setup(), and it failed in only {runners} of them. If it must not be repeated: --setup once"
         ),
         Finding::AbortedFor(cause) => format!("aborted: {cause}"),
+        Finding::Stopped(stop) => stop.to_string(),
+        Finding::AbortedByOneRunner(threshold) => format!(
+            "{} holds over all runners, but abortOnFail judges each runner alone. --stop-if-missed judges the requests \
+             of all runners together",
+            public_metric(&threshold.name())
+        ),
         Finding::ScriptWithoutPlan(script) => {
             format!("--min-load does not apply to {script}, which plans no number of iterations")
         }

@@ -1,8 +1,9 @@
 //! Says at what load the thresholds held, and at what load they were missed.
 
-use program::units::{clock_text, counted, number_text};
-use results::{Step, StepDoubt, Threshold, TurningPoints};
+use program::units::{clock_text, counted, number_text, percent_text};
+use results::{Step, StepDoubt, Threshold, ThresholdVerdict, TurningPoints};
 
+use crate::wording::request_names::public_metric;
 use crate::wording::values::rounded_text;
 
 /// `30 iter./s`, `48→54 VUs` or `15 VUs + 33 iter./s`
@@ -47,90 +48,99 @@ fn next_load_text(step: &Step, previous: &Step) -> String {
     }
 }
 
-/// `p(95)<500 held at 30 iter./s, and was missed at 45.` None if no threshold was judged up to the highest load.
+/// `checks rate>0.99 held at 30 iter./s, and was missed at 45.` None if there is nothing to say of any load.
 pub fn steps_sentence(steps: &[Step], thresholds: &[Threshold]) -> Option<String> {
     let points = TurningPoints::of(steps)?;
-    let mut text = match points.first_missed {
-        Some(missed) => miss_text(steps, points, missed, thresholds)?,
-        None => {
-            let step = &steps[points.last_held?];
-            format!("{} held at {}.", names_text(&step.held, thresholds)?, step_load_text(step))
-        }
-    };
-    let peak = &steps[points.peak];
-    let way_to_peak = points.last_held.unwrap_or(0)..points.peak;
-    let is_limit_known = points
-        .first_missed
-        .is_some_and(|missed| way_to_peak.contains(&missed));
-    if !is_limit_known && let Some(doubt) = peak.doubt {
-        text += &format!(" At {}, {}.", step_load_text(peak), doubt_text(doubt));
+    let held = points.highest_held.map(|position| &steps[position]);
+    let mut sentences = Vec::new();
+    match points.missed {
+        Some(missed) => sentences.extend(miss_text(steps, points, &steps[missed])),
+        None => sentences.extend(held.and_then(held_text)),
     }
-    Some(text)
+    if let Some(doubted) = points.doubted.map(|position| &steps[position])
+        && (doubted.has_given_way() || !sentences.is_empty())
+    {
+        sentences.extend(doubt_text(doubted));
+    }
+    sentences.extend(failure_without_step_text(steps, thresholds));
+    (!sentences.is_empty()).then(|| sentences.join(" "))
 }
 
-/// Follows the first threshold that the step at this `position` misses.
-fn miss_text(
-    steps: &[Step],
-    points: TurningPoints,
-    position: usize,
-    thresholds: &[Threshold],
-) -> Option<String> {
-    let missed = &steps[position];
-    let threshold = *missed.missed.first()?;
-    // A step can hold without this threshold, if few of its requests are about it.
-    let if_held = |at: usize| steps[at].held.contains(&threshold).then_some(&steps[at]);
-    let held = points.last_held.and_then(if_held);
+fn held_text(step: &Step) -> Option<String> {
+    let (first, others) = step.held.split_first()?;
+    let first_name = public_metric(first);
+    let names = match others {
+        [] => first_name,
+        [second] => format!("{first_name} and {}", public_metric(second)),
+        _ => format!("{first_name} and {}", counted(others.len(), "more threshold")),
+    };
+    Some(format!("{names} held at {}.", step_load_text(step)))
+}
+
+/// Follows the threshold that gave way first in the `missed` step.
+fn miss_text(steps: &[Step], points: TurningPoints, missed: &Step) -> Option<String> {
+    let threshold = missed.missed.first()?;
+    let step_at = |position: Option<usize>| Some(&steps[position?]);
+    let highest_held = step_at(points.highest_held);
+    // A step can hold without this threshold, if none of its samples are about it.
+    let held = highest_held.filter(|step| step.held.contains(threshold));
     let mut clauses = Vec::from_iter(held.map(|step| format!("held at {}", step_load_text(step))));
 
     let load = held.map_or_else(|| step_load_text(missed), |held| next_load_text(missed, held));
-    let is_on_way_to_peak = (points.last_held.unwrap_or(0)..=points.peak).contains(&position);
-    if is_on_way_to_peak {
+    if points.is_missed_above {
         clauses.push(format!("was missed at {load}"));
     } else {
         clauses.push(format!("was missed at {load} ({})", step_time_text(missed)));
     }
 
-    let last_after_peak = steps[points.peak.max(position) + 1..].last();
-    if let Some(step) = points.held_again.and_then(if_held) {
+    if let Some(step) = step_at(points.held_again).filter(|step| step.held.contains(threshold)) {
         let again = if held.is_some() { " again" } else { "" };
         clauses.push(format!("held{again} from {}", clock_text(step.from)));
-    } else if let Some(last) = last_after_peak
-        && last.missed.contains(&threshold)
+    } else if let Some(step) = step_at(points.still_missed)
+        && step.missed.contains(threshold)
     {
-        clauses.push(format!("was still missed at {}", next_load_text(last, missed)));
+        clauses.push(format!("was still missed at {}", next_load_text(step, missed)));
     }
     if let [_, .., last] = &mut clauses[..] {
         last.insert_str(0, "and ");
     }
-    Some(format!("{} {}.", name(&thresholds[threshold]), clauses.join(", ")))
-}
-
-fn names_text(positions: &[usize], thresholds: &[Threshold]) -> Option<String> {
-    let (first, others) = positions.split_first()?;
-    let first_name = name(&thresholds[*first]);
-    Some(match others {
-        [] => first_name,
-        [second] => format!("{first_name} and {}", name(&thresholds[*second])),
-        _ => format!("{first_name} and {} on requests", counted(others.len(), "more threshold")),
-    })
-}
-
-/// The table's latencies are `http_req_duration`, so that goes without saying.
-fn name(threshold: &Threshold) -> String {
-    if threshold.metric == "http_req_duration" {
-        threshold.with_script(&threshold.expression)
-    } else {
-        threshold.name()
+    let text = format!("{} {}.", public_metric(threshold), clauses.join(", "));
+    match highest_held.filter(|_| held.is_none()).and_then(held_text) {
+        Some(of_others) => Some(format!("{of_others} {text}")),
+        None => Some(text),
     }
 }
 
-fn doubt_text(doubt: StepDoubt) -> &'static str {
-    match doubt {
-        StepDoubt::FewRequests => "there were too few requests to tell",
-        StepDoubt::Dropped => "too many iterations were dropped to tell",
-        StepDoubt::Stall => "responses stalled",
-        StepDoubt::MissingRunner => "a runner's load was missing",
+fn doubt_text(step: &Step) -> Option<String> {
+    let reason = match step.doubt? {
+        StepDoubt::FewSamples => "there were too few samples to tell".to_owned(),
+        StepDoubt::Failures => {
+            format!("{} of the requests failed", percent_text(step.failed_share()?))
+        }
+        StepDoubt::Dropped => "too many iterations were dropped to tell".to_owned(),
+        StepDoubt::Stall => "responses stalled".to_owned(),
+        StepDoubt::MissingRunner => "a runner's load was missing".to_owned(),
+        // `failure_without_step_text` names the threshold.
+        StepDoubt::UnplacedFailure => return None,
+    };
+    Some(format!("At {}, {reason}.", step_load_text(step)))
+}
+
+/// Names a threshold that fails the test, although no step misses it.
+fn failure_without_step_text(steps: &[Step], thresholds: &[Threshold]) -> Option<String> {
+    if let Some(threshold) = thresholds.iter().find(|it| it.has_failed_at_unknown_time()) {
+        let name = public_metric(&threshold.name());
+        return Some(format!(
+            "No step has a ✓, because {name} failed, and is known only for the whole test."
+        ));
     }
+    if steps.iter().any(|step| step.holds == Some(false)) {
+        return None;
+    }
+    let failed = thresholds
+        .iter()
+        .find(|it| it.verdict == ThresholdVerdict::Failed)?;
+    Some(format!("{} failed, but in none of these steps.", public_metric(&failed.name())))
 }
 
 #[cfg(test)]
@@ -140,18 +150,21 @@ pub(crate) mod tests {
 
     use super::*;
 
-    /// Plateaus of 10 s from a text such as `✓10 ✗20 ?30`.
+    /// Steps of 10 s from a text such as `✓10 ✗20→30 ?30 !40`. `?` has stalled, and `!` has failed requests.
     pub fn steps(text: &str) -> Vec<Step> {
         let mut steps = Vec::new();
         for (word, from) in text.split(' ').zip((0..).step_by(10)) {
-            let rate = word
-                .trim_start_matches(['✓', '✗', '?'])
-                .parse()
-                .expect("it is a number");
-            let step = Step { from, to: from + 10, rate: Some([rate; 2]), ..Step::default() };
+            let load = word.trim_start_matches(['✓', '✗', '?', '!']);
+            let (first, last) = load.split_once('→').unwrap_or((load, load));
+            let rate = [first, last].map(|rate| rate.parse().expect("it is a number"));
+            let step = Step { from, to: from + 10, rate: Some(rate), ..Step::default() };
+            let names = vec!["a med<50".to_owned()];
             steps.push(match word.chars().next() {
-                Some('✓') => Step { holds: Some(true), held: vec![0], ..step },
-                Some('✗') => Step { holds: Some(false), missed: vec![0], ..step },
+                Some('✓') => Step { holds: Some(true), held: names, ..step },
+                Some('✗') => Step { holds: Some(false), missed: names, ..step },
+                Some('!') => {
+                    Step { doubt: Some(StepDoubt::Failures), requests: 9, failed: 9, ..step }
+                }
                 _ => Step { doubt: Some(StepDoubt::Stall), ..step },
             });
         }
@@ -159,31 +172,67 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn the_sentence_walks_back_and_forward_from_the_highest_load() {
-        let metrics = json!({"http_req_duration": {
-            "count": 3, "avg": 9, "min": 9, "max": 9, "distribution": [9, 9, 9, 9, 9], "thresholds": {"med<50": false},
-        }});
-        let summary = samples::summary(&samples::outcome(vec![samples::finished("a", 0, metrics)]));
+    fn the_sentence_names_the_highest_load_that_held_and_the_first_above_it_that_did_not() {
         for (marks, expected) in [
-            ("?1 ?2", ""),
-            ("✓1 ✓2 ✓1", "med<50 held at 2 iter./s."),
-            ("✗1 ✓2 ✗3 ✗4 ?5", "med<50 held at 2 iter./s, and was missed at 3."),
-            ("✗1 ✗2", "med<50 was missed at 1 iter./s."),
+            ("✓1 ✓2 ✓1", "held at 2 iter./s."),
+            ("✗1 ✓2 ✗3 ✗4 ?5", "held at 2 iter./s, and was missed at 3."),
+            ("✗1 ✗2", "was missed at 1 iter./s."),
+            ("✓1 ✗9 ✗1 ✓1", "held at 1 iter./s, was missed at 9, and held again from 0:30."),
+            ("✓1 ✗9 ✗1", "held at 1 iter./s, was missed at 9, and was still missed at 1."),
             (
-                "✓1 ✗9 ✗1 ✓1",
-                "med<50 held at 1 iter./s, was missed at 9, and held again from 0:30.",
+                "✓1 ✗9 ✗1 ✗1→0",
+                "held at 1 iter./s, was missed at 9, and was still missed at 1.",
             ),
+            ("✗9 ✓1", "held at 1 iter./s, was missed at 9, and held again from 0:10."),
+            ("✗1 ✓2", "held at 2 iter./s, and was missed at 1 (0:00–0:10)."),
+            ("✓9 ✓1 ✗9", "held at 9 iter./s, and was missed at 9 (0:20–0:30)."),
+            ("✓1 ?2 ?3", "held at 1 iter./s. At 2 iter./s, responses stalled."),
+            ("✓1 !2 !3", "held at 1 iter./s. At 2 iter./s, 100.00% of the requests failed."),
+            ("✓1 ✓2 !1", "held at 2 iter./s. At 1 iter./s, 100.00% of the requests failed."),
+            // The pause between two spikes is not the load that held.
+            ("✓7 ✓2 ✗20", "held at 7 iter./s, and was missed at 20."),
             (
-                "✓1 ✗9 ✗1",
-                "med<50 held at 1 iter./s, was missed at 9, and was still missed at 1.",
+                "✓2 ✗20 ✓2 ✓7 ✓2",
+                "held at 7 iter./s, was missed at 20, and held again from 0:20.",
             ),
-            ("✗9 ✓1", "med<50 was missed at 9 iter./s, and held from 0:10."),
-            ("✗1 ✓2", "med<50 held at 2 iter./s, and was missed at 1 (0:00–0:10)."),
-            ("✓9 ✓1 ✗9", "med<50 held at 9 iter./s, and was missed at 9 (0:20–0:30)."),
-            ("✓1 ?2", "med<50 held at 1 iter./s. At 2 iter./s, responses stalled."),
+            ("✓1 ✗5 ✓1 ✗9", "held at 1 iter./s, and was missed at 5."),
+            // A falling ramp has the requests of its top.
+            ("✓0→5 ✗5→9 ✗9→0", "held at 0→5 iter./s, and was missed at 5→9."),
+            (
+                "✓0→1 ✗1→9 ✓9→0",
+                "held at 0→1 iter./s, was missed at 1→9, and held again from 0:20.",
+            ),
         ] {
-            let sentence = steps_sentence(&steps(marks), &summary.thresholds);
-            assert_eq!(sentence.unwrap_or_default(), expected, "{marks}");
+            let sentence = steps_sentence(&steps(marks), &[]);
+            assert_eq!(sentence, Some(format!("a med<50 {expected}")), "{marks}");
+        }
+    }
+
+    #[test]
+    fn the_sentence_says_why_no_step_misses_a_failed_threshold() {
+        let counter = json!({"count": 3, "rate": 1, "thresholds": {"count<1": true}});
+        let rate =
+            json!({"passes": 3, "fails": 1, "value": 0.75, "thresholds": {"rate<0.1": true}});
+        for (marks, metrics, expected) in [
+            (
+                "?1",
+                json!({"errors": counter}),
+                "At 1 iter./s, responses stalled. No step has a ✓, because errors count<1 failed, and is known only \
+                 for the whole test.",
+            ),
+            (
+                "✓1",
+                json!({"errors": rate}),
+                "a med<50 held at 1 iter./s. errors rate<0.1 failed, but in none of these steps.",
+            ),
+        ] {
+            let runner = samples::finished("a", 99, metrics);
+            let runner = samples::with_tallies(runner, 1, |_metric, _second| vec![1.0]);
+            let summary = samples::summary(&samples::outcome(vec![runner]));
+            assert_eq!(
+                steps_sentence(&steps(marks), &summary.thresholds).as_deref(),
+                Some(expected)
+            );
         }
     }
 

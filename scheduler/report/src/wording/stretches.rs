@@ -8,10 +8,12 @@ use protocol::Timeline;
 /// `from 0:02 to 0:11 and from 0:14 to the end`, or `7 times from 0:02 to 1:30, longest from 0:25 to 0:50`. `None` if
 /// there are no stretches.
 pub fn stretches_text(stretches: &[Range<i64>], timeline: &Timeline) -> Option<String> {
-    let last_with_load = timeline
-        .intervals
-        .iter()
-        .rposition(|interval| interval.requests > 0 || !interval.messages.is_empty())?;
+    let intervals = || timeline.intervals.iter();
+    let last_with_traffic =
+        intervals().rposition(|interval| interval.requests > 0 || !interval.messages.is_empty());
+    // A script may measure only metrics of its own.
+    let last_with_load =
+        last_with_traffic.or(intervals().rposition(|interval| interval.iterations > 0))?;
     let text = |time: &Range<i64>| {
         let is_until_end = time.end > (last_with_load * timeline.step) as i64;
         let end = if is_until_end { "the end".to_owned() } else { clock_text(time.end) };

@@ -235,10 +235,9 @@ fn limit_change(
 /// `p(95) exceeded 200ms at 0:25`
 fn first_missed_threshold(summary: &Summary) -> Option<Change> {
     let mut misses = Vec::new();
-    for limit in summary.thresholds.iter().filter_map(results::limit) {
-        let timeline = &summary.merged_for(limit.threshold).live_metrics.timeline;
-        if let Some(first) = threshold_limits::misses(&limit, timeline, summary).first() {
-            let text = format!("{} at {}", exceeded_text(&limit), clock_text(first.start));
+    for threshold in &summary.thresholds {
+        if let Some(first) = threshold_limits::misses(threshold, summary).first() {
+            let text = format!("{} at {}", exceeded_text(threshold), clock_text(first.start));
             misses.push(Change::new(first.start, text));
         }
     }

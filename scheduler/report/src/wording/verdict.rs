@@ -165,14 +165,16 @@ fn passed_thresholds_text(summary: &Summary) -> Option<String> {
     }
 }
 
-/// Describes the measurements that failed the run: its thresholds, `--baseline-fail` and `--min-load`. None if they
+/// Describes the measurements that failed the run: `--stop-if-missed`, its thresholds, `--baseline-fail` and `--min-load`. None if they
 /// all passed, for instance if a threshold failed for one runner but not for all together.
 fn failed_metric_text(summary: &Summary) -> Option<String> {
     let mut thresholds = Vec::new();
     let mut regressions = Vec::new();
     let mut loads = Vec::new();
+    let mut reasons = Vec::new();
     for finding in &summary.findings {
         match finding {
+            Finding::Stopped(stop) => reasons.push(stop.to_string()),
             Finding::ThresholdFailed(threshold) => thresholds.push(threshold),
             Finding::Comparison(ComparisonFinding::Regression(difference)) => {
                 regressions.push(difference)
@@ -181,7 +183,6 @@ fn failed_metric_text(summary: &Summary) -> Option<String> {
             _ => {}
         }
     }
-    let mut reasons = Vec::new();
     match thresholds[..] {
         [] => {}
         [only] => reasons.push(failed_threshold_text(summary, only)),

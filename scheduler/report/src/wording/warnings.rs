@@ -116,6 +116,8 @@ pub fn warning_text(summary: &Summary, finding: &Finding) -> Option<String> {
         | Finding::NeverAppeared { .. }
         | Finding::SetupFailedInSome { .. }
         | Finding::AbortedFor(_)
+        | Finding::Stopped(_)
+        | Finding::AbortedByOneRunner(_)
         | Finding::ThresholdFailed(_)
         | Finding::LoadTooSmall(_)
         | Finding::ScriptWithoutPlan(_)

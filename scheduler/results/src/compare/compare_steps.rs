@@ -13,7 +13,7 @@ use crate::{Step, TurningPoints};
 pub struct ComparedSteps {
     /// In the order of time.
     pub steps: Vec<StepPair>,
-    /// The last step before the peak that held. None unless thresholds have judged the steps of both sides.
+    /// The highest load that held. None unless thresholds have judged the steps of both sides.
     pub last_held: Option<StepPair>,
     /// Whether "held" means something else on each side.
     pub has_other_thresholds: bool,
@@ -50,13 +50,13 @@ pub fn compare_steps(now: &SummaryFile, before: &[&SummaryFile]) -> Option<Compa
     runs.sort_by(|one, other| load_order(last_held(one), last_held(other)));
     let typical = runs[runs.len() / 2];
     let mut unpaired = Vec::from_iter(
-        steps_of(typical)
-            .iter()
+        on_shared_grid(typical, now)
+            .into_iter()
             .map(|step| with_medians(step, &runs)),
     );
 
     let mut steps = Vec::new();
-    for step in steps_now {
+    for step in on_shared_grid(now, typical) {
         let position = unpaired
             .iter()
             .position(|earlier| is_same_step(earlier, step));
@@ -82,12 +82,31 @@ fn steps_of(run: &SummaryFile) -> &[Step] {
     &run.tminus.run.steps
 }
 
+/// A run's steps. Where the `other` run got further on a ramp, and has longer steps, these replace the finer ones.
+fn on_shared_grid<'a>(run: &'a SummaryFile, other: &SummaryFile) -> Vec<&'a Step> {
+    let mut steps = Vec::from_iter(steps_of(run));
+    for coarse in &run.tminus.run.coarser_steps {
+        if steps_of(other)
+            .iter()
+            .any(|step| has_same_time(step, coarse))
+        {
+            steps.retain(|fine| fine.from < coarse.from || coarse.to < fine.to);
+            steps.push(coarse);
+        }
+    }
+    steps
+}
+
+fn has_same_time(one: &Step, other: &Step) -> bool {
+    (one.from, one.to) == (other.from, other.to)
+}
+
 fn is_judged(run: &SummaryFile) -> bool {
     steps_of(run).iter().any(|step| step.holds.is_some())
 }
 
 fn last_held(run: &SummaryFile) -> Option<&Step> {
-    steps_of(run).get(TurningPoints::of(steps_of(run))?.last_held?)
+    steps_of(run).get(TurningPoints::of(steps_of(run))?.highest_held?)
 }
 
 fn load_order(one: Option<&Step>, other: Option<&Step>) -> Ordering {
@@ -105,13 +124,18 @@ fn is_same_step(one: &Step, other: &Step) -> bool {
         .min(other.to)
         .saturating_sub(one.from.max(other.from));
     let is_same_time = shared > seconds(one).max(seconds(other)) / 2;
-    is_same_time && one.vus == other.vus && one.rate == other.rate
+    let is_same_load = one.vus == other.vus && one.rate == other.rate;
+    // Version 0.10 gives a ramp the VUs of its plan, instead of those that ran.
+    has_same_time(one, other) || (is_same_time && is_same_load)
 }
 
 /// This step, with the median of each number over the runs that have the step.
 fn with_medians(step: &Step, runs: &[&SummaryFile]) -> Step {
-    let all = runs.iter().flat_map(|run| steps_of(run));
-    let same = Vec::from_iter(all.filter(|other| is_same_step(step, other)));
+    let mut same = Vec::new();
+    for run in runs {
+        let mut all = steps_of(run).iter().chain(&run.tminus.run.coarser_steps);
+        same.extend(all.find(|other| is_same_step(step, other)));
+    }
     let median_of = |number: fn(&Step) -> Option<f64>| {
         let values = Vec::from_iter(same.iter().copied().filter_map(number));
         (!values.is_empty()).then(|| median(&values))

@@ -5,7 +5,7 @@ use std::rc::Rc;
 
 use chrono::{DateTime, Utc};
 use model::StageKind;
-use protocol::{Protocol, RunnerName, StageName};
+use protocol::{Protocol, RunnerName, StageName, Stop};
 
 use crate::{
     ComparisonFinding, ExitReason, PartOfLoad, RunnerFinding, Severity, Summary, TargetNote,
@@ -47,6 +47,10 @@ pub enum Finding {
     ThresholdFailed(Threshold),
     /// It failed in a stage before the main test whose command ignores k6's exit code, as with `|| true`.
     IgnoredThreshold(Threshold),
+    /// `--stop-if-missed` ended the load.
+    Stopped(Stop),
+    /// This threshold holds over all runners, but its abortOnFail stopped the test for the samples of one.
+    AbortedByOneRunner(Threshold),
     /// These thresholds passed without any samples, as in k6.
     NoSamples(Vec<Threshold>),
     /// Fewer iterations completed than `--min-load` requires.
@@ -173,9 +177,10 @@ impl Finding {
             | Self::NeverAppeared { .. }
             | Self::AbortedFor(_) => Severity::Failure(ExitReason::Incomplete),
 
-            Self::ThresholdFailed(_) | Self::LoadTooSmall(_) | Self::NotEvaluated(..) => {
-                Severity::Failure(ExitReason::ThresholdFailed)
-            }
+            Self::ThresholdFailed(_)
+            | Self::Stopped(_)
+            | Self::LoadTooSmall(_)
+            | Self::NotEvaluated(..) => Severity::Failure(ExitReason::ThresholdFailed),
 
             Self::Event(event) if event.is_warning() => Severity::Warning,
             Self::Event(_) => Severity::Note,
@@ -197,6 +202,7 @@ impl Finding {
             | Self::TargetDisrupted => Severity::Warning,
 
             Self::Progress(_)
+            | Self::AbortedByOneRunner(_)
             | Self::ScriptWithoutPlan(_)
             | Self::NeedsWait(_)
             | Self::SetupFailedInSome { .. }

@@ -12,8 +12,8 @@ use crate::merge::scenario_rows::too_small_parts;
 use crate::observed::target_threshold::judge_target_threshold;
 use crate::thresholds::judge_added_threshold;
 use crate::{
-    CompletedIterations, Context, Demand, Finding, Obstacle, Summary, Threshold, ThresholdVerdict,
-    is_about_target,
+    CompletedIterations, Context, Demand, Finding, Obstacle, RunnerFinding, Summary, Threshold,
+    ThresholdVerdict, is_about_target,
 };
 use exceptions_threshold::judge_exceptions_threshold;
 
@@ -52,6 +52,32 @@ pub(crate) fn check_demands(summary: &mut Summary, results: &[&RunnerResult], co
                 .push(Finding::ThresholdFailed(threshold.clone()));
         }
     }
+    summary.findings.extend(aborted_by_one_runner(summary));
+}
+
+/// None unless abortOnFail has stopped the test only for thresholds that hold over all runners.
+fn aborted_by_one_runner(summary: &Summary) -> Option<Finding> {
+    let mut holding = None;
+    for finding in &summary.findings {
+        let Finding::Runner(runner, RunnerFinding::EndedByThreshold { thresholds, .. }) = finding
+        else {
+            continue;
+        };
+        let row = summary.runners.iter().find(|row| row.runner == *runner)?;
+        for aborting in thresholds {
+            let of_all = summary.thresholds.iter().find(|threshold| {
+                let is_of_runner = threshold.script.is_none() || threshold.script == row.script;
+                is_of_runner
+                    && threshold.metric == aborting.metric
+                    && threshold.expression == aborting.expression
+            })?;
+            if of_all.has_failed() {
+                return None;
+            }
+            holding.get_or_insert(of_all);
+        }
+    }
+    holding.cloned().map(Finding::AbortedByOneRunner)
 }
 
 impl Summary {

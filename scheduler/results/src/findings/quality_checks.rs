@@ -80,6 +80,7 @@ fn was_aborted(summary: &Summary) -> bool {
             finding,
             Finding::StageFailed(_)
                 | Finding::AbortedFor(_)
+                | Finding::Stopped(_)
                 | Finding::Runner(_, RunnerFinding::Failed(_))
         )
     };

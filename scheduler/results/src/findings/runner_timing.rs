@@ -2,7 +2,7 @@
 
 use chrono::TimeDelta;
 use model::Runner;
-use protocol::{Plan, RunnerResult};
+use protocol::{Plan, RunnerResult, Tallies};
 
 use crate::RunnerFinding;
 
@@ -42,6 +42,9 @@ pub fn finding_about_absences(runner: &Runner, plan: &Plan) -> Option<RunnerFind
 
 /// Corrects the result of a runner that took another moment for the start time, because its clock is `ahead`.
 pub fn correct_times(result: &mut RunnerResult, ahead: TimeDelta) {
+    for tallies in result.all_tallies() {
+        *tallies = Tallies::default();
+    }
     let Some(live) = &mut result.live else {
         return;
     };

@@ -1,7 +1,7 @@
 //! Examples for tests: each kind of finding, with the severity that it must have.
 
 use model::{RunnerEnd, StageKind, Status};
-use protocol::{Attempts, ClockSteps, Condition, Protocol, Shortage, exit};
+use protocol::{Attempts, ClockSteps, Condition, Protocol, Shortage, Stop, exit};
 
 use crate::ExitReason::{Aborted, Incomplete, Invented, NoQuorum, Runner, ThresholdFailed};
 use crate::Severity::{Failure, Note, Warning};
@@ -43,6 +43,11 @@ fn of_stage() -> Vec<(Finding, Severity)> {
             Finding::ThresholdFailed(threshold(ThresholdVerdict::Failed)),
             Failure(ThresholdFailed),
         ),
+        (
+            Finding::Stopped(Stop { threshold: text(), missed_from: 1, at: 31 }),
+            Failure(ThresholdFailed),
+        ),
+        (Finding::AbortedByOneRunner(threshold(ThresholdVerdict::Passed)), Note),
         (Finding::LoadTooSmall(half_of_load(Some(0.9))), Failure(ThresholdFailed)),
         (
             Finding::NotEvaluated(Demand::MinLoad, Obstacle::NoPlan),

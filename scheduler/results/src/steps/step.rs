@@ -1,6 +1,7 @@
 //! What was measured at one load, as `summary.json` has it.
 
 use protocol::Interval;
+use protocol::measurements::LoadShape;
 use serde::{Deserialize, Serialize};
 
 use crate::load_phase::LoadPhase;
@@ -12,9 +13,9 @@ pub struct Step {
     /// In seconds after the start.
     pub from: i64,
     pub to: i64,
-    /// The looping VUs that all runners plan at `from` and at `to`. None if they plan none.
+    /// The looping VUs that all runners ran at `from` and at `to`. None if they ran none.
     pub vus: Option<[f64; 2]>,
-    /// The same for the iterations per second of arrival rates.
+    /// The same for the planned iterations per second of arrival rates.
     pub rate: Option<[f64; 2]>,
     pub requests: u64,
     pub failed: u64,
@@ -26,36 +27,47 @@ pub struct Step {
     pub median: Option<f64>,
     #[serde(rename = "p(95)")]
     pub p95: Option<f64>,
-    /// Whether the thresholds that can be judged over time hold. None if that cannot be told.
+    /// Whether the thresholds hold. None if that cannot be told.
     pub holds: Option<bool>,
-    /// The thresholds that hold, as positions in [`Summary::thresholds`](crate::Summary::thresholds).
+    /// The names of the thresholds that are missed, in the order in which they gave way.
+    pub missed: Vec<String>,
+    /// The names of those that have samples, and hold.
     #[serde(skip)]
-    pub held: Vec<usize>,
-    /// Those that are missed.
-    #[serde(skip)]
-    pub missed: Vec<usize>,
+    pub held: Vec<String>,
     /// Why `holds` is None.
     #[serde(skip)]
     pub doubt: Option<StepDoubt>,
+    /// Whether the plan falls, even if by less than a whole VU.
+    #[serde(skip)]
+    pub is_ramp_down: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum StepDoubt {
-    /// Too few requests have a threshold.
-    FewRequests,
+    FewSamples,
+    /// Many requests failed, and no threshold limits that.
+    Failures,
     Dropped,
     Stall,
     MissingRunner,
+    /// A threshold that cannot be judged for a step has failed the test.
+    UnplacedFailure,
 }
 
 impl Step {
     /// A step that is not judged yet. `total`: the sum of its intervals, which cover `counted_seconds`.
-    pub(super) fn new(part: &LoadPhase, total: &Interval, counted_seconds: usize) -> Self {
+    pub(super) fn new(
+        part: &LoadPhase,
+        shape: &LoadShape,
+        total: &Interval,
+        counted_seconds: usize,
+    ) -> Self {
         let if_any = |ends: [f64; 2]| (ends != [0.0; 2]).then_some(ends);
+        let whole = |vus: f64| vus.round().abs();
         Self {
             from: part.time.start as i64,
             to: part.time.end as i64,
-            vus: if_any([part.first.vus, part.last.vus]),
+            vus: if_any(shape.running_vus(&part.time).map(whole)),
             rate: if_any([part.first.rate, part.last.rate]),
             requests: total.requests,
             failed: total.failed,
@@ -63,8 +75,29 @@ impl Step {
             good_per_second: total.successes() as f64 / counted_seconds as f64,
             median: total.percentile(50.0),
             p95: total.percentile(95.0),
+            is_ramp_down: !part.is_plateau() && !part.is_rising(),
             ..Self::default()
         }
+    }
+
+    /// Whether it is missed, or shows in another way that the target did not take its load.
+    pub fn has_given_way(&self) -> bool {
+        use StepDoubt::{Dropped, Failures, Stall};
+        self.holds == Some(false) || matches!(self.doubt, Some(Failures | Stall | Dropped))
+    }
+
+    /// Such a step mixes the requests of a higher load with those of a lower one, so it speaks for neither.
+    pub fn is_falling(&self) -> bool {
+        // A file has only the loads.
+        let changes = Vec::from_iter(
+            self.vus
+                .iter()
+                .chain(&self.rate)
+                .map(|[first, last]| last - first),
+        );
+        let rises = changes.iter().any(|change| *change > 0.0);
+        let falls = changes.iter().any(|change| *change < 0.0);
+        self.is_ramp_down || (falls && !rises)
     }
 
     /// From 0 to 1. None without requests.

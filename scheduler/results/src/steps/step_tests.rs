@@ -5,8 +5,8 @@ use std::time::Duration;
 use chrono::TimeDelta;
 use model::{Outcome, Runner, StageKind};
 use protocol::measurements::{Corners, LoadShape, Scenario};
-use protocol::{LatencyHistogram, LiveMetrics, Report, RunnerResult, exit};
-use serde_json::json;
+use protocol::{Interval, LatencyHistogram, LiveMetrics, Report, RunnerResult, Timeline, exit};
+use serde_json::{Value, json};
 
 use super::*;
 use crate::{Finding, TestEvent, Trouble, samples};
@@ -22,6 +22,8 @@ struct Sample {
     /// In these seconds, `/cart` takes 2 s. `/home` never does.
     slow: Range<usize>,
     dropping: Range<usize>,
+    /// In these seconds, all requests fail.
+    failing: Range<usize>,
     metric: &'static str,
     skipped: u64,
     exit_code: u8,
@@ -35,6 +37,7 @@ fn sample(corners: &'static [(u32, u32)], slow: Range<usize>) -> Sample {
         seconds,
         slow,
         dropping: 0..0,
+        failing: 0..0,
         metric,
         skipped: 0,
         exit_code: 0,
@@ -52,7 +55,8 @@ impl Sample {
         for second in 0..self.seconds {
             let dropped = if self.dropping.contains(&second) { 2 } else { 0 };
             let cart = if self.slow.contains(&second) { 2000.0 } else { 50.0 };
-            let mut interval = Interval { dropped, ..Interval::default() };
+            let failed = if self.failing.contains(&second) { 10 } else { 0 };
+            let mut interval = Interval { dropped, failed, ..Interval::default() };
             for (name, milliseconds) in [("GET /home", 50.0), ("GET /cart", cart)].repeat(5) {
                 let bucket = LatencyHistogram::bucket_of(milliseconds);
                 interval.count_request(milliseconds, bucket);
@@ -68,13 +72,17 @@ impl Sample {
             "count": 3, "avg": 9, "min": 9, "max": 9, "distribution": [9, 9, 9, 9, 9],
             "thresholds": {"p(95)<500": false},
         });
+        self.runner_with(name, json!({self.metric: trend}))
+    }
+
+    fn runner_with(&self, name: &str, metrics: Value) -> Runner {
         let corners = self
             .corners
             .iter()
             .map(|&(second, rate)| (second.into(), rate.into()));
         let shape = LoadShape { rate: Corners(corners.collect()), ..LoadShape::default() };
         let result = RunnerResult {
-            metrics: serde_json::from_value(json!({self.metric: trend})).expect("they are metrics"),
+            metrics: serde_json::from_value(metrics).expect("they are metrics"),
             scenarios: [("shop".to_owned(), Scenario::default())].into(),
             load_shape: (!self.corners.is_empty()).then_some(shape),
             load_seconds: Some(self.seconds as f64 + 0.4),
@@ -120,8 +128,13 @@ fn a_plan_is_cut_into_steps_and_each_is_judged() {
         (stairs().stopped_at(23), "✓10 5-20, ✓10→16 20-23"),
         (sample(spike, 12..26), "✓5 0-10, ✗50 11-20, ✗5 21-26, ✓5 26-40"),
         (sample(spike, 12..40), "✓5 0-10, ✗50 11-20, ✗5 21-40"),
-        // Ten requests are too few.
-        (sample(spike, 12..22), "✓5 0-10, ✗50 11-20, 5 21-22, ✓5 22-40"),
+        (sample(spike, 12..22), "✓5 0-10, ✗50 11-20, ✗5 21-22, ✓5 22-40"),
+        // Only a plateau that is missed, with no lower load beside it, shows the way up.
+        (sample(&[(0, 0), (9, 30), (30, 30), (35, 0)], 0..0), "✓30 9-30"),
+        (
+            sample(&[(0, 0), (9, 30), (30, 30), (35, 0)], 7..30),
+            "✓0→10 0-3, ✓10→20 3-6, ✗20→30 6-9, ✗30 9-30",
+        ),
         // A cold start is no backlog.
         (sample(spike, 0..3), "✗5 0-10, ✓50 11-20, ✓5 21-40"),
         (
@@ -130,7 +143,7 @@ fn a_plan_is_cut_into_steps_and_each_is_judged() {
         ),
         (
             Sample { skipped: 28, ..sample(&[(0, 0), (3600, 3600)], 37..40).stopped_at(40) },
-            "✓28→32 28-32, ✓32→36 32-36, ✗36→40 36-40",
+            "✓28→34 28-34, ✗34→40 34-40",
         ),
         // Intervals of 32 s: one straddles the end of the first plateau, and the second plateau has none.
         (
@@ -147,9 +160,113 @@ fn a_plan_is_cut_into_steps_and_each_is_judged() {
             Sample { metric: "http_req_duration{name:/home}", ..stairs() },
             "✓10 5-20, ✓20 25-40",
         ),
+        // A crashed target answers quickly.
+        (Sample { failing: 38..45, ..sample(STAIRS, 0..0) }, "✓10 5-20, 20 25-40"),
+        (
+            Sample { failing: 12..26, ..sample(spike, 0..0) },
+            "✓5 0-10, 50 11-20, 5 21-26, ✓5 26-40",
+        ),
         (Sample { metric: "own_trend", ..stairs() }, "10 5-20, 20 25-40"),
     ] {
         assert_eq!(steps_of(&samples::outcome(vec![runner.runner("a")])), expected);
+    }
+}
+
+/// A runner on the stairs with ten samples per second for each threshold, which is given with its verdict, and with
+/// the seconds in which one of these samples is bad.
+fn runner_with_tallies(stairs: &Sample, thresholds: &[(&str, bool, Range<usize>)]) -> Runner {
+    let mut metrics = json!({});
+    for (threshold, has_failed, _bad_seconds) in thresholds {
+        let (name, expression) = threshold.split_once(' ').expect("it has a metric");
+        let value = if *has_failed { 9000 } else { 0 };
+        metrics[name] = match expression.split_at(3).0 {
+            "rat" => json!({"passes": value, "fails": 9, "value": value.min(1)}),
+            "cou" => json!({"count": value, "rate": 1}),
+            _ => {
+                json!({"count": 3, "avg": value, "min": value, "max": value, "distribution": vec![value; 5]})
+            }
+        };
+        metrics[name]["thresholds"] = json!({expression: has_failed});
+    }
+    samples::with_tallies(stairs.runner_with("a", metrics), 45, |metric, second| {
+        let mut values = vec![0.0; 10];
+        for (threshold, _has_failed, bad_seconds) in thresholds {
+            if threshold.starts_with(&format!("{metric} ")) && bad_seconds.contains(&second) {
+                values[0] = 9000.0;
+            }
+        }
+        if metric == "http_req_failed" && stairs.failing.contains(&second) {
+            values.fill(1.0);
+        }
+        values
+    })
+}
+
+#[test]
+fn each_threshold_on_a_trend_or_a_rate_judges_the_steps() {
+    let healthy = sample(STAIRS, 0..0);
+    let failing = Sample { failing: 35..40, ..sample(STAIRS, 0..0) };
+    let fine = || ("took{page:a} p(95)<500", false, 0..0);
+    for (stairs, thresholds, expected, missed) in [
+        (&healthy, vec![fine()], "✓10 5-20, ✓20 25-40", ""),
+        (
+            &healthy,
+            vec![fine(), ("errors rate<0.01", true, 30..40)],
+            "✓10 5-20, ✗20 25-40",
+            "errors rate<0.01",
+        ),
+        (
+            &healthy,
+            vec![("a avg<200", true, 33..40), ("b rate<0.01", true, 26..40)],
+            "✓10 5-20, ✗20 25-40",
+            "b rate<0.01, a avg<200",
+        ),
+        // Two stray misses decide nothing, unless they fail the test.
+        (&healthy, vec![("errors rate<0.01", false, 8..10)], "10 5-20, ✓20 25-40", ""),
+        (
+            &healthy,
+            vec![("errors rate==0", true, 30..31)],
+            "✓10 5-20, ✗20 25-40",
+            "errors rate==0",
+        ),
+        (
+            &healthy,
+            vec![("errors rate==0", true, 19..40)],
+            "10 5-20, ✗20 25-40",
+            "errors rate==0",
+        ),
+        // Nobody knows when a Counter passed its limit.
+        (&healthy, vec![fine(), ("errors count<5", true, 0..0)], "10 5-20, 20 25-40", ""),
+        (
+            &healthy,
+            vec![fine(), ("errors count<5", false, 0..0)],
+            "✓10 5-20, ✓20 25-40",
+            "",
+        ),
+        // Only a limit on all failed requests can allow them.
+        (
+            &failing,
+            vec![("http_req_failed rate<0.5", false, 0..0)],
+            "✓10 5-20, ✓20 25-40",
+            "",
+        ),
+        (
+            &failing,
+            vec![("http_req_failed rate>=0", false, 0..0)],
+            "✓10 5-20, 20 25-40",
+            "",
+        ),
+        (
+            &failing,
+            vec![("http_req_failed{a:b} rate<0.5", false, 0..0)],
+            "✓10 5-20, 20 25-40",
+            "",
+        ),
+    ] {
+        let runner = runner_with_tallies(stairs, &thresholds);
+        let steps = samples::summary(&samples::outcome(vec![runner])).steps;
+        assert_eq!(text(&steps), expected, "{thresholds:?}");
+        assert_eq!(steps[1].missed.join(", "), missed, "{thresholds:?}");
     }
 }
 
@@ -191,7 +308,7 @@ fn a_stall_withholds_the_mark_and_a_warm_up_has_no_steps() {
     summary
         .findings
         .push(Finding::Event(TestEvent { trouble, time: 20..30, request: None }));
-    assert_eq!(text(&find_steps(&summary)), "✓10 5-20, 20 25-40");
+    assert_eq!(text(&find_steps(&summary).0), "✓10 5-20, 20 25-40");
     summary.kind = StageKind::OwnWarmUp;
-    assert_eq!(find_steps(&summary), []);
+    assert_eq!(find_steps(&summary).0, []);
 }

@@ -91,6 +91,7 @@ fn run_fields(summary: &Summary) -> RunFields {
         old_result: summary.is_old,
         units: units_of_own_trends(&summary.merged),
         steps: summary.steps.clone(),
+        coarser_steps: summary.coarser_steps.clone(),
         load: summary.completed_iterations,
         iterations_that_threw: summary.iterations_that_threw,
         scenarios: scenarios(summary),

@@ -35,6 +35,8 @@ pub struct RunFields {
     pub units: BTreeMap<String, Unit>,
     pub events: Vec<EventFields>,
     pub steps: Vec<Step>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub coarser_steps: Vec<Step>,
     pub load: Option<CompletedIterations>,
     pub iterations_that_threw: Option<u64>,
     pub scenarios: Vec<ScenarioFields>,

@@ -1,0 +1,243 @@
+//! Decides whether the script's thresholds held in a part of the test.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+
+use protocol::{Attempts, Interval, Timeline};
+
+use super::step::{Step, StepDoubt};
+use crate::load_phase::LoadPhase;
+use crate::{Summary, TestLoad, Threshold, ThresholdCourse};
+
+/// With fewer samples, a threshold that holds does not show that the target can take a load.
+const FEWEST_SAMPLES: u64 = 20;
+/// One or two stray samples, or failed requests, do not show that it cannot.
+const FEWEST_MISSES: u64 = 3;
+/// From this share of failed requests on, a step holds only if a threshold allows them.
+const MANY_FAILED_SHARE: f64 = 0.01;
+/// If a larger share of its iterations was dropped, a step's load was not sent.
+const MOST_DROPPED_SHARE: f64 = 0.05;
+
+pub struct StepJudge<'a> {
+    load: &'a TestLoad,
+    timeline: &'a Timeline,
+    thresholds: Vec<WatchedThreshold<'a>>,
+    /// Those that limit the share of failed HTTP requests. No request is in two of them.
+    failure_limits: Vec<&'a ThresholdCourse>,
+    /// Whether a threshold has failed the test, and nobody can tell in which step.
+    has_unplaced_failure: bool,
+    /// In seconds after the start.
+    stalls: Vec<Range<i64>>,
+}
+
+struct WatchedThreshold<'a> {
+    threshold: &'a Threshold,
+    course: &'a ThresholdCourse,
+    /// How many misses a step needs to count as missed.
+    fewest_misses: u64,
+}
+
+impl<'a> StepJudge<'a> {
+    pub fn new(summary: &'a Summary, load: &'a TestLoad) -> Self {
+        let mut thresholds = Vec::new();
+        for threshold in &summary.thresholds {
+            if let Some(course) = &threshold.course {
+                thresholds.push(WatchedThreshold {
+                    threshold,
+                    course,
+                    fewest_misses: FEWEST_MISSES,
+                });
+            }
+        }
+        let stalls = summary.events().filter(|event| event.is_stall());
+        Self {
+            load,
+            timeline: &summary.merged.live_metrics.timeline,
+            failure_limits: failure_limits(&thresholds),
+            thresholds,
+            has_unplaced_failure: summary
+                .thresholds
+                .iter()
+                .any(Threshold::has_failed_at_unknown_time),
+            stalls: stalls.map(|stall| stall.time.clone()).collect(),
+        }
+    }
+
+    /// A threshold such as `rate==0` can fail the test by a single sample. If it is missed in none of these parts, one
+    /// miss is enough from now on.
+    pub fn adapt_to(&mut self, parts: &[LoadPhase]) {
+        let periods = Vec::from_iter(parts.iter().map(|part| self.counted_seconds(part)));
+        for watched in &mut self.thresholds {
+            watched.fewest_misses = FEWEST_MISSES;
+            let is_missed_anywhere = periods.iter().any(|seconds| watched.is_missed_in(seconds));
+            if watched.threshold.has_failed() && !is_missed_anywhere {
+                watched.fewest_misses = 1;
+            }
+        }
+    }
+
+    pub fn steps(&self, parts: &[LoadPhase]) -> Vec<Step> {
+        parts.iter().filter_map(|part| self.step(part)).collect()
+    }
+
+    /// None if no interval lies wholly inside this part, or if its ramp has not reached a whole VU yet.
+    pub fn step(&self, part: &LoadPhase) -> Option<Step> {
+        let seconds = self.counted_seconds(part);
+        if seconds.is_empty() {
+            return None;
+        }
+        let total = self.total(&seconds);
+        let mut step = Step::new(part, &self.load.shape, &total, seconds.len());
+        if step.vus.is_none() && step.rate.is_none() {
+            return None;
+        }
+        let mut missed = Vec::new();
+        let mut has_enough_samples = false;
+        let mut has_unsure_miss = false;
+        for watched in &self.thresholds {
+            let Some((tally, holds)) = watched.course.judge(&seconds) else {
+                continue;
+            };
+            if holds {
+                step.held.push(watched.threshold.name());
+                has_enough_samples |= tally.samples >= FEWEST_SAMPLES;
+            } else if watched.is_missed_in(&seconds) {
+                missed.push(watched);
+            } else {
+                has_unsure_miss = true;
+            }
+        }
+        missed.sort_by_cached_key(|watched| watched.gave_way_at(&seconds));
+        step.missed = missed
+            .iter()
+            .map(|watched| watched.threshold.name())
+            .collect();
+
+        if !missed.is_empty() {
+            step.holds = Some(false);
+        } else if let Some(doubt) = self.doubt(part, &total, &seconds) {
+            step.doubt = Some(doubt);
+        } else if !has_enough_samples || has_unsure_miss {
+            step.doubt = Some(StepDoubt::FewSamples);
+        } else {
+            step.holds = Some(true);
+        }
+        Some(step)
+    }
+
+    /// When the leading intervals stop missing the thresholds. None if they never begin, or never stop.
+    pub fn recovery_in(&self, plateau: &LoadPhase) -> Option<f64> {
+        let length = self.timeline.step;
+        let mut missed = vec![false; self.thresholds.len()];
+        let mut had_backlog = false;
+        for index in plateau
+            .intervals(length)
+            .take_while(|index| *index < self.timeline.intervals.len())
+        {
+            let seconds = index * length..(index + 1) * length;
+            let mut is_judged = false;
+            for (watched, is_missed) in self.thresholds.iter().zip(&mut missed) {
+                // An interval without a threshold's samples leaves it as it was.
+                if let Some((_tally, holds)) = watched.course.judge(&seconds) {
+                    *is_missed = !holds;
+                    is_judged = true;
+                }
+            }
+            if missed.contains(&true) || self.has_many_failures(&self.total(&seconds), &seconds) {
+                had_backlog = true;
+            } else if is_judged {
+                return had_backlog.then_some(seconds.start as f64);
+            }
+        }
+        None
+    }
+
+    /// Why thresholds that hold would not show that the target can take this load.
+    fn doubt(
+        &self,
+        part: &LoadPhase,
+        total: &Interval,
+        seconds: &Range<usize>,
+    ) -> Option<StepDoubt> {
+        let Range { start, end } = part.time;
+        let overlaps = |stall: &Range<i64>| (stall.start as f64) < end && start < stall.end as f64;
+        // Only a rate's own iterations count, or those of looping VUs would hide its drops.
+        let due = part.first.rate.midpoint(part.last.rate) * seconds.len() as f64;
+        if self.has_many_failures(total, seconds) {
+            Some(StepDoubt::Failures)
+        } else if end > self.load.incomplete_from {
+            Some(StepDoubt::MissingRunner)
+        } else if self.stalls.iter().any(overlaps) {
+            Some(StepDoubt::Stall)
+        } else if due > 0.0 && total.dropped as f64 > MOST_DROPPED_SHARE * due {
+            Some(StepDoubt::Dropped)
+        } else if self.has_unplaced_failure {
+            Some(StepDoubt::UnplacedFailure)
+        } else {
+            None
+        }
+    }
+
+    /// Whether many of the requests failed whose failures no threshold limits.
+    fn has_many_failures(&self, total: &Interval, seconds: &Range<usize>) -> bool {
+        let mut unlimited = Attempts { requests: total.requests, failed: total.failed };
+        for limit in &self.failure_limits {
+            let limited = limit.tallies.sum(seconds);
+            unlimited.requests = unlimited.requests.saturating_sub(limited.samples);
+            unlimited.failed = unlimited.failed.saturating_sub(limited.sum as u64);
+        }
+        unlimited.failed >= FEWEST_MISSES
+            && unlimited.failed as f64 >= MANY_FAILED_SHARE * unlimited.requests as f64
+    }
+
+    /// Those of the intervals that lie wholly inside this part.
+    fn counted_seconds(&self, part: &LoadPhase) -> Range<usize> {
+        let length = self.timeline.step;
+        let intervals = part.intervals(length);
+        intervals.start * length..intervals.end * length
+    }
+
+    /// `seconds`: they begin and end with an interval.
+    fn total(&self, seconds: &Range<usize>) -> Interval {
+        let Timeline { step: length, intervals, .. } = self.timeline;
+        let up_to_end = intervals.iter().take(seconds.end / length);
+        let mut total = Interval::default();
+        for interval in up_to_end.skip(seconds.start / length) {
+            total.add_same_runner(interval);
+        }
+        total
+    }
+}
+
+impl WatchedThreshold<'_> {
+    fn is_missed_in(&self, seconds: &Range<usize>) -> bool {
+        let judged = self.course.judge(seconds);
+        judged.is_some_and(|(tally, holds)| !holds && tally.misses >= self.fewest_misses)
+    }
+
+    /// The first second at which a step that misses it would have done so, had it ended there.
+    fn gave_way_at(&self, seconds: &Range<usize>) -> Option<usize> {
+        let mut ends = self
+            .course
+            .tallies
+            .with_times()
+            .map(|(time, _tally)| time.end);
+        ends.find(|end| self.is_missed_in(&(seconds.start..*end)))
+    }
+}
+
+/// One threshold on all HTTP requests, or else one for each script that has any.
+fn failure_limits<'a>(thresholds: &[WatchedThreshold<'a>]) -> Vec<&'a ThresholdCourse> {
+    let mut by_script = BTreeMap::new();
+    for WatchedThreshold { threshold, course, .. } in thresholds {
+        // Some scripts have `rate>=0`, only to see the metric.
+        let is_limit = !course.rule.allows(1.0);
+        if threshold.metric == "http_req_failed" && is_limit {
+            by_script.insert(&threshold.script, *course);
+        }
+    }
+    match by_script.get(&None) {
+        Some(of_all) => vec![of_all],
+        None => by_script.into_values().collect(),
+    }
+}

@@ -1,0 +1,102 @@
+//! Each threshold over time, from the runners' tallies, or else from the timeline of their requests.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+
+use protocol::{Condition, Kind, Protocol, RunnerResult, Tallies, Tally, TallyRule};
+
+use crate::merge::group::results_of;
+use crate::{MergedResult, Summary, Threshold, limit};
+
+/// How a threshold's samples were spread over the test.
+#[derive(Debug, Clone)]
+pub struct ThresholdCourse {
+    pub rule: TallyRule,
+    pub tallies: Tallies,
+}
+
+impl ThresholdCourse {
+    /// The tally of these seconds after the start, and whether the threshold holds in them. None without samples.
+    pub fn judge(&self, seconds: &Range<usize>) -> Option<(Tally, bool)> {
+        let tally = self.tallies.sum(seconds);
+        Some((tally, self.rule.holds(tally)?))
+    }
+}
+
+/// Gives each threshold its course, if it can be judged for a part of the test.
+pub(crate) fn add_courses(summary: &mut Summary, results: &[RunnerResult]) {
+    let mut runners_by_script = BTreeMap::from([(None, Vec::from_iter(results))]);
+    for script in &summary.scripts {
+        let name = Some(script.name.clone());
+        let mut rows = Vec::from_iter(&summary.runners);
+        rows.retain(|row| row.script == name);
+        runners_by_script.insert(name, results_of(&rows, results));
+    }
+    let mut courses = Vec::new();
+    for threshold in &summary.thresholds {
+        let own_runners = runners_by_script.get(&threshold.script);
+        let runners = own_runners.unwrap_or(&runners_by_script[&None]);
+        courses.push(course(threshold, runners, summary.merged_for(threshold)));
+    }
+    for (threshold, course) in summary.thresholds.iter_mut().zip(courses) {
+        threshold.course = course;
+    }
+}
+
+fn course(
+    threshold: &Threshold,
+    runners: &[&RunnerResult],
+    merged: &MergedResult,
+) -> Option<ThresholdCourse> {
+    if !matches!(merged.kind(&threshold.metric), Some(Kind::Trend | Kind::Rate)) {
+        return None;
+    }
+    let rule = TallyRule::of(&Condition::parse(&threshold.expression)?)?;
+    let tallies = reported_tallies(threshold, runners)
+        .or_else(|| tallies_from_timeline(threshold, &rule, merged))?;
+    Some(ThresholdCourse { rule, tallies })
+}
+
+/// None if a runner has samples of the metric, but no tallies: it was lost, or has an old agent or too many thresholds.
+fn reported_tallies(threshold: &Threshold, runners: &[&RunnerResult]) -> Option<Tallies> {
+    let Threshold { metric, expression, .. } = threshold;
+    let mut sum = Tallies::default();
+    for runner in runners {
+        if runner
+            .metrics
+            .get(metric)
+            .is_some_and(|own| own.has_samples())
+        {
+            sum.add_runner(runner.tallies_of(metric, expression)?);
+        }
+    }
+    Some(sum)
+}
+
+/// None unless the timeline has exactly the threshold's requests.
+fn tallies_from_timeline(
+    threshold: &Threshold,
+    rule: &TallyRule,
+    merged: &MergedResult,
+) -> Option<Tallies> {
+    let metric = limit(threshold)?.metric;
+    // A timeline adds up all protocols, but these thresholds are only about HTTP.
+    if metric.request().is_none() && !has_only_http(merged) {
+        return None;
+    }
+    let timeline = &merged.live_metrics.timeline;
+    let mut intervals = Vec::new();
+    for interval in &timeline.intervals {
+        intervals.push(metric.tally(rule, interval));
+    }
+    // It has only the most frequent names.
+    let has_samples = intervals.iter().any(|tally| tally.samples > 0);
+    has_samples.then_some(Tallies { step: timeline.step, intervals })
+}
+
+fn has_only_http(merged: &MergedResult) -> bool {
+    let is_unused = |protocol| merged.live_metrics.protocols.of(protocol).requests == 0;
+    Protocol::ALL
+        .into_iter()
+        .all(|protocol| protocol == Protocol::Http || is_unused(protocol))
+}

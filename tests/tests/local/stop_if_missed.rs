@@ -1,0 +1,55 @@
+//! `--stop-if-missed` ends a test whose target has collapsed.
+
+use std::fs;
+use std::process::Command;
+
+use tminus_tests::run::summary;
+use tminus_tests::{Local, Process, Run, program, script};
+
+const BRAKE: [&str; 2] = ["--stop-if-missed", "http_req_failed: rate<0.1 for 1s"];
+const STOPPED: &str = "http_req_failed rate<0.1 was missed from 0:0";
+
+#[test]
+fn a_collapse_ends_the_test_with_its_teardown_and_its_result() {
+    for (options, teardowns, result) in [
+        ("--runners 1", 1, "out/summary.md"),
+        ("--runners 2 --setup once", 1, "out/summary.md"),
+        // The main test does not start.
+        ("--runners 2 --setup each --warm-up 5m", 2, "out/warm-up/summary.md"),
+    ] {
+        let local = Local::default();
+        let mut command = local.command(&[&script("collapses.js")], options);
+        let output = Process::start(command.args(BRAKE)).ends_with(99);
+        let verdict = output.lines().last().unwrap_or_default();
+        assert!(verdict.contains("stopped at 0:") && verdict.contains(STOPPED), "{output}");
+        assert_eq!(local.target.requests("/teardown").len(), teardowns, "{options}: {output}");
+        let written = fs::read_to_string(local.directory.path().join(result));
+        assert!(written.expect("it is written").contains("stopped at 0:"), "{options}");
+    }
+}
+
+#[test]
+fn a_later_command_gives_the_same_verdict() {
+    let run = Run::default();
+    let options = ["--runners", "2", "--lead", "1s", "--wait", "--output", "json"];
+    let mut first = run.start(&[&options[..], &BRAKE].concat());
+    let _agents = ["a", "b"].map(|runner| run.agent_with(&script("collapses.js"), runner, &[]));
+    let result = summary(&first.ends_with(99));
+    let problems = &result["tminus"]["problems"];
+    assert!(problems[0].to_string().contains(STOPPED) && problems[1].is_null(), "{problems}");
+    let refused = run.target.requests("/refused/order").len();
+    assert!(refused > 0);
+    assert_eq!(summary(&run.start(&options).ends_with(99))["tminus"]["problems"], *problems);
+}
+
+#[test]
+fn what_cannot_be_guarded_is_refused_before_the_load() {
+    for (arguments, reason) in [
+        (&["local", "a.js", "--stop-if-missed", "checks: rate>0.9"][..], "knows only"),
+        (&["local", "a.js", "--find-limit", BRAKE[0], BRAKE[1]], "--find-limit"),
+        (&["start", "--job", "a", BRAKE[0], BRAKE[1]], "needs --wait"),
+    ] {
+        let output = Process::start(Command::new(program("tminus")).args(arguments)).ends_with(2);
+        assert!(output.contains(reason), "{output}");
+    }
+}
