@@ -85,10 +85,11 @@ test-images: ## Compiles what the Dockerfiles copy, as root
 	tests/images.sh
 
 # Each test sends the agent to its pods. A debug build is three times as large, and would take most of the tests' time.
+# The tools come last, because CI makes this in the background, and only one tool can be fetched at a time.
 .PHONY: cluster-tools
 cluster-tools:
-	@tools/get.sh containerd >/dev/null
 	$(CARGO_STATIC) --package tminus-agent --release
+	@tools/get.sh containerd kubernetes etcd >/dev/null
 
 .PHONY: cluster-programs
 cluster-programs: cluster-tools
