@@ -7,11 +7,12 @@ use tminus_tests::run::summary;
 
 const IMPORTS: &str = "import exec from 'k6/execution';
     import http from 'k6/http';
+    import { sleep } from 'k6';
     const get = (path) => http.get(`${__ENV.TARGET}/${path}`);
     const rows = Array.from({ length: 100 }, (_, row) => row);";
 
 /// Options of tminus, the script's options, and its iteration.
-const SCRIPTS: [(&str, &str, &str); 6] = [
+const SCRIPTS: [(&str, &str, &str); 7] = [
     ("", "vus: 2, iterations: 4", "get(`?id=${__VU}-${__ITER}`); console.log(`[VU ${__VU}]`)"),
     ("", "vus: 2, iterations: 4", "get(rows[exec.vu.iterationInInstance])"),
     ("", "vus: 2, iterations: 4", "get(rows[(__VU - 1) * 2 + Number(__ENV.TMINUS_INDEX)])"),
@@ -28,6 +29,13 @@ const SCRIPTS: [(&str, &str, &str); 6] = [
           rate: { executor: 'constant-arrival-rate', rate: 2, duration: '1900ms', preAllocatedVUs: 4 },
         }",
         "get('page')",
+    ),
+    (
+        "--min-load 95%",
+        "scenarios: {
+          visits: { executor: 'constant-arrival-rate', rate: 5, duration: '3s', preAllocatedVUs: 15, gracefulStop: '0s' },
+        }",
+        "get('page'); sleep(1)",
     ),
 ];
 
