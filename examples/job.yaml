@@ -44,5 +44,5 @@ spec:
           args: [run, /scripts/script.js]
           env: [{name: TARGET, value: "http://target"}]
           volumeMounts: [{name: script, mountPath: /scripts}]
-          resources: {requests: {cpu: 250m, memory: 256Mi}}
+          resources: {requests: {cpu: 250m, memory: 256Mi}, limits: {memory: 1Gi}}
           securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}

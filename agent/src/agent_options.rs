@@ -8,7 +8,7 @@ use std::str::FromStr;
 use std::time::Duration;
 
 use clap::{Args, Parser, Subcommand};
-use program::Output;
+use program::{Output, warn_once};
 use protocol::store::directory;
 use protocol::{LatePolicy, Plan, RunnerName, SettingsError, StageName, StageSettings};
 
@@ -148,8 +148,14 @@ impl RunOptions {
         if self.is_local() && is_one_of_several_scripts {
             handed.runners = None;
         }
+        let settings = self.settings.completed_by(&handed)?;
+        if self.settings.miscounts_runners(&handed) {
+            warn_once(
+                "TMINUS_RUNNERS is not the number of runners: remove it, because tminus sets it",
+            );
+        }
         Ok(Self {
-            settings: self.settings.completed_by(&handed)?,
+            settings,
             is_count_handed_over: self.settings.runners.is_none(),
             ..self.clone()
         })

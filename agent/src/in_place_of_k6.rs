@@ -27,17 +27,18 @@ const AGENT_OPTIONS: &str = "TMINUS_AGENT_OPTIONS";
 /// `k6 -- /usr/bin/k6 run script.js`, which makes the agent start the real k6.
 pub fn agent_arguments() -> Vec<OsString> {
     let mut words: Vec<OsString> = env::args_os().collect();
+    let inherited_options = env::var(AGENT_OPTIONS).ok();
+    // SAFETY: no other thread runs yet.
+    unsafe {
+        // The real program must not get the variables that are only for this one. That also holds if a script behind
+        // one agent starts another by its own name.
+        env::remove_var(AGENT_OPTIONS);
+        posing::remove_guard();
+    }
     let Some(name) = program_posed_as(&words) else {
         return words;
     };
     posing::exit_if_probed();
-    let inherited_options = env::var(AGENT_OPTIONS).ok();
-    // SAFETY: no other thread runs yet.
-    unsafe {
-        // The real program must not get the variables that are only for this one.
-        env::remove_var(AGENT_OPTIONS);
-        posing::remove_guard();
-    }
     let is_k6 = name == "k6";
     if is_k6 {
         // `tminus run` passes the user's k6 flags in this variable if the manifest has no k6 command to add them to.

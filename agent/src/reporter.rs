@@ -6,6 +6,7 @@
 mod live_numbers;
 
 use std::cell::Cell;
+use std::process;
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -55,7 +56,10 @@ impl Reporter {
         samples: Rc<Samples>,
         resumed_at: ResumedAt,
     ) -> Self {
-        let report = Report::new(&options.stage, &options.runner);
+        let report = Report {
+            is_main_process: process::id() == 1,
+            ..Report::new(&options.stage, &options.runner)
+        };
         let report = watch::Sender::new(report);
         Self {
             store,

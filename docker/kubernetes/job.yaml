@@ -3,7 +3,7 @@
 #
 # A Job for `tminus start` needs:
 #
-# - an image with the agent inside, and no `command:`, which would replace the agent;
+# - an image with the agent inside, and no `command:`, unless that begins with `tminus-agent, --`;
 # - the service account tminus-agent;
 # - TMINUS_RUN in each container that runs k6, from the pod's label batch.kubernetes.io/controller-uid, and a
 #   TMINUS_STAGE of your choice in each such init container;
@@ -29,6 +29,10 @@ spec:
   podFailurePolicy: # but one that was evicted is replaced
     rules: [{action: Ignore, onPodConditions: [{type: DisruptionTarget, status: 'True'}]}]
   template:
+    metadata:
+      annotations: # so that no autoscaler moves a runner while it waits or runs
+        cluster-autoscaler.kubernetes.io/safe-to-evict: "false"
+        karpenter.sh/do-not-disrupt: "true"
     spec:
       serviceAccountName: tminus-agent # tminus
       restartPolicy: Never
@@ -45,7 +49,7 @@ spec:
             - {name: LOAD, value: "0.25"}
             - {name: TARGET, value: "http://target"}
           volumeMounts: [{name: script, mountPath: /scripts}]
-          resources: {requests: {cpu: 250m, memory: 256Mi}}
+          resources: {requests: {cpu: 250m, memory: 256Mi}, limits: {memory: 1Gi}}
           securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
       containers:
         - name: main
@@ -57,5 +61,5 @@ spec:
             - {name: LOAD, value: "1"}
             - {name: TARGET, value: "http://target"}
           volumeMounts: [{name: script, mountPath: /scripts}]
-          resources: {requests: {cpu: 250m, memory: 256Mi}}
+          resources: {requests: {cpu: 250m, memory: 256Mi}, limits: {memory: 1Gi}}
           securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}

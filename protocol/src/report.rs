@@ -71,6 +71,9 @@ pub struct Report {
     /// The runner's exit code: k6's, or one of the agent's in [`exit`]. None until it ends, unless it is
     /// known when its load ends.
     pub exit_code: Option<u8>,
+    /// Whether the agent is its container's main process, so that no step can follow k6 there.
+    #[serde(default, skip_serializing_if = "is_false")]
+    pub is_main_process: bool,
     /// Why the runner is not ready yet, or why it ended.
     pub reason: Option<String>,
     /// Whether a threshold with abortOnFail stopped k6 early. None until the test is over.

@@ -167,8 +167,8 @@ impl StageSettings {
 
     /// A runner's own settings, completed by those that `tminus` has handed over.
     pub fn completed_by(&self, handed: &Self) -> Result<Self, SettingsError> {
-        // Whoever numbers the runners may also count those that another command starts.
-        if self.first_index.is_none() {
+        // Shares that do not add up would lose load. Otherwise, only the script reads the number.
+        if (self.split || handed.split) && self.miscounts_runners(handed) {
             check_agreement(RUNNERS_VARIABLE, self.runners, handed.runners)?;
         }
         check_agreement(SETUP_VARIABLE, self.setup, handed.setup)?;
@@ -188,6 +188,13 @@ impl StageSettings {
             thresholds: [self.thresholds.clone(), handed.beyond(self).thresholds].concat(),
             ..self.clone()
         })
+    }
+
+    /// Whether a runner with these settings counts other runners than `tminus` does.
+    pub fn miscounts_runners(&self, handed: &Self) -> bool {
+        // Whoever numbers the runners may also count those that another command starts.
+        let are_both_counts = self.runners.is_some() && handed.runners.is_some();
+        self.first_index.is_none() && are_both_counts && self.runners != handed.runners
     }
 
     /// Those of these settings that would change something for a runner that has the `known` ones.
@@ -305,7 +312,17 @@ mod tests {
                 Ok("THRESHOLD=a:max<1\nb:max<1"),
             ),
             ("RUNNERS=6 FIRST_INDEX=4", "RUNNERS=2", Ok("RUNNERS=6 FIRST_INDEX=4")),
-            ("RUNNERS=6", "RUNNERS=2", Err("TMINUS_RUNNERS is 6, but this test needs 2")),
+            ("RUNNERS=6", "RUNNERS=2", Ok("RUNNERS=6")),
+            (
+                "RUNNERS=6 SPLIT=true",
+                "RUNNERS=2",
+                Err("TMINUS_RUNNERS is 6, but this test needs 2"),
+            ),
+            (
+                "RUNNERS=1",
+                "RUNNERS=2 SPLIT=true",
+                Err("TMINUS_RUNNERS is 1, but this test needs 2"),
+            ),
             (
                 "SETUP=early",
                 "SETUP=once",

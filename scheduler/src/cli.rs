@@ -16,6 +16,7 @@ use std::path::{Path, PathBuf};
 
 use clap::{Arg, Args, Parser, Subcommand};
 use clap_complete::Shell;
+use kubernetes::job_objects::parse_job_name;
 use kubernetes::{ClustersOptions, JobAddress, JobOptions, ObserveOptions, RunnerCounts};
 use model::Error;
 use protocol::{StageName, store};
@@ -130,6 +131,7 @@ pub struct BackendOptions {
     #[arg(
         value_name = "NAME",
         long = "job",
+        value_parser = parse_job_name,
         conflicts_with = "store",
         required_unless_present = "store"
     )]

@@ -27,7 +27,7 @@ pub use local_agent::{agent_program, child_processes};
 pub use start_agents::{check_before_start, create_shared_directory, print_log_directory};
 
 use coordinator::{Backend, Messages, Publishing, STOPPED_WITHIN, Snapshot};
-use model::{Error, Outcome, Runner, RunnerEnd, Script, Stage, Status, Waiting, check};
+use model::{AfterK6, Error, Outcome, Runner, Script, Stage, Status, Waiting, check};
 use program::k6_log::without_errors_of_k6;
 use program::signs_of_life::with_signs_of_life;
 use program::terminal_text::{is_progress, without_wrapping};
@@ -125,19 +125,20 @@ impl Machine {
         }
     }
 
-    /// Finds a runner whose k6 passed, but whose command then failed, such as an `npm run load` that also uploads a
-    /// file. Call this after the agents have exited.
-    fn failure_after_k6(&mut self, runners: &[Runner]) -> Option<(RunnerName, RunnerEnd)> {
+    /// Finds the runners whose commands failed after k6, such as an `npm run load` that also uploads a file. Call this
+    /// after the agents have exited.
+    fn failures_after_k6(&mut self, runners: &[Runner]) -> Vec<(RunnerName, AfterK6)> {
+        let mut failures = Vec::new();
         for agent in &mut self.agents {
             // This records the process's exit code, which `Agent::failure_after_k6` reads.
             agent.check_for_exit();
-            let report = runner_of(agent, runners).and_then(|runner| runner.report.as_ref());
-            let has_k6_passed = report.is_some_and(|report| report.exit_code == Some(0));
-            if has_k6_passed && let Some(end) = agent.failure_after_k6() {
-                return Some((agent.runner.clone(), end));
+            if let Some(runner) = runner_of(agent, runners)
+                && let Some(end) = agent.failure_after_k6(runner)
+            {
+                failures.push((agent.runner.clone(), AfterK6::Failed(end)));
             }
         }
-        None
+        failures
     }
 
     /// Forwards terminal events such as Ctrl-Z to the agents, until `end_agents`.
@@ -263,17 +264,17 @@ impl Backend for Machine {
         &mut self,
         outcome: &Outcome,
         is_cancelled: bool,
-    ) -> Option<(RunnerName, RunnerEnd)> {
-        let failure_so_far = self.failure_after_k6(&outcome.runners);
+    ) -> Vec<(RunnerName, AfterK6)> {
+        let failures_so_far = self.failures_after_k6(&outcome.runners);
         self.wait_for_agents(outcome, is_cancelled).await;
         self.terminal_task.abort_all();
         // Show what the agents logged last. `show_output` hides the log once the start time has passed, so pass none.
         self.show_output(&Published::default());
         // An agent that was killed in handleSummary() has not failed.
         if is_cancelled {
-            failure_so_far
+            failures_so_far
         } else {
-            self.failure_after_k6(&outcome.runners)
+            self.failures_after_k6(&outcome.runners)
         }
     }
 

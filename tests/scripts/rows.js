@@ -7,6 +7,9 @@ export const options = {
   iterations: 12,
   thresholds: { iterations: [`count>=${__ENV.ENOUGH || 0}`] },
 };
+if (__ENV.MEASURES_ROWS) {
+  options.thresholds['http_reqs{name:row}'] = ['count>0'];
+}
 
 const runners = Number(__ENV.TMINUS_RUNNERS || 1);
 const index = Number(__ENV.TMINUS_INDEX || 0);

@@ -4,6 +4,7 @@
 use std::ffi::OsString;
 use std::fs::File;
 use std::io::Read;
+use std::os::unix::process::ExitStatusExt;
 use std::path::{Path, PathBuf};
 use std::process::{Output, Stdio};
 use std::time::Duration;
@@ -12,7 +13,7 @@ use tokio::process::Command;
 use tokio::time::timeout;
 
 use crate::k6::guessed_k6::is_named_like_k6;
-use crate::k6::posing::{IS_PROBE, find_real_program, pose_as_k6_in};
+use crate::k6::posing::{ENDS_PROBE, IS_PROBE, find_real_program, pose_as_k6_in};
 use crate::{Action, K6Command};
 
 /// A flag that `k6 run --help` lists, and that no other program has.
@@ -46,6 +47,7 @@ pub async fn k6_command(words: &[OsString], directory: &Path) -> Option<K6Comman
     let is_k6 = match ask_for_help(&words[..run_position], directory).await {
         Some(help) if contains(&help.stdout, FLAG_OF_K6) => true,
         Some(help) if help.status.success() => false,
+        Some(help) if help.status.signal() == Some(ENDS_PROBE as i32) => false,
         // A broken k6 has no help. It must still count as k6, so that the agent reports why it fails.
         Some(help) if CRASH_MARKS.iter().any(|mark| contains(&help.stderr, mark)) => true,
         // A script with a name such as `run-k6` may be a wrapper that rejects `--help`.
@@ -98,6 +100,7 @@ async fn ask_for_help(program: &[OsString], directory: &Path) -> Option<Output> 
         .args(["run", "--help"])
         .env(IS_PROBE, "true")
         .stdin(Stdio::null())
+        .process_group(0)
         .kill_on_drop(true);
     // If there is no place for the links, nothing can pose as k6 later either. A wrapper then counts as k6 itself.
     let _ = pose_as_k6_in(help_command.as_std_mut(), directory);

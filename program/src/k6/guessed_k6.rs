@@ -1,6 +1,9 @@
 //! Guesses from the words of a container's command whether and how it starts k6. tminus has to guess, because the
 //! binaries are in the container's image, where it cannot run them to find out.
 
+mod ignored_failure;
+mod shell_line;
+mod shell_words;
 mod warm_up_command;
 
 use std::ffi::OsString;
@@ -9,6 +12,7 @@ use std::path::Path;
 use crate::K6Command;
 use crate::k6::k6_command::{Action, first_argument, to_strings};
 
+pub use ignored_failure::ignores_failure_of_k6;
 pub use warm_up_command::change_for_warm_up;
 
 /// Characters that begin or end a command within a shell line.

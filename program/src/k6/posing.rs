@@ -7,6 +7,9 @@ use std::path::{Path, PathBuf};
 use std::process::{self, Command};
 use std::{env, fs, io};
 
+use nix::sys::signal::{SigSet, Signal, killpg};
+use nix::unistd::getpgrp;
+
 /// These programs can start k6 in a container, out of reach. This program poses as them too, so that it can refuse
 /// such a command.
 const CONTAINER_PROGRAMS: [&str; 3] = ["docker", "nerdctl", "podman"];
@@ -18,6 +21,8 @@ pub const K6_IS_OUT_OF_REACH: &str = "tminus needs k6 to be started as `k6`, wit
     before its own on the PATH: add k6's directory at the end of the PATH, or before tminus starts";
 /// This environment variable is set while a command is probed to see whether it is k6 (see `find_k6.rs`).
 pub(crate) const IS_PROBE: &str = "TMINUS_IS_QUESTION";
+/// A probe that leads to this program gets this signal. It has a process group of its own.
+pub(crate) const ENDS_PROBE: Signal = Signal::SIGUSR2;
 
 /// Makes a command find this program as `k6`, and keeps any other k6 from running a test.
 ///
@@ -87,9 +92,16 @@ pub fn path_of_link() -> Option<PathBuf> {
 /// Exits without any output if a probe led here. The probe then finds no help text, and so knows that the command is
 /// not k6 itself.
 pub fn exit_if_probed() {
-    if env::var_os(IS_PROBE).is_some() {
-        process::exit(0);
+    if env::var_os(IS_PROBE).is_none() {
+        return;
     }
+    // The steps after a script's `k6 run`, such as an upload, must not run before the test. This process blocks the
+    // signal, so that a wrapper which survives it sees a success.
+    let is_test = env::args_os().any(|word| word == "run");
+    if is_test && SigSet::from(ENDS_PROBE).thread_block().is_ok() {
+        let _ = killpg(getpgrp(), ENDS_PROBE);
+    }
+    process::exit(0);
 }
 
 /// Lets the real k6 start.

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
-use model::{Error, Outcome, Runner, RunnerEnd, Script, Stage, StageKind};
+use model::{AfterK6, Error, Outcome, Runner, Script, Stage, StageKind};
 use protocol::{Message, Plan, Published, RunMessage, RunnerName, StageName, StageSettings, Store};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
@@ -65,15 +65,23 @@ pub trait Backend {
         Ok(())
     }
 
-    /// Waits for the agents of `start_agents` to exit. Returns a runner whose command failed after its k6 had passed.
+    /// Waits for a limited time until the containers of the runners that have finished their test have ended.
+    async fn wait_for_containers(&self, _outcome: &Outcome) {}
+
+    /// Waits for the agents of `start_agents` to exit. Returns the runners whose commands did not end as their k6 did.
     ///
     /// `is_cancelled`: whether a signal has already ended the waiting.
     async fn end_agents(
         &mut self,
         _outcome: &Outcome,
         _is_cancelled: bool,
-    ) -> Option<(RunnerName, RunnerEnd)> {
-        None
+    ) -> Vec<(RunnerName, AfterK6)> {
+        Vec::new()
+    }
+
+    /// Whether an API server has rejected this program's login, and no reports can arrive for that reason.
+    fn is_login_rejected(&self) -> bool {
+        false
     }
 
     /// A runner's settings in the current stage, and in the later ones that are known to have the same agent.

@@ -28,10 +28,10 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use chrono::TimeDelta;
-use model::{Error, Outcome, ReportedMetrics, Runner, Stage};
+use model::{AfterK6, Error, Outcome, ReportedMetrics, Runner, Stage};
 use program::terminal::erase_block;
 use program::{Signals, warn_once};
-use protocol::{Message, Published, RunMessage, StageSettings};
+use protocol::{Message, Published, RunMessage, RunnerName, StageSettings};
 #[cfg(not(test))]
 use screen::Progress;
 use tokio::time::{Instant, timeout};
@@ -122,6 +122,8 @@ pub struct Run<P> {
     progress: Progress,
     /// How the current stage is going, or how the last one went.
     pub outcome: Outcome,
+    /// The runners of the last stage whose commands did not end as their k6 did.
+    pub after_k6: Vec<(RunnerName, AfterK6)>,
     progress_hook: ProgressHook,
     /// The messages for the current stage's runners. Some may come from `tminus abort`, or from an earlier scheduler of
     /// the same run.
@@ -159,6 +161,7 @@ impl<P: Backend> Run<P> {
             is_cancelled: false,
             progress: Progress::default(),
             outcome,
+            after_k6: Vec::new(),
             progress_hook: Box::new(|_outcome, _activity| {}),
             published: Published::default(),
             is_queued: false,
@@ -206,7 +209,10 @@ impl<P: Backend> Run<P> {
             }
             Err(error) => Err(error),
         };
-        self.outcome.error = stage_result.err();
+        self.outcome.error = match stage_result {
+            Err(Error::Silent(_)) if self.outcome.is_login_rejected => Some(Error::LoginExpired),
+            other => other.err(),
+        };
         // A signal that came too late to abort anything still means that the user is waiting.
         self.is_cancelled |= self.stopped_at.is_some() && self.outcome.error.is_none();
         erase_block();
@@ -215,6 +221,7 @@ impl<P: Backend> Run<P> {
     /// Forgets the stage before.
     fn begin_stage(&mut self, stage: &Stage, progress_hook: ProgressHook) {
         self.outcome = outcome_before_start(&self.backend, stage, self.quorum.wanted);
+        self.after_k6.clear();
         self.progress_hook = progress_hook;
         self.published = Published::default();
         self.time = RunnersTime::default();
@@ -227,12 +234,31 @@ impl<P: Backend> Run<P> {
     pub fn have_too_many_failed(&self) -> bool {
         let mut failed = 0;
         for runner in &self.outcome.runners {
-            let has_failed = runner.has_failed() || runner.status.is_lost();
+            let has_step_failed = self
+                .after_k6
+                .iter()
+                .any(|(name, after)| *name == runner.name && matches!(after, AfterK6::Failed(_)));
+            let has_failed = runner.has_failed() || runner.status.is_lost() || has_step_failed;
             if has_failed && !self.backend.may_replace(&runner.name) {
                 failed += 1;
             }
         }
         failed > self.quorum.wanted - self.quorum.minimum
+    }
+
+    /// Waits for the commands around the runners' k6 to end, and sets `after_k6`. A signal ends the wait.
+    pub async fn wait_for_commands(&mut self) {
+        // An error alone decides the verdict, and a pipeline that was cancelled has no time to wait.
+        if self.outcome.error.is_none() {
+            self.unless_cancelled(async |backend, outcome| {
+                backend.wait_for_containers(outcome).await
+            })
+            .await;
+        }
+        self.after_k6 = self
+            .backend
+            .end_agents(&self.outcome, self.is_cancelled)
+            .await;
     }
 
     pub fn is_cancelled(&self) -> bool {

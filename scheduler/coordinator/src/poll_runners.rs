@@ -86,6 +86,7 @@ impl<P: Backend> Run<P> {
         // Add the metrics that are new in the runners' reports.
         self.outcome.reported.collect(&runners);
         self.outcome.runners = runners;
+        self.outcome.is_login_rejected = self.backend.is_login_rejected();
         self.published = snapshot.published;
         self.is_queued = snapshot.is_queued;
         self.are_reports_current = snapshot.is_current;

@@ -6,18 +6,22 @@
 mod containers;
 mod job_names;
 mod missing_lines;
+mod probes;
 mod remainder;
 
 use k8s_openapi::api::batch::v1::{Job, JobCondition};
 use k8s_openapi::api::core::v1::{ContainerStateTerminated, ContainerStatus, Pod, PodCondition};
 use kube::ResourceExt;
 use model::{Error, check};
+use program::warn_once;
 use protocol::{Setup, StageName};
 use tracing::warn;
 
 use crate::ClusterOptions;
-pub use containers::{AGENT_MOUNT, PodContainer, containers, containers_of_job, pod_spec};
-pub use job_names::{name_of_run, possible_names};
+pub use containers::{
+    AGENT_MOUNT, AGENT_PROGRAM, PodContainer, containers, containers_of_job, pod_spec,
+};
+pub use job_names::{name_of_run, parse_job_name, possible_names};
 pub use missing_lines::check_for_start;
 pub use remainder::{
     Remainder, UNPACKING, containers_with_second_load, ends_with_its_load, failure_after_stages,
@@ -188,12 +192,8 @@ pub fn failure_reason(job: &Job) -> Option<String> {
 pub fn stages(job: &Job) -> Result<Vec<StageName>, Error> {
     let job_containers = containers_of_job(job);
     for container in &job_containers {
-        if container.runs_k6_without_agent() {
-            return Err(Error::Usage(format!(
-                "the container {} starts k6 without tminus-agent: create the Job with `tminus run -f`, which \
-                 includes the agent; or remove its `command:`, and put what follows `k6` into `args:`",
-                container.spec.name
-            )));
+        if container.runs_k6_without_agent() && !container.is_plain_k6_before_test() {
+            return Err(Error::Usage(container.advice_on_command()));
         }
     }
 
@@ -268,6 +268,20 @@ pub(crate) fn is_reserved(stage: &str) -> bool {
 
 /// Warns about settings of the Job that may surprise the user.
 pub fn warn_of_surprises(job: &Job) {
+    for container in containers_of_job(job) {
+        let name = &container.spec.name;
+        if container.is_plain_k6_before_test() {
+            warn_once(format!(
+                "the init container {name} runs plain k6: it starts as soon as its pod does, and has no result"
+            ));
+        }
+        let probes = probes::probes_of_k6(&container).join(" and the ");
+        if container.starts_agent() && !probes.is_empty() {
+            warn_once(format!(
+                "remove the {probes} from the container {name}: behind tminus-agent, no probe reaches k6's API"
+            ));
+        }
+    }
     let restart_policy = pod_spec(job).and_then(|pod| pod.restart_policy.as_deref());
     if restart_policy == Some("OnFailure") {
         warn!(
@@ -358,7 +372,7 @@ mod tests {
             ),
             (
                 json!([{"name": "m", "command": ["sh", "-c", "k6 run a.js"]}]),
-                "remove its `command:`",
+                "begin its `command:` with the two items `tminus-agent` and `--`",
             ),
         ] {
             let error = stages(json!([]), containers).expect_err("it is wrong");

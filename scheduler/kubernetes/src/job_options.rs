@@ -32,7 +32,7 @@ pub struct JobOptions {
     pub runners: Option<RunnerCounts>,
     /// The Job to run, if the manifest contains several. Can be repeated [default: every Job that runs k6, all started
     /// together]
-    #[arg(value_name = "NAME", long = "job")]
+    #[arg(value_name = "NAME", long = "job", value_parser = crate::job_objects::parse_job_name)]
     pub jobs: Vec<String>,
     /// The Job's name [default: from the script's name or the manifest]
     #[arg(value_name = "NAME", long, help_heading = PODS)]

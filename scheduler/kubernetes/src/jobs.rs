@@ -8,6 +8,7 @@
 //! the same run, or if one is killed and another takes over.
 
 mod job_settings;
+mod stage_end;
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::slice;
@@ -16,11 +17,13 @@ use std::time::Duration;
 use coordinator::{Backend, Messages, Publishing, RunnerSettings, Snapshot};
 use futures_util::future::join_all;
 use kube::ResourceExt;
-use model::{Error, Outcome, Script, Stage, StageKind, check};
+use model::{AfterK6, Error, Outcome, Script, Stage, StageKind, check};
+use program::guessed_k6::ignores_failure_of_k6;
 use protocol::{Message, Plan, Published, RunMessage, RunnerName, StageName, StageSettings};
 use tokio::time::timeout;
 
 use crate::{JobAddress, WatchedJob, job_objects};
+pub use stage_end::CONTAINERS_END_WITHIN;
 
 pub struct Jobs {
     test_name: String,
@@ -137,10 +140,14 @@ impl Jobs {
     pub fn stages(&self) -> Result<Vec<Stage>, Error> {
         let job = &self.members[0].watched.job;
         let mut stages = Stage::named(&job_objects::stages(job)?);
-        let containers = self.members[0].stage_containers();
-        for (stage, container) in stages.iter_mut().zip(containers) {
-            if container.is_added_warm_up() {
+        let containers_by_job = Vec::from_iter(self.members.iter().map(Member::stage_containers));
+        for (position, stage) in stages.iter_mut().enumerate() {
+            let mut containers = containers_by_job.iter().map(|of_job| &of_job[position]);
+            if containers_by_job[0][position].is_added_warm_up() {
                 stage.kind = StageKind::AddedWarmUp;
+            } else if stage.kind != StageKind::Main {
+                stage.may_miss_thresholds =
+                    containers.all(|container| ignores_failure_of_k6(&container.command().words));
             }
         }
         Ok(stages)
@@ -342,6 +349,24 @@ impl Backend for Jobs {
         self.settings_from_stage(member, &outcome.stage, of_main_test)
     }
 
+    async fn wait_for_containers(&self, outcome: &Outcome) {
+        self.wait_for_stage_containers(outcome).await;
+    }
+
+    async fn end_agents(
+        &mut self,
+        outcome: &Outcome,
+        _is_cancelled: bool,
+    ) -> Vec<(RunnerName, AfterK6)> {
+        self.after_k6(outcome)
+    }
+
+    fn is_login_rejected(&self) -> bool {
+        self.members
+            .iter()
+            .any(|member| member.watched.is_login_rejected())
+    }
+
     /// Combines the current state of a stage in all Jobs.
     async fn poll(&mut self, stage: &StageName) -> Result<Snapshot, Error> {
         let mut runners = Vec::new();
@@ -416,7 +441,7 @@ impl Backend for Jobs {
         for member in recipients {
             let message_for_job = match &message {
                 Message::Settings(settings) => {
-                    Message::Settings(self.settings_of_job(member, settings))
+                    Message::Settings(self.settings_to_send(member, stage, settings))
                 }
                 other => other.clone(),
             };

@@ -72,7 +72,9 @@ impl KnownPods {
     pub fn describe(&self, runner: &mut Runner) {
         if let Some(pod) = self.pods.get(&runner.name) {
             runner.node.clone_from(&pod.node);
-            runner.removal_reason.clone_from(&pod.removal_reason);
+            if pod.removal_reason.is_some() {
+                runner.removal_reason.clone_from(&pod.removal_reason);
+            }
         }
     }
 

@@ -4,11 +4,13 @@
 //! The status texts must suit one runner or several, so they avoid "is" and "are": "3 runners: pod being deleted".
 
 mod container;
+mod events;
+mod image_pull;
+mod later_steps;
 mod pod_security;
 mod refused_pod;
 mod removal;
 
-use std::cell::OnceCell;
 use std::collections::HashMap;
 use std::sync::Arc;
 
@@ -20,7 +22,9 @@ use model::{Runner, RunnerEnd, Status, Stuck, Waiting};
 use protocol::{Phase, Report, RunnerName, StageName};
 
 use crate::job_objects::{failure_reason, is_suspended, pods_at_once, queue};
-use container::container_status;
+use container::{container_status, failed_probe};
+use events::{Events, is_warning};
+pub use later_steps::after_k6;
 use refused_pod::refused_pod_status;
 pub use removal::removal_reason;
 
@@ -43,7 +47,7 @@ pub fn runners(stage: &StageName, cluster: &ClusterState) -> Vec<Runner> {
     for report in &cluster.reports {
         if report.stage == *stage {
             reports_of_stage.insert(report.runner.clone(), report.clone());
-        } else if report.phase == Phase::Ready {
+        } else if let Phase::Starting | Phase::Ready = report.phase {
             let text = format!("waiting for stage {} to start", report.stage);
             waits_in_other_stages.insert(report.runner.clone(), text);
         } else if let Phase::Armed | Phase::Running = report.phase {
@@ -52,7 +56,7 @@ pub fn runners(stage: &StageName, cluster: &ClusterState) -> Vec<Runner> {
             waits_in_other_stages.insert(report.runner.clone(), text);
         }
     }
-    let events = Events { all: &cluster.events, last_by_uid: OnceCell::new() };
+    let events = Events::new(&cluster.events);
 
     let mut runners = Vec::new();
     for pod in &cluster.pods {
@@ -68,11 +72,13 @@ pub fn runners(stage: &StageName, cluster: &ClusterState) -> Vec<Runner> {
         let status = if is_being_deleted && !may_have_started {
             ended_without_code("pod being deleted")
         } else {
-            let status_of_container = container_status(pod, stage, cluster.now);
+            let status_of_container = container_status(pod, stage, &events, cluster.now);
             let wait_in_other_stage = waits_in_other_stages.remove(&name);
             with_reason_to_wait(status_of_container, pod, wait_in_other_stage, &events)
         };
-        runners.push(Runner::new(&name, report, status));
+        let mut runner = Runner::new(&name, report, status);
+        runner.removal_reason = failed_probe(pod, stage, &events);
+        runners.push(runner);
     }
     // The remaining reports are from runners whose pods are gone. If such a report says how its runner ended,
     // `Runner::update_status` replaces this status.
@@ -167,54 +173,6 @@ fn with_reason_to_wait(
     status
 }
 
-/// The events of the namespace.
-struct Events<'a> {
-    all: &'a [Arc<Event>],
-    /// The last event on each object, by the object's UID. Its name would be ambiguous: an object of another kind can
-    /// have the same name, and so can the previous run's Job, whose events are kept for an hour.
-    ///
-    /// Built only when an event is needed, because there may be thousands.
-    last_by_uid: OnceCell<HashMap<&'a str, &'a Event>>,
-}
-
-impl<'a> Events<'a> {
-    /// The last event on this object.
-    fn last_on(&self, object: &impl ResourceExt) -> Option<&'a Event> {
-        let last_by_uid = self.last_by_uid.get_or_init(|| self.find_last_by_uid());
-        let uid = object.uid()?;
-        last_by_uid.get(uid.as_str()).copied()
-    }
-
-    fn find_last_by_uid(&self) -> HashMap<&'a str, &'a Event> {
-        let mut last_by_uid: HashMap<&str, &Event> = HashMap::new();
-        for event in self.all {
-            let Some(uid) = event.involved_object.uid.as_deref() else {
-                continue;
-            };
-            let has_later_event = last_by_uid
-                .get(uid)
-                .is_some_and(|last_so_far| is_later(last_so_far, event));
-            if !has_later_event {
-                last_by_uid.insert(uid, event);
-            }
-        }
-        last_by_uid
-    }
-}
-
-/// Whether `event` happened after `other`.
-fn is_later(event: &Event, other: &Event) -> bool {
-    if event.last_timestamp == other.last_timestamp {
-        // Times are in whole seconds. Within one second, a warning probably came last.
-        return is_warning(event) && !is_warning(other);
-    }
-    event.last_timestamp > other.last_timestamp
-}
-
-fn is_warning(event: &Event) -> bool {
-    event.type_.as_deref() == Some("Warning")
-}
-
 /// A runner's status according to an event on its pod. `None` if the event does not explain why the runner is waiting.
 fn status_from_event(event: &Event) -> Option<Status> {
     let message = event.message.clone()?;
@@ -295,7 +253,7 @@ mod tests {
             (
                 container(json!({"waiting": {"reason": "ErrImagePull"}})),
                 json!(null),
-                "image k6:typo cannot be pulled",
+                "image k6:typo cannot be pulled: ErrImagePull",
                 true,
             ),
             (
@@ -320,6 +278,7 @@ mod tests {
     #[test]
     fn a_runner_that_is_busy_with_another_stage_says_so() {
         for (phase, says) in [
+            (Phase::Starting, "waiting for stage warmup to start"),
             (Phase::Ready, "waiting for stage warmup to start"),
             (Phase::Running, "waiting for stage warmup to finish"),
             (Phase::Finished, "container not started yet"),

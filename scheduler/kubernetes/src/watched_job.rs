@@ -32,8 +32,6 @@ use crate::known_pods::KnownPods;
 use crate::reports::Reports;
 use crate::{JobAddress, client, job_objects};
 
-/// How long to wait for a missing Job. A pipeline may create the Job and start `tminus` at the same time.
-const JOB_CREATION_TIMEOUT: Duration = Duration::from_secs(30);
 const JOB_POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// One Job and its runners, with the connection to their cluster.
@@ -59,33 +57,44 @@ pub struct WatchedJob {
 /// The last time that a watch could not start, because the API server was unreachable or rejected it.
 #[derive(Clone, Default)]
 struct LastOutage {
-    noticed_at: Arc<Mutex<Option<Instant>>>,
+    noticed: Arc<Mutex<Option<Outage>>>,
+}
+
+#[derive(Clone, Copy)]
+struct Outage {
+    noticed_at: Instant,
+    is_rejected_login: bool,
 }
 
 impl LastOutage {
-    fn set_to_now(&self) {
-        *self.lock() = Some(Instant::now());
+    fn set_to_now(&self, error: &StoreError) {
+        *self.lock() = Some(Outage {
+            noticed_at: Instant::now(),
+            is_rejected_login: error.is_rejected_login(),
+        });
     }
 
     /// Whether the outage may be the reason for old reports. A runner normally counts as lost if it does not report
     /// for `LOST_AFTER`, so it gets that much time again after an outage.
     fn is_recent(&self) -> bool {
         self.lock()
-            .is_some_and(|noticed_at| noticed_at.elapsed() <= LOST_AFTER)
+            .is_some_and(|outage| outage.noticed_at.elapsed() <= LOST_AFTER)
     }
 
-    fn lock(&self) -> MutexGuard<'_, Option<Instant>> {
-        self.noticed_at
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
+    fn is_login_rejected(&self) -> bool {
+        self.is_recent() && self.lock().is_some_and(|outage| outage.is_rejected_login)
+    }
+
+    fn lock(&self) -> MutexGuard<'_, Option<Outage>> {
+        self.noticed.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 impl WatchedJob {
     /// Waits until a Job of this name exists, then watches its pods and reports.
-    pub async fn connect(address: &JobAddress) -> Result<Self, Error> {
+    pub async fn connect(address: &JobAddress, longest_wait: Duration) -> Result<Self, Error> {
         let client = client(&address.cluster).await?;
-        let job = wait_for_job(&client, &address.name).await?;
+        let job = wait_for_job(&client, &address.name, longest_wait).await?;
         Self::watch(client, job).await
     }
 
@@ -224,6 +233,10 @@ impl WatchedJob {
         })
     }
 
+    pub(crate) fn is_login_rejected(&self) -> bool {
+        self.last_outage.is_login_rejected()
+    }
+
     /// Reads all status reports again, in case the watch that delivers new ones is dead.
     pub(crate) async fn refresh(&self) {
         if let Err(error) = self.reports.read_all().await {
@@ -315,14 +328,14 @@ fn uid_of(job: &Job) -> String {
 }
 
 /// Finds a Job that may be about to be created.
-async fn wait_for_job(client: &Client, name: &str) -> Result<Job, Error> {
+async fn wait_for_job(client: &Client, name: &str, longest_wait: Duration) -> Result<Job, Error> {
     let jobs = Api::default_namespaced(client.clone());
     let began = Instant::now();
     loop {
         if let Some(job) = retry_while_busy(|| find_job(&jobs, name)).await? {
             return Ok(job);
         }
-        if began.elapsed() > JOB_CREATION_TIMEOUT {
+        if began.elapsed() > longest_wait {
             return Err(missing_job_error(&jobs, name));
         }
         sleep(JOB_POLL_INTERVAL).await;
@@ -385,7 +398,7 @@ where
             };
             // This returns `None` if the watch was only interrupted, which is normal. kube restarts it in any case.
             if let Some(error) = pause_after_watch_error(watch_error).await {
-                last_outage.set_to_now();
+                last_outage.set_to_now(&error);
                 warn_if_it_lasts(error);
             }
         }

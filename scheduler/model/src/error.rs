@@ -66,6 +66,11 @@ pub enum Error {
         "no reports from the runners for {0:?}: run `tminus start --wait` to get the result later"
     )]
     Silent(Duration),
+    /// The same, if that is because the API server rejects this program's login.
+    #[error(
+        "the login to the cluster has expired: log in again, and run `tminus start --wait` to get the result"
+    )]
+    LoginExpired,
     #[error("some runners have not confirmed that they stopped: run `tminus abort` to try again")]
     NotStopped,
 }

@@ -38,7 +38,7 @@ pub struct Runner {
     pub report: Option<Arc<Report>>,
     /// At first only the status of the pod or process. `update_status` adds what the report says.
     pub status: Status,
-    /// Why Kubernetes removed the runner's pod. `None` if it did not.
+    /// Why Kubernetes removed the runner's pod, or stopped its container. `None` if it did not.
     pub removal_reason: Option<String>,
     /// How far its clock is ahead of the other runners', if it turned out to be wrong after the start time was set.
     pub clock_ahead: Option<TimeDelta>,
@@ -64,6 +64,15 @@ impl RunnerEnd {
     pub fn meaning(&self) -> ExitMeaning {
         ExitMeaning::of(self.code)
     }
+}
+
+/// What went wrong in a runner's command or container after its agent had reported its end.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum AfterK6 {
+    /// A later step failed, such as an upload.
+    Failed(RunnerEnd),
+    /// The container with this name has not ended.
+    StillRunning(String),
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -93,6 +102,8 @@ pub enum Waiting {
     RunningWithoutReport(AgentSource),
     /// Kubernetes is pulling an image or starting a container for the pod.
     Starting,
+    /// A pull has failed, and Kubernetes is repeating it. Contains the image, and the reason of that failure.
+    PullingAgain(String),
     /// The agent's process is running, but no report says yet what the runner is waiting for.
     NoReport,
     /// The runner is ready except for setup(), which runs once the others are ready too.
@@ -231,6 +242,21 @@ impl Runner {
         }
     }
 
+    /// The exit code that the agent has reported after running its test. `None` if it has not got that far.
+    pub fn code_after_test(&self) -> Option<u8> {
+        let report = self.report.as_ref()?;
+        let has_finished_test = report.phase == Phase::Finished && report.start.is_some();
+        report.exit_code.filter(|_| has_finished_test)
+    }
+
+    /// Whether this exit code of the runner's command means that a step after k6 failed, because k6 does not explain it.
+    pub fn is_failure_after_k6(&self, code_of_command: u8) -> bool {
+        let is_other_code = self
+            .code_after_test()
+            .is_some_and(|code| code != code_of_command);
+        code_of_command != 0 && is_other_code
+    }
+
     /// Adds the report's information to the status, which so far only reflects the pod or process.
     ///
     /// `report_cutoff`: the runner is lost if it wrote its last report before this time. `None` to skip this check.
@@ -313,7 +339,7 @@ impl Status {
     /// to.
     fn clean(&mut self) {
         match self {
-            Self::Waiting(Waiting::Because(text))
+            Self::Waiting(Waiting::Because(text) | Waiting::PullingAgain(text))
             | Self::Stuck(Stuck::MayRecover(text) | Stuck::NeedsChange(text)) => {
                 *text = clean_text(text);
             }
@@ -399,7 +425,7 @@ impl fmt::Display for Waiting {
             Self::Starting => "starting",
             Self::NoReport => "no report yet",
             Self::Setup => "ready for setup()",
-            Self::Because(reason) => reason,
+            Self::Because(reason) | Self::PullingAgain(reason) => reason,
         })
     }
 }

@@ -6,6 +6,8 @@ use protocol::{StageName, StageSettings, WARM_UP};
 pub struct Stage {
     pub name: StageName,
     pub kind: StageKind,
+    /// Whether it precedes the main test, and its command ignores k6's exit code, as with `|| true`.
+    pub may_miss_thresholds: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -36,12 +38,16 @@ impl StageKind {
 }
 
 impl Stage {
+    fn new(name: StageName, kind: StageKind) -> Self {
+        Self { name, kind, may_miss_thresholds: false }
+    }
+
     pub fn main() -> Self {
-        Self { name: StageName::main(), kind: StageKind::Main }
+        Self::new(StageName::main(), StageKind::Main)
     }
 
     pub fn added_warm_up() -> Self {
-        Self { name: StageName::new(WARM_UP), kind: StageKind::AddedWarmUp }
+        Self::new(StageName::new(WARM_UP), StageKind::AddedWarmUp)
     }
 
     /// The stages of runners that run these, in this order. Only its name tells a warm-up from another test.
@@ -55,7 +61,7 @@ impl Stage {
             } else {
                 StageKind::EarlierTest
             };
-            stages.push(Self { name: name.clone(), kind });
+            stages.push(Self::new(name.clone(), kind));
         }
         stages
     }

@@ -151,10 +151,14 @@ fn threshold_cases(summary: &Summary) -> Vec<Case> {
             Some(bounds) => format!("{} ({bounds})", measured.value),
             None => measured.value,
         };
+        let is_ignored = summary.findings.iter().any(|finding| {
+            matches!(finding, Finding::IgnoredThreshold(ignored) if ignored.name() == threshold.name())
+        });
         let case = Case {
             name: threshold.name(),
             status: match threshold.verdict {
                 ThresholdVerdict::Passed => Passed,
+                ThresholdVerdict::Failed if is_ignored => Warning,
                 ThresholdVerdict::Failed | ThresholdVerdict::NotEvaluated => Failed,
                 ThresholdVerdict::NoSamples => Warning,
             },

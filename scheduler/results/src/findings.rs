@@ -4,6 +4,7 @@
 
 pub mod command;
 pub mod deciding;
+pub mod excuses;
 pub mod finding;
 pub mod option_checks;
 pub mod quality_checks;

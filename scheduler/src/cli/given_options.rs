@@ -41,6 +41,11 @@ pub struct AllOptions {
 }
 
 impl GivenOptions {
+    /// `name`: without `--`.
+    pub fn has(&self, name: &str) -> bool {
+        self.0.contains_key(name)
+    }
+
     pub fn to_store(&self) -> StoredOptions {
         let mut stored = StoredOptions::new();
         for (name, values) in &self.0 {

@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 use std::rc::Rc;
+use std::time::Duration;
 
 use coordinator::{Quorum, Run, StageOptions, Supervisor};
 use futures_util::future::join_all;
@@ -22,6 +23,11 @@ use super::run_so_far::RunSoFar;
 use super::stages::{RunEnd, start_stages};
 use super::without_wait::check_without_wait;
 use crate::cli::{SharingOptions, TestOptions};
+
+/// How long to wait for a missing Job by default. A pipeline may create the Job and start `tminus` at the same time.
+const JOB_APPEARS_WITHIN: Duration = Duration::from_secs(30);
+/// The search for a Job ends this long before `--max-wait` does, so that the error names the Job.
+const TIME_TO_GIVE_UP: Duration = Duration::from_secs(1);
 
 /// Which Jobs and test stages (warm-ups and the main test) to start, and how.
 pub struct JobStart {
@@ -78,6 +84,7 @@ pub async fn start_jobs(mut start: JobStart, mut signals: Signals) -> Result<Run
         if !so_far.has_main_test_started() {
             so_far.check_for_earlier_end(&jobs)?;
             jobs.check_settings(&settings)?;
+            so_far.warn_of_unstarted_stage(&stages[0], &jobs);
         }
         started_by_others = so_far.started_before(&stages[0]);
     }
@@ -94,7 +101,7 @@ pub async fn start_jobs(mut start: JobStart, mut signals: Signals) -> Result<Run
     let mut ended =
         start_stages(&mut run, options, &started_by_others, &stages, start.wait, &target).await?;
 
-    if let Some(Error::Silent(_) | Error::NotStopped) = &run.outcome.error {
+    if let Some(Error::Silent(_) | Error::LoginExpired | Error::NotStopped) = &run.outcome.error {
         // The runners stopped reporting (`Silent`), or did not confirm an abort (`NotStopped`). They may still be
         // generating load, so leave the Job running.
         // `run.backend` contains the Jobs, and this returns the command-line options that select them.
@@ -201,16 +208,23 @@ async fn stored_rules(
     Ok(None)
 }
 
-/// Waits until these Jobs exist, but not longer than `--max-wait`.
+/// Waits until these Jobs exist.
 async fn connect(jobs: &[JobAddress], start: &JobStart) -> Result<Vec<Member>, Error> {
     let max_wait = start.options.stage.max_wait;
+    // With the default of `--max-wait`, a mistyped name would go unnoticed for too long.
+    let waits_longer = start.options.given.has("max-wait") && max_wait > JOB_APPEARS_WITHIN;
+    let wait_for_job = if waits_longer {
+        max_wait - TIME_TO_GIVE_UP
+    } else {
+        JOB_APPEARS_WITHIN
+    };
     let mut names: Vec<&str> = jobs.iter().map(|job| job.name.as_str()).collect();
     // A Job has the same name in each cluster.
     names.dedup();
     let line_while_waiting = || format!("still waiting for the Job {}", names.join(", "));
     let mut connections = Vec::new();
     for job in jobs {
-        connections.push(WatchedJob::connect(job));
+        connections.push(WatchedJob::connect(job, wait_for_job));
     }
     // A long wait prints this line every minute.
     let connecting = with_signs_of_life(join_all(connections), line_while_waiting);

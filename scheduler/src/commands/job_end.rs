@@ -14,8 +14,8 @@ use kubernetes::job_objects::{
     self, Remainder, containers_with_second_load, failure_after_stages, options_to_find, remainder,
     time_to_end,
 };
-use kubernetes::jobs::{Jobs, Member};
-use model::{Error, Outcome, Status};
+use kubernetes::jobs::{CONTAINERS_END_WITHIN, Jobs, Member};
+use model::{AfterK6, Error, Outcome, Status};
 use program::terminal::print_error_line;
 use protocol::{ExitMeaning, RunnerName, exit};
 use results::{Finding, RunnerFinding};
@@ -50,7 +50,7 @@ pub async fn end_jobs(run: &mut Run<Jobs>) {
         return;
     }
     for member in run.backend.members() {
-        if !ends_by_itself(&run.outcome, &member.watched) {
+        if !ends_by_itself(&run.outcome, member) {
             print_error_line(format_args!(
                 "not waiting for the pods. To stop them: {}",
                 command_to_delete(member)
@@ -60,7 +60,7 @@ pub async fn end_jobs(run: &mut Run<Jobs>) {
 }
 
 async fn end_job(member: &Member, outcome: &Outcome, has_announced_wait: &Cell<bool>) {
-    if ends_by_itself(outcome, &member.watched) {
+    if ends_by_itself(outcome, member) {
         return;
     }
     let error = outcome.error.as_ref().map(Error::in_any_cluster);
@@ -71,13 +71,18 @@ async fn end_job(member: &Member, outcome: &Outcome, has_announced_wait: &Cell<b
         return;
     }
     let reporting_pods = &reporting_pods(outcome, member);
+    let is_still_running =
+        |(_runner, after): &(RunnerName, AfterK6)| matches!(after, AfterK6::StillRunning(_));
+    // Such a container has had its time before the result was made.
+    let has_had_its_time = error.is_none() && member.after_k6(outcome).iter().any(is_still_running);
+    let waited_before = if has_had_its_time { CONTAINERS_END_WITHIN } else { Duration::ZERO };
     let began = Instant::now();
     loop {
         let Ok((job, pods)) = member.watched.job_and_pods() else {
             // The Job was deleted.
             return;
         };
-        let waited = began.elapsed();
+        let waited = waited_before + began.elapsed();
         let what_is_left = remainder(&job, &pods, reporting_pods, waited);
         match what_is_left {
             // The pods may still finish on their own. `remainder` stops returning this after `time_to_end`.
@@ -186,12 +191,18 @@ fn was_ended_by_deadline(outcome: &Outcome, watched: &WatchedJob) -> bool {
 }
 
 /// Whether all runners have finished the test, and neither their pods nor their Job have anything else to do.
-fn ends_by_itself(outcome: &Outcome, watched: &WatchedJob) -> bool {
-    let Ok((job, pods)) = watched.job_and_pods() else {
+fn ends_by_itself(outcome: &Outcome, member: &Member) -> bool {
+    let Ok((job, pods)) = member.watched.job_and_pods() else {
         // The Job was deleted.
         return true;
     };
     if outcome.error.is_some() || !job_objects::ends_with_its_load(&job, &pods) {
+        return false;
+    }
+    let has_second_load = pods
+        .iter()
+        .any(|pod| !containers_with_second_load(pod).is_empty());
+    if has_second_load || !member.after_k6(outcome).is_empty() {
         return false;
     }
     let replaces_failed_pods = job_objects::replaces_failed_pods(&job);

@@ -4,6 +4,7 @@ use kubernetes::job_objects::was_ended_by_tminus;
 use kubernetes::jobs::{Jobs, Member};
 use model::{Error, Stage};
 use program::terminal::print_error_line;
+use program::warn_once;
 use protocol::Published;
 use protocol::clean::first_clean_line;
 
@@ -51,6 +52,21 @@ impl RunSoFar {
             }
         }
         started
+    }
+
+    /// Warns if the pods wait in a stage before `first`. That is no error, because another command may be about to start it.
+    pub fn warn_of_unstarted_stage(&self, first: &Stage, jobs: &Jobs) {
+        let mut before = self.stages.iter().take_while(|(stage, _)| stage != first);
+        // Every `tminus` publishes its `max_wait` as soon as it begins with a stage.
+        let unstarted =
+            before.find(|(_, published)| published.max_wait.is_none() && published.plan.is_none());
+        if let Some((Stage { name, .. }, _)) = unstarted {
+            warn_once(format!(
+                "the pods run the stage {name} first, and nobody has started it: leave out --stage, or run \
+                 `tminus start{} --stage {name}`",
+                jobs.options_to_find()
+            ));
+        }
     }
 
     /// Says if the run ended before this command came. Fails if it has no result that could be shown again.

@@ -4,12 +4,12 @@ use std::mem;
 use std::rc::Rc;
 use std::time::Duration;
 
-use coordinator::{Backend, Others, Run, WaitFor, outcome_before_start};
+use coordinator::{Backend, Others, ProgressHook, Run, WaitFor, outcome_before_start};
 use kubernetes::observe::Observation;
-use model::{Error, Outcome, Stage, StageKind, on_file};
+use model::{AfterK6, Error, Outcome, Stage, StageKind, on_file};
 use program::terminal::print_error_line;
 use program::warn_once;
-use protocol::{RunMessage, ScriptSummary, StageName};
+use protocol::{RunMessage, RunnerName, ScriptSummary, StageName};
 use results::history::{History, LoadToCompare};
 use results::{
     Assessment, Context, ExitReason, Finding, Pipeline, ResultOptions, RunnerFinding, Summary,
@@ -50,11 +50,22 @@ pub struct RunEnd {
     pub earlier: Vec<Rc<Summary>>,
     /// The result of the last stage, even if that never started. Its findings include the earlier stages.
     pub last: Summary,
+    /// Whether the run goes on, because another command is to start the main test.
+    goes_on: bool,
 }
 
 impl RunEnd {
     pub fn verdict(&self) -> Verdict {
         self.last.verdict()
+    }
+
+    /// The command that starts the main test gives the run's verdict. A shell with `-e` must get there.
+    pub fn exit_reason(&self) -> ExitReason {
+        if self.goes_on {
+            ExitReason::Passed
+        } else {
+            self.verdict().reason()
+        }
     }
 }
 
@@ -64,6 +75,8 @@ pub struct UnshownRun {
     pub last: StageResult,
     /// Whether something has ended the run early, so that no other stage can start.
     pub was_cut_short: bool,
+    /// Whether the last stage precedes the main test, and `--on-failure continue` lets that follow in any case.
+    is_failure_accepted: bool,
 }
 
 /// A stage that another command has started. It counts for the verdict as if this one had.
@@ -77,8 +90,14 @@ pub struct StartedStage {
 
 impl UnshownRun {
     pub fn show(self, options: &ResultOptions) -> RunEnd {
+        let goes_on = self.is_failure_accepted && !self.was_cut_short;
+        if goes_on && self.last.summary.verdict().has_failed() {
+            print_error_line(
+                "--on-failure continue: this command exits with 0, and the one that waits for the main test fails",
+            );
+        }
         let is_last = true;
-        RunEnd { earlier: self.earlier, last: self.last.show(options, is_last) }
+        RunEnd { earlier: self.earlier, last: self.last.show(options, is_last), goes_on }
     }
 }
 
@@ -133,7 +152,7 @@ pub async fn start_stages(
     }
     if !goes_on {
         let last = not_started(run, last_stage, &earlier);
-        return Ok(UnshownRun { earlier, last, was_cut_short: true });
+        return Ok(UnshownRun { earlier, last, was_cut_short: true, is_failure_accepted: false });
     }
 
     let is_main_test = last_stage.kind == StageKind::Main;
@@ -149,7 +168,8 @@ pub async fn start_stages(
     } else {
         !can_go_on(run, &last.summary).await
     };
-    Ok(UnshownRun { earlier, last, was_cut_short })
+    let is_failure_accepted = !is_main_test && run.options.on_failure == Some(Others::Continue);
+    Ok(UnshownRun { earlier, last, was_cut_short, is_failure_accepted })
 }
 
 /// Follows a stage to its end, shows its result, and adds that to `earlier`. Returns whether the next one can start.
@@ -178,11 +198,43 @@ async fn judge_again(
     stage: &Stage,
 ) -> Summary {
     let start = StageStart { stage, wait_for: WaitFor::AllEnded, earlier: &[] };
-    run.start_and_follow(stage, start.wait_for, Box::new(|_outcome, _activity| {}))
-        .await;
+    start_and_follow(run, &start, Box::new(|_outcome, _activity| {})).await;
     // It is part of the current run, and not left over from an earlier one.
     run.outcome.is_old = false;
-    judge_stage(run, options, &start, &Observation::default(), &History::default()).await
+    let mut summary =
+        judge_stage(run, options, &start, &Observation::default(), &History::default()).await;
+    // The other command has already waited for the containers.
+    let has_waited = true;
+    let after_k6 = run.backend.end_agents(&run.outcome, has_waited).await;
+    add_findings_after_k6(&mut summary, &after_k6);
+    summary
+}
+
+async fn start_and_follow(run: &mut Run<impl Backend>, start: &StageStart<'_>, hook: ProgressHook) {
+    let on_failure = run.options.on_failure;
+    if start.stage.may_miss_thresholds {
+        // Otherwise, a threshold with abortOnFail would abort the whole run.
+        run.options.on_failure = Some(Others::Continue);
+    }
+    run.start_and_follow(start.stage, start.wait_for, hook)
+        .await;
+    run.options.on_failure = on_failure;
+}
+
+/// A stage that has already failed keeps its reason, which may also be why a later step has failed.
+fn add_findings_after_k6(summary: &mut Summary, after_k6: &[(RunnerName, AfterK6)]) {
+    if summary.verdict().has_failed() {
+        return;
+    }
+    for (runner, after) in after_k6 {
+        let finding = match after.clone() {
+            AfterK6::Failed(end) => RunnerFinding::CommandFailed(end),
+            AfterK6::StillRunning(container) => RunnerFinding::StillRunning(container),
+        };
+        summary
+            .findings
+            .push(Finding::Runner(runner.clone(), finding));
+    }
 }
 
 fn were_runners_stopped(outcome: &Outcome) -> bool {
@@ -224,8 +276,7 @@ async fn run_stage(
     run.backend.start_agents(start.stage)?;
     let directory = results_directory(options, &start.stage.name, run.backend.names(start.stage));
     let hook = live_view::progress_hook(run, directory, target, options.is_output_of_k6);
-    run.start_and_follow(start.stage, start.wait_for, hook)
-        .await;
+    start_and_follow(run, start, hook).await;
 
     let mut history = History::of_options(options);
     // An earlier command may have saved this very result, which must not be compared with itself, or count twice.
@@ -235,12 +286,9 @@ async fn run_stage(
     if let Some(error) = &run.outcome.error {
         abort_waiting_runners(run, error).await;
     }
-    let is_cancelled = run.is_cancelled();
-    if let Some((runner, end)) = run.backend.end_agents(&run.outcome, is_cancelled).await
-        && !summary.verdict().has_failed()
-    {
-        let finding = RunnerFinding::CommandFailed(end);
-        summary.findings.push(Finding::Runner(runner, finding));
+    if start.wait_for == WaitFor::AllEnded {
+        run.wait_for_commands().await;
+        add_findings_after_k6(&mut summary, &run.after_k6);
     }
     if run.is_trial() {
         return Ok(StageResult { summary, course: Course::Trial });
@@ -266,7 +314,9 @@ async fn judge_stage(
         assessment.target = target_activity(run, &assessment, target).await;
     }
     let context = context(&run.outcome, &assessment, options, history, start.earlier);
-    judge(&run.outcome, assessment, &context)
+    let mut summary = judge(&run.outcome, assessment, &context);
+    summary.excuse_allowed_failures(start.stage, &run.outcome, run.options.min_runners);
+    summary
 }
 
 /// Forgets this stage among the earlier runs, and returns whether it was one of them. Its file stays.
@@ -385,7 +435,7 @@ async fn abort_waiting_runners(run: &Run<impl Backend>, error: &Error) {
         // The runners are gone, unless other scripts have Jobs of their own.
         Error::JobDeleted(_) if run.outcome.scripts.is_empty() => return,
         // No reports arrive, but the runners may still be running the test, and the user can follow it again.
-        Error::Silent(_) => return,
+        Error::Silent(_) | Error::LoginExpired => return,
         _ => {}
     }
     abort(run, error.to_string()).await;

@@ -66,7 +66,7 @@ pub async fn start(options: StartOptions) -> Result<ExitReason, Error> {
         let stages = Stage::named(&stages);
         let end =
             start_stages(&mut run, &test.result, &[], &stages, options.wait, &no_target).await?;
-        return Ok(end.show(&test.result).verdict().reason());
+        return Ok(end.show(&test.result).exit_reason());
     }
 
     let jobs = options.backend.jobs()?;
@@ -88,7 +88,7 @@ pub async fn start(options: StartOptions) -> Result<ExitReason, Error> {
         // End the Jobs that have not started, or their pods would keep waiting for a start time.
         end_unstarted_jobs(&jobs, error).await;
     }
-    Ok(started?.verdict().reason())
+    Ok(started?.exit_reason())
 }
 
 /// Names this command, because the `tminus` of a pipeline shows this reason too.

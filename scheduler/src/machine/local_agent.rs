@@ -7,7 +7,7 @@ use std::path::PathBuf;
 use std::{env, fs};
 
 use chrono::Utc;
-use model::{RunnerEnd, Status, Waiting};
+use model::{Runner, RunnerEnd, Status, Waiting};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use program::posing::K6_IS_OUT_OF_REACH;
@@ -73,19 +73,18 @@ impl Agent {
         }
     }
 
-    /// Why the user's command failed although k6 passed. The command may do more after k6, such as sending a file.
-    /// `None` if it did not fail.
-    pub fn failure_after_k6(&self) -> Option<RunnerEnd> {
+    /// Why the user's command failed after k6. It may do more then, such as sending a file. `None` if it did not fail.
+    pub fn failure_after_k6(&self, runner: &Runner) -> Option<RunnerEnd> {
         let mut end = self.end.clone()?;
         let termination_log = fs::read_to_string(&self.termination_log).unwrap_or_default();
         // An agent runs only one test. If the command starts k6 again, the agent refuses with this message.
         let was_second_test_refused = termination_log.contains(exit::DOES_NOT_REPEAT);
-        if was_second_test_refused {
+        if was_second_test_refused && runner.code_after_test().is_some() {
             let reason = "the command starts k6 more than once, but a command that runs in each runner can have only \
                           one test: run `tminus local` once for each test";
             end.code = exit::INCOMPLETE;
             end.reason = Some(reason.to_owned());
-        } else if end.code != 0 {
+        } else if runner.is_failure_after_k6(end.code) {
             let log = self.log.display();
             end.reason = Some(format!("the command failed after k6 had finished: see {log}"));
         } else {

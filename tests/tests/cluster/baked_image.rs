@@ -8,11 +8,13 @@ use std::time::Duration;
 use serde_json::Value;
 use tempfile::{NamedTempFile, TempDir};
 use tminus_tests::job::{apply, kubeconfig, kubectl, try_kubectl};
-use tminus_tests::{Process, Target, program, project, script};
+use tminus_tests::{Local, Process, Target, program, project, script};
 
 use crate::recipes::{console_lines, run, steps};
 
 const IMAGE: &str = "registry.example.com/shop-tests:1";
+/// The same with an entrypoint script, which runs the variable `STEP` after k6.
+const IMAGE_WITH_SCRIPT: &str = "registry.example.com/shop-tests:script";
 
 /// Someone who has followed the page's first two steps, in a namespace of their own.
 struct Reader {
@@ -37,13 +39,19 @@ impl Reader {
             let dockerfile = block(&page, "Dockerfile")
                 .replace("grafana/k6:2.2.0", "k6:1")
                 .replace("registry.example.com/tminus-agent:VERSION", "tminus-k6:1");
-            fs::write(directory.path().join("Dockerfile"), dockerfile).expect("there is room");
-            Process::start(
-                Command::new(project().join("tests/bake.sh"))
-                    .arg(IMAGE)
-                    .arg(directory.path()),
-            )
-            .ends_with(0);
+            fs::copy(script("entrypoint.sh"), directory.path().join("run.sh"))
+                .expect("there is room");
+            let with_script =
+                dockerfile.replace(r#""k6"]"#, r#""/tests/run.sh"]"#) + "COPY run.sh /tests/\n";
+            for (image, dockerfile) in [(IMAGE, dockerfile), (IMAGE_WITH_SCRIPT, with_script)] {
+                fs::write(directory.path().join("Dockerfile"), dockerfile).expect("there is room");
+                Process::start(
+                    Command::new(project().join("tests/bake.sh"))
+                        .arg(image)
+                        .arg(directory.path()),
+                )
+                .ends_with(0);
+            }
         });
         run(&console_lines(&page), directory.path(), &[]);
         Self {
@@ -68,6 +76,17 @@ impl Reader {
             .replace(": 6\n", &format!(": {runners}\n"))
             .replace("http://shop", &self.target.url)
             .replace("env:", &lines)
+    }
+
+    /// The page's Job with two pods and no warm-up. With a `step`, an entrypoint script runs that after k6.
+    fn job_with_step(&self, step: Option<&str>) -> String {
+        let job = without_warm_up(&self.job(2, ""));
+        match step {
+            Some(step) => job
+                .replace(IMAGE, IMAGE_WITH_SCRIPT)
+                .replace("env:", &format!("env:\n            - {{name: STEP, value: '{step}'}}")),
+            None => job,
+        }
     }
 
     fn save(&self, job: &str) {
@@ -158,20 +177,37 @@ fn each_build_of_the_pages_pipeline_sends_each_row_once() {
 fn run_and_start_give_the_same_counts_and_verdict() {
     let [by_script, by_manifest, by_start] =
         ["by-script", "by-manifest", "by-start"].map(Reader::new);
-    for (options, rows, setups, counted, code) in [
-        ("--threshold http_reqs{name:row}:count==24", 24, 2, 24, 0),
-        ("--split --setup once --threshold http_reqs{name:row}:count>12", 12, 1, 12, 99),
-        ("--skip-first 5m", 24, 2, 0, 99),
-        ("--threshold typo:count>0", 0, 0, 0, 104),
+    for (options, step, rows, setups, counted, code) in [
+        ("--threshold http_reqs{name:row}:count==24", None, 24, 2, 24, 0),
+        (
+            "--split --setup once --threshold http_reqs{name:row}:count>12",
+            None,
+            12,
+            1,
+            12,
+            99,
+        ),
+        ("--skip-first 5m", None, 24, 2, 0, 99),
+        ("--threshold typo:count>0", None, 0, 0, 0, 104),
+        ("", Some("sleep 2"), 24, 2, 24, 0),
+        // Each runner alone misses this threshold.
+        ("--threshold iterations:count>12", Some("sleep 2; exit 3"), 24, 2, 24, 3),
     ] {
-        by_manifest.save(&without_warm_up(&by_manifest.job(2, "")));
-        by_start.deploy(&without_warm_up(&by_start.job(2, "")));
-        let script = format!(
-            "script.js --runners 2 --ntp 10.89.0.1 --requests cpu=10m -e TARGET={}",
-            by_script.target.url
-        );
+        by_manifest.save(&by_manifest.job_with_step(step));
+        by_start.deploy(&by_start.job_with_step(step));
+        let source = if step.is_some() {
+            // A script's Job has no entrypoint. This one has nothing for tminus, which must keep its `command:`.
+            let job = by_script.job_with_step(step).replace("TMINUS_RUN ", "UID ");
+            by_script.save(&job.replace("args:", "command: [/tests/run.sh]\n          args:"));
+            "-f job.yaml --agent none".to_owned()
+        } else {
+            format!(
+                "script.js --runners 2 --ntp 10.89.0.1 --requests cpu=10m -e TARGET={}",
+                by_script.target.url
+            )
+        };
         for (reader, mut tminus) in [
-            (&by_script, by_script.tminus(&format!("run {script} {options}"))),
+            (&by_script, by_script.tminus(&format!("run {source} {options}"))),
             (&by_manifest, by_manifest.tminus(&format!("run -f job.yaml {options}"))),
             (&by_start, by_start.start(&format!("--wait {options}"))),
         ] {
@@ -181,18 +217,71 @@ fn run_and_start_give_the_same_counts_and_verdict() {
             let iterations = reader.result()["metrics"]["iterations"]["count"].as_u64();
             assert_eq!(iterations.unwrap_or_default(), counted, "{case}");
             reader.target.forget();
+            if step.is_some() {
+                let end = if code == 0 { "condition=Complete" } else { "condition=Failed" };
+                kubectl(&[
+                    "-n",
+                    &reader.name,
+                    "wait",
+                    "job",
+                    &reader.name,
+                    "--for",
+                    end,
+                    "--timeout=3m",
+                ]);
+                let pods = kubectl(&[
+                    "-n",
+                    &reader.name,
+                    "get",
+                    "pods",
+                    "-o",
+                    "jsonpath={.items[*].status.phase}",
+                ]);
+                assert!(
+                    pods.matches(if code == 0 { "Succeeded" } else { "Failed" })
+                        .count()
+                        >= 2,
+                    "{pods}: {case}"
+                );
+            }
+        }
+        if let Some(step) = step {
+            assert_eq!(rows_of_local(options, step, code), Vec::from_iter(0..rows));
         }
     }
+}
+
+/// Runs the entrypoint script in two runners on this machine.
+fn rows_of_local(options: &str, step: &str, code: i32) -> Vec<usize> {
+    let local = Local::default();
+    let mut command =
+        local.command(&[], &format!("--runners 2 --command-runs per-runner {options} --"));
+    command
+        .arg(script("entrypoint.sh"))
+        .arg("run")
+        .arg(script("rows.js"));
+    command.env("STEP", format!("echo >>steps; {step}"));
+    let output = Process::start(command.env_remove("TMINUS_AGENT")).ends_with(code);
+    let steps = fs::read_to_string(local.directory.path().join("steps")).expect("they have run");
+    assert_eq!(steps.lines().count(), 2, "once in each runner: {output}");
+    local.target.rows("main")
 }
 
 #[test]
 fn two_lines_judge_as_one_does() {
     let reader = Reader::new("two-lines");
     // With --split, a runner has 10 iterations of the warm-up, and 6 of the main test.
-    for (enough, code, rows) in [(12, 0, 12), (21, 99, 0)] {
+    for (enough, option, codes, rows) in [
+        (12, "", [0, 0], 12),
+        (21, "", [99, 99], 0),
+        (21, "--on-failure continue", [0, 99], 12),
+    ] {
+        let [first_code, code] = codes;
         reader.target.forget();
         reader.deploy(&reader.job(2, &format!("ENOUGH={enough} K6_OUT=json")));
-        reader.start("--stage warmup --split").ends_with(code);
+        reader
+            .start(&format!("--stage warmup --split {option}"))
+            .ends_with(first_code);
         assert_eq!(reader.target.rows("warmup"), Vec::from_iter(0..20));
         let output = reader.start("--stage main --wait").ends_with(code);
         assert_eq!(reader.target.rows("main"), Vec::from_iter(0..rows), "{output}");
@@ -200,7 +289,7 @@ fn two_lines_judge_as_one_does() {
 
         let status = reader.tminus("status --job two-lines").ends_with(0);
         assert!(status.starts_with("warmup: start time"), "{status}");
-        assert_eq!(status.contains("main: aborted"), code != 0, "{status}");
+        assert_eq!(status.contains("main: aborted"), rows == 0, "{status}");
         assert!(!status.contains("exit code"), "{status}");
         let log = kubectl(&["-n", &reader.name, "logs", "job/two-lines", "-c", "warmup"]);
         assert!(log.contains(r#""tminus_stage":"warmup""#), "{log}");
@@ -219,7 +308,7 @@ fn a_job_that_would_give_a_wrong_result_gets_no_load() {
         (without_last_run, "", "container main:\n  - name: TMINUS_RUN"),
         (
             &reader.job(2, "TMINUS_RUNNERS=4"),
-            "",
+            "--split",
             "TMINUS_RUNNERS is 4, but this test needs 2",
         ),
         (&reader.job(2, "TMINUS_SPLIT=false"), "--split", "TMINUS_SPLIT is false"),

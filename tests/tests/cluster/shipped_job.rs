@@ -397,7 +397,7 @@ fn a_job_runs_when_its_queue_lets_it_even_if_the_login_has_ended_by_then() {
 fn a_runner_that_is_throttled_says_so() {
     let job = Job::new("throttled", 8)
         .without_warm_up()
-        .with("requests: {cpu: 10m", "limits: {cpu: 100m}, requests: {cpu: 10m")
+        .with("limits: {", "limits: {cpu: 100m, ")
         .with("name: DURATION", "name: K6_VUS, value: '40'}\n            - {name: DURATION")
         .with("parallelism: 6", "parallelism: 1")
         .with("completions: 6", "completions: 1");

@@ -73,7 +73,7 @@ fn an_added_threshold_is_evaluated_if_the_agent_measures_its_metric() {
         // Each of the two runners makes 3 requests.
         for (threshold, code, expected) in [
             ("http_reqs: count<6", 99, "count of http_reqs is 6, not <6"),
-            ("http_reqs{name:shop}: count>5", 64, "cannot hand over TMINUS_THRESHOLD"),
+            ("http_reqs{name:shop}: count>5", 99, "only if the script has a threshold on it"),
         ] {
             let run = Run { agent: version.program("tminus-agent"), ..Run::default() };
             let mut scheduler = run.start(
@@ -88,13 +88,28 @@ fn an_added_threshold_is_evaluated_if_the_agent_measures_its_metric() {
 }
 
 #[test]
+fn a_threshold_with_a_tag_passes_with_a_warning_if_the_script_measures_it() {
+    for version in releases(|version| version <= V0_9) {
+        let run = Run { agent: version.program("tminus-agent"), ..Run::default() };
+        let options = "--runners 2 --lead 2s --wait --threshold http_reqs{name:row}:count>23";
+        let mut scheduler = run.start(&words(options));
+        let _agents =
+            ["a", "b"].map(|name| run.agent_with(&script("rows.js"), name, &["MEASURES_ROWS=1"]));
+        let output = scheduler.ends_with(0);
+        assert_eq!(
+            output
+                .matches("only if the script has a threshold on it")
+                .count(),
+            1,
+            "{version:?}: {output}"
+        );
+    }
+}
+
+#[test]
 fn settings_that_an_agent_cannot_take_are_refused_before_the_load() {
     for version in releases(|version| version <= V0_9) {
-        for (option, says) in [
-            ("--split", "TMINUS_SPLIT"),
-            ("--setup once", "TMINUS_SETUP"),
-            ("--threshold http_reqs{name:row}:count>0", "TMINUS_THRESHOLD"),
-        ] {
+        for (option, says) in [("--split", "TMINUS_SPLIT"), ("--setup once", "TMINUS_SETUP")] {
             let run = Run { agent: version.program("tminus-agent"), ..Run::default() };
             let mut scheduler = run.start(&words(&format!("--runners 1 --wait {option}")));
             let mut agent = run.agent_with(&script("rows.js"), "a", &[]);

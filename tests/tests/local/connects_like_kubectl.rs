@@ -109,6 +109,30 @@ fn a_client_certificate_of_any_version_logs_in() {
 }
 
 #[test]
+fn a_credential_plugin_can_ask_and_complain() {
+    let directory = TempDir::new().expect("there is room");
+    let line = "echo enter the code >&2; until [ -e entered ]; do sleep 0.1; done; echo a-token; echo session over >&2; exit 255";
+    let plugin = json!({"apiVersion": "client.authentication.k8s.io/v1", "command": "sh", "args": ["-c", line]});
+    let kubeconfig = json!({
+        "current-context": "a",
+        "contexts": [{"name": "a", "context": {"cluster": "a", "user": "a"}}],
+        "clusters": [{"name": "a", "cluster": {"server": "https://127.0.0.1:0"}}],
+        "users": [{"name": "a", "user": {"exec": plugin}}],
+    });
+    fs::write(directory.path().join("kubeconfig"), kubeconfig.to_string()).expect("there is room");
+    let mut command = Command::new(program("tminus"));
+    command
+        .args(["status", "--job", "load"])
+        .env("KUBECONFIG", "kubeconfig")
+        .current_dir(&directory);
+    let mut tminus = Process::start(&mut command);
+    until("the prompt", || tminus.output().contains("enter the code").then_some(()));
+    fs::write(directory.path().join("entered"), "").expect("there is room");
+    let output = tminus.ends_with(69);
+    assert!(output.contains("session over") && !output.contains("a-token"), "{output}");
+}
+
+#[test]
 fn proxy_variables_that_kubectl_ignores_do_no_harm() {
     let server = ApiServer::start();
     for (proxy, no_proxy) in [

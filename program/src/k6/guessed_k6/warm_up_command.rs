@@ -1,21 +1,16 @@
 //! `--warm-up` runs the main test's command too. Its steps after k6, such as `&& ./release`, must follow only the main
 //! test. What is not known to be safe is refused.
 
-mod shell_words;
-
 use std::ffi::OsString;
-use std::path::Path;
 
-use super::{is_named_like_k6, k6_in_shell, read_command, runs_k6_itself};
-use crate::k6::k6_command::{first_argument, to_strings};
+use super::shell_line::{is_k6_run, line_of_shell, program_of};
+use super::shell_words::{Operator, ShellCommand, split_commands};
+use super::{k6_in_shell, read_command, runs_k6_itself};
+use crate::k6::k6_command::to_strings;
 use crate::warn_once;
-use shell_words::{Operator, ShellCommand, split_commands};
 
 /// Makes `k6 run` replace the shell. Without `unset`, zsh would call the function again.
 const END_WITH_K6: &str = r#"k6() { for k6_word in "$@"; do if [ "$k6_word" = run ]; then unset -f k6; exec k6 "$@"; fi; done; command k6 "$@"; }; "#;
-const SHELLS: [&str; 6] = ["sh", "ash", "bash", "dash", "ksh", "zsh"];
-/// What may stand before a program without hiding a shell function of its name.
-const KEYWORDS: [&str; 6] = ["if", "then", "elif", "else", "do", "!"];
 const GROUP_STARTS: [&str; 6] = ["{", "if", "for", "while", "until", "case"];
 const GROUP_ENDS: [&str; 4] = ["}", "fi", "done", "esac"];
 /// These cannot start k6.
@@ -65,24 +60,6 @@ pub fn change_for_warm_up(command: &[OsString]) -> Result<Option<(usize, String)
     }
 }
 
-/// The position of `LINE` in a command such as `bash -eo pipefail -c LINE`.
-fn line_of_shell(words: &[String]) -> Option<usize> {
-    let is_shell = |word: &String| SHELLS.iter().any(|shell| Path::new(word).ends_with(shell));
-    let mut has_option_c = false;
-    for (position, word) in words
-        .iter()
-        .enumerate()
-        .skip_while(|(_, word)| !is_shell(word))
-    {
-        if word.starts_with('-') {
-            has_option_c |= !word.starts_with("--") && word.contains('c');
-        } else if has_option_c && word != "pipefail" {
-            return Some(position);
-        }
-    }
-    None
-}
-
 fn ending_of_line(line: &str) -> Ending {
     let commands = split_commands(line);
     let k6_positions =
@@ -116,14 +93,6 @@ fn tests_stage(command: &ShellCommand) -> bool {
             .words
             .iter()
             .any(|word| word.contains("TMINUS_STAGE"))
-}
-
-fn is_k6_run(command: &ShellCommand) -> bool {
-    let words = &command.words;
-    let starts_run = |position: usize| {
-        is_named_like_k6(&words[position]) && first_argument(words, position) == Some("run")
-    };
-    !matches!(program_of(command), "echo" | "printf") && (0..words.len()).any(starts_run)
 }
 
 /// Whether the shell itself calls `k6` at this position, and not a subshell or another program.
@@ -195,14 +164,6 @@ fn begins_with(command: &ShellCommand, words: &[&str]) -> bool {
         .words
         .first()
         .is_some_and(|first| words.contains(&first.as_str()))
-}
-
-/// The first word that is neither a keyword nor an assignment. Empty if there is none.
-fn program_of(command: &ShellCommand) -> &str {
-    let mut words = command.words.iter().map(String::as_str);
-    words
-        .find(|word| !KEYWORDS.contains(word) && !word.contains('='))
-        .unwrap_or_default()
 }
 
 #[cfg(test)]

@@ -22,6 +22,8 @@ pub(super) const SILENT_FOR: Duration = Duration::from_secs(WATCH_SECONDS as u64
 /// The longest wait after an error before a watch restarts. By default, kube would wait for up to half a minute, and a
 /// runner could miss the start time.
 const WATCH_AGAIN_AFTER: Duration = Duration::from_secs(2);
+/// The HTTP status with which the API server rejects a login.
+const UNAUTHORIZED: u16 = 401;
 
 /// Creates a client that detects a dead connection. By default, kube would wait forever.
 pub fn client(mut config: Config) -> Result<Client, StoreError> {
@@ -39,8 +41,8 @@ pub fn client(mut config: Config) -> Result<Client, StoreError> {
 /// for each layer of the connection.
 pub fn in_short(error: &Error) -> String {
     if let Error::Api(status) = error {
-        if status.code == 401 {
-            return "the API server rejected the token: it is invalid or has expired".to_owned();
+        if status.code == UNAUTHORIZED {
+            return "the API server rejected the token, which is invalid or has expired: log in again".to_owned();
         }
         return status.message.clone();
     }
@@ -62,6 +64,13 @@ pub fn in_short(error: &Error) -> String {
         "from the API server"
     };
     format!("no response {from_whom}: {cause}")
+}
+
+impl StoreError {
+    /// Whether the API server did respond, but no longer accepts this program's token or certificate.
+    pub fn is_rejected_login(&self) -> bool {
+        matches!(self, Self::Kubernetes(Error::Api(status)) if status.code == UNAUTHORIZED)
+    }
 }
 
 /// Whether the API server did respond, but one side rejected the other, for example because of its certificate.

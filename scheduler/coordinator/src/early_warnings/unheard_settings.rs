@@ -1,5 +1,7 @@
 //! Settings that do not reach a runner, because its agent is too old for them, or an earlier command sent others.
 
+use std::collections::BTreeSet;
+
 use model::{Error, GroupedRunners, Runner, Status, check};
 use protocol::{AddedThreshold, Feature, StageSettings, tags_of_metric};
 
@@ -13,8 +15,8 @@ pub struct RunnerSettings {
     pub own: Option<StageSettings>,
 }
 
-/// Fails if an old agent would generate another load than the user wants, or could not be judged. Returns warnings if
-/// that depends on the script.
+/// Fails if an old agent would generate another load than the user wants. Returns warnings of what depends on the script,
+/// whose thresholds such an agent reports only with its result.
 ///
 /// `settings_of`: returns one item for each stage that the runner's agent is known to run.
 pub fn check_old_agents(
@@ -36,7 +38,7 @@ pub fn check_old_agents(
         let version = &report.version;
         let mut unknown_count = None;
         for settings in settings_of(runner) {
-            let lacking = variable_list(&settings.lacking());
+            let lacking = variable_list(&settings.lacking_for_load());
             let or_set_them = if settings.own.is_some() { ", or set that in the Job" } else { "" };
             check(
                 lacking.is_empty(),
@@ -47,6 +49,13 @@ pub fn check_old_agents(
                 ),
             )?;
             unknown_count = unknown_count.or(settings.unknown_count());
+            for metric in settings.maybe_unmeasured() {
+                let text = format!(
+                    "tminus-agent {version} measures {metric} only if the script has a threshold on it. Otherwise, \
+                     --threshold fails after the test: use tminus-agent 0.10 or later"
+                );
+                warnings.add(runner, text);
+            }
         }
         if let Some(count) = unknown_count {
             let text = format!(
@@ -86,6 +95,29 @@ impl RunnerSettings {
             lacking.skip_first = None;
         }
         lacking
+    }
+
+    /// The same without what only `--threshold` needs, because the script may see to that itself.
+    fn lacking_for_load(&self) -> StageSettings {
+        StageSettings { thresholds: Vec::new(), script: None, ..self.lacking() }
+    }
+
+    /// The metrics with tags that `--threshold` needs, and that the runner's variables do not make it measure.
+    fn maybe_unmeasured(&self) -> BTreeSet<String> {
+        let own = self.own.clone().unwrap_or_default();
+        let lacks_script_tag = self.lacking().script.is_some();
+        let mut metrics = BTreeSet::new();
+        for threshold in &self.wanted.thresholds {
+            let is_in_variable = own
+                .thresholds
+                .iter()
+                .any(|known| known.metric == threshold.metric);
+            let is_measured = is_in_variable && !(lacks_script_tag && selects_script(threshold));
+            if needs_own_measurement(threshold) && !is_measured {
+                metrics.insert(threshold.metric.clone());
+            }
+        }
+        metrics
     }
 
     fn unknown_count(&self) -> Option<u32> {
@@ -147,6 +179,25 @@ mod tests {
         ] {
             let settings = RunnerSettings { wanted: read(wanted), own: own.map(read) };
             assert_eq!(settings.lacking(), read(lacking), "{wanted}, {own:?}");
+        }
+    }
+
+    #[test]
+    fn an_old_agent_gets_a_warning_for_a_threshold_that_its_script_may_measure() {
+        let mut report = protocol::Report::new(&protocol::StageName::main(), &"a".into());
+        report.version = "0.9.0".to_owned();
+        let runners = [Runner::new(&"a".into(), Some(report.into()), Status::Ready)];
+        for (wanted, own, warnings) in [
+            ("THRESHOLD=b:max<1", "", Some(0)),
+            ("THRESHOLD=b{c:d}:max<1", "", Some(1)),
+            ("THRESHOLD=b{c:d}:max<1", "THRESHOLD=b{c:d}:max<9", Some(0)),
+            ("SCRIPT=a THRESHOLD=b{script:a}:max<1", "THRESHOLD=b{script:a}:max<1", Some(1)),
+            ("SETUP=once THRESHOLD=b{c:d}:max<1", "", None),
+        ] {
+            let settings =
+                |_: &Runner| vec![RunnerSettings { wanted: read(wanted), own: Some(read(own)) }];
+            let checked = check_old_agents(&runners, settings);
+            assert_eq!(checked.ok().map(|lines| lines.len()), warnings, "{wanted}, {own}");
         }
     }
 }

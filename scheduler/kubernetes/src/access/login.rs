@@ -18,7 +18,7 @@ use http::{Request, Response, StatusCode};
 use kube::client::Body;
 use kube::{Client, Config};
 use model::Error;
-use program::warn_if_it_lasts;
+use program::warn_once;
 use protocol::store::kubernetes;
 use tokio::time::{Instant, timeout};
 use tower::service_fn;
@@ -28,6 +28,8 @@ use crate::access::kubeconfig::{Access, find_access};
 
 /// Do not log in more often than this, because the user may have to confirm each login.
 const MIN_TIME_BETWEEN_LOGINS: Duration = Duration::from_secs(5);
+/// After each failed login, that time doubles up to this, because the plugin prints its error each time.
+const MAX_TIME_BETWEEN_LOGINS: Duration = Duration::from_secs(40);
 /// How long requests wait for a new login.
 const RENEWAL_TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -76,6 +78,8 @@ struct Login {
     client: Client,
     /// When this program logged in, or last tried to log in again.
     tried_at: Instant,
+    /// How long after `tried_at` this program may try again.
+    pause: Duration,
     /// When the login expires. `None` if the credential plugin does not specify it.
     expires_at: Option<DateTime<Utc>>,
 }
@@ -128,9 +132,11 @@ impl Connection {
         match self.log_in_again().await {
             Ok(new_login) => *self.login() = new_login,
             Err(error) => {
-                // Keep the old login. A later request tries again, after `MIN_TIME_BETWEEN_LOGINS`.
-                warn_if_it_lasts(error);
-                self.login().tried_at = Instant::now();
+                // Keep the old login. A later request tries again, after a pause.
+                warn_once(error);
+                let mut login = self.login();
+                login.tried_at = Instant::now();
+                login.pause = (login.pause * 2).min(MAX_TIME_BETWEEN_LOGINS);
             }
         }
     }
@@ -143,7 +149,7 @@ impl Connection {
         let has_expired = login
             .expires_at
             .is_some_and(|expires_at| expires_at <= Utc::now());
-        let may_try_again = login.tried_at.elapsed() > MIN_TIME_BETWEEN_LOGINS;
+        let may_try_again = login.tried_at.elapsed() > login.pause;
         (is_refused || has_expired) && may_try_again
     }
 
@@ -189,5 +195,10 @@ async fn log_in(mut config: Config) -> Result<Login, Error> {
         expires_at = credentials.expiration_timestamp;
     }
     let client = kubernetes::client(config)?;
-    Ok(Login { client, tried_at: Instant::now(), expires_at })
+    Ok(Login {
+        client,
+        tried_at: Instant::now(),
+        pause: MIN_TIME_BETWEEN_LOGINS,
+        expires_at,
+    })
 }

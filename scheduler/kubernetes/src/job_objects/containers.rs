@@ -12,6 +12,9 @@ use k8s_openapi::api::core::v1::{Container, PodSpec};
 /// `/usr/local/sbin` comes first in the PATH of k6's image, and of nearly all other images.
 pub const AGENT_MOUNT: &str = "/usr/local/sbin/k6";
 
+/// The agent's name on the PATH of an image that contains it.
+pub const AGENT_PROGRAM: &str = "tminus-agent";
+
 /// A container as described in a pod's spec.
 pub struct PodContainer<'a> {
     pub spec: &'a Container,
@@ -94,8 +97,7 @@ impl PodContainer<'_> {
     /// Whether the manifest may give the agent an option such as `skip-first`, in whatever way.
     pub(crate) fn may_set(&self, option: &str) -> bool {
         let variable = program::variable_of_option(option);
-        let words = self.command().words.join(" ".as_ref());
-        let line = words.to_string_lossy();
+        let line = self.line();
         let is_in_command = line.contains(&format!("--{option}")) || line.contains(&variable);
         is_in_command || self.has_variable(&variable) || self.spec.env_from.is_some()
     }
@@ -143,16 +145,53 @@ impl PodContainer<'_> {
 
     /// Whether the container starts k6 directly, so that no agent can make it wait for the start time.
     pub fn runs_k6_without_agent(&self) -> bool {
-        let program = self.spec.command.as_deref().unwrap_or_default();
-        if program.is_empty() {
-            // The image chooses the program, which may be the agent.
-            return false;
-        }
-        let words = self.command().words;
-        let command_mentions_agent = words
-            .iter()
-            .any(|word| word.to_string_lossy().contains("tminus-agent"));
-        self.runs_k6() && !command_mentions_agent && !self.has_agent_as_k6()
+        self.replaces_agent() && self.runs_k6() && !self.has_agent_as_k6()
+    }
+
+    /// Whether a `command:` replaces the image's entrypoint, and does not name the agent itself.
+    pub(crate) fn replaces_agent(&self) -> bool {
+        let has_command = self
+            .spec
+            .command
+            .as_ref()
+            .is_some_and(|words| !words.is_empty());
+        has_command && !self.line().contains(AGENT_PROGRAM)
+    }
+
+    /// Whether this is an init container whose k6 is to run at once, for example to seed data. Nothing in it waits for
+    /// a start, or refers to tminus.
+    pub fn is_plain_k6_before_test(&self) -> bool {
+        let image = self.spec.image.as_deref().unwrap_or_default();
+        let lacks_agent =
+            self.runs_k6_without_agent() || (self.runs_k6() && image.contains("grafana/k6"));
+        let line = self.line();
+        let mut words = line.split_whitespace();
+        let is_paused = words.any(|word| word.starts_with("--paused") || word == "-p")
+            || line.contains("K6_PAUSED")
+            || self.has_variable("K6_PAUSED");
+        let is_meant_as_stage =
+            is_paused || self.starts_agent() || self.has_variable("TMINUS_STAGE");
+        self.is_init && lacks_agent && !is_meant_as_stage
+    }
+
+    /// What to change if the container [runs k6 without the agent](Self::runs_k6_without_agent).
+    pub(crate) fn advice_on_command(&self) -> String {
+        let name = &self.spec.name;
+        let advice = if self.command().words[0] == "k6" {
+            "remove its `command:`, and put what follows `k6` into `args:`"
+        } else {
+            "begin its `command:` with the two items `tminus-agent` and `--`"
+        };
+        format!("the container {name} starts k6 without tminus-agent: {advice}")
+    }
+
+    /// The words of its command, with spaces between them.
+    pub(crate) fn line(&self) -> String {
+        self.command()
+            .words
+            .join(" ".as_ref())
+            .to_string_lossy()
+            .into_owned()
     }
 
     /// Whether `tminus run` mounted the agent in place of k6.

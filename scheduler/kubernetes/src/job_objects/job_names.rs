@@ -13,6 +13,20 @@ const KEPT_LENGTH: usize = 50;
 /// Kubernetes limits the `parallelism` of an Indexed Job to this number.
 const MOST_RUNNERS: usize = 100_000;
 
+/// Reads `NAME`, or the forms that kubectl accepts and prints, such as `job/NAME` and `job.batch/NAME`.
+pub fn parse_job_name(text: &str) -> Result<String, &'static str> {
+    let Some((kind, name)) = text.trim().split_once('/') else {
+        return Ok(text.trim().to_owned());
+    };
+    let resource = kind.split('.').next().unwrap_or_default().to_lowercase();
+    let is_one_name = !name.is_empty() && !name.contains('/');
+    if is_one_name && (resource == "job" || resource == "jobs") {
+        Ok(name.to_owned())
+    } else {
+        Err("name one Job, as NAME or job.batch/NAME")
+    }
+}
+
 /// The name that `tminus run` gives a Job.
 ///
 /// `name`: the name in the manifest.
@@ -78,6 +92,17 @@ mod tests {
         let second = format!("{long}-2");
         assert_ne!(name_of_run(&first, 1), name_of_run(&second, 1));
         assert!(name_of_run(&first, 1).starts_with("nightly-load-test-of-the-checkout-service"));
+    }
+
+    #[test]
+    fn a_job_can_be_named_as_kubectl_does() {
+        for text in ["a.b", "job/a.b", "jobs/a.b", "job.batch/a.b", "Job.v1.batch/a.b\r\n"] {
+            assert_eq!(parse_job_name(text).as_deref(), Ok("a.b"), "{text}");
+        }
+        for text in ["pod/a", "cronjob.batch/a", "job/", "configmap/a\njob.batch/b", "job/a\njob/b"]
+        {
+            assert!(parse_job_name(text).is_err(), "{text}");
+        }
     }
 
     #[test]

@@ -31,10 +31,7 @@ pub fn check_for_start(job: &Job, is_split: bool) -> Result<(), Error> {
     for container in &runners {
         let name = &container.spec.name;
         if container.runs_k6_without_agent() {
-            changes.push(format!(
-                "the container {name} starts k6 without tminus-agent: remove its `command:`, and put what follows `k6` \
-                 into `args:`"
-            ));
+            changes.push(container.advice_on_command());
         }
         let mut lines = String::new();
         if !may_know_its_run(container, job) {
@@ -63,6 +60,9 @@ pub fn check_for_start(job: &Job, is_split: bool) -> Result<(), Error> {
 
 /// Other containers may upload the results, or run a program whose arguments look like k6's.
 fn is_meant_as_stage(container: &PodContainer, all: &[PodContainer]) -> bool {
+    if container.is_plain_k6_before_test() {
+        return false;
+    }
     if container.starts_agent() || container.runs_k6_without_agent() {
         return true;
     }
@@ -141,10 +141,17 @@ mod tests {
         let main = k6("m", json!([run]));
         let other = json!({"name": "o", "image": "other"});
         let collector = json!({"name": "c", "image": "other", "args": ["run", "a.conf"]});
+        let seed = |line: &str| json!({"name": "s", "image": "k6", "command": ["sh", "-c", line]});
         let run_in_main = "container m:\n  - name: TMINUS_RUN";
         for (init, containers, says) in [
             (json!([other, warm_up]), json!([main, collector]), &[][..]),
             (json!([main]), json!([other]), &[]),
+            (json!([seed("k6 run seed.js")]), json!([main]), &[]),
+            (
+                json!([seed("k6 run --paused a.js")]),
+                json!([main]),
+                &["container s starts k6 without"],
+            ),
             (json!([main]), json!([collector]), &[]),
             (json!([]), json!([k6("m", json!([set("TMINUS_RUN", "$(UID)")]))]), &[]),
             (json!([warm_up]), json!([k6("m", json!([]))]), &[run_in_main]),

@@ -9,13 +9,12 @@ use k8s_openapi::api::batch::v1::Job;
 use k8s_openapi::api::core::v1::{ContainerStatus, Pod};
 use kube::ResourceExt;
 use model::RunnerEnd;
-use program::Action;
 use protocol::clean::first_clean_line;
 use protocol::exit;
 
 use super::{
-    PodContainer, container_statuses, containers, has_finished, is_evicted_or_deleted, is_over,
-    is_suspended, phase_of, pods_at_once, replaces_failed_pods, termination,
+    container_statuses, containers, has_finished, is_evicted_or_deleted, is_over, is_suspended,
+    phase_of, pods_at_once, replaces_failed_pods, termination,
 };
 
 /// How long runners may take to end after the test. They do so at once, but a busy node can be slow to say so.
@@ -46,11 +45,13 @@ pub enum Remainder {
 enum PodState {
     /// The pod has finished, or is already being deleted.
     Ended,
+    /// Its containers have exited, but its phase does not show that yet. Ending the Job would still delete it.
+    AboutToEnd,
     /// None of the user's containers has run, so there are no logs.
     NeverStarted,
     /// A container has run, and the next one has not started yet.
     BetweenContainers,
-    /// One of the user's containers is running.
+    /// One of the user's containers is running, or is about to run after the last stage.
     Running,
 }
 
@@ -73,33 +74,38 @@ pub fn remainder(
     }
     let mut has_unstarted_pod = false;
     let mut has_pod_between_containers = false;
+    let mut has_pod_about_to_end = false;
     let mut running = BTreeSet::new();
     for pod in pods {
         match state_of(pod, reporting_pods.contains(&pod.name_any())) {
             PodState::Ended => {}
+            PodState::AboutToEnd => has_pod_about_to_end = true,
             PodState::NeverStarted => has_unstarted_pod = true,
             PodState::BetweenContainers => has_pod_between_containers = true,
-            PodState::Running => running.extend(running_containers(pod)),
+            PodState::Running => running.extend(busy_containers(pod)),
         }
     }
     let is_time_up = waited > time_to_end(job, pods, reporting_pods);
     // Check this first, because ending the Job deletes running pods and their logs.
     if !running.is_empty() {
-        return if is_time_up { Remainder::Runs(running) } else { Remainder::MayEnd };
+        // Sidecars may never end. They matter only if other pods must be removed after them.
+        let has_waiting_pod = has_unstarted_pod || has_pod_between_containers;
+        let is_over =
+            is_time_up || (!has_waiting_pod && pods.iter().all(|pod| has_only_sidecars_left(pod)));
+        return if is_over { Remainder::Runs(running) } else { Remainder::MayEnd };
     }
-    if has_pod_between_containers && !is_time_up {
+    let have_all_ended = !has_unstarted_pod && !has_pod_between_containers;
+    if have_all_ended && (have_all_succeeded(job, pods) || creates_no_more_pods(job, pods)) {
+        // Kubernetes will soon mark the Job as finished. Ending the Job now would mark even a successful one as failed.
+        return Remainder::Nothing;
+    }
+    if (has_pod_between_containers || has_pod_about_to_end) && !is_time_up {
         // The pod may still end on its own: if the run was aborted, its next container exits right after it starts.
         return Remainder::MayEnd;
     }
-    if has_unstarted_pod || has_pod_between_containers {
+    if !have_all_ended {
         // No container is running, so end the Job.
         return Remainder::MustBeEnded;
-    }
-
-    // All existing pods have ended. What remains is whether the Job will create new ones.
-    if have_all_succeeded(job, pods) || creates_no_more_pods(job, pods) {
-        // Kubernetes will soon mark the Job as finished. Ending the Job now would mark even a successful one as failed.
-        return Remainder::Nothing;
     }
     if waited > JOB_ENDS_WITHIN {
         // The Job is still not finished, so it is about to create more pods. End it.
@@ -137,13 +143,43 @@ fn is_finished_or_deleted(pod: &Pod) -> bool {
     has_finished(pod) || pod.metadata.deletion_timestamp.is_some()
 }
 
+/// Whether the pod's main test has ended, and nothing follows it. If all stages are init containers, something does.
+fn has_only_sidecars_left(pod: &Pod) -> bool {
+    is_finished_or_deleted(pod) || (has_runner_ended(pod) && !are_all_stages_init_containers(pod))
+}
+
+fn are_all_stages_init_containers(pod: &Pod) -> bool {
+    let mut all = pod.spec.iter().flat_map(containers);
+    !all.any(|container| container.starts_agent() && !container.is_init)
+}
+
 /// Whether enough pods have succeeded to reach the Job's `completions`.
 fn have_all_succeeded(job: &Job, pods: &[Arc<Pod>]) -> bool {
-    let Some(completions) = job.spec.as_ref().and_then(|spec| spec.completions) else {
-        return false;
-    };
-    let succeeded_pods = pods.iter().filter(|pod| phase_of(pod) == Some("Succeeded"));
+    // Without `completions`, a Job creates no more pods once one has succeeded.
+    let completions = job
+        .spec
+        .as_ref()
+        .and_then(|spec| spec.completions)
+        .unwrap_or(1);
+    let succeeded_pods = pods.iter().filter(|pod| has_succeeded(pod));
     succeeded_pods.count() as i32 >= completions
+}
+
+/// A pod's phase follows its containers only after a second or more.
+fn has_succeeded(pod: &Pod) -> bool {
+    if has_finished(pod) {
+        return phase_of(pod) == Some("Succeeded");
+    }
+    exit_codes(pod).is_some_and(|codes| codes.iter().all(|code| *code == 0))
+}
+
+/// The exit codes of the regular containers. `None` unless all have exited. Kubernetes then ends any native sidecars.
+fn exit_codes(pod: &Pod) -> Option<Vec<i32>> {
+    let mut codes = Vec::new();
+    for container in pod.status.as_ref()?.container_statuses.iter().flatten() {
+        codes.push(termination(container)?.exit_code);
+    }
+    (!codes.is_empty()).then_some(codes)
 }
 
 /// Whether the Job has created a pod for each runner, and replaces none of them.
@@ -158,7 +194,10 @@ fn state_of(pod: &Pod, has_reported: bool) -> PodState {
     if is_finished_or_deleted(pod) {
         return PodState::Ended;
     }
-    if !running_containers(pod).is_empty() {
+    if exit_codes(pod).is_some() {
+        return PodState::AboutToEnd;
+    }
+    if !busy_containers(pod).is_empty() {
         return PodState::Running;
     }
     let mut containers = user_container_statuses(pod).into_iter();
@@ -193,19 +232,28 @@ fn agent_container_statuses(pod: &Pod) -> Vec<Option<&ContainerStatus>> {
     of_agents
 }
 
-fn running_containers(pod: &Pod) -> BTreeSet<String> {
-    let mut running = BTreeSet::new();
+/// The containers that are running. Once all stages have succeeded, those that have yet to start count too, such as an
+/// upload whose image is being pulled.
+fn busy_containers(pod: &Pod) -> BTreeSet<String> {
+    let stages = agent_container_statuses(pod);
+    let has_passed = |status: &Option<&ContainerStatus>| {
+        status
+            .and_then(termination)
+            .is_some_and(|end| end.exit_code == 0)
+    };
+    let have_stages_passed = !stages.is_empty() && stages.iter().all(has_passed);
+    let mut busy = BTreeSet::new();
     for container in user_container_statuses(pod) {
         if let Some(state) = &container.state
-            && state.running.is_some()
+            && (state.running.is_some() || (state.waiting.is_some() && have_stages_passed))
         {
-            running.insert(container.name.clone());
+            busy.insert(container.name.clone());
         }
     }
-    running
+    busy
 }
 
-/// Whether a Job's pods end as soon as their test has ended: they run only k6, and no other pods follow.
+/// Whether a Job's pods end with their last stage: no other container runs then, and no other pods follow.
 ///
 /// `pods`: the Job's pods, to which a cluster policy may have added containers, such as a sidecar.
 pub fn ends_with_its_load(job: &Job, pods: &[Arc<Pod>]) -> bool {
@@ -217,14 +265,8 @@ pub fn ends_with_its_load(job: &Job, pods: &[Arc<Pod>]) -> bool {
     let more_pods_follow = completions > parallelism;
     let pod_specs = pods.iter().filter_map(|pod| pod.spec.as_ref());
     let mut all_containers = pod_specs.flat_map(containers);
-    !more_pods_follow && all_containers.all(exits_by_end_of_test)
-}
-
-/// Whether a container exits before the main test, or as soon as its k6 has run the test.
-fn exits_by_end_of_test(container: PodContainer) -> bool {
-    // tminus-agent wraps k6, and exits with it. A shell around `k6 run` could go on with other work.
-    let runs_only_k6 = container.starts_agent() && container.command().action == Action::Run;
-    container.is_init || runs_only_k6
+    !more_pods_follow
+        && all_containers.all(|container| container.is_init || container.starts_agent())
 }
 
 /// The names of a pod's containers whose shell tried to start k6 a second time. tminus-agent refuses that, because the
@@ -241,11 +283,7 @@ pub fn containers_with_second_load(pod: &Pod) -> Vec<String> {
 
 /// If all of a pod's stages are init containers: how a container after them has failed. It may be the real main test.
 pub fn failure_after_stages(pod: &Pod) -> Option<RunnerEnd> {
-    let all = containers(pod.spec.as_ref()?);
-    if all
-        .iter()
-        .any(|container| container.starts_agent() && !container.is_init)
-    {
+    if !are_all_stages_init_containers(pod) {
         return None;
     }
     for container in pod.status.as_ref()?.container_statuses.iter().flatten() {
@@ -373,6 +411,48 @@ mod tests {
     }
 
     #[test]
+    fn a_job_that_passes_is_never_ended_and_no_sidecar_is_awaited() {
+        let k6 = json!({"name": "k6", "env": [{"name": "TMINUS_RUN"}]});
+        let other = json!({"name": "other"});
+        let status = |name: &str, state: &str| json!({"name": name, "state": {state: {}}});
+        let ended = status("k6", "terminated");
+        let runs_other = || Remainder::Runs(BTreeSet::from(["other".to_owned()]));
+        for (spec, statuses, at_first, in_the_end) in [
+            (
+                json!({"containers": [k6]}),
+                json!({"containerStatuses": [ended]}),
+                Remainder::Nothing,
+                Remainder::Nothing,
+            ),
+            // Kubernetes is ending a native sidecar.
+            (
+                json!({"initContainers": [other], "containers": [k6]}),
+                json!({"initContainerStatuses": [status("other", "running")], "containerStatuses": [ended]}),
+                Remainder::Nothing,
+                Remainder::Nothing,
+            ),
+            (
+                json!({"containers": [k6, other]}),
+                json!({"containerStatuses": [ended, status("other", "running")]}),
+                runs_other(),
+                runs_other(),
+            ),
+            // The image of an upload is being pulled.
+            (
+                json!({"initContainers": [k6], "containers": [other]}),
+                json!({"initContainerStatuses": [ended], "containerStatuses": [status("other", "waiting")]}),
+                Remainder::MayEnd,
+                runs_other(),
+            ),
+        ] {
+            let pod = json!({"spec": spec, "status": statuses});
+            let pods = [Arc::new(serde_json::from_value(pod.clone()).expect("it is a pod"))];
+            assert_eq!(remainder(&Job::default(), &pods, Duration::ZERO), at_first, "{pod}");
+            assert_eq!(remainder(&Job::default(), &pods, Duration::MAX), in_the_end, "{pod}");
+        }
+    }
+
+    #[test]
     fn a_job_is_ended_when_its_pods_would_wait() {
         let (waits, runs) = (json!({"waiting": {}}), json!({"running": {}}));
         let ended = json!({"terminated": {"exitCode": 0}});
@@ -381,6 +461,7 @@ mod tests {
         let at_work = || pod("Running", ended.clone(), runs.clone(), runs.clone());
         let with_sidecar = || pod("Running", ended.clone(), ended.clone(), runs.clone());
         let complete = || pod("Succeeded", ended.clone(), ended.clone(), ended.clone());
+        let failed = || pod("Failed", ended.clone(), ended.clone(), ended.clone());
         let sidecar = || Remainder::Runs(BTreeSet::from(["sidecar".to_owned()]));
         let k6_and_sidecar =
             || Remainder::Runs(BTreeSet::from(["k6".to_owned(), "sidecar".to_owned()]));
@@ -390,17 +471,17 @@ mod tests {
             (vec![pending(), at_work()], Remainder::MayEnd, k6_and_sidecar()),
             (vec![between()], Remainder::MayEnd, Remainder::MustBeEnded),
             (vec![with_sidecar(), complete()], Remainder::MayEnd, sidecar()),
-            (vec![complete()], Remainder::MayEnd, Remainder::MustBeEnded),
+            (vec![failed()], Remainder::MayEnd, Remainder::MustBeEnded),
+            (vec![complete()], Remainder::Nothing, Remainder::Nothing),
         ] {
             assert_eq!(remainder(&job, &pods, Duration::ZERO), at_first, "{pods:?}");
             assert_eq!(remainder(&job, &pods, Duration::from_secs(11)), in_the_end, "{pods:?}");
         }
         let soon = Duration::from_secs(4);
         assert_eq!(remainder(&job, &[at_work()], soon), Remainder::MayEnd);
-        assert_eq!(remainder(&job, &[complete()], soon), Remainder::MustBeEnded);
+        assert_eq!(remainder(&job, &[failed()], soon), Remainder::MustBeEnded);
         let tries_once = json!({"spec": {"completions": 2, "parallelism": 2, "backoffLimitPerIndex": 0, "template": {}}});
         let tries_once = serde_json::from_value(tries_once).expect("it is a Job");
-        let failed = || pod("Failed", ended.clone(), ended.clone(), ended.clone());
         assert_eq!(remainder(&tries_once, &[failed(), failed()], soon), Remainder::Nothing);
         assert_eq!(
             remainder(&tries_once, &[failed()], soon),

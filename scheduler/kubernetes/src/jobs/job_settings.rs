@@ -3,7 +3,9 @@
 use coordinator::RunnerSettings;
 use kube::ResourceExt;
 use model::{Error, Stage, check};
-use protocol::{SPLIT_VARIABLE, SettingsError, StageName, StageSettings};
+use program::units::counted;
+use program::warn_once;
+use protocol::{RUNNERS_VARIABLE, SPLIT_VARIABLE, SettingsError, StageName, StageSettings};
 
 use super::{Jobs, Member};
 use crate::job_objects::{
@@ -11,8 +13,8 @@ use crate::job_objects::{
 };
 
 impl Jobs {
-    /// Fails if a Job's variables contradict the Job or the command. Its agents would tell that too, but only after the
-    /// wait for their nodes, and after any warm-up.
+    /// Fails if a Job's variables contradict the command, or would lose load. Its agents would tell that too, but only
+    /// after the wait for their nodes, and after any warm-up.
     pub fn check_settings(&self, of_main_test: &StageSettings) -> Result<(), Error> {
         let pods = self.count_pods(|_| true);
         check(
@@ -28,24 +30,48 @@ impl Jobs {
             }
             for (stage, container) in self.stages_with_containers(member) {
                 let wanted = self.settings_of_job(member, &stage.kind.settings(of_main_test));
-                check_container(&container, &wanted).map_err(|mistake| {
-                    Error::Usage(format!(
-                        "in the container {} of the Job {}, {mistake}",
-                        container.spec.name,
-                        job.name_any()
-                    ))
-                })?;
+                let place = format!(
+                    "in the container {} of the Job {}",
+                    container.spec.name,
+                    job.name_any()
+                );
+                let own = check_container(&container, &wanted)
+                    .map_err(|mistake| Error::Usage(format!("{place}, {mistake}")))?;
+                if own.miscounts_runners(&wanted)
+                    && let (Some(count), Some(pods)) = (own.runners, wanted.runners)
+                {
+                    warn_once(format!(
+                        "{place}, {RUNNERS_VARIABLE} is {count}, but its script has {}. If the script picks data by \
+                         that number, remove the variable, because tminus sets it",
+                        counted(pods as usize, "runner")
+                    ));
+                }
             }
         }
         Ok(())
     }
 
-    /// `of_command`: its `runners` are those of all Jobs. A Job's runners count only those that have the same script.
-    pub(super) fn settings_of_job(
+    /// Leaves the number of runners out if the Job has another one, because an agent of 0.10 would refuse to start.
+    pub(super) fn settings_to_send(
         &self,
         member: &Member,
+        stage: &StageName,
         of_command: &StageSettings,
     ) -> StageSettings {
+        let mut settings = self.settings_of_job(member, of_command);
+        let mut containers = member.stage_containers().into_iter();
+        if let Some(container) =
+            containers.find(|container| container.stage().as_ref() == Some(stage))
+            && let Ok(own) = check_container(&container, &settings)
+            && own.miscounts_runners(&settings)
+        {
+            settings.runners = None;
+        }
+        settings
+    }
+
+    /// `of_command`: its `runners` are those of all Jobs. A Job's runners count only those that have the same script.
+    fn settings_of_job(&self, member: &Member, of_command: &StageSettings) -> StageSettings {
         let has_same_script = |other: &Member| other.script() == member.script();
         let is_before =
             |other: &Member| has_same_script(other) && other.cluster_name() < member.cluster_name();
@@ -136,7 +162,11 @@ impl Member {
     }
 }
 
-fn check_container(container: &PodContainer, wanted: &StageSettings) -> Result<(), SettingsError> {
+/// Returns the container's own settings.
+fn check_container(
+    container: &PodContainer,
+    wanted: &StageSettings,
+) -> Result<StageSettings, SettingsError> {
     // To an agent, a switch that is off is the same as none.
     if wanted.split && container.variable(SPLIT_VARIABLE) == Some("false") {
         return Err(SettingsError::Contradiction {
@@ -145,6 +175,7 @@ fn check_container(container: &PodContainer, wanted: &StageSettings) -> Result<(
             wanted: true.to_string(),
         });
     }
-    container.settings()?.completed_by(wanted)?;
-    Ok(())
+    let own = container.settings()?;
+    own.completed_by(wanted)?;
+    Ok(own)
 }

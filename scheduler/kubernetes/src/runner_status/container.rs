@@ -6,6 +6,8 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use model::{AgentSource, RunnerEnd, Status, Stuck, Waiting};
 use protocol::{RUNNERS_VARIABLE, SPLIT_VARIABLE, StageName, exit};
 
+use super::events::Events;
+use super::image_pull::status_of_pull;
 use super::{ended_without_code, waiting_or_stuck};
 use crate::job_objects::{PodContainer, containers, termination};
 
@@ -14,7 +16,12 @@ use crate::job_objects::{PodContainer, containers, termination};
 const STARTUP_SECONDS: i64 = 20;
 
 /// A runner's status in a stage, according to its pod. `now`: the time on this machine's clock.
-pub fn container_status(pod: &Pod, stage: &StageName, now: DateTime<Utc>) -> Status {
+pub fn container_status(
+    pod: &Pod,
+    stage: &StageName,
+    events: &Events,
+    now: DateTime<Utc>,
+) -> Status {
     let Some(pod_status) = &pod.status else {
         return Status::Waiting(Waiting::ContainerNotStarted);
     };
@@ -47,6 +54,9 @@ pub fn container_status(pod: &Pod, stage: &StageName, now: DateTime<Utc>) -> Sta
 
     // If any container cannot start, the whole pod waits for it.
     for container in &statuses {
+        if let Some(status) = status_of_pull(container, pod, events, now) {
+            return status;
+        }
         if let Some(stuck) = why_stuck(container) {
             return Status::Stuck(stuck);
         }
@@ -72,8 +82,26 @@ pub fn container_status(pod: &Pod, stage: &StageName, now: DateTime<Utc>) -> Sta
     Status::Waiting(Waiting::ContainerNotStarted)
 }
 
+/// Says so if the kubelet has stopped a stage's container because of a probe. The agent only sees a signal.
+pub fn failed_probe(pod: &Pod, stage: &StageName, events: &Events) -> Option<String> {
+    let container = stage_container(pod, stage)?.spec;
+    for (kind, probe) in
+        [("startup", &container.startup_probe), ("liveness", &container.liveness_probe)]
+    {
+        let name = &container.name;
+        if probe.is_some()
+            && events
+                .last_message_with(pod, &format!("Container {name} failed {kind} probe"))
+                .is_some()
+        {
+            return Some(format!("stopped by the {kind}Probe of the container {name}"));
+        }
+    }
+    None
+}
+
 /// The container that runs a stage.
-fn stage_container<'a>(pod: &'a Pod, stage: &StageName) -> Option<PodContainer<'a>> {
+pub fn stage_container<'a>(pod: &'a Pod, stage: &StageName) -> Option<PodContainer<'a>> {
     let mut all = containers(pod.spec.as_ref()?).into_iter();
     all.find(|container| container.stage().as_ref() == Some(stage))
 }
@@ -143,7 +171,7 @@ fn unix_seconds(time: &Time) -> i64 {
 }
 
 /// The end of a runner whose container has exited.
-fn runner_end(end: &ContainerStateTerminated) -> RunnerEnd {
+pub fn runner_end(end: &ContainerStateTerminated) -> RunnerEnd {
     let mut reason = end.message.clone();
     // Without a termination message, use Kubernetes' reason, such as `OOMKilled`. After a success, that would only be
     // `Completed`, which adds nothing.
@@ -159,27 +187,12 @@ fn runner_end(end: &ContainerStateTerminated) -> RunnerEnd {
     }
 }
 
-/// Why a container cannot start. `None` if it has started, or may start on its own.
+/// Why a container that has its image cannot start. `None` if it has started, or may start on its own.
 fn why_stuck(container: &ContainerStatus) -> Option<Stuck> {
     let waiting = container.state.as_ref()?.waiting.as_ref()?;
-    // A code such as `ErrImagePull` or `CreateContainerConfigError`.
+    // A code such as `CreateContainerConfigError`.
     let reason = waiting.reason.as_deref()?;
     let message = waiting.message.as_deref().unwrap_or_default();
-    let is_about_image = reason.contains("Image");
-    if is_about_image {
-        let why = format!("image {} cannot be pulled", container.image);
-        let is_refused = message.contains("not found")
-            || message.contains("denied")
-            || message.contains("unauthorized");
-        // Other reasons, such as `InvalidImageName`, arise before a registry is contacted, so retrying cannot help.
-        let has_asked_registry = reason == "ErrImagePull" || reason == "ImagePullBackOff";
-        // If the registry did not reject the image, it may only have been unreachable.
-        return Some(if has_asked_registry && !is_refused {
-            Stuck::MayRecover(why)
-        } else {
-            Stuck::NeedsChange(why)
-        });
-    }
     // The pod must not run as root, but the image's user is root, or has no numeric ID.
     if message.contains("runAsNonRoot") {
         return Some(Stuck::NeedsChange(format!(

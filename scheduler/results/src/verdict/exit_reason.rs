@@ -106,7 +106,7 @@ impl ExitReason {
             // Messages to or from the runners could not be written or read.
             Error::Store(_) => Self::NoAccess,
             // No status reports arrived for a long time.
-            Error::Silent(_) => Self::NoAccess,
+            Error::Silent(_) | Error::LoginExpired => Self::NoAccess,
             // Too many runners ended before the start.
             Error::Impossible => Self::NoQuorum,
             // Too many runners cannot become ready.

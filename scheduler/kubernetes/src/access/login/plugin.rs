@@ -60,16 +60,19 @@ pub async fn run(plugin: &ExecConfig) -> Result<Credentials, Error> {
     command.stdin(if is_interactive { Stdio::inherit() } else { Stdio::null() });
     // Let the user see the plugin's prompts and errors. Its standard output contains the credentials.
     command.stderr(Stdio::inherit());
+    command.stdout(Stdio::piped());
     command.kill_on_drop(true);
 
     let _loan = lend_terminal();
-    let output = command.output().await.map_err(|error| {
+    // tokio's `output()` would capture standard error too.
+    let running = async { command.spawn()?.wait_with_output().await };
+    let output = running.await.map_err(|error| {
         let hint = plugin.install_hint.as_deref().unwrap_or_default();
         let why = format!("cannot be run: {error}. {hint}");
         login_error(why.trim_end().to_owned())
     })?;
     if !output.status.success() {
-        return Err(login_error(format!("failed with {}", output.status)));
+        return Err(login_error(format!("failed with {}: log in again", output.status)));
     }
     // serde_saphyr parses YAML, which includes JSON. Its error is dropped, because it could quote a token.
     let credential: ExecCredential = serde_saphyr::from_slice(&output.stdout)

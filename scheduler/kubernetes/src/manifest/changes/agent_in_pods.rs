@@ -11,7 +11,7 @@ use program::guessed_k6::{k6_in_shell, runs_k6_itself};
 use serde_json::{Value, json};
 use tracing::warn;
 
-use crate::job_objects::{AGENT_MOUNT, PodContainer, UNPACKING};
+use crate::job_objects::{AGENT_MOUNT, AGENT_PROGRAM, PodContainer, UNPACKING};
 use crate::manifest::Package;
 use crate::manifest::lists::{append, insert};
 
@@ -77,6 +77,20 @@ pub fn replace_k6_by_agent(container: &PodContainer, json: &mut Value) -> Result
         // The field is `command` or `args`, whichever contains the program.
         let (field, position) = container.place_of_word(program_position);
         insert(&mut json[field], position, [json!(AGENT_MOUNT), json!("--")]);
+    }
+    Ok(())
+}
+
+/// For an image that contains the agent: puts that before a `command:`, which would otherwise replace it.
+///
+/// `json`: the same container in the manifest.
+pub fn start_agent_of_image(container: &PodContainer, json: &mut Value) -> Result<(), Error> {
+    // In a manifest that was made for tminus, a script may start the agent itself. Before 0.11, one agent cannot run
+    // behind another.
+    let may_start_agent_itself = container.starts_agent() && !container.runs_k6();
+    if container.replaces_agent() && !may_start_agent_itself {
+        check_shell(container)?;
+        insert(&mut json["command"], 0, [json!(AGENT_PROGRAM), json!("--")]);
     }
     Ok(())
 }

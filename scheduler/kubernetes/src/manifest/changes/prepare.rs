@@ -11,10 +11,12 @@ use program::units::counted;
 use protocol::StageSettings;
 use serde_json::{Value, json};
 
-use super::agent_in_pods::{add_unpacking, replace_k6_by_agent};
+use super::agent_in_pods::{add_unpacking, replace_k6_by_agent, start_agent_of_image};
 use super::token::mount_token;
 use crate::manifest::apply::rbac::AGENT_ACCOUNT;
-use crate::manifest::input::stage_containers::{find_stages, warn_of_other_tests};
+use crate::manifest::input::stage_containers::{
+    find_stages, leave_plain_k6_alone, warn_of_other_tests,
+};
 use crate::manifest::k6_outputs::cloud_output::warn_of_separate_cloud_tests;
 use crate::manifest::lists::{append, items_mut};
 use crate::manifest::{Manifest, Package};
@@ -48,7 +50,11 @@ impl Manifest {
         // Find the containers that run k6 in a typed copy of the Job, and change them in the Job's JSON.
         let job = self.typed_job()?;
         // Each of these containers is a test stage: a warm-up in an init container, or the main test, which comes last.
-        let stages = find_stages(job_objects::containers_of_job(&job), &options.stages)?;
+        let mut stages = find_stages(job_objects::containers_of_job(&job), &options.stages)?;
+        let ships_agent = package.is_some();
+        if !ships_agent {
+            leave_plain_k6_alone(&mut stages, &options.stages);
+        }
         // Any other container that runs k6 will not be a runner, which the user may not expect.
         warn_of_other_tests(&job, &stages);
         let longest_wait = longest_wait(stage_options, stages.len());
@@ -79,7 +85,6 @@ impl Manifest {
                 let scaled = StageSettings { load: settings.load, ..StageSettings::default() };
                 apply_settings(container, &scaled);
             }
-            let ships_agent = package.is_some();
             if ships_agent {
                 replace_k6_by_agent(&stage.container, container)?;
             } else if stage.container.has_variable(ADDED_FLAGS) {
@@ -90,6 +95,8 @@ impl Manifest {
                     set them in the manifest",
                     stage.container.spec.name
                 )));
+            } else {
+                start_agent_of_image(&stage.container, container)?;
             }
         }
         let mut container_pointers = Vec::new();

@@ -47,6 +47,26 @@ pub fn find_stages<'a>(
     Ok(stages)
 }
 
+/// For a Job whose images contain the agent: an init container with plain k6 is no stage if its image may lack the agent,
+/// or if the manifest was made for tminus, and leaves it out.
+pub fn leave_plain_k6_alone(
+    stages: &mut Vec<StageContainer>,
+    named_by_user: &[(StageName, String)],
+) {
+    let Some(main_test) = stages.last() else {
+        return;
+    };
+    let image_with_agent = main_test.container.spec.image.clone();
+    let is_made_for_tminus = main_test.container.starts_agent();
+    stages.retain(|StageContainer { container, .. }| {
+        let is_named = named_by_user
+            .iter()
+            .any(|(_stage, name)| *name == container.spec.name);
+        let can_be_stage = container.spec.image == image_with_agent && !is_made_for_tminus;
+        is_named || can_be_stage || !container.is_plain_k6_before_test()
+    });
+}
+
 /// Warns of containers that run k6 but are not stages, for example if the user chose one of two with `--stage`.
 pub fn warn_of_other_tests(job: &Job, stages: &[StageContainer]) {
     for container in job_objects::containers_of_job(job) {
@@ -54,7 +74,8 @@ pub fn warn_of_other_tests(job: &Job, stages: &[StageContainer]) {
         let is_stage = stages
             .iter()
             .any(|stage| stage.container.spec.name == *name);
-        if !is_stage && definitely_runs_k6(&container) {
+        // `warn_of_surprises` names plain k6 in an init container.
+        if !is_stage && definitely_runs_k6(&container) && !container.is_plain_k6_before_test() {
             warn_once(format!(
                 "the container {name} also runs k6: it starts as soon as its pod does, and the result does not \
                  include it. To run both tests together, make them scenarios of one script"
@@ -113,6 +134,25 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+
+    #[test]
+    fn plain_k6_in_an_init_container_is_a_stage_only_if_the_agent_may_be_meant() {
+        for (image, flag, variable, stages) in [
+            ("baked", "--quiet", "A", 2),
+            ("baked", "--quiet", "TMINUS_RUN", 1),
+            ("baked", "--paused", "TMINUS_RUN", 2),
+            ("other", "--quiet", "A", 1),
+        ] {
+            let seed =
+                json!({"name": "seed", "image": image, "command": ["k6", "run", flag, "seed.js"]});
+            let main = json!({"name": "k6", "image": "baked", "args": ["run", "a.js"], "env": [{"name": variable}]});
+            let pod = json!({"initContainers": [seed], "containers": [main]});
+            let spec = serde_json::from_value(pod.clone()).expect("it is a pod's spec");
+            let mut found = find_stages(job_objects::containers(&spec), &[]).expect("there is one");
+            leave_plain_k6_alone(&mut found, &[]);
+            assert_eq!(found.len(), stages, "{pod}");
+        }
+    }
 
     #[test]
     fn a_stage_is_a_container_that_runs_k6() {

@@ -14,9 +14,11 @@ pub struct ShellCommand {
 
 #[derive(Debug, Clone, Copy, Default, PartialEq)]
 pub enum Operator {
-    /// `;`, `&&`, `||`, or the end of a line.
+    /// `;`, or the end of a line.
     #[default]
     Next,
+    And,
+    Or,
     Pipe,
     Background,
     Open,
@@ -58,9 +60,8 @@ impl Reader<'_> {
             }
             '(' if is_in_redirection || self.word.ends_with('$') => self.read_substitution(),
             '&' | '|' if is_in_redirection => self.word.push(character),
-            '&' | '|' if self.rest.next_if_eq(&character).is_some() => {
-                self.end_command(Operator::Next)
-            }
+            '&' if self.rest.next_if_eq(&'&').is_some() => self.end_command(Operator::And),
+            '|' if self.rest.next_if_eq(&'|').is_some() => self.end_command(Operator::Or),
             '&' if self.rest.peek() == Some(&'>') => self.word.push(character),
             '&' => self.end_command(Operator::Background),
             '|' => self.end_command(Operator::Pipe),
@@ -117,7 +118,8 @@ impl Reader<'_> {
 
     fn end_command(&mut self, ends_with: Operator) {
         self.end_word();
-        if !self.words.is_empty() || ends_with != Operator::Next {
+        let only_separates = matches!(ends_with, Operator::Next | Operator::And | Operator::Or);
+        if !self.words.is_empty() || !only_separates {
             self.commands
                 .push(ShellCommand { words: mem::take(&mut self.words), ends_with });
         }

@@ -1,0 +1,112 @@
+//! Compares the end of a stage's container with the end that its agent has reported.
+
+use k8s_openapi::api::core::v1::{ContainerStateTerminated, ContainerStatus, Pod};
+use model::{AfterK6, Runner, RunnerEnd};
+use protocol::StageName;
+use protocol::clean::first_clean_line;
+
+use super::container::{runner_end, stage_container};
+use crate::job_objects::{
+    container_statuses, containers_with_second_load, has_finished, termination,
+};
+
+/// `None` if the container has ended as its k6 did, or if its runner did not finish the test.
+pub fn after_k6(runner: &Runner, pod: &Pod, stage: &StageName) -> Option<AfterK6> {
+    runner.code_after_test()?;
+    if runner.report.as_ref()?.is_main_process {
+        // The container ends with its agent, so there is no need to wait until the node says so.
+        return None;
+    }
+    let name = &stage_container(pod, stage)?.spec.name;
+    let statuses = container_statuses(pod);
+    let status = statuses.into_iter().find(|status| status.name == *name);
+    let Some(terminated) = status.and_then(|status| end_after_start(status, runner)) else {
+        return (!has_finished(pod)).then(|| AfterK6::StillRunning(name.clone()));
+    };
+    let end = runner_end(terminated);
+    // A second `k6 run` has a finding of its own.
+    if !runner.is_failure_after_k6(end.code) || containers_with_second_load(pod).contains(name) {
+        return None;
+    }
+    let why = match (&runner.removal_reason, terminated.reason.as_deref()) {
+        (Some(removal), _) => removal,
+        (None, Some("OOMKilled")) => "OOMKilled",
+        (None, _) => "see its log",
+    };
+    let reason = format!("the container {name} failed after k6 had finished: {why}");
+    Some(AfterK6::Failed(RunnerEnd { reason: Some(first_clean_line(&reason)), ..end }))
+}
+
+/// With `restartPolicy: OnFailure`, the container that ran the test may already have been restarted.
+fn end_after_start<'a>(
+    status: &'a ContainerStatus,
+    runner: &Runner,
+) -> Option<&'a ContainerStateTerminated> {
+    let started_at = runner.reported_start()?.at;
+    let earlier_end = status
+        .last_state
+        .as_ref()
+        .and_then(|state| state.terminated.as_ref());
+    let ended_test = earlier_end.filter(|end| runner_end(end).at > Some(started_at));
+    ended_test.or(termination(status))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use model::samples;
+    use serde_json::{Value, json};
+
+    use super::*;
+
+    /// `running`, the exit code of the failure, or nothing.
+    fn judged(runner: &Runner, mut status: Value) -> String {
+        status["name"] = json!("k6");
+        let k6 = json!({"name": "k6", "args": ["run", "a.js"], "env": [{"name": "TMINUS_RUN"}]});
+        let sidecar = json!({"name": "proxy", "state": {"running": {}}});
+        let pod = json!({"spec": {"containers": [k6, {"name": "proxy"}]}, "status": {"containerStatuses": [sidecar, status]}});
+        match after_k6(
+            runner,
+            &serde_json::from_value(pod).expect("it is a pod"),
+            &StageName::main(),
+        ) {
+            Some(AfterK6::StillRunning(_)) => "running".to_owned(),
+            Some(AfterK6::Failed(end)) => end.code.to_string(),
+            None => String::new(),
+        }
+    }
+
+    #[test]
+    fn a_container_fails_with_a_code_that_its_k6_does_not_explain() {
+        let ended = |code: u8| json!({"state": {"terminated": {"exitCode": code}}});
+        let restarted = |at: &str| json!({"restartCount": 1, "state": {"running": {}}, "lastState": {"terminated": {"exitCode": 3, "finishedAt": at}}});
+        for (reported, status, expected) in [
+            (0, ended(0), ""),
+            (0, ended(3), "3"),
+            (0, ended(99), "99"),
+            (0, ended(137), "137"),
+            (0, ended(77), ""),
+            (99, ended(0), ""),
+            (99, ended(99), ""),
+            (99, ended(3), "3"),
+            (0, json!({"state": {"running": {}}}), "running"),
+            // A busy node has not even reported its start.
+            (0, json!({"state": {"waiting": {}}}), "running"),
+            (0, restarted("2100-01-01T00:00:00Z"), "3"),
+            (0, restarted("1970-01-01T00:00:00Z"), "running"),
+        ] {
+            let runner = samples::finished("a", reported, json!({}));
+            assert_eq!(judged(&runner, status.clone()), expected, "{reported} {status}");
+        }
+    }
+
+    #[test]
+    fn only_a_container_that_can_go_on_after_a_test_is_awaited() {
+        let running = || json!({"state": {"running": {}}});
+        let mut runner = samples::finished("a", 0, json!({}));
+        Arc::make_mut(runner.report.as_mut().expect("it has one")).is_main_process = true;
+        assert_eq!(judged(&runner, running()), "");
+        assert_eq!(judged(&samples::not_started("a", 107, "no such file"), running()), "");
+    }
+}

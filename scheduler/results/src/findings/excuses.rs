@@ -1,0 +1,118 @@
+//! Failures of a stage before the main test that the user has allowed. They become warnings.
+
+use std::mem;
+
+use model::{Outcome, Stage};
+
+use crate::{ExitReason, Finding, RunnerFinding, Severity, Summary};
+
+impl Summary {
+    /// `min_runners`: this command's `--min-runners`.
+    pub fn excuse_allowed_failures(
+        &mut self,
+        stage: &Stage,
+        outcome: &Outcome,
+        min_runners: Option<usize>,
+    ) {
+        let can_spare_runners = self.can_spare_runners(outcome, min_runners);
+        for mut finding in mem::take(&mut self.findings) {
+            if stage.may_miss_thresholds {
+                match finding {
+                    Finding::ThresholdFailed(threshold) => {
+                        finding = Finding::IgnoredThreshold(threshold)
+                    }
+                    // This repeats a threshold with abortOnFail for each runner.
+                    Finding::Runner(_, RunnerFinding::EndedByThreshold { .. }) => continue,
+                    _ => {}
+                }
+            }
+            self.findings.push(match finding {
+                Finding::Runner(runner, cause) if can_spare_runners && is_missing_load(&cause) => {
+                    Finding::Runner(runner, RunnerFinding::MissedWarmUp(Box::new(cause)))
+                }
+                other => other,
+            });
+        }
+    }
+
+    /// Whether this is a warm-up that `--min-runners` lets do without some runners, and that had enough.
+    fn can_spare_runners(&self, outcome: &Outcome, min_runners: Option<usize>) -> bool {
+        let Some(plan) = &outcome.plan else {
+            return false;
+        };
+        // Another command may have started this stage. Only its `--min-runners` can have led to a plan for fewer runners.
+        let needed = plan.runners.min(min_runners.unwrap_or(self.wanted));
+        self.kind.is_warm_up() && needed < self.wanted && self.complete_results() >= needed
+    }
+}
+
+/// Whether a runner came late or was taken away, and did not fail by itself.
+fn is_missing_load(finding: &RunnerFinding) -> bool {
+    let is_absence = matches!(
+        finding,
+        RunnerFinding::DidNotStart { .. } | RunnerFinding::Late { .. } | RunnerFinding::Lost(_)
+    );
+    is_absence && finding.severity() == Severity::Failure(ExitReason::Incomplete)
+}
+
+#[cfg(test)]
+mod tests {
+    use model::{Runner, Status, Waiting};
+    use protocol::exit;
+    use serde_json::json;
+
+    use super::*;
+    use crate::Verdict::{self, Doubtful, Failed};
+    use crate::samples;
+
+    fn verdict(
+        stage: &Stage,
+        second: Runner,
+        planned: usize,
+        min_runners: Option<usize>,
+    ) -> Verdict {
+        let mut outcome = samples::outcome(vec![samples::finished("a", 0, json!({})), second]);
+        outcome.kind = stage.kind;
+        outcome.plan.as_mut().expect("there is one").runners = planned;
+        let mut summary = samples::summary(&outcome);
+        summary.excuse_allowed_failures(stage, &outcome, min_runners);
+        summary.verdict()
+    }
+
+    fn stage(name: &str) -> Stage {
+        Stage::named(&[name.into(), "main".into()]).remove(0)
+    }
+
+    #[test]
+    fn only_a_warm_up_can_do_without_the_runners_that_min_runners_spares() {
+        let waiting = || samples::with_status("b", Status::Waiting(Waiting::ContainerNotStarted));
+        let ended = |code| samples::finished("b", code, json!({}));
+        let incomplete = Failed(ExitReason::Incomplete);
+        for (stage, second, planned, min_runners, expected) in [
+            (stage("warmup"), waiting(), 1, Some(1), Doubtful),
+            (stage("warmup"), waiting(), 1, None, Doubtful),
+            (stage("warmup"), ended(exit::INTERRUPTED), 2, Some(1), Doubtful),
+            (stage("warmup"), ended(exit::INTERRUPTED), 2, None, incomplete),
+            (stage("warmup"), ended(107), 2, Some(1), Failed(ExitReason::Runner(107))),
+            (stage("search"), waiting(), 1, Some(1), incomplete),
+            (Stage::main(), waiting(), 1, Some(1), incomplete),
+        ] {
+            let case = format!("{stage:?} {} {planned} {min_runners:?}", second.status);
+            assert_eq!(verdict(&stage, second, planned, min_runners), expected, "{case}");
+        }
+    }
+
+    #[test]
+    fn a_command_can_ignore_its_thresholds_but_no_error() {
+        let missed = json!({"orders": {"count": 9, "rate": 3, "thresholds": {"count>10": true}}});
+        for (may_miss_thresholds, code, expected) in [
+            (true, exit::THRESHOLDS, Doubtful),
+            (false, exit::THRESHOLDS, Failed(ExitReason::ThresholdFailed)),
+            (true, 107, Failed(ExitReason::Runner(107))),
+        ] {
+            let stage = Stage { may_miss_thresholds, ..stage("warmup") };
+            let second = samples::finished("b", code, missed.clone());
+            assert_eq!(verdict(&stage, second, 2, None), expected, "{stage:?} {code}");
+        }
+    }
+}
