@@ -15,7 +15,7 @@ fn a_collapse_ends_the_test_with_its_teardown_and_its_result() {
         ("--runners 1", 1, "out/summary.md"),
         ("--runners 2 --setup once", 1, "out/summary.md"),
         // The main test does not start.
-        ("--runners 2 --setup each --warm-up 5m", 2, "out/warm-up/summary.md"),
+        ("--runners 2 --setup each --warm-up 100%", 2, "out/warm-up/summary.md"),
     ] {
         let local = Local::default();
         let mut command = local.command(&[&script("collapses.js")], options);
@@ -49,7 +49,7 @@ fn what_cannot_be_guarded_is_refused_before_the_load() {
         (&["local", "a.js", "--find-limit", BRAKE[0], BRAKE[1]], "--find-limit"),
         (&["start", "--job", "a", BRAKE[0], BRAKE[1]], "needs --wait"),
     ] {
-        let output = Process::start(Command::new(program("tminus")).args(arguments)).ends_with(2);
+        let output = Process::start(Command::new(program("tminus")).args(arguments)).ends_with(64);
         assert!(output.contains(reason), "{output}");
     }
 }
