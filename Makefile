@@ -155,6 +155,7 @@ bench: build ## Measures on a real Kubernetes, as root: starts of six pods, test
 	TMINUS_LAST_RELEASE=$$(tools/get.sh last-release-optimized) tests/cluster.sh $(CARGO_BENCH) --offline --bench start
 	tests/clusters.sh $(CARGO_BENCH) --offline --bench clusters
 	tests/cluster.sh $(CARGO_BENCH) --offline --bench long_test --bench scale
+	TMINUS_LAST_RELEASE=$$(tools/get.sh last-release-optimized) $(CARGO_BENCH) --bench tallies
 	$(CARGO_BENCH) --bench percentiles --bench interleaving --bench limit
 
 .PHONY: check

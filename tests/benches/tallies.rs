@@ -1,0 +1,109 @@
+//! What it costs an agent to tally 20 thresholds over time, next to the last release's agent with the same thresholds.
+
+use std::path::Path;
+use std::thread::sleep;
+use std::time::Duration;
+use std::{env, fs};
+
+use tminus_tests::{Process, Run, percentile, program, project, script, until};
+
+const PAIRS: usize = 5;
+const SECONDS_OF_PAIR: u64 = 20;
+/// Longer than the 4 minutes after which the intervals begin to grow.
+const SECONDS_OF_LONG_TEST: u64 = 300;
+/// The unit of the CPU times in `/proc`.
+const TICKS_PER_SECOND: f64 = 100.0;
+
+struct Figures {
+    microseconds_per_request: f64,
+    /// After a tenth of the test, and after nine tenths.
+    megabytes: [f64; 2],
+}
+
+fn main() {
+    let released = project()
+        .join(env::var_os("TMINUS_LAST_RELEASE").expect("run `make bench`"))
+        .join("tminus-agent");
+    let today = program("tminus-agent");
+    let mut growth = Vec::new();
+    for _pair in 0..PAIRS {
+        let [before, now] = [&released, &today]
+            .map(|agent| measure(agent, SECONDS_OF_PAIR).microseconds_per_request);
+        println!(
+            "the agent's CPU time per request: {before:.2} µs in the last release, {now:.2} µs now"
+        );
+        growth.push(now - before);
+    }
+    println!("median of the differences: {:+.2} µs", percentile(&growth, 50.0));
+    let [early, late] = measure(&today, SECONDS_OF_LONG_TEST).megabytes;
+    println!(
+        "the agent's memory in {SECONDS_OF_LONG_TEST} s: {early:.1} MB early, {late:.1} MB late"
+    );
+}
+
+/// Each request has a sample for each of them.
+fn thresholds() -> String {
+    let mut lines = Vec::new();
+    for metric in [
+        "http_req_duration",
+        "http_req_duration{method:GET}",
+        "http_req_waiting",
+        "iteration_duration",
+    ] {
+        for statistic in ["avg", "med", "p(99)", "max"] {
+            lines.push(format!("{metric}: {statistic}<60000"));
+        }
+    }
+    for limit in ["0.5", "0.9"] {
+        lines.push(format!("checks: rate>{limit}"));
+        lines.push(format!("http_req_failed: rate<{limit}"));
+    }
+    lines.join("\n")
+}
+
+fn measure(agent: &Path, seconds: u64) -> Figures {
+    let run = Run { agent: agent.to_owned(), ..Run::default() };
+    let mut scheduler =
+        run.start(&["--runners", "1", "--lead", "1s", "--wait", "--threshold", &thresholds()]);
+    let duration = format!("DURATION={seconds}s");
+    let agent = run.agent_with(&script("sale.js"), "a", &["VUS=40", "RATE=4000", &duration]);
+    until("the first request", || run.target.requests("/order").first().copied());
+    let count_requests =
+        || run.target.requests("/browse").len() + run.target.requests("/order").len();
+    let tenth = Duration::from_secs(seconds) / 10;
+
+    sleep(tenth);
+    let (early_cpu, early_requests) = (cpu_seconds(&agent), count_requests());
+    let early_megabytes = megabytes(&agent);
+    sleep(8 * tenth);
+    let (late_cpu, late_requests) = (cpu_seconds(&agent), count_requests());
+    let late_megabytes = megabytes(&agent);
+
+    let output = scheduler.ends_with(0);
+    assert!(output.contains("21 of 21 thresholds hold"), "{output}");
+    Figures {
+        microseconds_per_request: 1e6 * (late_cpu - early_cpu)
+            / (late_requests - early_requests) as f64,
+        megabytes: [early_megabytes, late_megabytes],
+    }
+}
+
+fn cpu_seconds(process: &Process) -> f64 {
+    let stat = fs::read_to_string(format!("/proc/{}/stat", process.id())).expect("it is running");
+    let (_name, fields) = stat.rsplit_once(") ").expect("it has a name");
+    // The times in user and in kernel mode are the 12th and 13th field after the program's name.
+    let ticks = fields
+        .split(' ')
+        .skip(11)
+        .take(2)
+        .flat_map(str::parse::<f64>);
+    ticks.sum::<f64>() / TICKS_PER_SECOND
+}
+
+fn megabytes(process: &Process) -> f64 {
+    let status =
+        fs::read_to_string(format!("/proc/{}/status", process.id())).expect("it is running");
+    let resident = status.lines().find_map(|line| line.strip_prefix("VmRSS:"));
+    let kilobytes = resident.and_then(|text| text.split_whitespace().next()?.parse::<f64>().ok());
+    kilobytes.expect("Linux shows it") / 1e3
+}
