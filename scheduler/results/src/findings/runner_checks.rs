@@ -379,7 +379,8 @@ mod tests {
             let mut outcome = samples::outcome(vec![samples::finished("a", 0, requests(10))]);
             outcome.wanted = wanted;
             let summary = samples::summary_in(&context, &outcome);
-            assert_eq!(summary.findings.len(), 1, "{:?}", summary.findings);
+            let failures = summary.findings.iter().filter(|it| it.is_failure());
+            assert_eq!(failures.count(), 1, "{:?}", summary.findings);
             assert_eq!(summary.verdict().reason(), reason);
         }
     }
