@@ -9,6 +9,8 @@ use serde::{Deserialize, Serialize};
 /// The load counts as complete if at least this share of the planned iterations completed. It is not 100%, because the
 /// last iterations may not end in time.
 pub const COMPLETE_SHARE: f64 = 0.99;
+/// With fewer iterations, it can be chance that one runner completes some, and another none.
+const ENOUGH_TO_COMPARE: u64 = 5;
 
 /// A scenario in all runners of its script together.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -45,8 +47,12 @@ pub fn scenario_rows(
         .partition(|runner| runner.scenarios.is_empty());
     let mut sums = Scenarios::new();
     for (name, scenario) in complete.iter().flat_map(|runner| &runner.scenarios) {
+        let mut own = *scenario;
+        if has_hung_alone(name, scenario, &complete) {
+            own.stuck = Some(own.interrupted);
+        }
         let sum = sums.entry(name.clone());
-        sum.and_modify(|sum| sum.add(scenario)).or_insert(*scenario);
+        sum.and_modify(|sum| sum.add(&own)).or_insert(own);
     }
     let is_only_scenario = sums.len() == 1;
     let mut rows = Vec::new();
@@ -63,6 +69,17 @@ pub fn scenario_rows(
         rows.push(ScenarioRow { script: script.map(str::to_owned), name, load });
     }
     rows
+}
+
+/// A runner that completes nothing cannot tell a hang from a long iteration, but the other runners show what is normal.
+fn has_hung_alone(name: &str, own: &Scenario, runners: &[&RunnerResult]) -> bool {
+    let mut others = runners
+        .iter()
+        .filter_map(|runner| runner.scenarios.get(name));
+    own.planned.is_some()
+        && own.completed == 0
+        && own.interrupted >= ENOUGH_TO_COMPARE
+        && others.any(|other| other.completed >= ENOUGH_TO_COMPARE)
 }
 
 /// The names of the scenarios that did not run, although others did.
@@ -282,6 +299,19 @@ mod tests {
             let row = ScenarioRow { script: None, name: "visits".to_owned(), load };
             let iterations = CompletedIterations::of([&row], None);
             assert_eq!(iterations.map(|iterations| iterations.made), Some(made), "{what}");
+        }
+    }
+
+    #[test]
+    fn the_iterations_of_a_runner_that_completes_none_hung_if_others_complete_theirs() {
+        let runner = |completed: u64| {
+            let visits = json!({"planned": 20, "completed": completed, "interrupted": 20 - completed, "stuck": 0});
+            result(json!({"scenarios": {"visits": visits}}))
+        };
+        for (completed, stuck) in [([17, 0], 20), ([17, 1], 0), ([2, 0], 0)] {
+            let runners = completed.map(runner);
+            let rows = scenario_rows(None, &Vec::from_iter(&runners), 2);
+            assert_eq!(rows[0].load.stuck_iterations(), stuck, "{completed:?}");
         }
     }
 }
