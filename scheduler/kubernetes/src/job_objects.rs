@@ -5,6 +5,7 @@
 
 mod containers;
 mod job_names;
+mod late_failures;
 mod missing_lines;
 mod probes;
 mod remainder;
@@ -22,11 +23,10 @@ pub use containers::{
     AGENT_MOUNT, AGENT_PROGRAM, PodContainer, containers, containers_of_job, pod_spec,
 };
 pub use job_names::{name_of_run, parse_job_name, possible_names};
+pub use late_failures::{containers_with_second_load, failure_after_stages};
 pub use missing_lines::check_for_start;
-pub use remainder::{
-    Remainder, UNPACKING, containers_with_second_load, ends_with_its_load, failure_after_stages,
-    remainder, time_to_end,
-};
+pub(crate) use probes::probes_of_k6;
+pub use remainder::{Remainder, UNPACKING, ends_with_its_load, remainder, time_to_end};
 
 /// The environment variable with the index of a Job's first runner. Runners are numbered across all clusters: if the
 /// first cluster has four, the second one's begin at 4.
@@ -275,7 +275,7 @@ pub fn warn_of_surprises(job: &Job) {
                 "the init container {name} runs plain k6: it starts as soon as its pod does, and has no result"
             ));
         }
-        let probes = probes::probes_of_k6(&container).join(" and the ");
+        let probes = probes_of_k6(&container).join(" and the ");
         if container.starts_agent() && !probes.is_empty() {
             warn_once(format!(
                 "remove the {probes} from the container {name}: behind tminus-agent, no probe reaches k6's API"

@@ -11,7 +11,7 @@ mod pod_security;
 mod refused_pod;
 mod removal;
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
 use chrono::{DateTime, Utc};
@@ -44,10 +44,17 @@ pub fn runners(stage: &StageName, cluster: &ClusterState) -> Vec<Runner> {
     let mut reports_of_stage = HashMap::new();
     // For runners that are still busy with another stage: a text that says what they are waiting for.
     let mut waits_in_other_stages = HashMap::new();
+    let started = cluster
+        .reports
+        .iter()
+        .filter(|report| report.start.is_some());
+    let started_stages = HashSet::<_>::from_iter(started.map(|report| &report.stage));
     for report in &cluster.reports {
+        // A runner that is too late for a stage is about to skip it.
+        let awaits_start = report.phase <= Phase::Ready && !started_stages.contains(&report.stage);
         if report.stage == *stage {
             reports_of_stage.insert(report.runner.clone(), report.clone());
-        } else if let Phase::Starting | Phase::Ready = report.phase {
+        } else if awaits_start {
             let text = format!("waiting for stage {} to start", report.stage);
             waits_in_other_stages.insert(report.runner.clone(), text);
         } else if let Phase::Armed | Phase::Running = report.phase {
@@ -272,6 +279,28 @@ mod tests {
             let status = status(pod.clone(), event, &[]);
             assert_eq!(status.to_string(), text, "{pod}");
             assert_eq!(matches!(status, Status::Stuck(_)), is_stuck, "{pod}");
+        }
+    }
+
+    #[test]
+    fn a_probe_of_k6_that_has_failed_explains_a_signal() {
+        let probe = json!({"tcpSocket": {"port": 6565}});
+        let k6 = json!({"name": "k6", "env": [{"name": "TMINUS_RUN"}], "livenessProbe": probe});
+        let pod = json!({"metadata": {"uid": "1"}, "spec": {"containers": [k6]}});
+        let pod = serde_json::from_value(pod).expect("it is a pod");
+        for (message, expected) in [
+            (
+                "Liveness probe failed: connection refused",
+                Some("stopped by the livenessProbe of the container k6"),
+            ),
+            ("Stopping container k6", None),
+        ] {
+            let event = json!({"metadata": {}, "involvedObject": {"uid": "1"}, "message": message});
+            let events = [Arc::new(serde_json::from_value(event).expect("it is an event"))];
+            assert_eq!(
+                failed_probe(&pod, &StageName::main(), &Events::new(&events)).as_deref(),
+                expected
+            );
         }
     }
 

@@ -249,11 +249,26 @@ async fn can_go_on(run: &Run<impl Backend>, summary: &Summary) -> bool {
     if were_runners_stopped(&run.outcome) {
         return false;
     }
+    if run.is_cancelled() {
+        // This command may exit now, and no pod must be left waiting for the next stage.
+        abort(run, run.reason_after_signal.clone()).await;
+    }
     if !has_failed || is_failure_accepted {
         return true;
     }
     let why = format!("stage {} failed, so no other stage starts", summary.stage);
-    print_error_line(format_args!("{why}. To continue anyway: --on-failure continue"));
+    // No option lets a pod go on after a failed init container.
+    let have_pods_failed = run.outcome.is_in_cluster
+        && run
+            .after_k6
+            .iter()
+            .any(|(_runner, after)| matches!(after, AfterK6::Failed(_)));
+    let advice = if have_pods_failed {
+        ""
+    } else {
+        ". To continue anyway: --on-failure continue"
+    };
+    print_error_line(format_args!("{why}{advice}"));
     abort(run, why).await;
     false
 }

@@ -8,9 +8,6 @@ use std::time::Duration;
 use k8s_openapi::api::batch::v1::Job;
 use k8s_openapi::api::core::v1::{ContainerStatus, Pod};
 use kube::ResourceExt;
-use model::RunnerEnd;
-use protocol::clean::first_clean_line;
-use protocol::exit;
 
 use super::{
     container_statuses, containers, has_finished, is_evicted_or_deleted, is_over, is_suspended,
@@ -148,7 +145,7 @@ fn has_only_sidecars_left(pod: &Pod) -> bool {
     is_finished_or_deleted(pod) || (has_runner_ended(pod) && !are_all_stages_init_containers(pod))
 }
 
-fn are_all_stages_init_containers(pod: &Pod) -> bool {
+pub(super) fn are_all_stages_init_containers(pod: &Pod) -> bool {
     let mut all = pod.spec.iter().flat_map(containers);
     !all.any(|container| container.starts_agent() && !container.is_init)
 }
@@ -220,7 +217,7 @@ fn user_container_statuses(pod: &Pod) -> Vec<&ContainerStatus> {
 }
 
 /// The status of each container that starts tminus-agent, or `None` if the node has not reported one yet.
-fn agent_container_statuses(pod: &Pod) -> Vec<Option<&ContainerStatus>> {
+pub(super) fn agent_container_statuses(pod: &Pod) -> Vec<Option<&ContainerStatus>> {
     let statuses = container_statuses(pod);
     let mut of_agents = Vec::new();
     for container in pod.spec.iter().flat_map(containers) {
@@ -267,55 +264,6 @@ pub fn ends_with_its_load(job: &Job, pods: &[Arc<Pod>]) -> bool {
     let mut all_containers = pod_specs.flat_map(containers);
     !more_pods_follow
         && all_containers.all(|container| container.is_init || container.starts_agent())
-}
-
-/// The names of a pod's containers whose shell tried to start k6 a second time. tminus-agent refuses that, because the
-/// second test could not start together with the other runners.
-pub fn containers_with_second_load(pod: &Pod) -> Vec<String> {
-    let mut names = Vec::new();
-    for status in agent_container_statuses(pod).into_iter().flatten() {
-        if was_second_test_refused(status) {
-            names.push(status.name.clone());
-        }
-    }
-    names
-}
-
-/// If all of a pod's stages are init containers: how a container after them has failed. It may be the real main test.
-pub fn failure_after_stages(pod: &Pod) -> Option<RunnerEnd> {
-    if !are_all_stages_init_containers(pod) {
-        return None;
-    }
-    for container in pod.status.as_ref()?.container_statuses.iter().flatten() {
-        if let Some(end) = termination(container)
-            && end.exit_code != 0
-            && end.started_at.is_some()
-        {
-            let message = end.message.as_deref().unwrap_or("see its log");
-            return Some(RunnerEnd {
-                code: u8::try_from(end.exit_code).unwrap_or(u8::MAX),
-                reason: Some(first_clean_line(&format!(
-                    "the container {}: {message}",
-                    container.name
-                ))),
-                at: None,
-            });
-        }
-    }
-    None
-}
-
-fn was_second_test_refused(container: &ContainerStatus) -> bool {
-    let Some(end) = termination(container) else {
-        return false;
-    };
-    // Check the termination message too, because a shell can hide tminus-agent's exit code.
-    let message = end.message.as_deref().unwrap_or_default();
-    let was_refused = end.exit_code == i32::from(exit::ALREADY_STARTED)
-        || message.contains(exit::DOES_NOT_REPEAT);
-    // tminus-agent gives the same refusal if Kubernetes restarts the container, but that is not a second test.
-    let was_restarted = container.restart_count > 0;
-    was_refused && !was_restarted
 }
 
 #[cfg(test)]

@@ -9,7 +9,7 @@ use protocol::{RUNNERS_VARIABLE, SPLIT_VARIABLE, StageName, exit};
 use super::events::Events;
 use super::image_pull::status_of_pull;
 use super::{ended_without_code, waiting_or_stuck};
-use crate::job_objects::{PodContainer, containers, termination};
+use crate::job_objects::{PodContainer, containers, probes_of_k6, termination};
 
 /// How long a running container counts as starting. Within this time, its tminus-agent should have read the script and
 /// sent its first status report.
@@ -82,19 +82,18 @@ pub fn container_status(
     Status::Waiting(Waiting::ContainerNotStarted)
 }
 
-/// Says so if the kubelet has stopped a stage's container because of a probe. The agent only sees a signal.
+/// Says so if a probe of k6's API has failed, for which the kubelet stops the container. The agent only sees a signal.
 pub fn failed_probe(pod: &Pod, stage: &StageName, events: &Events) -> Option<String> {
-    let container = stage_container(pod, stage)?.spec;
-    for (kind, probe) in
-        [("startup", &container.startup_probe), ("liveness", &container.liveness_probe)]
-    {
-        let name = &container.name;
-        if probe.is_some()
-            && events
-                .last_message_with(pod, &format!("Container {name} failed {kind} probe"))
-                .is_some()
-        {
-            return Some(format!("stopped by the {kind}Probe of the container {name}"));
+    let container = stage_container(pod, stage)?;
+    for field in probes_of_k6(&container) {
+        let message = match field {
+            "startupProbe" => "Startup probe failed",
+            "livenessProbe" => "Liveness probe failed",
+            _ => continue,
+        };
+        if events.last_message_with(pod, message).is_some() {
+            let name = &container.spec.name;
+            return Some(format!("stopped by the {field} of the container {name}"));
         }
     }
     None
