@@ -13,6 +13,8 @@ use crate::Version::{self, Today, V0_9, V0_10};
 use crate::words;
 
 const NODE: &str = "10.89.0.1";
+/// Of all Jobs of a pipeline together.
+const RUNNERS: usize = 2;
 
 struct Pipeline {
     name: &'static str,
@@ -34,7 +36,7 @@ const PIPELINES: [Pipeline; 4] = [
         variables: "",
         warm_up: Some("tminus-agent -- k6 run /tests/rows.js || true"),
         starts: &["--stage warmup", "--stage main --wait"],
-        rows: 12,
+        rows: 24,
     },
     Pipeline {
         name: "continue",
@@ -57,8 +59,8 @@ const PIPELINES: [Pipeline; 4] = [
         jobs: &["load"],
         variables: "MEASURES_ROWS=1",
         warm_up: None,
-        starts: &["--wait --threshold http_reqs{name:row}:count==12"],
-        rows: 12,
+        starts: &["--wait --threshold http_reqs{name:row}:count==24"],
+        rows: 24,
     },
 ];
 
@@ -124,6 +126,7 @@ impl Pipeline {
     }
 
     fn job(&self, name: &str, namespace: &str, image: &str, target: &Target) -> Value {
+        let pods = RUNNERS / self.jobs.len();
         let env = |variables: &str| {
             environment(&format!("TMINUS_NTP={NODE} TARGET={} {variables}", target.url))
         };
@@ -135,7 +138,7 @@ impl Pipeline {
             "apiVersion": "batch/v1",
             "kind": "Job",
             "metadata": {"name": name, "namespace": namespace},
-            "spec": {"completions": 1, "completionMode": "Indexed", "backoffLimitPerIndex": 0, "template": {"spec": {
+            "spec": {"parallelism": pods, "completions": pods, "completionMode": "Indexed", "backoffLimitPerIndex": 0, "template": {"spec": {
                 "serviceAccountName": "tminus-agent",
                 "restartPolicy": "Never",
                 "initContainers": warm_ups,
