@@ -19,6 +19,7 @@ use std::{env, fs, io};
 use clap::CommandFactory;
 use model::Error;
 use program::terminal;
+use results::compare::summary_paths;
 use results::{ExitReason, OutputDirectory};
 
 use cli::{
@@ -92,9 +93,13 @@ fn remove_earlier_results(arguments: &[OsString]) {
     let words = arguments.get(1..).unwrap_or_default();
     let options = UnparsedOptions { words, variable: env::var_os };
     if let Some(path) = options.results_of_new_run() {
-        let baselines = options.possible_baselines().into_iter();
-        let needed = Vec::from_iter(baselines.flat_map(fs::canonicalize));
+        let baselines = options.baselines();
+        let files = baselines.iter().flat_map(|path| summary_paths(path));
+        let needed = Vec::from_iter(files.flat_map(fs::canonicalize));
         report::remove_earlier_results(&OutputDirectory::named_by_user(path), &needed);
+    }
+    if let Some(path) = options.results_of_comparison() {
+        report::comparison::remove_earlier(&path);
     }
 }
 

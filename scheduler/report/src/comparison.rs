@@ -1,12 +1,14 @@
 //! The result of `tminus compare`, in each format.
 
-use std::path::PathBuf;
+use std::fs;
+use std::path::{Path, PathBuf};
 
 use anyhow::Result;
 use program::Output;
 use program::terminal::print_json;
 use program::units::number_text;
 use protocol::clean::clean_text;
+use results::compare::{Change, Comparison, DecidingFact, has_mostly_failed, result_in};
 use results::summary_file::{ComparedPaths, SummaryFile, TminusFields, to_json};
 use results::{
     Baseline, ComparisonFinding, FinishedRuns, Meaning, OutputDirectory, Severity, Verdict,
@@ -17,19 +19,47 @@ use crate::Pages;
 use crate::document::compared_steps_table::compared_steps_table;
 use crate::document::tables::differences_table;
 use crate::document::{Document, Line, Part, Row, Table, VerdictKind};
-use crate::files::result_files::{HTML_REPORT_FILE, JSON, JUNIT, MARKDOWN, write_files};
+use crate::files::part_marker::is_marked;
+use crate::files::result_files::{
+    HTML_REPORT_FILE, JSON, JUNIT, MARKDOWN, old_files, remove_old, write_files,
+};
 use crate::html::STYLES_FILE;
 use crate::html::overlay_charts::overlay_charts;
 use crate::junit::difference_case;
 use crate::junit::junit_file::{self, Case, CaseStatus, Suite};
 use crate::text::{marked_sentence, table_section, verdict_lines};
-use crate::wording::comparison_lines::{changes_text, comparison_line, comparison_warning};
+use crate::wording::comparison_lines::{
+    changes_text, comparison_line, comparison_warning, conclusion_text,
+};
 use crate::wording::marks::{FAILED, NOTE, PASSED};
 use crate::wording::values::{date_text, quantity_text};
 
 /// The files that [`write()`] replaces.
 pub const FILES: [&str; 5] = [JSON, JUNIT, MARKDOWN, HTML_REPORT_FILE, STYLES_FILE];
-const RUNS_IN_LOG: usize = 6;
+const EARLIER_RUNS_IN_LOG: usize = 5;
+
+/// Removes an earlier comparison, which would pass for the new one if that is refused. A run's result stays.
+pub fn remove_earlier(directory: &Path) {
+    if has_comparison(directory) {
+        // Whatever keeps a file from being removed is reported when the new one is written.
+        let _ = remove_old(&OutputDirectory::named_by_user(directory.to_owned()));
+    }
+}
+
+/// Whether a run has written to this directory, even if it has not ended, or only to that of one of its stages.
+pub fn has_files_of_run(directory: &Path) -> bool {
+    let has_result = result_in(directory).is_some() || !old_files(directory).is_empty();
+    let mut entries = fs::read_dir(directory).into_iter().flatten().flatten();
+    let has_part = entries.any(|entry| {
+        let name = entry.file_name();
+        is_marked(&OutputDirectory::named_by_user(directory.to_owned()).join(name))
+    });
+    has_part || (has_result && !has_comparison(directory))
+}
+
+fn has_comparison(directory: &Path) -> bool {
+    SummaryFile::is_comparison(&directory.join(JSON))
+}
 
 /// Returns the HTML report's path.
 pub fn write(runs: &FinishedRuns, directory: &OutputDirectory) -> Result<PathBuf> {
@@ -94,21 +124,21 @@ fn document(runs: &FinishedRuns) -> Document {
 fn title(runs: &FinishedRuns) -> String {
     let after = runs.after.name();
     match &runs.comparison.runs[..] {
+        [] => after.to_owned(),
         [only] => format!("{after} compared with {}", only.name()),
         several => format!("{after} compared with {} runs", several.len()),
     }
 }
 
 fn runs_table(runs: &FinishedRuns) -> Table {
-    let mut rows = vec![run_row("now", &runs.after)];
-    rows.extend(
-        runs.comparison
-            .runs
-            .iter()
-            .map(|run| run_row("before", run)),
-    );
+    let mut rows = Vec::new();
+    for (position, run) in runs.comparison.runs.iter().enumerate() {
+        rows.push(Row { is_minor: position >= EARLIER_RUNS_IN_LOG, ..run_row("before", run) });
+    }
+    rows.push(run_row("now", &runs.after));
     Table {
-        rows_in_log: RUNS_IN_LOG,
+        rows_in_log: EARLIER_RUNS_IN_LOG + 1,
+        minor_rows: "more before",
         spare_columns: &["test", "started"],
         long_names: LongNames::Wrap,
         ..Table::new("Runs", &["test", "started", "exit code"], rows).without_idle_columns()
@@ -154,60 +184,86 @@ fn lines(runs: &FinishedRuns, is_wanted: fn(Severity) -> bool) -> Vec<String> {
     wanted.filter_map(comparison_line).collect()
 }
 
-/// Without a gate nothing fails, but a change for the worse or a lost metric is not green.
+/// A broken run is never green. Without a gate nothing fails, but a loss or a doubt is amber.
 fn verdict_kind(runs: &FinishedRuns) -> VerdictKind {
-    let mut findings = runs.comparison.findings.iter();
-    let is_incomplete = findings.any(|finding| matches!(finding, ComparisonFinding::Incomplete(_)));
-    let is_worse = changes(runs, Meaning::Worse, "worse").is_some();
-    if runs.allowed_change.is_none() && (is_worse || is_incomplete) {
+    let now = &runs.after.file;
+    if runs.verdict() == Verdict::Passed && (has_mostly_failed(now) || now.threw_throughout()) {
+        return VerdictKind::Doubtful;
+    }
+    if runs.allowed_change.is_some() {
+        return runs.verdict().into();
+    }
+    let Comparison { differences, findings, .. } = &runs.comparison;
+    let has_loss = change(runs).is_none_or(|change| change == Change::Worse)
+        || differences
+            .iter()
+            .any(|value| value.meaning == Meaning::Worse);
+    let has_doubt = findings.iter().any(|finding| {
+        matches!(
+            finding,
+            ComparisonFinding::Incomplete(_)
+                | ComparisonFinding::OtherLoad { .. }
+                | ComparisonFinding::SlowerEndpoint { .. }
+        )
+    });
+    if has_loss || has_doubt {
         VerdictKind::Doubtful
     } else {
-        runs.verdict().into()
+        VerdictKind::Passed
     }
 }
 
+fn change(runs: &FinishedRuns) -> Option<Change> {
+    Some(runs.comparison.conclusion()?.change)
+}
+
+/// The conclusion, after what `--baseline-fail` says.
 fn verdict(runs: &FinishedRuns) -> String {
+    let conclusion = runs.comparison.conclusion().map(conclusion_text);
     let Some(allowed_change) = runs.allowed_change else {
-        return all_changes(runs);
+        return conclusion.unwrap_or_else(|| "nothing was compared".to_owned());
     };
+    let mut parts = vec![gate_text(runs, allowed_change)];
+    if !is_conclusion_in_gate_text(runs) {
+        parts.extend(conclusion);
+    }
+    parts.join("; ")
+}
+
+fn gate_text(runs: &FinishedRuns, allowed_change: f64) -> String {
+    let Comparison { differences, findings, .. } = &runs.comparison;
     match runs.verdict() {
         Verdict::Passed => {
             format!("passed --baseline-fail {}%", number_text(100.0 * allowed_change))
         }
         Verdict::Doubtful => {
-            let warnings = runs
-                .comparison
-                .findings
-                .iter()
-                .filter_map(comparison_warning);
+            let warnings = findings.iter().filter_map(comparison_warning);
             format!("passed, but {}", Vec::from_iter(warnings).join(", and "))
         }
         Verdict::Failed(reason) => {
-            let failed = runs
-                .comparison
-                .differences
-                .iter()
-                .filter(|value| value.fails);
-            let mut reasons = Vec::from_iter(changes_text(&Vec::from_iter(failed), "worse"));
+            let failed = Vec::from_iter(differences.iter().filter(|value| value.fails));
+            let mut reasons = Vec::from_iter(changes_text(&failed, "worse"));
             reasons.extend(problems(runs));
             format!("failed with exit code {}: {}", reason.exit_code(), reasons.join("; "))
         }
     }
 }
 
-fn all_changes(runs: &FinishedRuns) -> String {
-    match (changes(runs, Meaning::Worse, "worse"), changes(runs, Meaning::Better, "better")) {
-        (Some(worse), Some(better)) => format!("{worse}; {better}"),
-        (Some(only), None) | (None, Some(only)) => only,
-        (None, None) => "no total is clearly better or worse than before".to_owned(),
-    }
-}
-
-/// Sums up the totals with this meaning. A p(99) or a single request varies too much to make a verdict.
-fn changes(runs: &FinishedRuns, meaning: Meaning, direction: &str) -> Option<String> {
-    let mut changed = Vec::from_iter(&runs.comparison.differences);
-    changed.retain(|value| value.meaning == meaning && !value.is_detail());
-    changes_text(&changed, direction)
+/// Whether the gate has failed, or warns of the very number that decides.
+fn is_conclusion_in_gate_text(runs: &FinishedRuns) -> bool {
+    let fact = runs
+        .comparison
+        .conclusion()
+        .map(|conclusion| &conclusion.fact);
+    let warns_of_fact = |finding: &ComparisonFinding| match (finding, fact) {
+        (
+            ComparisonFinding::SlowerEndpoint { median: named, .. }
+            | ComparisonFinding::WithinNoise(named),
+            Some(DecidingFact::Value(deciding)),
+        ) => named.metric == deciding.metric,
+        _ => false,
+    };
+    runs.verdict().has_failed() || runs.comparison.findings.iter().any(warns_of_fact)
 }
 
 fn suite(runs: &FinishedRuns) -> Suite {
@@ -224,7 +280,7 @@ fn suite(runs: &FinishedRuns) -> Suite {
     Suite::new("compared with earlier runs", cases)
 }
 
-fn summary_file(runs: &FinishedRuns) -> SummaryFile {
+pub(crate) fn summary_file(runs: &FinishedRuns) -> SummaryFile {
     let before = runs.comparison.runs.iter().map(|run| run.name().to_owned());
     let tminus = TminusFields {
         subject: Some(title(runs)),
@@ -233,6 +289,7 @@ fn summary_file(runs: &FinishedRuns) -> SummaryFile {
         amber: verdict_kind(runs) == VerdictKind::Doubtful,
         problems: problems(runs),
         notes: notes(runs),
+        change: change(runs),
         baseline: to_json(&runs.comparison.differences),
         baseline_steps: to_json(&runs.comparison.steps),
         compared: Some(ComparedPaths {

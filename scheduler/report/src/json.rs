@@ -1,6 +1,8 @@
 //! The result as JSON, in the format of k6's `--summary-export`, so that the same programs can read it. Additional
 //! fields are under the key `tminus`.
 
+#[cfg(test)]
+mod key_tests;
 pub mod target_json;
 
 use results::Summary;

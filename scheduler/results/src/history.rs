@@ -5,8 +5,10 @@ mod past_run;
 mod test_id;
 
 use std::collections::BTreeSet;
-use std::{fs, io};
+use std::io;
 
+use program::warn_once;
+use protocol::WARM_UP;
 use protocol::clean::clean_text;
 use tracing::warn;
 
@@ -14,6 +16,7 @@ pub use level::{Level, levels};
 pub use past_run::{LoadToCompare, PastRun, RunStatus};
 pub use test_id::TestId;
 
+use crate::compare::run_files::{FoundRun, read_collection};
 use crate::summary_file::{SummaryFile, to_json};
 use crate::{Baseline, Baselines, ENOUGH_RUNS, Mismatch, OutputDirectory, ResultOptions};
 
@@ -27,6 +30,10 @@ pub struct History {
     pub directory: Option<OutputDirectory>,
     /// The runs of all tests, oldest first.
     pub runs: Vec<PastRun>,
+    /// k6's own summaries, in the order of their names. They name no test and no time, so no chart has them.
+    runs_of_k6: Vec<PastRun>,
+    /// The files that are no result, each with its flaw.
+    skipped: Vec<Baseline>,
 }
 
 impl History {
@@ -37,7 +44,12 @@ impl History {
         };
         let directory = options.output_directory(path.clone());
         // A build may get a history only to compare with.
-        if read_runs(&directory)?.is_empty() {
+        let history = Self::read(directory.clone(), options.results.as_ref())?;
+        for run in &history.skipped {
+            let why = run.flaw.as_deref().unwrap_or_default();
+            warn_once(format!("--history skips {}, because {why}", run.name()));
+        }
+        if history.runs.is_empty() && history.runs_of_k6.is_empty() {
             directory.check_writable()?;
         }
         Ok(())
@@ -49,13 +61,42 @@ impl History {
             return Self::default();
         };
         let directory = options.output_directory(path.clone());
-        match read_runs(&directory) {
-            Ok(runs) => Self { directory: Some(directory), runs },
-            Err(error) => {
-                warn!("--history {}: {error}", path.display());
-                Self::default()
+        Self::read(directory, options.results.as_ref()).unwrap_or_else(|error| {
+            warn!("--history {}: {error}", path.display());
+            Self::default()
+        })
+    }
+
+    /// Creates the directory if it is missing, as it is before the first run.
+    ///
+    /// `results`: where the new run writes. That may be inside the history, but has no earlier run.
+    fn read(directory: OutputDirectory, results: Option<&OutputDirectory>) -> io::Result<Self> {
+        directory.create()?;
+        let own = results.and_then(|results| results.path().canonicalize().ok());
+        let mut history = Self::default();
+        for found in read_collection(&directory.path())? {
+            let is_own = found.path.is_dir() && found.path.canonicalize().ok() == own;
+            if !is_own {
+                history.sort_in(found);
             }
         }
+        history.runs.sort_by_key(|run| run.start_at);
+        Ok(Self { directory: Some(directory), ..history })
+    }
+
+    fn sort_in(&mut self, FoundRun { path, file }: FoundRun) {
+        let flaw = match file {
+            Ok(file) if file.is_of_k6() && file.metrics.has_any_samples() => {
+                return self.runs_of_k6.push(PastRun::of_k6(file));
+            }
+            Ok(file) => match PastRun::read(file) {
+                Some(run) => return self.runs.push(run),
+                None => "it has no metrics".to_owned(),
+            },
+            Err(flaw) => flaw,
+        };
+        self.skipped
+            .push(Baseline::found(FoundRun { path, file: Err(flaw) }));
     }
 
     /// The runs to compare a new run with: those from `--baseline`, or else the latest runs of the same test that
@@ -71,9 +112,13 @@ impl History {
     ) -> Baselines {
         if !options.baselines.is_empty() {
             let has_gate = options.baseline_fail.is_some();
-            Baselines::chosen(options.baselines.clone(), &load.scripts, has_gate)
+            Baselines::chosen(options.baselines.to_vec(), &load.scripts, has_gate)
         } else if options.history.is_some() {
-            self.comparable_runs(&TestId::of(test_name), stage, load)
+            let mut baselines = self.comparable_runs(&TestId::of(test_name), stage, load);
+            if stage != WARM_UP {
+                baselines.runs.extend_from_slice(&self.skipped);
+            }
+            baselines
         } else {
             Baselines::default()
         }
@@ -84,9 +129,9 @@ impl History {
         let mut mismatches = BTreeSet::new();
         let mut other_test = None;
         // Other stages do not count as earlier runs, because this run's own warm-up is one of them.
-        let newest_first = self.runs.iter().rev().filter(|run| run.stage == stage);
-        for run in newest_first {
-            if run.test != *test {
+        let newest_first = self.runs_of_k6.iter().chain(&self.runs).rev();
+        for run in newest_first.filter(|run| run.stage == stage) {
+            if run.test != *test && !run.file.is_of_k6() {
                 other_test.get_or_insert(run.test_name.clone());
             } else if run.file.has_other_scripts(&load.scripts) {
                 other_test.get_or_insert(Vec::from_iter(run.file.scripts()).join(", "));
@@ -103,10 +148,13 @@ impl History {
             }
             return Baselines { runs: Vec::new(), ruled_out: Vec::from_iter(mismatches) };
         }
-        // A run that does not name its scripts may have had others.
+        // A run that does not name its test or its scripts may have had others.
+        keep_only_if_enough(&mut comparable, |run| !run.file.is_of_k6());
         keep_only_if_enough(&mut comparable, |run| run.file.scripts() == load.scripts);
         // A run that fell short of its plan may have been overloaded, and would set the bar too low.
         keep_only_if_enough(&mut comparable, |run| run.status() == RunStatus::Passed);
+        // So would one whose runners added their own delays.
+        keep_only_if_enough(&mut comparable, |run| !run.file.was_short_of_cpu());
         let latest = comparable.iter().take(RUNS_IN_BASELINE);
         Vec::from_iter(latest.map(|run| Baseline::from_history(run.file.clone()))).into()
     }
@@ -136,27 +184,10 @@ fn keep_only_if_enough(runs: &mut Vec<&PastRun>, is_preferred: impl Fn(&PastRun)
     }
 }
 
-/// Reads all results in a directory, whatever their names, and ignores other files. Creates the directory if it is
-/// missing, as it is before the first run.
-fn read_runs(directory: &OutputDirectory) -> io::Result<Vec<PastRun>> {
-    directory.create()?;
-    let mut runs = Vec::new();
-    for file in fs::read_dir(directory.path())? {
-        let path = file?.path();
-        if path.extension().unwrap_or_default() == "json"
-            && let Ok(content) = fs::read(&path)
-            && let Ok(summary) = SummaryFile::parse(content, &path)
-            && let Some(run) = PastRun::read(summary)
-        {
-            runs.push(run);
-        }
-    }
-    runs.sort_by_key(|run| run.start_at);
-    Ok(runs)
-}
-
 #[cfg(test)]
 mod tests {
+    use std::fs;
+
     use serde_json::{Value, json};
 
     use super::*;
@@ -189,8 +220,7 @@ mod tests {
             fs::write(path, to_json(&run.file).to_string()).expect("there is room");
         }
         let directory = OutputDirectory::named_by_user(folder.path().to_owned());
-        let history =
-            History { directory: None, runs: read_runs(&directory).expect("it is there") };
+        let history = History::read(directory, None).expect("it is there");
         let found = history.comparable_runs(
             &TestId::of("Job shop in new"),
             "main",
@@ -201,12 +231,38 @@ mod tests {
     }
 
     #[test]
+    fn k6s_summaries_are_used_and_other_files_are_named() {
+        let folder = tempfile::tempdir().expect("there is room");
+        let export = |has_failed: bool| json!({"metrics": {"http_req_duration": {"med": 9, "thresholds": {"med<9": has_failed}}}});
+        for (name, json) in
+            [("good", export(false)), ("failed", export(true)), ("other", json!([]))]
+        {
+            let path = folder.path().join(name).with_extension("json");
+            fs::write(path, json.to_string()).expect("there is room");
+        }
+        let directory = OutputDirectory::named_by_user(folder.path().to_owned());
+        let history = History::read(directory, None).expect("it is there");
+        let load = LoadToCompare { is_interleaved: true, ..LoadToCompare::default() };
+        let used = |stage| {
+            history
+                .comparable_runs(&TestId::of("a.js"), stage, &load)
+                .runs
+                .len()
+        };
+        assert_eq!([used("main"), used("warm-up")], [1, 0]);
+        assert!(matches!(&history.skipped[..], [only] if only.name().ends_with("other.json")));
+    }
+
+    #[test]
     fn earlier_runs_are_used_or_the_difference_is_named() {
         let same = || json!({});
         let made = |made: u64| json!({"load": {"planned": 100, "made": made}});
         let other_test = || json!({"subject": "Job cart in old"});
         let of_script = |name: &str| json!({"tested": {"scripts": [name]}});
         let own = || of_script("shop.js");
+        let short = || json!({"shortOfCpu": true});
+        let short_in_old_file =
+            json!({"notes": ["a and b had no CPU left for about 90% of the time"]});
         for (runs, made_now, used, ruled_out) in [
             (vec![own(), same(), of_script("cart.js")], 100, 2, vec![]),
             (vec![own(), own(), own(), same()], 100, 3, vec![]),
@@ -216,6 +272,8 @@ mod tests {
                 0,
                 vec![Mismatch::OtherTest("cart.js".to_owned())],
             ),
+            (vec![same(), same(), short(), same(), short_in_old_file], 100, 3, vec![]),
+            (vec![same(), same(), short(), short()], 100, 4, vec![]),
             (vec![], 100, 0, vec![Mismatch::NoRuns]),
             (vec![json!({"stage": "warm-up"})], 100, 0, vec![Mismatch::NoRuns]),
             (vec![same(), other_test()], 100, 1, vec![]),
@@ -239,7 +297,7 @@ mod tests {
             ),
         ] {
             let history =
-                History { directory: None, runs: runs.iter().cloned().map(run).collect() };
+                History { runs: runs.iter().cloned().map(run).collect(), ..History::default() };
             let rows = json!([{"name": "shop", "planned": 100, "completed": made_now}]);
             let scenarios = serde_json::from_value(rows).expect("they are scenarios");
             let scripts = BTreeSet::from(["shop.js".to_owned()]);

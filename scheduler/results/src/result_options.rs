@@ -8,12 +8,9 @@ use clap::{ArgGroup, Args};
 use program::Output;
 use protocol::{AddedThreshold, Condition, built_in_kind};
 
-use crate::is_about_target;
+use crate::compare::chosen_runs::{ChosenRuns, EARLIER_RUNS};
 use crate::thresholds::parse_threshold;
-use crate::{Baseline, OutputDirectory};
-
-/// The ID of the clap group with `--baseline` and `--history`. `--baseline-fail` requires one of them.
-const EARLIER_RUNS: &str = "earlier runs";
+use crate::{OutputDirectory, is_about_target};
 
 /// What a stage must achieve, and what becomes of its result.
 #[derive(Debug, Clone, Args)]
@@ -25,9 +22,8 @@ pub struct ResultOptions {
     /// Write report.html, summary.md, junit.xml and summary.json to this directory, or to DIR/STAGE in a cluster
     #[arg(long, value_name = "DIR", value_parser = PathBufValueParser::new().map(OutputDirectory::named_by_user))]
     pub results: Option<OutputDirectory>,
-    /// Compare the result with earlier runs, using their summary.json files
-    #[arg(long = "baseline", value_name = "FILE", num_args = 1.., value_parser = Baseline::read, group = EARLIER_RUNS)]
-    pub baselines: Vec<Baseline>,
+    #[command(flatten)]
+    pub baselines: ChosenRuns,
     /// Save the result in this directory, and chart all saved results in DIR/history.html. Compares with the last 10
     /// runs
     /// that passed, unless --baseline is given

@@ -1,8 +1,9 @@
 //! The content of `summary.json`. The same types write today's file, and read that of any release, or k6's own
-//! `--summary-export`. So no key may change, and each may be missing.
+//! summaries. So no key may change, and each may be missing.
 //!
 //! A field of the type `Value` is written by the type that its comment names. It is read only to be written again.
 
+mod k6_files;
 mod metric_fields;
 mod read_file;
 mod run_fields;
@@ -13,6 +14,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use chrono::{DateTime, Utc};
+use protocol::Shortage;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::Value;
@@ -28,6 +30,7 @@ pub use target_fields::{
     WorkloadFields,
 };
 
+use crate::compare::Change;
 use crate::merge::unit::built_in_unit;
 use crate::{RunMetadata, ScenarioRow, Unit};
 
@@ -37,7 +40,7 @@ pub struct SummaryFile {
     /// k6's tree of groups and checks.
     pub root_group: Value,
     pub metrics: Metrics,
-    /// Empty in k6's own files.
+    /// Of k6's own files, it has only the units, and the exit code if a threshold failed.
     pub tminus: TminusFields,
 }
 
@@ -65,6 +68,9 @@ pub struct TminusFields {
     pub amber: bool,
     pub problems: Vec<String>,
     pub notes: Vec<String>,
+    /// The conclusion of the comparison with earlier runs. None if nothing was compared.
+    #[serde(deserialize_with = "or_default")]
+    pub change: Option<Change>,
     /// A list of [`Difference`](crate::Difference), or a single one for a search.
     pub baseline: Value,
     /// [`ComparedSteps`](crate::ComparedSteps)
@@ -104,6 +110,47 @@ pub struct ComparedPaths {
 }
 
 impl SummaryFile {
+    /// Whether k6 has written it. It then names neither its test nor its start.
+    pub fn is_of_k6(&self) -> bool {
+        self.tminus.stage.is_none()
+    }
+
+    /// When it started, and what it tested. None for k6's own files.
+    pub(crate) fn identity(&self) -> Option<(DateTime<Utc>, String)> {
+        Some((self.tminus.start_at?, self.tminus.subject.clone()?))
+    }
+
+    /// Whether both files are about one run, whatever their paths.
+    pub(crate) fn is_same_run(&self, other: &Self) -> bool {
+        if let (Some(own), Some(others)) = (self.identity(), other.identity()) {
+            // `--at` can start one script against two targets.
+            let hosts = |run: &Self| {
+                run.tminus
+                    .tested
+                    .as_ref()
+                    .map(|tested| tested.hosts.clone())
+            };
+            return own == others && hosts(self) == hosts(other);
+        }
+        // No two runs agree in all decimals of these.
+        let has = |metric| self.metrics.has_samples(metric);
+        (has("iteration_duration") || has("data_sent")) && self.metrics == other.metrics
+    }
+
+    pub(crate) fn was_short_of_cpu(&self) -> bool {
+        // Up to 0.10, only a note says so, in words that can no longer change.
+        let words = [Shortage::NoCpuLeft, Shortage::WaitedForCpu].map(|it| it.to_string());
+        let says_so = |note: &String| words.iter().any(|words| note.contains(words));
+        let in_notes = || self.tminus.notes.iter().any(says_so);
+        self.tminus.run.short_of_cpu.unwrap_or_else(in_notes)
+    }
+
+    /// The share of requests that failed, in the protocol with the highest one.
+    pub(crate) fn failed_request_share(&self) -> Option<f64> {
+        let http_share = self.metrics.value("http_req_failed", "rate");
+        self.tminus.run.protocols.highest_failed_share(http_share)
+    }
+
     /// Empty before 0.7, and in k6's own files.
     pub fn scenarios(&self) -> Vec<ScenarioRow> {
         let scenarios = self.tminus.run.scenarios.iter();
@@ -134,7 +181,7 @@ impl SummaryFile {
         self.tminus.interleaved == Some(true)
     }
 
-    /// None for a script's own metric before 0.10, and in k6's own files.
+    /// None for a script's own metric before 0.10, and in k6's `--summary-export`.
     pub fn unit(&self, metric: &str) -> Option<Unit> {
         built_in_unit(metric).or(self.tminus.run.units.get(metric).copied())
     }
@@ -153,6 +200,19 @@ impl SummaryFile {
     /// The highest load that held, if this is the result of `--find-limit`.
     pub fn highest_load(&self) -> Option<f64> {
         self.tminus.limit.as_ref()?.holds
+    }
+
+    /// Whether this is a complete search in which even the lightest load was too much.
+    pub fn has_held_no_load(&self) -> bool {
+        let limit = self.tminus.limit.as_ref();
+        limit.is_some_and(|limit| limit.holds.is_none())
+            && self.tminus.exit_code == Some(protocol::exit::THRESHOLDS)
+    }
+
+    /// The highest load that held in a search, or 0 if none did.
+    pub(crate) fn load_to_compare(&self) -> Option<f64> {
+        self.highest_load()
+            .or(self.has_held_no_load().then_some(0.0))
     }
 }
 

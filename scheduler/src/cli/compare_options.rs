@@ -8,7 +8,7 @@ use results::parse_percent;
 
 #[derive(Debug, Args)]
 pub struct CompareOptions {
-    /// The earlier runs: each is a --results directory, a summary.json, or k6's --summary-export
+    /// The earlier runs: each is a --results directory, a summary.json, k6's JSON summary, or a directory of these
     #[arg(value_name = "BEFORE", required = true)]
     pub before: Vec<PathBuf>,
     /// The run to compare with them

@@ -15,11 +15,11 @@ pub struct UnparsedOptions<'a, Variables> {
 impl<Variables: Fn(String) -> Option<OsString>> UnparsedOptions<'_, Variables> {
     /// Where a new run is going to write its results. None if it has no such directory yet, or if there is no new run.
     pub fn results_of_new_run(&self) -> Option<PathBuf> {
-        let has = |name: &str| self.own_words().any(|word| word == name);
-        if has("--help") || has("-h") {
+        if self.asks_for_help() {
             return None;
         }
-        let is_dry_run = has("--dry-run") || self.variable_of("dry-run") == Some("true".into());
+        let is_dry_run =
+            self.has("--dry-run") || self.variable_of("dry-run") == Some("true".into());
         let directory = match self.words.first()?.to_str()? {
             "local" => self.value("results").or(self.value("dir")),
             "run" if !is_dry_run => self.value("results"),
@@ -30,13 +30,35 @@ impl<Variables: Fn(String) -> Option<OsString>> UnparsedOptions<'_, Variables> {
         directory.map(PathBuf::from)
     }
 
-    /// All that may be the path of a `--baseline`.
-    pub fn possible_baselines(&self) -> Vec<PathBuf> {
-        let words = self.own_words().cloned().chain(self.values("baseline"));
-        words
-            .chain(self.variable_of("baseline"))
+    /// The same for a new comparison.
+    pub fn results_of_comparison(&self) -> Option<PathBuf> {
+        let is_comparison = *self.words.first()? == "compare" && !self.asks_for_help();
+        self.value("results")
+            .filter(|_| is_comparison)
             .map(PathBuf::from)
-            .collect()
+    }
+
+    /// The paths of `--baseline`, which takes all words up to the next option.
+    pub fn baselines(&self) -> Vec<PathBuf> {
+        let mut paths = self.values("baseline");
+        let mut follows_option = false;
+        for word in self.own_words() {
+            if word.as_bytes().starts_with(b"-") {
+                follows_option = word == "--baseline";
+            } else if follows_option && !paths.contains(word) {
+                paths.push(word.clone());
+            }
+        }
+        paths.extend(self.variable_of("baseline"));
+        paths.into_iter().map(PathBuf::from).collect()
+    }
+
+    fn asks_for_help(&self) -> bool {
+        self.has("--help") || self.has("-h")
+    }
+
+    fn has(&self, option: &str) -> bool {
+        self.own_words().any(|word| word == option)
     }
 
     /// The words after `--` are for k6, or for the user's command.
@@ -72,6 +94,14 @@ impl<Variables: Fn(String) -> Option<OsString>> UnparsedOptions<'_, Variables> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_the_paths_of_baseline_are_kept() {
+        let line = "local a.js --results out --baseline one two --baseline=three --dir logs";
+        let words = Vec::from_iter(line.split(' ').map(OsString::from));
+        let found = UnparsedOptions { words: &words, variable: |_| None }.baselines();
+        assert_eq!(found, ["one", "three", "two"].map(PathBuf::from));
+    }
 
     #[test]
     fn the_directory_is_found_whatever_else_is_wrong() {

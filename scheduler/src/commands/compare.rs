@@ -5,28 +5,19 @@ use std::path::{Path, PathBuf};
 
 use model::{Error, check};
 use report::{Pages, comparison};
-use results::summary_file::SummaryFile;
-use results::{Baseline, ExitReason, FinishedRuns, OutputDirectory};
+use results::{Baseline, ComparisonFinding, ExitReason, FinishedRuns, OutputDirectory};
 
 use super::check_writable;
 use crate::cli::CompareOptions;
 
-const SUMMARY: &str = "summary.json";
-
 pub fn compare(options: &CompareOptions) -> Result<ExitReason, Error> {
     let mut before = Vec::new();
     for path in earlier_paths(options) {
-        before.push(read_run(path)?);
+        before.extend(read_runs(path)?);
     }
-    let after = read_run(&options.after)?;
-    check(
-        after.file.metrics.has_any_samples(),
-        format!("{}: it has no metrics: choose a run that has generated load", after.name()),
-    )?;
+    let after = read_new_run(&options.after)?;
     let runs = FinishedRuns::compare(before, after, options.baseline_fail);
-    if runs.comparison.differences.is_empty() {
-        return Err(nothing_compared(&runs));
-    }
+    check_that_runs_were_compared(&runs)?;
 
     let mut pages = Pages::default();
     if let Some(path) = &options.results {
@@ -40,11 +31,10 @@ pub fn compare(options: &CompareOptions) -> Result<ExitReason, Error> {
     Ok(runs.verdict().reason())
 }
 
-/// In `tminus compare runs/* runs/new`, the new run must not be among its own earlier runs.
+/// `tminus compare runs/* runs/new` names the new run twice, which needs no remark unless there is no other.
 fn earlier_paths(options: &CompareOptions) -> Vec<&PathBuf> {
-    let file_of = |path: &Path| summary_path(path).ok().map(|file| resolved(&file));
-    let after = file_of(&options.after);
-    let others = Vec::from_iter(options.before.iter().filter(|path| file_of(path) != after));
+    let after = resolved(&options.after);
+    let others = Vec::from_iter(options.before.iter().filter(|path| resolved(path) != after));
     if others.is_empty() {
         Vec::from_iter(&options.before)
     } else {
@@ -52,51 +42,47 @@ fn earlier_paths(options: &CompareOptions) -> Vec<&PathBuf> {
     }
 }
 
-fn read_run(path: &Path) -> Result<Baseline, Error> {
-    let file = summary_path(path)?;
-    let mistake = |why: String| Error::Usage(format!("{}: {why}", file.display()));
-    let content = fs::read(&file).map_err(|error| mistake(error.to_string()))?;
-    let summary = SummaryFile::parse(content, &file).map_err(mistake)?;
-    Ok(Baseline::chosen(&path.to_string_lossy(), summary))
+fn read_runs(path: &Path) -> Result<Vec<Baseline>, Error> {
+    Baseline::read(path).map_err(|error| Error::Usage(format!("{}: {error}", path.display())))
 }
 
-/// The file that a path stands for. A run in a cluster has a directory for each stage.
-fn summary_path(path: &Path) -> Result<PathBuf, Error> {
-    let Ok(entries) = fs::read_dir(path) else {
-        return Ok(path.to_owned());
-    };
-    for file in [path.join(SUMMARY), path.join("main").join(SUMMARY)] {
-        if file.exists() {
-            return Ok(file);
+/// A directory without `main` may have the result of one other stage.
+fn read_new_run(path: &Path) -> Result<Baseline, Error> {
+    let has_result =
+        |run: &Baseline| run.file.metrics.has_any_samples() || run.file.has_held_no_load();
+    let (mut results, others): (Vec<_>, Vec<_>) =
+        read_runs(path)?.into_iter().partition(has_result);
+    let why = match (&results[..], &others[..]) {
+        ([_only], _) => return Ok(results.remove(0)),
+        ([first, ..], _) => {
+            format!("it has {} results: name one, such as {}", results.len(), first.name())
         }
-    }
-    let mut stages = Vec::from_iter(entries.flatten().map(|entry| entry.path()));
-    stages.retain(|stage| stage.join(SUMMARY).exists());
-    stages.sort();
-    let why = match &stages[..] {
-        [only] => return Ok(only.join(SUMMARY)),
-        [] => format!("it has no {SUMMARY}: name the --results directory of a run, or a file"),
-        [first, ..] => {
-            format!("it has {} results: name one, such as {}", stages.len(), first.display())
-        }
+        ([], [only]) if Path::new(only.name()) == path => only.flaw.clone().unwrap_or_default(),
+        ([], _) => "it has no summary.json with metrics".to_owned(),
     };
     Err(Error::Usage(format!("{}: {why}", path.display())))
 }
 
-fn nothing_compared(runs: &FinishedRuns) -> Error {
+/// On its first night, a pipeline has only the new run. That is no mistake.
+fn check_that_runs_were_compared(runs: &FinishedRuns) -> Result<(), Error> {
+    let mut findings = runs.comparison.findings.iter();
+    let is_first_run = findings.any(|it| matches!(it, ComparisonFinding::OnlyItself { .. }));
     let why = if runs.comparison.runs.is_empty() {
         comparison::notes(runs).join("; ")
     } else {
         "they have no metric in common".to_owned()
     };
-    Error::Usage(format!("{} cannot be compared with any earlier run: {why}", runs.after.name()))
+    check(
+        is_first_run || runs.comparison.conclusion().is_some(),
+        format!("{} cannot be compared with any earlier run: {why}", runs.after.name()),
+    )
 }
 
 /// `--results` may replace an earlier comparison, but no input, and no other run: a pipeline may set `TMINUS_RESULTS`
 /// for all its commands.
 fn check_that_no_run_is_replaced(results: &Path, options: &CompareOptions) -> Result<(), Error> {
     let results = resolved(results);
-    let mut has_run = has_other_summary(&results);
+    let mut has_run = comparison::has_files_of_run(&results);
     for input in options.before.iter().chain([&options.after]) {
         let input = resolved(input);
         let is_replaced = comparison::FILES
@@ -109,14 +95,6 @@ fn check_that_no_run_is_replaced(results: &Path, options: &CompareOptions) -> Re
         !has_run,
         format!("{path} has the result of a run: choose another directory with --results"),
     )
-}
-
-fn has_other_summary(directory: &Path) -> bool {
-    let Ok(content) = fs::read(directory.join(SUMMARY)) else {
-        return false;
-    };
-    let file = serde_json::from_slice::<SummaryFile>(&content);
-    !file.is_ok_and(|file| file.tminus.compared.is_some())
 }
 
 /// The path without links and `..`, even if some of its directories are yet to be created.

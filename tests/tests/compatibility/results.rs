@@ -95,7 +95,9 @@ fn today_compares_a_run_with_released_results() {
         assert!(output.contains("COMPARED WITH EARLIER RUNS"), "{version:?}: {output}");
 
         let options = format!("{options} --baseline-fail 10%");
-        let output = ended.run.start(&words(&options)).ends_with(99);
+        // All requests in the recording of 0.2.0 failed, and no time is judged against an outage.
+        let code = if version == V0_2 { 0 } else { 99 };
+        let output = ended.run.start(&words(&options)).ends_with(code);
         assert!(output.contains("http_req_duration p(95)"), "{version:?}: {output}");
     }
 }

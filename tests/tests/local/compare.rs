@@ -21,6 +21,11 @@ fn read(directory: &Path, file: &str) -> String {
     fs::read_to_string(directory.join(file)).expect("it is there")
 }
 
+fn result(directory: &Path, results: &str) -> Value {
+    let text = read(directory, &format!("{results}/summary.json"));
+    serde_json::from_str::<Value>(&text).expect("it is JSON")["tminus"].take()
+}
+
 fn write(directory: &Path, file: &str, content: &str) {
     let path = directory.join(file);
     fs::create_dir_all(path.parent().expect("it is in the directory")).expect("there is room");
@@ -51,8 +56,10 @@ fn a_gain_is_shown_in_each_format_and_its_loss_fails_the_gate() {
     write(directory, "new/summary.json", &stress_test(215, 4));
     let log = compare(directory, "old new --results both", 0);
     let page = read(directory, "both/report.html");
+    let conclusion = "better: the highest load that held rose from 30 to 45 iter./s";
+    assert!(log.trim_end().ends_with(conclusion), "{log}");
     for text in [&log, &page, &read(directory, "both/summary.md")] {
-        for expected in ["before: old", "11.80%", "2.18s → 215ms", "rose from 30 iter./s to 45"] {
+        for expected in ["before: old", "11.80%", "2.18s → 215ms", conclusion] {
             assert!(text.contains(expected) && !text.contains('\u{1b}'), "{expected}: {text}");
         }
     }
@@ -61,13 +68,54 @@ fn a_gain_is_shown_in_each_format_and_its_loss_fails_the_gate() {
 
     compare(directory, "new old old --results both --baseline-fail 10%", 99);
     assert!(read(directory, "both/junit.xml").contains("<failure"));
+    assert_eq!(result(directory, "both")["change"], "worse");
+
+    for refused in ["old missing --results both", "old new --baseline-fail ten --results both"] {
+        compare(directory, "old new --results both", 0);
+        compare(directory, refused, 64);
+        let mut files = fs::read_dir(directory.join("both")).expect("it is there");
+        assert!(files.next().is_none(), "{refused}");
+    }
+}
+
+#[test]
+fn two_searches_are_compared_by_the_load_that_held() {
+    let folder = TempDir::new().expect("there is room");
+    let directory = folder.path();
+    for (name, holds) in
+        [("small", Some(30)), ("similar", Some(32)), ("large", Some(45)), ("dead", None)]
+    {
+        let metrics =
+            holds.map_or(json!({}), |rate| json!({"http_reqs": {"count": 900, "rate": rate}}));
+        let limit = json!({"unit": "requests/s", "holds": holds});
+        let exit_code = if holds.is_some() { 0 } else { 99 };
+        let fields = json!({"stage": "find-limit", "limit": limit, "exitCode": exit_code});
+        write(directory, name, &json!({"metrics": metrics, "tminus": fields}).to_string());
+    }
+    for (arguments, code, expected) in [
+        (
+            "small large",
+            0,
+            "better: the highest load that held rose from 30 to 45 requests/s",
+        ),
+        ("small similar", 0, "no clear change"),
+        ("large small --baseline-fail 10%", 99, "worse than before: -33%"),
+        // As with --baseline.
+        ("small dead --baseline-fail 10%", 99, "worse than before: -100%"),
+        ("dead small --baseline-fail 10%", 64, "no load held"),
+        ("small dead", 0, "worse: the highest load that held fell from 30 to 0"),
+        ("dead small", 0, "better: the highest load that held rose from 0 to 30"),
+    ] {
+        let output = compare(directory, arguments, code);
+        assert!(output.contains(expected), "{arguments}: {output}");
+    }
 }
 
 #[test]
 fn a_mistake_is_named_and_changes_no_run() {
     let folder = TempDir::new().expect("there is room");
     let directory = folder.path();
-    let runs = ["a/summary.json", "b/main/summary.json", "c/summary.json"];
+    let runs = ["a/summary.json", "b/main/summary.json", "c/summary.json", "d/main/summary.json"];
     for file in runs {
         write(directory, file, &stress_test(215, 4));
     }
@@ -78,8 +126,11 @@ fn a_mistake_is_named_and_changes_no_run() {
         ("a", "<AFTER>"),
         ("a missing", "missing: No such file"),
         ("a other", "other: it has no summary.json"),
-        ("other/page.html a", "page.html: it is not JSON"),
-        ("a other/package.json b", "package.json: it is not the result of a run"),
+        ("other/page.html a", "page.html is left out, because it is not JSON"),
+        ("other a", "package.json is left out, because it is not the result of a run"),
+        ("a other/package.json", "package.json: it is not the result of a run"),
+        ("a .", "it has 4 results"),
+        ("a b --results d", "has the result of a run"),
         ("a other/idle.json", "it has no metrics"),
         ("other/idle.json a", "it has no metrics"),
         ("a b --results b", "has the result of a run"),
@@ -97,10 +148,18 @@ fn a_mistake_is_named_and_changes_no_run() {
 #[test]
 fn each_release_can_be_on_either_side() {
     let released = project().join("tests/released");
-    for minor in 2..=8 {
-        for arguments in [format!("0.{minor}.0 0.8.0"), format!("0.8.0 0.{minor}.0")] {
-            let output = compare(&released, &arguments, 0);
-            assert!(output.contains("http_req_duration p(95)"), "{arguments}: {output}");
+    let mut releases = Vec::new();
+    for entry in fs::read_dir(&released).expect("it is there") {
+        let name = entry.expect("it is there").file_name();
+        if released.join(&name).join("summary.json").exists() {
+            releases.push(name.into_string().expect("it is a version"));
+        }
+    }
+    assert!(releases.iter().any(|release| release == "0.9.0"), "{releases:?}");
+    for before in &releases {
+        for after in releases.iter().filter(|after| *after != before) {
+            let output = compare(&released, &format!("{before} {after}"), 0);
+            assert!(output.contains("http_req_duration p(95)"), "{before} {after}: {output}");
         }
     }
 }
@@ -113,15 +172,20 @@ fn it_finds_what_baseline_found_beside_a_file_that_is_left_out() {
         const queue = new Trend('queue_time', true);
         export default function () { queue.add(400); }";
     write(directory, "queue.js", script);
-    write(directory, "good.json", r#"{"metrics": {"queue_time": {"p(99)": 20}}}"#);
-    write(directory, "cut-off.json", r#"{"metr"#);
-    let options = "queue.js --baseline good.json cut-off.json --baseline-fail 10%";
+    let of_handle_summary =
+        r#"{"metrics": {"queue_time": {"type": "trend", "values": {"p(99)": 20}}}}"#;
+    write(directory, "old/good.json", of_handle_summary);
+    write(directory, "old/cut-off.json", r#"{"metr"#);
+    let options = "queue.js --baseline old --baseline-fail 10%";
     let output = local.start(&[], options).ends_with(99);
-    assert!(output.contains("cut-off.json is left out"), "{output}");
+    for expected in
+        ["cut-off.json is left out", "worse: p(99) of queue_time rose from 20ms to 400ms"]
+    {
+        assert!(output.contains(expected), "{output}");
+    }
 
-    let compared = compare(directory, "good.json out --baseline-fail 10% --output json", 99);
-    let differences = |text: &str| {
-        serde_json::from_str::<Value>(text).expect("it is JSON")["tminus"]["baseline"].take()
-    };
-    assert_eq!(differences(&compared), differences(&read(directory, "out/summary.json")));
+    compare(directory, "old out --baseline-fail 10% --results change", 99);
+    for key in ["baseline", "change"] {
+        assert_eq!(result(directory, "change")[key], result(directory, "out")[key]);
+    }
 }

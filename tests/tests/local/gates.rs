@@ -42,7 +42,7 @@ fn what_cannot_work_makes_no_load() {
         (&timed, "--baseline of-warm-up.json --baseline-fail 10%", 64),
         (&timed, "--baseline of-warm-up.json --baseline-fail 10% --find-limit", 64),
     ];
-    let of_script = json!({"metrics": {"http_reqs": {"values": {"count": 6, "rate": 3}}}});
+    let of_script = json!({"requests": 6});
     let of_warm_up = json!({"metrics": {"http_reqs": {"rate": 3}}, "tminus": {"stage": "warm-up"}});
     let started = cases.map(|(options_of_k6, options, _)| {
         let local = project(options_of_k6);

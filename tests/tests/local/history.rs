@@ -43,6 +43,12 @@ fn earlier_runs_are_kept_and_compared() {
         "{verdict}"
     );
     assert!(verdict.contains("the earlier runs are of other tests"), "{verdict}");
+    assert!(
+        first["tminus"]["notes"]
+            .to_string()
+            .contains("something else.json"),
+        "{first}"
+    );
     let second = run(directory.path(), "20");
     let compared = second["tminus"]["baseline"]
         .as_array()

@@ -1,7 +1,5 @@
 //! The table with each load's result before and now.
 
-use std::cmp::Ordering;
-
 use program::units::{percent_text, short_duration_text};
 use results::{ComparedSteps, Step, StepPair};
 use screen::LongNames;
@@ -68,20 +66,12 @@ fn both_text(pair: &StepPair, text: fn(&Step) -> Option<String>) -> String {
     format!("{} → {}", side(pair.before.as_ref()), side(pair.now.as_ref()))
 }
 
+/// It only names both loads. Whether they clearly differ is for the comparison's conclusion to say.
 fn last_held_sentence(compared: &ComparedSteps) -> Option<String> {
     let held = compared.last_held.as_ref()?;
-    let before = held.before.as_ref().map(step_load_text);
-    let now = held.now.as_ref().map(step_load_text);
-    let text = match (before, now) {
-        (Some(before), Some(now)) => match held.load_order() {
-            Ordering::Greater => format!("The last load that held rose from {before} to {now}"),
-            Ordering::Less => format!("The last load that held fell from {before} to {now}"),
-            Ordering::Equal => format!("The last load that held is {now}, as before"),
-        },
-        (Some(before), None) => format!("No load up to the peak held, but {before} did before"),
-        (None, Some(now)) => format!("The last load that held is {now}, and none did before"),
-        (None, None) => "No load up to the peak held, as before".to_owned(),
-    };
+    let load = |step: &Option<Step>| step.as_ref().map_or("none".to_owned(), step_load_text);
+    let text =
+        format!("Highest load that held: {} before, {} now", load(&held.before), load(&held.now));
     let remark = if compared.has_other_thresholds {
         " The runs had different thresholds."
     } else {

@@ -81,7 +81,7 @@ fn chart(
 /// The runs that have values over time, each with the name and the colour of its line.
 fn drawn_runs(runs: &FinishedRuns) -> Vec<(&Baseline, String, usize)> {
     let before = &runs.comparison.runs;
-    let mut drawn = vec![(&runs.after, runs.after.name().to_owned(), BLUE)];
+    let mut drawn = Vec::new();
     for (position, run) in before.iter().enumerate() {
         if before.len() <= COLOURS_OF_EARLIER_RUNS.len() {
             drawn.push((run, run.name().to_owned(), COLOURS_OF_EARLIER_RUNS[position]));
@@ -89,6 +89,7 @@ fn drawn_runs(runs: &FinishedRuns) -> Vec<(&Baseline, String, usize)> {
             drawn.push((run, "earlier runs".to_owned(), GREY));
         }
     }
+    drawn.push((&runs.after, runs.after.name().to_owned(), BLUE));
     drawn.retain(|(run, _name, _colour)| !whole_intervals(&run.file.tminus.run).is_empty());
     drawn
 }

@@ -2,6 +2,7 @@
 //! come from the trial with the highest sustained load. The maximum load and all trials are under the key `tminus`.
 
 use results::Verdict;
+use results::compare::Change;
 use results::search::{Search, Trial, TrialVerdict};
 use results::summary_file::{LimitFields, SummaryFile, TminusFields, TrialFields, to_json};
 use serde_json::Value;
@@ -35,6 +36,7 @@ pub fn summary_file(search: &Search) -> SummaryFile {
         exit_code: Some(search.exit_reason().exit_code()),
         verdict: answer_text(search),
         amber: Verdict::of_search(search) == Verdict::Doubtful,
+        change: search.difference.as_ref().map(Change::of),
         baseline: to_json(&search.difference),
         limit: Some(limit_fields(search)),
         trials: Some(trials.collect()),

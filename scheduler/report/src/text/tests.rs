@@ -20,7 +20,8 @@ fn last_lines(summary: &Summary) -> Vec<String> {
 
 /// The troubled shop, held against three runs of the healthy one.
 fn regression() -> Summary {
-    let healthy = crate::json::render(&samples::summary(&Shop::Healthy.finished()));
+    let mut healthy = crate::json::render(&samples::summary(&Shop::Healthy.finished()));
+    healthy["tminus"]["startAt"] = "2020-01-01T00:00:00Z".into();
     let baselines = Vec::from([0; 3].map(|_| samples::baseline(healthy.clone()))).into();
     let context = Context { baselines, allowed_change: Some(0.1), ..Context::default() };
     samples::summary_in(&context, &Shop::Troubled.finished())

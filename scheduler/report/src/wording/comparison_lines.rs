@@ -1,16 +1,24 @@
 //! Says what a comparison with earlier runs has found.
 
-use program::units::{counted, duration_text};
-use results::{ComparisonFinding, Difference, ENOUGH_RUNS, GateObstacle, Severity};
+mod conclusion_text;
+
+use program::units::{counted, duration_text, number_text, percent_text};
+use results::{ComparisonFinding, Difference, ENOUGH_RUNS, GateObstacle, Quantity, Severity};
 
 use crate::wording::obstacle_text::{ruled_out_text, unused_history_text};
+use crate::wording::request_names::{public_metric, public_name};
 use crate::wording::values::change_text;
+pub use conclusion_text::conclusion_text;
+use conclusion_text::movement_text;
 
-/// The finding's line above the verdict. None if the verdict says it.
+const HELD_LOAD: &str = "the highest load that held";
+
+/// The finding's line above the verdict. None if the verdict or the table says it.
 pub fn comparison_line(finding: &ComparisonFinding) -> Option<String> {
-    let is_regression = matches!(finding, ComparisonFinding::Regression(_));
-    let is_in_verdict = is_regression || finding.severity() == Severity::Warning;
-    (!is_in_verdict).then(|| finding_text(finding))
+    let has_own_place =
+        matches!(finding, ComparisonFinding::Regression(_) | ComparisonFinding::Concluded(_));
+    let is_said = has_own_place || finding.severity() == Severity::Warning;
+    (!is_said).then(|| finding_text(finding))
 }
 
 /// The finding's part of an amber verdict. None for a failure or a note.
@@ -20,13 +28,23 @@ pub fn comparison_warning(finding: &ComparisonFinding) -> Option<String> {
 
 fn finding_text(finding: &ComparisonFinding) -> String {
     match finding {
+        ComparisonFinding::Concluded(conclusion) => conclusion_text(conclusion),
         ComparisonFinding::Regression(difference) => regression_text(difference),
         ComparisonFinding::PossibleRegression(difference) => {
             let runs = counted(difference.before.runs, "earlier run");
             format!("{} (only {runs})", regression_text(difference))
         }
         ComparisonFinding::WithinNoise(difference) => {
-            format!("{} (within the earlier runs' noise)", regression_text(difference))
+            let excuse = if difference.rests_on_one_sample {
+                "from one slow sample"
+            } else {
+                "within noise"
+            };
+            let name = value_name(difference);
+            format!("{name} is over the limit: {} ({excuse})", change_text(difference))
+        }
+        ComparisonFinding::SlowerEndpoint { median, .. } => {
+            format!("{} {}", value_name(median), movement_text(median))
         }
         ComparisonFinding::NotEvaluated(obstacle) => {
             format!("--baseline-fail was not evaluated: {}", obstacle_text(obstacle))
@@ -44,8 +62,28 @@ fn finding_text(finding: &ComparisonFinding) -> String {
             "--baseline-fail did not judge {}, because the files do not say which Trends are times",
             metrics.join(", ")
         ),
-        ComparisonFinding::OtherLoad { .. } => {
+        ComparisonFinding::OtherLoad { vus: None, .. } => {
             "the baseline planned another load, so its rates were not judged".to_owned()
+        }
+        ComparisonFinding::OtherLoad { vus: Some([before, now]), .. } => format!(
+            "the baseline had another load (VUs: {} before, {} now), so its rates were not judged",
+            number_text(*before),
+            number_text(*now)
+        ),
+        ComparisonFinding::Outage(share) => format!(
+            "{} of the baseline's requests or checks failed, so its times and rates were not judged",
+            percent_text(*share)
+        ),
+        ComparisonFinding::OnlyItself { .. } => {
+            "nothing was compared, because the only earlier run is the new run itself".to_owned()
+        }
+        ComparisonFinding::ShortOfCpu { before, now } => {
+            let when = match (before, now) {
+                (true, true) => "both before and now",
+                (true, false) => "before, but not now",
+                (false, _) => "now, but not before",
+            };
+            format!("a runner was short of CPU {when}, which may have changed the latencies")
         }
         ComparisonFinding::NothingCompared { mismatches, has_gate: true } => {
             ruled_out_text(mismatches)
@@ -58,17 +96,11 @@ fn finding_text(finding: &ComparisonFinding) -> String {
             "latencies may differ because only one of the runs interleaved its runners' arrivals"
                 .to_owned()
         }
-        ComparisonFinding::TooFewRuns { runs, has_gate } => {
-            let advice = if *has_gate {
-                ", so --baseline-fail takes effect only"
-            } else {
-                ": compare"
-            };
-            format!(
-                "a change cannot be distinguished from noise with only {}{advice} with {ENOUGH_RUNS} or more",
-                counted(*runs, "earlier run")
-            )
-        }
+        ComparisonFinding::TooFewRuns(runs) => format!(
+            "a change cannot be distinguished from noise with only {}, so --baseline-fail takes effect only with \
+             {ENOUGH_RUNS} or more",
+            counted(*runs, "earlier run")
+        ),
         ComparisonFinding::Noisy { latency, .. } => format!(
             "the earlier runs vary too much for a comparison: from {} to {} in {}",
             duration_text(latency.before.lowest),
@@ -101,7 +133,14 @@ fn obstacle_text(obstacle: &GateObstacle) -> String {
 
 /// `p(95) of http_req_duration`
 fn value_name(difference: &Difference) -> String {
-    format!("{} of {}", difference.statistic, difference.metric)
+    if difference.quantity == Quantity::Load {
+        return HELD_LOAD.to_owned();
+    }
+    let what = match &difference.request {
+        Some(request) => public_name(request),
+        None => public_metric(&difference.metric),
+    };
+    format!("{} of {what}", difference.statistic)
 }
 
 /// `p(95) of http_req_duration is worse than before: +40%`

@@ -1,13 +1,14 @@
 //! The results of earlier runs, to compare a result with.
 
 use std::collections::BTreeSet;
+use std::io;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
-use std::{fs, io};
 
 use protocol::clean::clean_text;
 
+use super::run_files::{FoundRun, read_path};
 use crate::summary_file::SummaryFile;
 
 /// How many earlier runs it takes to know how much results usually vary.
@@ -17,7 +18,7 @@ pub const ENOUGH_RUNS: usize = 3;
 pub struct Baseline {
     /// Empty if the file is no result.
     pub file: Arc<SummaryFile>,
-    /// How the user named this run. None if it is from the `--history` directory.
+    /// How the user named this run. None if `--history` has chosen it.
     pub path: Option<String>,
     /// Why no run at all can be compared with it.
     pub flaw: Option<String>,
@@ -86,15 +87,16 @@ impl Baseline {
         Self { path: Some(clean_text(path)), flaw, ..Self::from_history(file) }
     }
 
-    /// Reads a file of `--baseline`. Only a wrong path is an error: what one bad run has left must not stop the next.
-    pub fn read(path: &str) -> io::Result<Self> {
-        Ok(Self::of_content(path, fs::read(path)?))
+    /// The runs that a path of `--baseline` or `tminus compare` names. There is at least one, but it may have a flaw.
+    pub fn read(path: &Path) -> io::Result<Vec<Self>> {
+        Ok(read_path(path)?.into_iter().map(Self::found).collect())
     }
 
-    fn of_content(path: &str, content: Vec<u8>) -> Self {
-        match SummaryFile::parse(content, Path::new(path)) {
-            Ok(file) => Self::chosen(path, file),
-            Err(flaw) => Self { flaw: Some(flaw), ..Self::chosen(path, SummaryFile::default()) },
+    pub(crate) fn found(FoundRun { path, file }: FoundRun) -> Self {
+        let path = path.to_string_lossy();
+        match file {
+            Ok(file) => Self::chosen(&path, file),
+            Err(flaw) => Self { flaw: Some(flaw), ..Self::chosen(&path, SummaryFile::default()) },
         }
     }
 
@@ -116,7 +118,7 @@ impl Baseline {
     /// `unit`: the load's unit, such as `requests/s`.
     pub fn limit(&self, unit: &str) -> Option<f64> {
         let limit = self.file.tminus.limit.as_ref()?;
-        limit.holds.filter(|_| limit.unit == unit)
+        self.file.load_to_compare().filter(|_| limit.unit == unit)
     }
 
     /// Why a run with this stage and this `--skip-first` cannot be compared with it. Both are None if unknown.
@@ -138,7 +140,9 @@ impl Baseline {
 }
 
 fn flaw_of(file: &SummaryFile) -> Option<&'static str> {
-    if !file.metrics.has_any_samples() {
+    if file.has_held_no_load() {
+        Some("no load held in its search")
+    } else if !file.metrics.has_any_samples() {
         Some("it has no metrics")
     } else if file.threw_throughout() {
         Some("its script threw exceptions throughout")
@@ -164,13 +168,15 @@ mod tests {
             (with(json!({"stage": "warm-up"})), "the stage warm-up, not main"),
             (with(json!({"skippedSeconds": 5})), "--skip-first"),
             (with(json!({"compared": {"before": ["a"], "after": "b"}})), "tminus compare"),
-            (json!({"metrics": {"iterations": {"values": {"rate": 5}}}}), "handleSummary()"),
+            (json!({"metrics": {"iterations": {"values": {"rate": 5}}}}), ""),
             (json!({"metrics": {}, "tminus": {"tests": [{}, {}]}}), "old/test-*/summary.json"),
             (json!({"metrics": {}, "tminus": {"stage": "main"}}), "no metrics"),
             (json!({"metrics": {"cpu": [1, 2]}}), "not the result"),
             (json!([1]), "not the result"),
         ] {
-            let baseline = Baseline::of_content("old/summary.json", summary.to_string().into());
+            let path = Path::new("old/summary.json");
+            let file = SummaryFile::parse(summary.to_string().into(), path);
+            let baseline = Baseline::found(FoundRun { path: path.to_owned(), file });
             let why = baseline.why_unusable(Some("main"), Some(Duration::ZERO));
             assert_eq!(why.is_none(), expected.is_empty(), "{summary}");
             assert!(why.unwrap_or_default().contains(expected), "{summary}");

@@ -3,15 +3,20 @@
 mod compared_values;
 #[cfg(test)]
 mod direction_tests;
+mod endpoints;
 #[cfg(test)]
 mod gate_tests;
 mod throughput;
 
-use super::baseline::{Baseline, Baselines, ENOUGH_RUNS, runs_needed};
+use super::baseline::{Baseline, Baselines, runs_needed};
+use super::capacity::Capacities;
 use super::compare_steps::{ComparedSteps, compare_steps};
 use super::comparison_finding::{ComparisonFinding, GateObstacle};
+use super::conclusion::{Change, Conclusion, Evidence};
 use super::difference::{Difference, Meaning, main_latency};
-use super::same_plan::is_same_plan;
+use super::failed_shares::{failed_share, was_outage};
+use super::same_plan::{may_have_same_load, other_vus};
+use super::usable_runs::usable_runs;
 use crate::summary_file::SummaryFile;
 use compared_values::{ComparedRuns, Gaps};
 
@@ -26,8 +31,18 @@ pub struct Comparison {
     pub differences: Vec<Difference>,
     /// None unless both sides have steps, and the same plan.
     pub steps: Option<ComparedSteps>,
-    /// What got too much worse, and why the comparison is incomplete or unreliable.
+    /// The conclusion, what got too much worse, and why the comparison is incomplete or unreliable.
     pub findings: Vec<ComparisonFinding>,
+}
+
+impl Comparison {
+    /// None if nothing was compared.
+    pub fn conclusion(&self) -> Option<&Conclusion> {
+        self.findings.iter().find_map(|finding| match finding {
+            ComparisonFinding::Concluded(conclusion) => Some(&**conclusion),
+            _ => None,
+        })
+    }
 }
 
 /// `allowed_change`: how much worse a number may be, as a share of the earlier value. None if no number can fail the
@@ -38,79 +53,104 @@ pub fn compare(
     allowed_change: Option<f64>,
 ) -> Comparison {
     let has_gate = allowed_change.is_some();
-    let (runs, mut findings) = choose_runs(now, &baselines.runs);
+    let (runs, mut findings) = usable_runs(now, baselines, has_gate);
     if runs.is_empty() {
-        findings.extend(why_nothing_is_compared(baselines, has_gate));
         return Comparison { findings, ..Comparison::default() };
     }
     let before = Vec::from_iter(runs.iter().map(|run| &*run.file));
-    let has_same_plan = before.iter().all(|run| may_have_same_plan(run, now));
-    if !has_same_plan {
-        findings.push(ComparisonFinding::OtherLoad { has_gate });
-    }
-    if before.iter().any(|run| has_other_interleaving(run, now)) {
-        findings.push(ComparisonFinding::OtherInterleaving);
-    }
+    let has_same_plan = before.iter().all(|run| may_have_same_load(run, now));
+    let is_after_outage = before.iter().all(|run| was_outage(run, now));
+    findings.extend(circumstances(now, &before, has_same_plan, has_gate));
 
     let compared = ComparedRuns { now, before: &before, has_same_plan, allowed_change };
     let mut differences = compared.differences();
+    let capacities = Capacities::of(now, &before)
+        .filter(|both| has_same_plan && (both.are_both_overloaded() || both.were_ramps_aborted()));
+    let capacities = capacities.as_ref();
+    let by_rule =
+        Evidence { now, before: &before, differences: &differences, capacities }.conclusion();
+
+    if let Some(aborted) = capacities.filter(|both| both.were_ramps_aborted()) {
+        differences.iter_mut().for_each(Difference::only_show);
+        differences.splice(..0, aborted.held_load(allowed_change));
+    } else if is_after_outage {
+        let times_and_rates = differences
+            .iter_mut()
+            .filter(|value| !value.quantity.is_share());
+        times_and_rates.for_each(Difference::only_show);
+        findings.extend(has_gate.then(|| ComparisonFinding::Outage(failed_share(before[0]))));
+    }
     let needed = runs_needed(&runs);
-    findings.extend(judge_regressions(&mut differences, needed));
+    let regressions = judge_regressions(&mut differences, needed);
+    let has_regression = !regressions.is_empty();
+    findings.extend(regressions);
     if has_gate && runs.len() < needed {
-        findings.push(ComparisonFinding::TooFewRuns { runs: runs.len(), has_gate });
-    } else {
+        findings.push(ComparisonFinding::TooFewRuns(runs.len()));
+    } else if !is_after_outage {
         findings.extend(what_is_missing(compared.gaps(), &differences, has_gate));
     }
-    if let Some(latency) = main_latency(&differences) {
-        findings.extend(doubt(latency, allowed_change));
+
+    if let Some(conclusion) = by_rule.map(|by_rule| by_rule.with_gate(&differences)) {
+        let are_totals_true = capacities.is_none() && !is_after_outage;
+        for difference in &mut differences {
+            conclusion.label(difference, are_totals_true);
+        }
+        if are_totals_true && !has_regression {
+            findings.extend(slower_endpoint(&differences, &conclusion, allowed_change));
+            findings
+                .extend(main_latency(&differences).and_then(|time| doubt(time, allowed_change)));
+        }
+        findings.push(ComparisonFinding::Concluded(Box::new(conclusion)));
     }
     let steps = if has_same_plan { compare_steps(now, &before) } else { None };
     Comparison { runs, differences, steps, findings }
 }
 
-/// The runs that can be used, and why each other one is left out.
-pub(super) fn choose_runs(
+/// What may explain a difference, besides the target.
+fn circumstances(
     now: &SummaryFile,
-    all: &[Baseline],
-) -> (Vec<Baseline>, Vec<ComparisonFinding>) {
-    let why_unusable =
-        |run: &Baseline| run.why_unusable(now.tminus.stage.as_deref(), Some(now.skipped()));
-    let fits = |run: &Baseline| why_unusable(run).is_none() && may_have_same_plan(&run.file, now);
-    // Runs with another plan count only if there is nothing else.
-    let does_any_fit = all.iter().any(fits);
-    let mut runs = Vec::new();
-    let mut left_out = Vec::new();
-    for run in all {
-        let path = run.name().to_owned();
-        if let Some(why) = why_unusable(run) {
-            left_out.push(ComparisonFinding::LeftOut { path, why });
-        } else if does_any_fit && !fits(run) {
-            let why = "it planned another load".to_owned();
-            left_out.push(ComparisonFinding::LeftOut { path, why });
-        } else {
-            runs.push(run.clone());
-        }
+    before: &[&SummaryFile],
+    has_same_plan: bool,
+    has_gate: bool,
+) -> Vec<ComparisonFinding> {
+    let mut findings = Vec::new();
+    if !has_same_plan {
+        let vus = before.iter().find_map(|run| other_vus(run, now));
+        findings.push(ComparisonFinding::OtherLoad { vus, has_gate });
     }
-    (runs, left_out)
-}
-
-fn may_have_same_plan(before: &SummaryFile, now: &SummaryFile) -> bool {
-    is_same_plan(&before.scenarios(), &now.scenarios(), now.skipped()) != Some(false)
+    if before.iter().any(|run| has_other_interleaving(run, now)) {
+        findings.push(ComparisonFinding::OtherInterleaving);
+    }
+    let was_short = before.iter().any(|run| run.was_short_of_cpu());
+    if was_short || now.was_short_of_cpu() {
+        findings
+            .push(ComparisonFinding::ShortOfCpu { before: was_short, now: now.was_short_of_cpu() });
+    }
+    findings
 }
 
 fn has_other_interleaving(before: &SummaryFile, now: &SummaryFile) -> bool {
-    // k6's own files name no stage. They had a single runner.
-    let are_both_of_tminus = before.tminus.stage.is_some() && now.tminus.stage.is_some();
+    // k6's own files had a single runner.
+    let are_both_of_tminus = !before.is_of_k6() && !now.is_of_k6();
     are_both_of_tminus && before.is_interleaved() != now.is_interleaved()
 }
 
-fn why_nothing_is_compared(baselines: &Baselines, has_gate: bool) -> Option<ComparisonFinding> {
-    let mismatches = baselines.ruled_out.clone();
-    if mismatches.is_empty() {
-        has_gate.then_some(ComparisonFinding::NotEvaluated(GateObstacle::NoUsableBaseline))
-    } else {
-        Some(ComparisonFinding::NothingCompared { mismatches, has_gate })
-    }
+/// The endpoint whose median has jumped most. A gate allows it as much as any other time.
+fn slower_endpoint(
+    differences: &[Difference],
+    conclusion: &Conclusion,
+    allowed_change: Option<f64>,
+) -> Option<ComparisonFinding> {
+    let has_gate = allowed_change.is_some();
+    let is_slower = |value: &&Difference| {
+        value.is_of_part() && value.has_jumped && value.change > allowed_change.unwrap_or(0.0)
+    };
+    let slower = differences.iter().filter(is_slower);
+    let median = slower
+        .max_by(|one, other| one.change.total_cmp(&other.change))?
+        .clone();
+    let is_news = has_gate || conclusion.change != Change::Worse;
+    is_news.then_some(ComparisonFinding::SlowerEndpoint { median, has_gate })
 }
 
 /// Returns each regression, or else the number that is closest to being one. A number no longer fails if fewer earlier
@@ -173,18 +213,10 @@ fn what_is_missing(
     findings
 }
 
-/// Says if the comparison is unreliable: the latency has changed, but there are too few runs to know the noise, or it
-/// seems unchanged, but the noise would hide even a large change.
+/// Says if the latency seems unchanged, but the noise would hide even a large change.
 fn doubt(latency: &Difference, allowed_change: Option<f64>) -> Option<ComparisonFinding> {
     let before = latency.before;
-    if latency.meaning != Meaning::Usual {
-        let may_be_noise = before.runs < ENOUGH_RUNS && latency.size() < MAX_NOISE;
-        // A gate has judged the change, or has said why it could not.
-        let is_open = may_be_noise && allowed_change.is_none();
-        return is_open
-            .then_some(ComparisonFinding::TooFewRuns { runs: before.runs, has_gate: false });
-    }
-    if before.noise <= MAX_NOISE * before.median || latency.is_within_noise {
+    if latency.meaning != Meaning::Usual || before.noise <= MAX_NOISE * before.median {
         return None;
     }
     // If half of the runs were bad, so is their median.

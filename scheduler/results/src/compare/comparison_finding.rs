@@ -1,18 +1,26 @@
 //! What the user should know about a comparison with earlier runs.
 
 use super::baseline::Mismatch;
+use super::conclusion::Conclusion;
 use super::difference::Difference;
 use crate::{ExitReason, Severity};
 
 /// `has_gate` says whether `--baseline-fail` is given.
 #[derive(Debug, Clone)]
 pub enum ComparisonFinding {
+    /// Whether the run is better or worse. It changes no verdict.
+    Concluded(Box<Conclusion>),
     /// A number is worse than `--baseline-fail` allows.
     Regression(Difference),
     /// The same, but there are too few earlier runs to fail the test.
     PossibleRegression(Difference),
     /// The same, but the earlier runs vary as much.
     WithinNoise(Difference),
+    /// The median of one endpoint has jumped, whatever the totals say.
+    SlowerEndpoint {
+        median: Difference,
+        has_gate: bool,
+    },
     /// `--baseline-fail` could not be evaluated.
     NotEvaluated(GateObstacle),
     /// The same obstacle without a gate.
@@ -23,23 +31,34 @@ pub enum ComparisonFinding {
     UnknownUnits(Vec<String>),
     /// All chosen runs planned another load, so rates say nothing about the target.
     OtherLoad {
+        /// The VUs before and now, if a file says no more about its plan.
+        vus: Option<[f64; 2]>,
         has_gate: bool,
+    },
+    /// In all earlier runs, this share of requests or checks failed, so `--baseline-fail` judged no times or rates.
+    Outage(f64),
+    /// The only earlier run is the new one.
+    OnlyItself {
+        has_gate: bool,
+    },
+    /// Whether a runner was short of CPU, in any of the earlier runs and in the new one.
+    ShortOfCpu {
+        before: bool,
+        now: bool,
     },
     /// None of the history's runs can be used.
     NothingCompared {
         mismatches: Vec<Mismatch>,
         has_gate: bool,
     },
-    /// A run that the user chose cannot be used.
+    /// A run that the user chose, or a file in the history, cannot be used.
     LeftOut {
         path: String,
         why: String,
     },
     OtherInterleaving,
-    TooFewRuns {
-        runs: usize,
-        has_gate: bool,
-    },
+    /// A history with only so many runs cannot fail `--baseline-fail` yet.
+    TooFewRuns(usize),
     /// This latency varies so much between the earlier runs that even a large change is within noise.
     Noisy {
         latency: Difference,
@@ -70,16 +89,20 @@ impl ComparisonFinding {
             }
             Self::PossibleRegression(_)
             | Self::WithinNoise(_)
+            | Self::Outage(_)
             | Self::NewTimes(_)
             | Self::UnknownUnits(_)
             | Self::FailedItself { .. } => true,
             // A gate must pass without earlier runs, or a history could never begin.
-            Self::OtherLoad { has_gate } | Self::NothingCompared { has_gate, .. } => *has_gate,
+            Self::NothingCompared { has_gate, .. } | Self::OnlyItself { has_gate } => *has_gate,
+            Self::OtherLoad { has_gate, .. } | Self::SlowerEndpoint { has_gate, .. } => *has_gate,
             Self::Noisy { may_hide_regression, .. } => *may_hide_regression,
-            Self::Incomplete(_)
+            Self::Concluded(_)
+            | Self::ShortOfCpu { .. }
+            | Self::Incomplete(_)
             | Self::LeftOut { .. }
             | Self::OtherInterleaving
-            | Self::TooFewRuns { .. } => false,
+            | Self::TooFewRuns(_) => false,
         };
         if is_warning { Severity::Warning } else { Severity::Note }
     }

@@ -3,20 +3,30 @@
 #[cfg(test)]
 mod simulated_gate;
 
-use protocol::Protocol;
 use protocol::clean::clean_text;
+use protocol::{Protocol, percent_of};
 use serde::Serialize;
 
+use super::baseline::ENOUGH_RUNS;
 use super::noise::{is_chance, median, noise};
 
 /// To get a relative change, the difference is divided by the earlier value, but by no less than this. For example, if
 /// 0% of the requests failed before and 0.2% fail now, the change is 0.002 / 0.01 = 20%, and not infinite.
 const MIN_DIVISOR: f64 = 0.01;
 
-/// A relative change below this is neither better nor worse, even if all earlier runs had exactly the same value.
-const SMALLEST_CHANGE: f64 = 0.05;
-/// The same after a single run, which shows nothing of the noise.
-const SMALLEST_CHANGE_FROM_ONE_RUN: f64 = 0.1;
+/// After one or two earlier runs, a number has clearly changed if one side is over so many times the other.
+const PERCENTILE_FACTOR: f64 = 1.3;
+const MEDIAN_FACTOR: f64 = 1.15;
+const THROUGHPUT_FACTOR: f64 = 1.2;
+/// For loads and failures, and for any number whose noise is known.
+const SMALLEST_FACTOR: f64 = 1.1;
+/// In ms. Two runs against a nearby target differ by less than this, but easily by more than the factors.
+const SMALLEST_TIME: f64 = 1.0;
+
+/// A median has jumped if it doubled or halved, by at least so many ms, with so many samples on both sides.
+const JUMP_FACTOR: f64 = 2.0;
+const JUMP_MILLISECONDS: f64 = 100.0;
+const SAMPLES_FOR_JUMP: f64 = 5.0;
 
 /// Compares one number, such as the p(95) of `http_req_duration`, between this run and earlier runs.
 #[derive(Debug, Clone, Serialize)]
@@ -48,6 +58,12 @@ pub struct Difference {
     pub fails: bool,
     /// Whether it is over the limit of `--baseline-fail`, and passes only because the earlier runs vary as much.
     pub is_within_noise: bool,
+    /// Whether the change comes from a single slow sample.
+    #[serde(skip)]
+    pub rests_on_one_sample: bool,
+    /// Whether it is a median that changed so much that even a few samples show it.
+    #[serde(skip)]
+    pub has_jumped: bool,
 }
 
 /// A number's values in the earlier runs.
@@ -130,7 +146,32 @@ impl Quantity {
         (now - before).abs() / divisor.max(MIN_DIVISOR)
     }
 
-    fn is_share(self) -> bool {
+    /// By what factor a number must differ to have clearly changed. None if it varies too much to tell.
+    fn clear_factor(self, statistic: &str, is_judged: bool) -> Option<f64> {
+        match self {
+            Self::Throughput | Self::OtherThroughput => Some(THROUGHPUT_FACTOR),
+            Self::Load | Self::FailedShare { .. } | Self::PassedShare { .. } => {
+                Some(SMALLEST_FACTOR)
+            }
+            Self::Time | Self::Other => match statistic {
+                "med" => Some(MEDIAN_FACTOR),
+                "p(99)" if !is_judged => None,
+                _ => Some(PERCENTILE_FACTOR),
+            },
+        }
+    }
+
+    /// Whether one number is over `factor` times the other.
+    fn differ(self, one: f64, other: f64, factor: f64) -> bool {
+        if self.is_share() {
+            return self.size_of_change(one, other) > factor - 1.0;
+        }
+        let distance = (one - other).abs();
+        let is_negligible = self == Self::Time && distance < SMALLEST_TIME;
+        distance > (factor - 1.0) * one.abs().min(other.abs()) && !is_negligible
+    }
+
+    pub(super) fn is_share(self) -> bool {
         matches!(self, Self::FailedShare { .. } | Self::PassedShare { .. })
     }
 
@@ -157,6 +198,27 @@ impl EarlierValues {
             runs: values.len(),
         })
     }
+
+    /// The value in their range that is closest to `now`.
+    fn nearest(&self, now: f64) -> f64 {
+        now.max(self.lowest).min(self.highest)
+    }
+
+    fn is_beyond_noise(&self, now: f64) -> bool {
+        (now - self.median).abs() > self.noise
+    }
+
+    /// Whether `now` is clearly another value. Three runs often agree better than they should, so a change below the
+    /// `factor` must also lie well outside their range.
+    fn differ_from(&self, now: f64, quantity: Quantity, factor: f64) -> bool {
+        let is_far_from_all = |factor| quantity.differ(now, self.nearest(now), factor);
+        if is_far_from_all(factor) {
+            return true;
+        }
+        let is_large =
+            quantity.differ(now, self.median, factor) || is_far_from_all(SMALLEST_FACTOR);
+        self.runs >= ENOUGH_RUNS && self.is_beyond_noise(now) && is_large
+    }
 }
 
 impl Difference {
@@ -167,18 +229,18 @@ impl Difference {
         let ComparedValue { metric, statistic, quantity, is_judged, now, .. } = value;
         let before = EarlierValues::of(&value.before)?;
         let direction = quantity.direction(now, before.median);
-        let size = quantity.size_of_change(now, before.median);
 
         let is_stray = quantity.has_stray_failures(now, &value.before);
-        let is_beyond_noise = (now - before.median).abs() > before.noise && !is_stray;
-        let is_too_large = allowed_change.is_some_and(|allowed| size > allowed);
-        let is_over_limit = is_judged && direction == Meaning::Worse && is_too_large;
-        let fails = is_over_limit && is_beyond_noise;
+        let exceeds_limit = |earlier| {
+            allowed_change.is_some_and(|allowed| quantity.size_of_change(now, earlier) > allowed)
+        };
+        let is_over_limit =
+            is_judged && direction == Meaning::Worse && exceeds_limit(before.median);
+        // No noise excuses a value that the worst earlier run would fail by itself.
+        let is_beyond_noise = before.is_beyond_noise(now) || exceeds_limit(before.nearest(now));
 
-        let has_range = before.runs > 1;
-        let smallest_change =
-            if has_range { SMALLEST_CHANGE } else { SMALLEST_CHANGE_FROM_ONE_RUN };
-        let stands_out = fails || (is_beyond_noise && size >= smallest_change);
+        let factor = quantity.clear_factor(statistic, is_judged);
+        let is_clear = factor.is_some_and(|factor| before.differ_from(now, quantity, factor));
         Some(Self {
             metric: clean_text(metric),
             request: None,
@@ -189,17 +251,75 @@ impl Difference {
             before,
             change: (now - before.median) / before.median.max(MIN_DIVISOR),
             points: quantity.is_share().then_some(100.0 * (now - before.median)),
-            is_outside: has_range && (now < before.lowest || before.highest < now),
-            meaning: if stands_out { direction } else { Meaning::Usual },
-            fails,
+            is_outside: before.runs > 1 && (now < before.lowest || before.highest < now),
+            meaning: if is_clear && !is_stray { direction } else { Meaning::Usual },
+            fails: is_over_limit && is_beyond_noise && !is_stray,
             // A few stray failures would make every other run amber.
             is_within_noise: is_over_limit && !is_beyond_noise && !is_stray,
+            rests_on_one_sample: false,
+            has_jumped: false,
         })
     }
 
-    /// Whether the number rests on few samples, and so varies more than the others.
-    pub fn is_detail(&self) -> bool {
-        !self.is_judged && (self.request.is_some() || self.statistic == "p(99)")
+    /// Makes it amber at most, and no clear change.
+    pub(super) fn put_down_to_noise(&mut self) {
+        self.is_within_noise |= self.fails;
+        self.fails = false;
+        self.meaning = Meaning::Usual;
+    }
+
+    /// Takes it out of the gate.
+    pub(super) fn only_show(&mut self) {
+        self.is_judged = false;
+        self.fails = false;
+        self.is_within_noise = false;
+    }
+
+    /// The p(95) of ten samples is mostly the slowest one. It counts only if the `median` has moved with it.
+    ///
+    /// `samples`: of the run that has the fewest. None if that is unknown.
+    pub(super) fn doubt_one_sample(
+        &mut self,
+        samples: Option<f64>,
+        median: &Self,
+        allowed_change: Option<f64>,
+    ) {
+        let (Some(samples), Some(percent)) = (samples, percent_of(&self.statistic)) else {
+            return;
+        };
+        let has_one_above = samples * (100.0 - percent) <= 100.0;
+        let is_median_over_limit = allowed_change.is_some_and(|allowed| median.size() > allowed);
+        let has_median_moved = (median.meaning != Meaning::Usual || is_median_over_limit)
+            && median.change.signum() == self.change.signum();
+        let stands_out = self.fails || self.meaning != Meaning::Usual;
+        if stands_out && has_one_above && !has_median_moved {
+            self.rests_on_one_sample = true;
+            self.put_down_to_noise();
+        }
+    }
+
+    /// For the median of a time. That of one endpoint counts as changed only if it has jumped.
+    pub(super) fn look_for_jump(&mut self, samples: Option<f64>) {
+        let shorter = self.now.min(self.before.median);
+        let longer = self.now.max(self.before.median);
+        self.has_jumped = self.meaning != Meaning::Usual
+            && longer >= JUMP_FACTOR * shorter
+            && longer - shorter >= JUMP_MILLISECONDS
+            && samples.is_none_or(|samples| samples >= SAMPLES_FOR_JUMP);
+        if self.is_of_part() && !self.has_jumped {
+            self.meaning = Meaning::Usual;
+        }
+    }
+
+    /// For a median with too few samples for its own factor.
+    pub(super) fn has_changed_like_a_percentile(&self) -> bool {
+        self.before
+            .differ_from(self.now, self.quantity, PERCENTILE_FACTOR)
+    }
+
+    /// Whether it is about one endpoint, tag or script.
+    pub(super) fn is_of_part(&self) -> bool {
+        self.metric.contains('{')
     }
 
     /// How large the change is in either direction, as `--baseline-fail` measures it.
@@ -245,8 +365,13 @@ mod tests {
             (Time, 105.0, &[100.0], 0.1, "green"),
             (Time, 50.0, &[100.0], 0.1, "green"),
             (Time, 115.0, &[120.0, 100.0, 90.0], 0.1, "amber"),
-            (Time, 140.0, &[120.0, 100.0, 90.0], 0.1, "amber"),
-            (Time, 141.0, &[120.0, 100.0, 90.0], 0.1, "red"),
+            (Time, 131.0, &[120.0, 100.0, 90.0], 0.1, "amber"),
+            // The worst earlier run would fail these by itself.
+            (Time, 133.0, &[120.0, 100.0, 90.0], 0.1, "red"),
+            (Throughput, 80.0, &[120.0, 100.0, 90.0], 0.1, "red"),
+            (passed, 0.0, &[1.0, 0.55], 0.25, "red"),
+            (passed, 0.5, &[1.0, 0.55], 0.25, "amber"),
+            (Time, 141.0, &[140.0, 100.0, 90.0], 0.1, "red"),
             (Time, 122.0, &noisy, 0.1, "amber"),
             (Time, 165.0, &noisy, 0.1, "red"),
             // One bad run excuses nothing, and one good run demands nothing.
@@ -275,7 +400,7 @@ mod tests {
             (passed, 0.991, &[0.993, 0.9915, 0.9925], 0.1, "green"),
             (passed, 0.985, &[0.993, 0.9915, 0.9925], 0.1, "green"),
             (passed, 0.96, &[0.993, 0.9915, 0.9925], 0.1, "red"),
-            (failed, 0.1, &[0.01, 0.04, 0.08], 0.1, "amber"),
+            (failed, 0.085, &[0.01, 0.04, 0.08], 0.1, "amber"),
             (passed, 0.9995, &[1.0], 0.1, "green"),
             (passed, 0.995, &[1.0], 0.1, "red"),
             (passed, 0.79, &[0.8], 0.1, "green"),
@@ -294,11 +419,19 @@ mod tests {
         for (quantity, now, before, meaning) in [
             (failed, 0.004, &[0.118][..], Meaning::Better),
             (failed, 0.0, &[0.002], Meaning::Usual),
-            (Time, 80.0, &[100.0], Meaning::Better),
-            (Time, 93.0, &[100.0], Meaning::Usual),
-            (Time, 107.0, &[100.0; 3], Meaning::Worse),
-            (Time, 80.0, &[90.0, 100.0, 110.0], Meaning::Usual),
-            (Other, 80.0, &[100.0], Meaning::Different),
+            (Time, 76.0, &[100.0], Meaning::Better),
+            (Time, 78.0, &[100.0], Meaning::Usual),
+            (Time, 131.0, &[100.0], Meaning::Worse),
+            (Time, 1.4, &[0.7], Meaning::Usual),
+            (Time, 140.0, &[100.0, 110.0], Meaning::Usual),
+            (Time, 400.0, &[100.0, 300.0], Meaning::Worse),
+            // Three runs show the noise.
+            (Time, 107.0, &[100.0; 3], Meaning::Usual),
+            (Time, 114.0, &[99.0, 100.0, 102.0], Meaning::Worse),
+            (Time, 114.0, &[99.0, 100.0, 112.0], Meaning::Usual),
+            (Time, 135.0, &[90.0, 100.0, 110.0], Meaning::Usual),
+            (Time, 600.0, &[150.0, 800.0, 150.0], Meaning::Worse),
+            (Other, 70.0, &[100.0], Meaning::Different),
         ] {
             assert_eq!(difference(quantity, now, before, 0.1).meaning, meaning, "{now} {before:?}");
         }

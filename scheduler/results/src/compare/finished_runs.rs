@@ -2,8 +2,10 @@
 
 use super::baseline::{Baseline, Baselines, runs_needed};
 use super::compare_limit::compare_limit;
-use super::compare_run::{Comparison, choose_runs, compare, judge_regressions};
+use super::compare_run::{Comparison, compare, judge_regressions};
 use super::comparison_finding::ComparisonFinding;
+use super::conclusion::Conclusion;
+use super::usable_runs::{left_out, usable_runs};
 use crate::Verdict;
 use crate::summary_file::SummaryFile;
 
@@ -22,8 +24,10 @@ impl FinishedRuns {
         allowed_change: Option<f64>,
     ) -> Self {
         let has_gate = allowed_change.is_some();
-        // Whoever has mended a script that threw may want to see the difference. Only a gate must not rely on such a run.
-        if !has_gate && before.iter().all(|run| run.file.threw_throughout()) {
+        // Whoever has mended a script that threw, or a target that held no load, may want to see the difference. Only a
+        // gate must not rely on such a run.
+        let is_broken = |run: &Baseline| run.file.threw_throughout() || run.file.has_held_no_load();
+        if !has_gate && before.iter().all(is_broken) {
             before.iter_mut().for_each(|run| run.flaw = None);
         }
         let baselines = Baselines::chosen(before, &after.file.scripts(), has_gate);
@@ -59,16 +63,20 @@ fn compare_searches(
     baselines: &Baselines,
     allowed_change: Option<f64>,
 ) -> Comparison {
-    let (mut runs, mut findings) = choose_runs(now, &baselines.runs);
+    let (mut runs, mut findings) = usable_runs(now, baselines, allowed_change.is_some());
     for run in runs.iter().filter(|run| run.limit(unit).is_none()) {
-        let why = "it has no maximum load in the same unit".to_owned();
-        findings.push(ComparisonFinding::LeftOut { path: run.name().to_owned(), why });
+        findings.push(left_out(run, "it has no maximum load in the same unit"));
     }
     runs.retain(|run| run.limit(unit).is_some());
     let difference = now
-        .highest_load()
+        .load_to_compare()
         .and_then(|load| compare_limit(load, unit, &runs, allowed_change));
     let mut differences = Vec::from_iter(difference);
     findings.extend(judge_regressions(&mut differences, runs_needed(&runs)));
+    if let Some(limit) = differences.first_mut() {
+        let conclusion = Conclusion::of_value(limit);
+        conclusion.label(limit, true);
+        findings.push(ComparisonFinding::Concluded(Box::new(conclusion)));
+    }
     Comparison { runs, differences, steps: None, findings }
 }

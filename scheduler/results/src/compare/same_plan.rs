@@ -5,11 +5,45 @@ use std::time::Duration;
 use protocol::measurements::Scenario;
 
 use crate::ScenarioRow;
+use crate::summary_file::SummaryFile;
 
 /// Two runs are comparable if their loads differ by at most this share.
 const MAX_LOAD_DIFFERENCE: f64 = 0.05;
 /// A scenario's times include how late its runners were, which is not part of the plan.
 const LATENESS_SECONDS: f64 = 0.5;
+
+pub fn may_have_same_load(before: &SummaryFile, now: &SummaryFile) -> bool {
+    let by_plan = is_same_plan(&before.scenarios(), &now.scenarios(), now.skipped());
+    by_plan.unwrap_or_else(|| other_vus(before, now).is_none())
+}
+
+/// The VUs of both runs, if they differ, and one file is k6's own, which says no more about its plan.
+pub fn other_vus(before: &SummaryFile, now: &SummaryFile) -> Option<[f64; 2]> {
+    if !before.is_of_k6() && !now.is_of_k6() {
+        return None;
+    }
+    let vus = |run: &SummaryFile, statistic| run.metrics.value("vus_max", statistic);
+    // k6 adds VUs to an arrival rate if the target is slow. It then began with as many.
+    let has_same_vus = is_similar_or_unknown(vus(before, "max"), vus(now, "max"))
+        || is_similar_or_unknown(vus(before, "min"), vus(now, "min"));
+    let has_same_rate = (has_only_rates(before) || has_only_rates(now))
+        && is_similar(due_iterations(before), due_iterations(now));
+    if has_same_vus || has_same_rate {
+        return None;
+    }
+    Some([vus(before, "max")?, vus(now, "max")?])
+}
+
+fn has_only_rates(run: &SummaryFile) -> bool {
+    let rows = run.scenarios();
+    let is_rate = |row: &ScenarioRow| row.load.planned.is_some() && row.load.looping_vus.is_none();
+    !rows.is_empty() && rows.iter().all(is_rate)
+}
+
+fn due_iterations(run: &SummaryFile) -> Option<f64> {
+    let dropped = run.metrics.value("dropped_iterations", "count");
+    Some(run.metrics.value("iterations", "count")? + dropped.unwrap_or(0.0))
+}
 
 /// None if a run does not tell its scenarios apart.
 ///
@@ -93,6 +127,30 @@ mod tests {
     fn with(mut scenario: Value, field: &str, value: impl Into<Value>) -> Value {
         scenario[field] = value.into();
         scenario
+    }
+
+    #[test]
+    fn a_file_of_k6_has_the_same_load_if_it_has_the_same_vus() {
+        let export = |least: u64, most: u64| json!({"metrics": {"vus_max": {"value": most, "min": least, "max": most}, "iterations": {"count": 100}}});
+        let of_rate = |iterations: u64| {
+            let mut file = export(20, 20);
+            file["metrics"]["iterations"]["count"] = iterations.into();
+            with(
+                file,
+                "tminus",
+                json!({"stage": "main", "scenarios": [{"name": "a", "planned": iterations}]}),
+            )
+        };
+        for (now, expected) in [
+            (export(10, 10), None),
+            (export(10, 35), None),
+            (export(4, 4), Some([10.0, 4.0])),
+            (of_rate(100), None),
+            (of_rate(200), Some([10.0, 20.0])),
+        ] {
+            let [before, now] = [export(10, 10), now].map(crate::samples::file);
+            assert_eq!(other_vus(&before, &now), expected, "{now:?}");
+        }
     }
 
     #[test]

@@ -9,15 +9,12 @@ use protocol::Feature;
 use serde_json::Value;
 
 use super::TestId;
+use crate::compare::failed_shares::MAX_EXTRA_FAILED_SHARE;
 use crate::compare::same_plan::{is_same_plan, is_similar_or_unknown};
 use crate::merge::scenario_rows::COMPLETE_SHARE;
 use crate::summary::run_metadata::script_files;
 use crate::summary_file::SummaryFile;
 use crate::{Assessment, CompletedIterations, Mismatch, ScenarioRow};
-
-/// An earlier run is not comparable if its share of failed requests, or of iterations that threw, exceeds the new
-/// run's by more than this, because these distort the other metrics.
-const MAX_EXTRA_FAILED_SHARE: f64 = 0.05;
 
 /// An earlier run is not comparable if its share of completed iterations is lower than the new run's by more than this.
 /// Some tests fall a little short in each run, for example because k6 drops an iteration for each VU that it adds.
@@ -109,6 +106,19 @@ impl PastRun {
         })
     }
 
+    /// One of k6's own summaries, which counts as an old run of the main stage.
+    pub(super) fn of_k6(mut file: SummaryFile) -> Self {
+        file.root_group = Value::Null;
+        Self {
+            start_at: DateTime::UNIX_EPOCH,
+            test_name: String::new(),
+            test: TestId::of(""),
+            stage: protocol::MAIN.to_owned(),
+            exit_code: file.tminus.exit_code.unwrap_or(0),
+            file,
+        }
+    }
+
     /// Whether this is a run of the given test and stage.
     pub fn is_of(&self, test_name: &str, stage: &str) -> bool {
         self.stage == stage && self.test == TestId::of(test_name)
@@ -117,18 +127,21 @@ impl PastRun {
     /// The share of the planned iterations that were completed. `None` if the script does not plan a number of
     /// iterations, or if the result is from tminus 0.3.0, which did not record them.
     pub fn made_share(&self) -> Option<f64> {
-        let load = self.file.tminus.run.load?;
-        (load.planned > 0.0).then(|| load.made_share())
+        let stored = self
+            .file
+            .tminus
+            .run
+            .load
+            .filter(|load| load.planned > 0.0)?;
+        // Up to 0.10, the stored sum lacks the iterations that the planned end cut off.
+        let of_scenarios = CompletedIterations::of(&self.file.scenarios(), None);
+        let share = of_scenarios.map_or(0.0, CompletedIterations::made_share);
+        Some(share.max(stored.made_share()))
     }
 
     /// The share of requests that failed, in the protocol with the highest one.
     pub fn failed_share(&self) -> Option<f64> {
-        let http_share = self.file.metrics.value("http_req_failed", "rate");
-        self.file
-            .tminus
-            .run
-            .protocols
-            .highest_failed_share(http_share)
+        self.file.failed_request_share()
     }
 
     /// Why a later run of the same test, with this load, cannot be compared with this one. None if it can.
@@ -137,7 +150,7 @@ impl PastRun {
             Some(Mismatch::OtherCut)
         } else if !self.has_same_load(load) {
             Some(Mismatch::OtherLoad)
-        } else if self.file.is_interleaved() != load.is_interleaved {
+        } else if self.file.is_interleaved() != load.is_interleaved && !self.file.is_of_k6() {
             Some(Mismatch::OtherInterleaving)
         } else if self.exit_code != 0 {
             Some(Mismatch::Failed)
@@ -169,7 +182,7 @@ impl PastRun {
         if let Some(is_same) = is_same_plan(&before, &load.scenarios, load.skipped) {
             return is_same;
         }
-        // Up to 0.6.0, results only have totals.
+        // k6's own files, and results up to 0.6.0, only have totals.
         let planned = CompletedIterations::of(&load.scenarios, None).map(|load| load.planned);
         let planned_before = self.file.tminus.run.load.map(|load| load.planned);
         let has_looping_vus = load

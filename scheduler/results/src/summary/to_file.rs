@@ -11,8 +11,8 @@ use crate::summary_file::{
     ScriptFields, SummaryFile, TminusFields, to_json,
 };
 use crate::{
-    MergedResult, RequestRow, RunnerGroup, ScenarioRow, Summary, TREND_STATISTICS, Threshold, Unit,
-    Verdict,
+    Finding, MergedResult, RequestRow, RunnerFinding, RunnerGroup, ScenarioRow, Summary,
+    TREND_STATISTICS, Threshold, Unit, Verdict,
 };
 
 impl Summary {
@@ -29,6 +29,7 @@ impl Summary {
                 tested: Some(self.run_metadata.clone()),
                 exit_code: Some(self.verdict().exit_code()),
                 amber: self.verdict() == Verdict::Doubtful,
+                change: self.conclusion().map(|conclusion| conclusion.change),
                 baseline: to_json(&self.differences),
                 baseline_steps: to_json(&self.compared_steps),
                 run: run_fields(self),
@@ -88,6 +89,7 @@ fn run_fields(summary: &Summary) -> RunFields {
         spread: to_json(&summary.spread),
         thresholds: to_json(&summary.thresholds),
         errors: to_json(&live.errors),
+        short_of_cpu: Some(summary.findings.iter().any(is_shortage_of_cpu)),
         old_result: summary.is_old,
         units: units_of_own_trends(&summary.merged),
         steps: summary.steps.clone(),
@@ -109,6 +111,10 @@ fn run_fields(summary: &Summary) -> RunFields {
         scripts: scripts(summary),
         ..RunFields::default()
     }
+}
+
+fn is_shortage_of_cpu(finding: &Finding) -> bool {
+    matches!(finding, Finding::Runner(_, RunnerFinding::Shortage(shortage)) if shortage.is_of_cpu())
 }
 
 fn units_of_own_trends(merged: &MergedResult) -> BTreeMap<String, Unit> {

@@ -1,5 +1,7 @@
 //! Reads a `summary.json`, or says what else a file is.
 
+use std::fs::File;
+use std::io::{self, Read};
 use std::path::Path;
 
 use program::decode_text;
@@ -7,18 +9,39 @@ use protocol::clean::clean_text;
 use serde::Deserialize;
 use serde_json::Value;
 
-use super::SummaryFile;
+use super::{SummaryFile, k6_files};
+use crate::compare::capacity::withdraw_marks_of_failing_steps;
 
 const FILE_THAT_IS_MEANT: &str =
     "use the summary.json in the --results of an earlier run, or k6's --summary-export";
 
+/// The size of the largest file that is read. A summary seldom has one.
+const MAX_MEGABYTES: u64 = 50;
+const MAX_BYTES: u64 = MAX_MEGABYTES * 1_000_000;
+/// Enough of a file to recognise its format.
+const BEGINNING_BYTES: u64 = 16 * 1024;
+
 impl SummaryFile {
-    /// Fails unless `content` is the result of one run or search. `path`: where it was read.
+    /// Fails unless the file is the result of one run or search.
+    pub fn read(path: &Path) -> Result<Self, String> {
+        Self::parse(read_if_small(path)?, path)
+    }
+
+    /// Whether `tminus compare` has written this file.
+    pub fn is_comparison(path: &Path) -> bool {
+        let file = serde_json::from_slice::<Self>(&read_if_small(path).unwrap_or_default());
+        file.is_ok_and(|file| file.tminus.compared.is_some())
+    }
+
+    /// `path`: where it was read.
     pub fn parse(content: Vec<u8>, path: &Path) -> Result<Self, String> {
         let text = decode_text(content).ok_or("it is no text in UTF-8 or UTF-16")?;
-        let json: Value = serde_json::from_str(&text)
+        let mut json: Value = serde_json::from_str(&text)
             .map_err(|error| format!("it is not JSON ({error}): {FILE_THAT_IS_MEANT}"))?;
         check_format(&json)?;
+        if json.get("tminus").is_none() {
+            k6_files::convert(&mut json);
+        }
         let mut file = Self::deserialize(json).map_err(|error| {
             let error = clean_text(&error.to_string());
             format!("it is not the result of a run ({error}): {FILE_THAT_IS_MEANT}")
@@ -39,19 +62,60 @@ impl SummaryFile {
             // It is the upper end of a range that begins at 0.
             scenario.row.load.due_at_end = scenario.row.load.due_at_end.max(0.0);
         }
+        withdraw_marks_of_failing_steps(&mut file);
         Ok(file)
     }
 }
 
-/// Recognises the files that people mistake for a result.
-fn check_format(json: &Value) -> Result<(), String> {
-    let Some(metrics) = json["metrics"].as_object() else {
-        return Err(format!("it is not the result of a run: {FILE_THAT_IS_MEANT}"));
-    };
-    if metrics.values().any(|metric| metric["values"].is_object()) {
-        return Err(format!("it comes from a script's handleSummary(): {FILE_THAT_IS_MEANT}"));
+fn read_if_small(path: &Path) -> Result<Vec<u8>, String> {
+    let text_of = |error: io::Error| format!("it cannot be read: {error}");
+    let too_large = format!("it is larger than {MAX_MEGABYTES} MB: {FILE_THAT_IS_MEANT}");
+    let file = File::open(path).map_err(text_of)?;
+    let mut content = Vec::new();
+    let mut beginning = (&file).take(BEGINNING_BYTES);
+    beginning.read_to_end(&mut content).map_err(text_of)?;
+    check_beginning(&content)?;
+    if file.metadata().map_err(text_of)?.len() > MAX_BYTES {
+        return Err(too_large);
     }
-    Ok(())
+    // A pipe does not say its size.
+    let mut rest = file.take(MAX_BYTES);
+    rest.read_to_end(&mut content).map_err(text_of)?;
+    if content.len() as u64 > MAX_BYTES {
+        return Err(too_large);
+    }
+    Ok(content)
+}
+
+/// Recognises the files that people mistake for a result, and that can be huge.
+fn check_beginning(beginning: &[u8]) -> Result<(), String> {
+    const GZIP: [u8; 2] = [0x1f, 0x8b];
+    let first_line = beginning.split(|byte| *byte == b'\n').next();
+    let first: Value = serde_json::from_slice(first_line.unwrap_or_default()).unwrap_or_default();
+    let what = if beginning.is_empty() {
+        "it is empty"
+    } else if beginning.starts_with(&GZIP) {
+        "it is compressed"
+    } else if first["type"] == "Metric" || first["type"] == "Point" {
+        "it has the samples of k6's --out json, and no summary"
+    } else if beginning.starts_with(b"metric_name,timestamp,") {
+        "it has the samples of k6's --out csv, and no summary"
+    } else {
+        return Ok(());
+    };
+    Err(format!("{what}: {FILE_THAT_IS_MEANT}"))
+}
+
+fn check_format(json: &Value) -> Result<(), String> {
+    if json["metrics"].is_object() {
+        Ok(())
+    } else if json["results"]["metrics"].is_array() {
+        Err("it has k6's new summary format, which tminus does not read: use the --summary-export of a run without \
+             --new-machine-readable-summary"
+            .to_owned())
+    } else {
+        Err(format!("it is not the result of a run: {FILE_THAT_IS_MEANT}"))
+    }
 }
 
 #[cfg(test)]
@@ -75,6 +139,34 @@ mod tests {
             }
             Value::Number(number) => assert_eq!(whole.as_f64(), number.as_f64(), "{place}"),
             _ => assert_eq!(whole, part, "{place}"),
+        }
+    }
+
+    #[test]
+    fn another_kind_of_file_is_named_whatever_its_size() {
+        let folder = tempfile::tempdir().expect("there is room");
+        let path = folder.path().join("result.json");
+        let samples = &b"{\"type\":\"Metric\",\"data\":{},\"metric\":\"vus\"}\n{}"[..];
+        let new_format = br#"{"version": "1.0.0", "results": {"metrics": []}}"#;
+        for (content, is_huge, expected) in [
+            (samples, false, "--out json"),
+            (samples, true, "--out json"),
+            (b"metric_name,timestamp,metric_value", true, "--out csv"),
+            (b"{", true, "larger than 50 MB"),
+            (b"\x1f\x8b", false, "compressed"),
+            (b"", false, "empty"),
+            (new_format, false, "without --new-machine-readable-summary"),
+        ] {
+            fs::write(&path, content).expect("there is room");
+            if is_huge {
+                let file = File::options()
+                    .write(true)
+                    .open(&path)
+                    .expect("it is there");
+                file.set_len(MAX_BYTES + 1).expect("it takes no room");
+            }
+            let why = SummaryFile::read(&path).expect_err("it is no result");
+            assert!(why.contains(expected), "{why}");
         }
     }
 

@@ -29,6 +29,8 @@ pub struct RunFields {
     /// Whether the test had ended before this `tminus start`.
     #[serde(skip_serializing_if = "Not::not")]
     pub old_result: bool,
+    /// Whether any runner was. None before 0.11.
+    pub short_of_cpu: Option<bool>,
     /// The key metrics as the reports show them, by name.
     pub figures: BTreeMap<String, String>,
     /// What each of the script's own Trends measures.

@@ -1,11 +1,15 @@
 //! Which numbers of a run are compared, and which of them `--baseline-fail` judges.
 
-use protocol::clean::clean_text;
-use protocol::{Attempts, Protocol, duration_metric};
+use std::collections::BTreeSet;
 
+use protocol::clean::clean_text;
+use protocol::{Attempts, Protocol, without_tags};
+
+use super::endpoints::{most_important, named_requests};
 use super::throughput::{Rates, rates};
 use crate::Unit;
 use crate::compare::difference::{ComparedValue, Difference, Quantity};
+use crate::compare::failed_shares::had_more_failures;
 use crate::summary_file::{Metrics, SummaryFile};
 
 /// k6's own Counters of which fewer per second are worse.
@@ -23,9 +27,6 @@ const THROUGHPUTS: [&str; 8] = [
 const SHARES: [&str; 3] = ["http_req_failed", "checks", "browser_http_req_failed"];
 /// A time is judged by the first of these that both sides have. k6's own files have only those that the script chose.
 const JUDGED_STATISTICS: [&str; 6] = ["p(95)", "p(99)", "p(90)", "p(99.9)", "med", "avg"];
-const SHOWN_STATISTICS: [&str; 2] = ["med", "p(99)"];
-/// How many request names are compared at most.
-const MAX_REQUEST_NAMES: usize = 10;
 
 pub struct ComparedRuns<'a> {
     pub now: &'a SummaryFile,
@@ -75,11 +76,20 @@ impl ComparedRuns<'_> {
         }
         // A small script hides in the sum.
         for script in self.scripts() {
-            all.extend(self.value(&script, "http_req_duration", "p(95)", Quantity::Time, true));
+            all.extend(self.percentile(&script, "http_req_duration", "p(95)", Quantity::Time));
             all.extend(self.share(&script, "http_req_failed"));
             all.extend(self.share(&script, "checks"));
         }
-        all.extend(self.slowest_requests());
+        excuse_rates_of_one_slow_iteration(&mut all);
+        let requests = named_requests(self.now, self.before);
+        let mut tagged = self.tagged_metrics(&whole);
+        tagged.retain(|value| {
+            !requests
+                .iter()
+                .any(|request| request.metric == value.metric)
+        });
+        all.extend(requests);
+        all.extend(tagged);
         all
     }
 
@@ -126,8 +136,9 @@ impl ComparedRuns<'_> {
 
     /// None if no file says what the metric measures.
     fn unit(&self, metric: &str) -> Option<Unit> {
-        let earlier_unit = self.before.iter().find_map(|run| run.unit(metric));
-        self.now.unit(metric).or(earlier_unit)
+        let base_name = without_tags(metric);
+        let earlier_unit = self.before.iter().find_map(|run| run.unit(base_name));
+        self.now.unit(base_name).or(earlier_unit)
     }
 
     /// None if this run or all earlier ones have no samples of the metric.
@@ -148,8 +159,13 @@ impl ComparedRuns<'_> {
 
     fn throughput(&self, metric: &str) -> Option<Difference> {
         let Rates { now, before } = rates(metric, self.now, self.before)?;
-        let is_judged = self.has_same_plan;
-        let quantity = if is_judged {
+        // Looping VUs send more requests if these fail at once.
+        let is_inflated = self
+            .before
+            .iter()
+            .all(|run| had_more_failures(run, self.now));
+        let is_judged = self.has_same_plan && !is_inflated;
+        let quantity = if self.has_same_plan {
             Quantity::Throughput
         } else {
             Quantity::OtherThroughput
@@ -160,7 +176,7 @@ impl ComparedRuns<'_> {
 
     fn share(&self, part: &Part, metric: &str) -> Option<Difference> {
         let attempts = part.now.value(metric, "passes")? + part.now.value(metric, "fails")?;
-        let quantity = if metric == "checks" {
+        let quantity = if without_tags(metric) == "checks" {
             Quantity::PassedShare { attempts }
         } else {
             Quantity::FailedShare { attempts }
@@ -176,11 +192,36 @@ impl ComparedRuns<'_> {
         let is_time = self.unit(metric) == Some(Unit::Time);
         let quantity = if is_time { Quantity::Time } else { Quantity::Other };
         let mut all = Vec::new();
-        for statistic in SHOWN_STATISTICS.into_iter().filter(|shown| *shown != main) {
-            all.extend(self.value(part, metric, statistic, quantity, false));
+        if main != "med" {
+            all.extend(self.value(part, metric, "med", quantity, false));
         }
-        all.extend(self.value(part, metric, main, quantity, is_time));
+        if main != "p(99)" && !metric.contains('{') {
+            all.extend(self.value(part, metric, "p(99)", quantity, false));
+        }
+        all.extend(self.percentile(part, metric, main, quantity));
+        for median in all
+            .iter_mut()
+            .filter(|value| is_time && value.statistic == "med")
+        {
+            median.look_for_jump(part.fewest_samples(metric));
+        }
         all
+    }
+
+    /// The statistic by which a Trend is judged, if it is a time.
+    fn percentile(
+        &self,
+        part: &Part,
+        metric: &str,
+        statistic: &str,
+        quantity: Quantity,
+    ) -> Option<Difference> {
+        let is_judged = quantity == Quantity::Time;
+        let mut percentile = self.value(part, metric, statistic, quantity, is_judged)?;
+        if let Some(median) = self.value(part, metric, "med", quantity, false) {
+            percentile.doubt_one_sample(part.fewest_samples(metric), &median, self.allowed_change);
+        }
+        Some(percentile)
     }
 
     fn failures_of(&self, protocol: Protocol) -> Option<Difference> {
@@ -200,32 +241,24 @@ impl ComparedRuns<'_> {
         Difference::new(value, self.allowed_change)
     }
 
-    /// The p(95) of the requests that are or were the slowest, by name.
-    fn slowest_requests(&self) -> Vec<Difference> {
-        let names = self.now.tminus.run.by_request.keys();
-        if names.len() < 2 {
-            // With a single request name, this would only repeat the comparison of all requests.
-            return Vec::new();
+    /// The times and shares with tags, such as `http_req_duration{name:pay}`, that have a threshold on either side.
+    fn tagged_metrics(&self, whole: &Part) -> Vec<Difference> {
+        let all_runs = whole.before.iter().chain([&whole.now]);
+        let thresholds = all_runs.flat_map(|run| run.thresholds());
+        let mut metrics = BTreeSet::from_iter(thresholds.map(|(metric, _expression)| metric));
+        metrics.retain(|metric| metric.contains('{'));
+        let mut times = Vec::new();
+        let mut shares = Vec::new();
+        for metric in metrics {
+            if SHARES.contains(&without_tags(metric)) {
+                shares.extend(self.share(whole, metric).map(|share| vec![share]));
+            } else if self.unit(metric) == Some(Unit::Time) {
+                times.push(self.trend(whole, metric));
+            }
         }
-        let mut all = Vec::from_iter(names.filter_map(|name| self.request(name)));
-        let slowness = |request: &Difference| request.now.max(request.before.median);
-        all.sort_by(|one, other| slowness(other).total_cmp(&slowness(one)));
-        all.truncate(MAX_REQUEST_NAMES);
+        let mut all = [most_important(times), most_important(shares)].concat();
+        all.iter_mut().for_each(Difference::only_show);
         all
-    }
-
-    fn request(&self, name: &str) -> Option<Difference> {
-        let p95_in = |run: &SummaryFile| run.tminus.run.by_request.get(name)?.latency.p95;
-        let duration = duration_metric(name, &self.now.tminus.run.protocols);
-        let value = ComparedValue {
-            metric: &format!("{duration}{{name:{name}}}"),
-            statistic: "p(95)",
-            quantity: Quantity::Time,
-            is_judged: false,
-            now: p95_in(self.now)?,
-            before: self.before.iter().copied().filter_map(p95_in).collect(),
-        };
-        Some(Difference { request: Some(clean_text(name)), ..Difference::new(value, None)? })
     }
 
     /// The metrics that could fail the run, and that all earlier runs have, but this one lacks.
@@ -262,11 +295,33 @@ impl Part<'_> {
             .collect()
     }
 
+    /// None if no run says how many samples it has.
+    fn fewest_samples(&self, trend: &str) -> Option<f64> {
+        let all_runs = self.before.iter().chain([&self.now]);
+        let counts = all_runs.filter_map(|run| run.value(trend, "count"));
+        counts.reduce(f64::min)
+    }
+
     fn common_statistic(&self, trend: &str) -> Option<&'static str> {
         JUDGED_STATISTICS.into_iter().find(|statistic| {
             self.now.value(trend, statistic).is_some()
                 && !self.earlier_values(trend, statistic).is_empty()
         })
+    }
+}
+
+/// One slow iteration among ten lowers the rate of a VU too.
+fn excuse_rates_of_one_slow_iteration(all: &mut [Difference]) {
+    let is_slow_iteration =
+        |value: &Difference| value.metric == "iteration_duration" && value.rests_on_one_sample;
+    if !all.iter().any(is_slow_iteration) {
+        return;
+    }
+    for rate in all {
+        if rate.metric == "http_reqs" || rate.metric == "iterations" {
+            rate.rests_on_one_sample = true;
+            rate.put_down_to_noise();
+        }
     }
 }
 

@@ -3,7 +3,9 @@
 use serde_json::{Value, json};
 
 use super::compare;
-use crate::{Baseline, Baselines, Context, ExitReason, Mismatch, Verdict, samples};
+use crate::{
+    Baseline, Baselines, ComparisonFinding, Context, ExitReason, Mismatch, Verdict, samples,
+};
 
 const RED: Verdict = Verdict::Failed(ExitReason::ThresholdFailed);
 const AMBER: Verdict = Verdict::Doubtful;
@@ -20,7 +22,8 @@ fn latency(p95: u64) -> Value {
 /// `finding`: the beginning of the first one. Empty if there must be none.
 #[track_caller]
 fn check(now: Value, baselines: Baselines, limit: Option<f64>, verdict: Verdict, finding: &str) {
-    let findings = compare(&samples::file(now.clone()), &baselines, limit).findings;
+    let mut findings = compare(&samples::file(now.clone()), &baselines, limit).findings;
+    findings.retain(|finding| !matches!(finding, ComparisonFinding::Concluded(_)));
     let found = Verdict::of_severities(findings.iter().map(|finding| finding.severity()));
     let text = format!("{findings:?}");
     assert_eq!((found, findings.is_empty()), (verdict, finding.is_empty()), "{now}: {text}");
@@ -40,7 +43,7 @@ fn a_history_says_how_much_it_can_tell() {
         (650, &[150, 800, 800, 150], gate, AMBER, "Noisy"),
         (160, &[150, 800, 800, 150], gate, GREEN, "Noisy"),
         (100, &[100], None, GREEN, ""),
-        (130, &[100], None, GREEN, "TooFewRuns"),
+        (130, &[100], None, GREEN, ""),
         (150, &[100, 105, 110], None, GREEN, ""),
         (100, &[100, 60, 120], None, GREEN, "Noisy"),
     ] {
@@ -130,5 +133,96 @@ fn a_small_script_does_not_hide_in_the_sum() {
         ]);
         let summary = samples::summary_in(&context, &outcome);
         assert_eq!(summary.has_passed_gates(), has_passed, "{pay}");
+    }
+}
+
+#[test]
+fn a_slower_endpoint_is_amber() {
+    let by_name = |requests: u64, failed: u64, median: u64| {
+        let pay = json!({"requests": requests, "failed": failed, "med": median, "p(95)": median});
+        let names = json!({"GET pay": pay, "GET report": {"requests": 900, "med": 1200}});
+        json!({"metrics": latency(1200)["metrics"], "tminus": {"byRequest": names}})
+    };
+    let by_tag = |median: u64| {
+        let mut file = latency(1200);
+        file["metrics"]["http_req_duration{name:pay}"] =
+            json!({"med": median, "p(95)": median, "thresholds": {"p(95)<3000": false}});
+        file
+    };
+    for (before, now, verdict, finding) in [
+        (by_name(5, 0, 100), by_name(5, 0, 200), AMBER, "SlowerEndpoint"),
+        (by_tag(100), by_tag(700), AMBER, "SlowerEndpoint"),
+        (by_name(4, 0, 100), by_name(5, 0, 700), GREEN, ""),
+        (by_name(50, 0, 200), by_name(50, 0, 390), GREEN, ""),
+        (by_name(50, 0, 10), by_name(50, 0, 100), GREEN, ""),
+        (by_name(50, 40, 2), by_name(50, 0, 700), GREEN, ""),
+    ] {
+        check(now, vec![chosen(before)].into(), Some(0.5), verdict, finding);
+    }
+}
+
+#[test]
+fn one_slow_sample_is_amber_unless_the_median_rose_too() {
+    let run = |count: u64, median: u64, p95: u64, rate: f64| {
+        let time = json!({"count": count, "med": median, "p(95)": p95});
+        let iterations = json!({"count": count, "rate": rate});
+        json!({"metrics": {"http_req_duration": time, "iteration_duration": time, "iterations": iterations}})
+    };
+    for (count, median, verdict, finding) in [
+        (10, 505, AMBER, "WithinNoise"),
+        (20, 505, AMBER, "WithinNoise"),
+        (21, 505, RED, "Regression"),
+        (10, 560, RED, "Regression"),
+    ] {
+        let before = chosen(run(count, 500, 510, 2.0));
+        check(run(count, median, 1200, 1.6), vec![before].into(), Some(0.1), verdict, finding);
+    }
+}
+
+#[test]
+fn quick_failures_set_no_bar() {
+    let run = |failed: u64, p95: u64, rate: u64| {
+        let share =
+            json!({"passes": failed, "fails": 100 - failed, "value": failed as f64 / 100.0});
+        let mut file = latency(p95);
+        file["metrics"]["http_req_failed"] = share;
+        file["metrics"]["http_reqs"] = json!({"count": 100, "rate": rate});
+        file
+    };
+    let outage = || run(100, 2, 900);
+    for (before, now, verdict, finding) in [
+        (vec![outage()], run(0, 500, 10), AMBER, "Outage"),
+        (
+            vec![json!({"metrics": {"vus": {"value": 4}}})],
+            run(0, 500, 10),
+            AMBER,
+            "Outage",
+        ),
+        (vec![outage(), run(0, 500, 10)], run(0, 500, 10), GREEN, "LeftOut"),
+        (vec![outage(), run(0, 100, 10)], run(0, 500, 10), RED, "LeftOut"),
+        (vec![run(30, 490, 14)], run(0, 500, 10), GREEN, ""),
+        (vec![run(30, 100, 14)], run(0, 500, 10), RED, "Regression"),
+        // All requests of this test are meant to be refused.
+        (vec![outage()], run(100, 500, 900), RED, "Regression"),
+    ] {
+        let runs = Vec::from_iter(before.into_iter().map(chosen));
+        check(now, runs.into(), Some(0.1), verdict, finding);
+    }
+}
+
+#[test]
+fn a_run_is_never_its_own_baseline() {
+    let night = |day: u32, p95: u64| {
+        let start = format!("2026-12-{day}T19:00:00Z");
+        json!({"metrics": latency(p95)["metrics"], "tminus": {"subject": "a.js", "startAt": start}})
+    };
+    let export = || json!({"metrics": {"iteration_duration": {"avg": 500.123}}});
+    for (before, now, verdict, finding) in [
+        (vec![night(11, 500)], night(11, 500), AMBER, "OnlyItself"),
+        (vec![export()], export(), AMBER, "OnlyItself"),
+        (vec![night(10, 50), night(11, 500)], night(11, 500), RED, "LeftOut"),
+    ] {
+        let runs = Vec::from_iter(before.into_iter().map(chosen));
+        check(now, runs.into(), Some(0.25), verdict, finding);
     }
 }

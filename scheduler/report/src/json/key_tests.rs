@@ -1,0 +1,135 @@
+//! All keys of `summary.json`. Programs read them, so the snapshot may gain lines, but never lose one.
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::path::Path;
+
+use model::Status;
+use results::summary_file::to_json;
+use results::{Baseline, Context, FinishedRuns, samples};
+use serde_json::{Value, json};
+
+use super::render;
+use crate::comparison;
+use crate::sample_shop::Shop;
+
+/// The keys of these objects are the user's names.
+const BY_NAME: [&str; 7] = [
+    "metrics",
+    "thresholds",
+    "byRequest",
+    "units",
+    "figures",
+    "failures",
+    "firstFailures",
+];
+
+fn add_keys(value: &Value, path: &str, keys: &mut BTreeSet<String>) {
+    if let Some(items) = value.as_array() {
+        for item in items {
+            add_keys(item, &format!("{path}[]"), keys);
+        }
+    }
+    let is_by_name = BY_NAME
+        .iter()
+        .any(|name| path.ends_with(&format!(".{name}")));
+    for (key, field) in value.as_object().into_iter().flatten() {
+        let inner = format!("{path}.{}", if is_by_name { "*" } else { key });
+        // That is k6's own tree.
+        if key != "root_group" {
+            add_keys(field, &inner, keys);
+        }
+        keys.insert(inner);
+    }
+}
+
+/// A run with a lost runner, a logged error and a comparison.
+fn run() -> Value {
+    let mut outcome = Shop::Troubled.finished();
+    let mut lost = Shop::Troubled.after(9).runners.remove(0);
+    lost.name = "runner-4".into();
+    lost.status = Status::Lost(samples::start_at());
+    outcome.runners.push(lost);
+    let earlier = samples::baseline(json!({"metrics": {"http_req_duration": {"p(95)": 9}}}));
+    let context = Context { baselines: vec![earlier].into(), ..Context::default() };
+    let mut summary = samples::summary_in(&context, &outcome);
+    let error = json!({"source": "k6", "message": "a", "count": 1, "firstAt": 0});
+    let errors = serde_json::from_value(json!({"mostFrequent": [error]}));
+    summary.merged.live_metrics.errors = errors.expect("they are errors");
+    let runner = &mut summary.runners[0];
+    runner.cluster = Some("eu".to_owned());
+    runner.node = Some("a".to_owned());
+    runner.script = Some("a".to_owned());
+    runner.first_answer = Some(1.0);
+    summary.thresholds[0].script = Some("a".to_owned());
+    render(&summary)
+}
+
+fn other_kinds_of_metrics() -> Value {
+    let metrics = json!({
+        "checks": {"passes": 1, "fails": 1, "value": 0.5},
+        "vus": {"value": 1, "min": 1, "max": 1},
+    });
+    render(&samples::summary(&samples::outcome(vec![samples::finished("a", 0, metrics)])))
+}
+
+/// What only some runs, a search or a command have. Writing it again adds each key that is always written.
+fn optional_parts() -> Value {
+    let latency = json!({"med": 1, "p(90)": 1, "p(95)": 1, "p(99)": 1, "max": 1});
+    let mut requests = latency.clone();
+    requests["script"] = "a".into();
+    requests["partial"] = true.into();
+    let mut group = requests.clone();
+    group["duration"] = latency;
+    let mut scenario = requests.clone();
+    for key in ["failed", "dueAtEnd", "averageOfPeak", "stuck"] {
+        scenario[key] = 1.into();
+    }
+    scenario["name"] = "a".into();
+    let workload = json!({"pods": [{}], "atCpuLimit": [{}], "cpu": {}, "memory": {}, "events": [{"exitCode": 1}]});
+    let script = json!({"metrics": run()["metrics"], "overTime": [{}]});
+    to_json(&samples::file(json!({"tminus": {
+        "wanted": 1, "oldResult": true, "units": {"a": "time"}, "steps": [{}], "coarserSteps": [{}],
+        "load": {"planned": 1, "made": 1}, "scenarios": [scenario], "scenarioTags": [requests], "groups": [group],
+        "byRequest": {"a": requests}, "clusters": [{}], "scripts": [script],
+        "target": {"workloads": [workload], "queries": [{}]}, "limit": {}, "trials": [{}], "tests": [{}],
+    }})))
+}
+
+fn comparison_of_steps() -> Value {
+    let run = |p95: u64| {
+        let metrics = json!({"http_req_duration": {"p(95)": p95}});
+        let steps = json!([{"to": 9, "rate": [1, 1], "holds": true}]);
+        Baseline::chosen(
+            "a",
+            samples::file(json!({"metrics": metrics, "tminus": {"steps": steps}})),
+        )
+    };
+    to_json(&comparison::summary_file(&FinishedRuns::compare(vec![run(1)], run(2), None)))
+}
+
+fn todays_keys() -> BTreeSet<String> {
+    let mut keys = BTreeSet::new();
+    for file in [run(), other_kinds_of_metrics(), optional_parts(), comparison_of_steps()] {
+        add_keys(&file, "", &mut keys);
+    }
+    keys
+}
+
+#[test]
+fn all_published_keys() {
+    insta::assert_snapshot!(Vec::from_iter(todays_keys()).join("\n"));
+}
+
+#[test]
+fn no_release_has_another_key() {
+    let mut keys = BTreeSet::new();
+    let released = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/released");
+    for directory in fs::read_dir(released).expect("it is there") {
+        if let Ok(content) = fs::read(directory.expect("it is there").path().join("summary.json")) {
+            add_keys(&serde_json::from_slice(&content).expect("it is JSON"), "", &mut keys);
+        }
+    }
+    assert!(keys.contains(".tminus.exitCode"));
+    assert_eq!(Vec::from_iter(keys.difference(&todays_keys())), Vec::<&String>::new());
+}

@@ -1,0 +1,235 @@
+//! Which rule decides, and which rows it calls better or worse.
+
+use std::path::Path;
+
+use serde_json::{Value, json};
+
+use super::Change::{self, Better, Same, Worse};
+use super::DecidingFact;
+use crate::compare::compare_run::{Comparison, compare};
+use crate::summary_file::SummaryFile;
+use crate::{Baseline, Meaning};
+
+fn compared(before: &Value, now: &Value, limit: Option<f64>) -> Comparison {
+    let read = |json: &Value| {
+        SummaryFile::parse(json.to_string().into(), Path::new("a")).expect("it is a result")
+    };
+    compare(&read(now), &vec![Baseline::chosen("old", read(before))].into(), limit)
+}
+
+/// Checks both directions. `fact`: the beginning of the deciding one.
+#[track_caller]
+fn check(before: &Value, now: &Value, change: Change, fact: &str) {
+    let (opposite, label) = match change {
+        Better => (Worse, Meaning::Worse),
+        Worse => (Better, Meaning::Better),
+        Same => (Same, Meaning::Worse),
+    };
+    for (before, now, change) in [(now, before, opposite), (before, now, change)] {
+        let comparison = compared(before, now, None);
+        let conclusion = comparison
+            .conclusion()
+            .expect("they have numbers in common");
+        let found = match &conclusion.fact {
+            DecidingFact::Value(value) => format!("{} {}", value.metric, value.statistic),
+            other => format!("{other:?}"),
+        };
+        assert!(conclusion.change == change && found.starts_with(fact), "{conclusion:?}");
+    }
+    let rows = compared(before, now, None).differences;
+    assert!(rows.iter().all(|row| row.meaning != label), "{rows:?}");
+}
+
+fn rate(true_ones: u64) -> Value {
+    json!({"passes": true_ones, "fails": 1000 - true_ones, "value": true_ones as f64 / 1e3})
+}
+
+/// So many of 1000 requests have failed.
+fn totals(median: u64, p95: u64, failed: u64) -> Value {
+    let metrics = json!({
+        "http_req_duration": {"count": 1000, "med": median, "p(95)": p95, "p(99)": p95 * p95},
+        "http_req_failed": rate(failed),
+    });
+    json!({"metrics": metrics, "tminus": {"stage": "main"}})
+}
+
+fn with(mut run: Value, metric: &str, fields: Value) -> Value {
+    run["metrics"][metric] = fields;
+    run
+}
+
+/// Each step has its mark, its loads, its successes per second and, after `!`, its failures among 200: `✗30-40:25!9`.
+fn stress(steps: &str, median: u64) -> Value {
+    let mut all = Vec::new();
+    for (word, from) in steps.split(' ').zip((0..).step_by(10)) {
+        let holds = word.starts_with(['✓', '✗']).then(|| word.starts_with('✓'));
+        let numbers = word
+            .trim_start_matches(['✓', '✗', '?'])
+            .split(['-', ':', '!']);
+        let numbers: Vec<u64> = numbers
+            .map(|text| text.parse().expect("it is one"))
+            .collect();
+        all.push(json!({
+            "from": from, "to": from + 10, "rate": numbers[..2], "goodPerSecond": numbers[2], "holds": holds,
+            "requests": 200, "failed": numbers.get(3).unwrap_or(&0), "med": median,
+        }));
+    }
+    let mut run = totals(900, 2000, 0);
+    run["tminus"]["steps"] = all.into();
+    run
+}
+
+#[test]
+fn failures_decide_before_times_and_the_p95_before_the_median() {
+    let healthy = || totals(100, 200, 0);
+    let checks = |passed| with(healthy(), "checks", rate(passed));
+    let only = |metric: &str, median: u64| json!({"metrics": {metric: {"med": median}, "iteration_duration": {"med": 1000}}, "tminus": {"units": {"queue": "time"}}});
+    let tagged = |median: u64| {
+        let time = json!({"med": median, "thresholds": {"med<900": false}});
+        with(healthy(), "http_req_duration{name:pay}", time)
+    };
+    let sleeping = |median: u64| with(healthy(), "iteration_duration", json!({"med": median}));
+    for (before, now, change, fact) in [
+        (healthy(), totals(114, 258, 2), Same, "http_req_duration p(95)"),
+        (healthy(), totals(116, 262, 0), Worse, "http_req_duration p(95)"),
+        (healthy(), totals(116, 200, 0), Worse, "http_req_duration med"),
+        (healthy(), totals(3, 9, 700), Worse, "http_req_failed"),
+        (totals(3, 9, 1000), healthy(), Better, "http_req_failed"),
+        (totals(3, 9, 1000), totals(30, 90, 1000), Same, "MostlyFailed"),
+        (checks(1000), with(totals(3, 9, 0), "checks", rate(500)), Worse, "checks"),
+        (only("grpc_req_duration", 50), only("grpc_req_duration", 40), Better, "grpc"),
+        (only("queue", 50), only("queue", 40), Better, "queue"),
+        (tagged(100), tagged(700), Worse, "http_req_duration{name:pay} med"),
+        (tagged(100), tagged(190), Same, "http_req_duration"),
+        (sleeping(1000), sleeping(2500), Same, "http_req_duration"),
+    ] {
+        check(&before, &now, change, fact);
+    }
+}
+
+#[test]
+fn a_target_that_stops_answering_is_worse_however_quick_it_was() {
+    let run = |p95: u64, completed: u64, stuck: u64| {
+        let mut run =
+            with(totals(100, p95, 0), "iterations", json!({"count": completed, "rate": 1}));
+        run["metrics"]["http_reqs"] = json!({"count": completed, "rate": 1});
+        run["tminus"]["scenarios"] = json!([{
+            "name": "a", "loopingVus": 9, "plannedSeconds": 10, "end": 10, "interrupted": stuck, "stuck": stuck,
+        }]);
+        run
+    };
+    let healthy = run(200, 1000, 0);
+    check(&healthy, &run(120, 700, 9), Worse, "iterations rate");
+    check(&healthy, &run(200, 700, 0), Same, "iterations rate");
+    let silent = json!({"metrics": {"vus": {"value": 9}}});
+    check(&healthy, &silent, Worse, "NoRequests");
+    let halved = compared(&healthy, &run(200, 400, 0), None);
+    assert_eq!(halved.conclusion().map(|it| it.change), Some(Worse));
+}
+
+#[test]
+fn two_overloads_are_compared_by_their_steps() {
+    for (before, now, change, fact) in [
+        (
+            "✓30-30:30 ✗45-45:40 ✗60-60:40",
+            "✓30-30:30 ✓45-45:45 ✗60-60:41",
+            Better,
+            "HeldLoad",
+        ),
+        ("✗30-30:29 ✗60-60:40", "✓30-30:30 ✗60-60:40", Better, "HeldLoad"),
+        (
+            "✓10-20:15 ✗20-30:22 ✗30-40:22",
+            "✓10-20:15 ✓20-30:24 ✗30-40:24",
+            Same,
+            "GoodRate",
+        ),
+        ("?30-30:30 ✗60-60:40", "✓30-30:30 ✗60-60:40", Same, "GoodRate"),
+        ("✓30-30:30 ✗60-60:40", "✓30-30:30 ✗60-60:49", Better, "GoodRate"),
+        // An old file lets a step hold in which 2% failed, or all.
+        ("✓9-9:9 ✓30-30:30 ✗60-60:40", "✓9-9:9 ✓30-30:29!4 ✗60-60:40", Worse, "HeldLoad"),
+        (
+            "✓9-9:9 ✓30-30:30 ✗60-60:40",
+            "✓9-9:9 ✓30-30:0!200 ✓60-60:0!200",
+            Worse,
+            "HeldLoad",
+        ),
+        // There are no thresholds.
+        (
+            "?9-9:9 ?30-30:0!200 ?60-60:0!200",
+            "?9-9:9 ?30-30:30 ?60-60:0!200",
+            Better,
+            "HeldLoad",
+        ),
+        ("✗60-60:0!200", "✗60-60:1!190", Same, "GoodRate"),
+    ] {
+        check(&stress(before, 100), &stress(now, 100), change, fact);
+    }
+}
+
+#[test]
+fn a_target_that_is_slow_at_any_load_is_compared_by_its_first_median() {
+    let run = |median| stress("✗30-30:30 ✗60-60:60", median);
+    check(&run(900), &run(680), Better, "FirstMedian");
+    check(&run(900), &run(700), Same, "GoodRate");
+    let failing = |median| stress("✗30-30:20!70 ✗60-60:40!70", median);
+    check(&failing(900), &failing(300), Same, "GoodRate");
+}
+
+#[test]
+fn thresholds_say_what_held_means() {
+    let allowing = |limit: &str, steps: &str| {
+        let mut run = stress(steps, 100);
+        run["metrics"]["http_req_failed"]["thresholds"] = json!({limit: false});
+        run
+    };
+    let before = allowing("rate<0.05", "✓9-9:9 ✓30-30:30 ✗60-60:40");
+    check(
+        &before,
+        &allowing("rate<0.05", "✓9-9:9 ✓30-30:29!4 ✗60-60:40"),
+        Same,
+        "GoodRate",
+    );
+    check(&before, &allowing("rate==0", "✓9-9:9 ✗30-30:30!1 ✗60-60:40"), Same, "GoodRate");
+}
+
+#[test]
+fn more_load_with_wrong_answers_is_no_gain() {
+    let before = with(stress("✓9-9:9 ✗30-30:20 ✗60-60:20", 100), "checks", rate(1000));
+    let now = with(stress("✓9-9:9 ✓30-30:30 ✗60-60:50", 100), "checks", rate(400));
+    let comparison = compared(&before, &now, None);
+    assert_eq!(comparison.conclusion().map(|it| it.change), Some(Worse));
+}
+
+#[test]
+fn aborted_ramps_fail_the_gate_only_by_the_load_that_held() {
+    let aborted = |steps: &str, p95: u64| {
+        let mut run = stress(steps, 100);
+        run["metrics"]["http_req_duration"]["p(95)"] = p95.into();
+        run["tminus"]["exitCode"] = 99.into();
+        run["tminus"]["scenarios"] =
+            json!([{"name": "a", "planned": 900, "plannedSeconds": 180, "end": 40}]);
+        run
+    };
+    let small = aborted("✓15-20:18 ✗20-25:20", 550);
+    let similar = aborted("✓15-20:18 ✓20-25:21 ✗25-30:21", 800);
+    let large = aborted("✓15-20:18 ✓20-25:22 ✓25-30:28 ✗30-35:30", 900);
+    for (before, now, change, failed) in [
+        (&small, &large, Better, ""),
+        (&small, &similar, Same, ""),
+        (&similar, &small, Same, ""),
+        (&large, &small, Worse, "held_load"),
+    ] {
+        let comparison = compared(before, now, Some(0.1));
+        let failing = comparison.differences.iter().filter(|value| value.fails);
+        assert_eq!(String::from_iter(failing.map(|value| value.metric.as_str())), failed);
+        assert_eq!(comparison.conclusion().map(|it| it.change), Some(change));
+    }
+}
+
+#[test]
+fn a_run_that_fails_the_gate_is_worse() {
+    for (limit, change) in [(0.1, Worse), (0.25, Same)] {
+        let comparison = compared(&totals(100, 200, 0), &totals(100, 240, 0), Some(limit));
+        assert_eq!(comparison.conclusion().map(|it| it.change), Some(change));
+    }
+}

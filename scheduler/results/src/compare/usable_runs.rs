@@ -1,0 +1,71 @@
+//! Which of the earlier runs a result is compared with.
+
+use super::baseline::{Baseline, Baselines};
+use super::comparison_finding::{ComparisonFinding, GateObstacle};
+use super::failed_shares::was_outage;
+use super::same_plan::may_have_same_load;
+use crate::summary_file::SummaryFile;
+
+/// The runs that can be used, and why each other one is left out. Without any, the findings say what follows.
+pub fn usable_runs(
+    now: &SummaryFile,
+    baselines: &Baselines,
+    has_gate: bool,
+) -> (Vec<Baseline>, Vec<ComparisonFinding>) {
+    let is_itself = |run: &Baseline| run.file.is_same_run(now);
+    if !baselines.runs.is_empty() && baselines.runs.iter().all(is_itself) {
+        return (Vec::new(), vec![ComparisonFinding::OnlyItself { has_gate }]);
+    }
+    let mut runs = Vec::new();
+    let mut findings = Vec::new();
+    for run in &baselines.runs {
+        if is_itself(run) {
+            findings.push(left_out(run, "it is the new run itself"));
+        } else if let Some(why) = run.why_unusable(now.tminus.stage.as_deref(), Some(now.skipped()))
+        {
+            findings.push(left_out(run, &why));
+        } else {
+            runs.push(run.clone());
+        }
+    }
+    let has_other_load = |run: &Baseline| !may_have_same_load(&run.file, now);
+    findings.extend(leave_out_unless_all(&mut runs, has_other_load, "it planned another load"));
+    let is_outage = |run: &Baseline| was_outage(&run.file, now);
+    findings.extend(leave_out_unless_all(
+        &mut runs,
+        is_outage,
+        "half or more of its requests or checks failed",
+    ));
+    if runs.is_empty() {
+        findings.extend(why_nothing_is_compared(baselines, has_gate));
+    }
+    (runs, findings)
+}
+
+pub fn left_out(run: &Baseline, why: &str) -> ComparisonFinding {
+    ComparisonFinding::LeftOut { path: run.name().to_owned(), why: why.to_owned() }
+}
+
+/// A poor run counts only if there is nothing else.
+fn leave_out_unless_all(
+    runs: &mut Vec<Baseline>,
+    is_poor: impl Fn(&Baseline) -> bool,
+    why: &str,
+) -> Vec<ComparisonFinding> {
+    if runs.iter().all(&is_poor) {
+        return Vec::new();
+    }
+    let poor = runs.iter().filter(|run| is_poor(run));
+    let findings = poor.map(|run| left_out(run, why)).collect();
+    runs.retain(|run| !is_poor(run));
+    findings
+}
+
+fn why_nothing_is_compared(baselines: &Baselines, has_gate: bool) -> Option<ComparisonFinding> {
+    let mismatches = baselines.ruled_out.clone();
+    if mismatches.is_empty() {
+        has_gate.then_some(ComparisonFinding::NotEvaluated(GateObstacle::NoUsableBaseline))
+    } else {
+        Some(ComparisonFinding::NothingCompared { mismatches, has_gate })
+    }
+}
