@@ -102,6 +102,7 @@ fn two_searches_are_compared_by_the_load_that_held() {
         ("large small --baseline-fail 10%", 99, "worse than before: -33%"),
         // As with --baseline.
         ("small dead --baseline-fail 10%", 99, "worse than before: -100%"),
+        ("small dead --baseline-fail 10%", 99, "none"),
         ("dead small --baseline-fail 10%", 64, "no load held"),
         ("small dead", 0, "worse: the highest load that held fell from 30 to 0"),
         ("dead small", 0, "better: the highest load that held rose from 0 to 30"),

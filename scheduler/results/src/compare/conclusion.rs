@@ -78,8 +78,10 @@ impl Summary {
 
 impl Change {
     pub fn of(difference: &Difference) -> Self {
+        if difference.fails {
+            return Self::Worse;
+        }
         match difference.meaning {
-            _ if difference.fails => Self::Worse,
             Meaning::Worse => Self::Worse,
             Meaning::Better => Self::Better,
             Meaning::Usual | Meaning::Different => Self::Same,

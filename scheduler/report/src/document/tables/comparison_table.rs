@@ -43,7 +43,14 @@ pub fn differences_table(
 
     let mut rows = Vec::new();
     for difference in differences {
-        let text = |value| with_unit(difference, value);
+        let text = |value: f64| {
+            let has_held_none = difference.quantity == Quantity::Load && value == 0.0;
+            if has_held_none {
+                "none".to_owned()
+            } else {
+                with_unit(difference, value)
+            }
+        };
         let before = &difference.before;
         let (lowest, highest) = (text(before.lowest), text(before.highest));
         let range = if lowest == highest {
