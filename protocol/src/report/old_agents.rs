@@ -31,7 +31,7 @@
 //! | | `has_frequent_names` | with over 20 request names, none is known over time |
 //! | 0.11 | an interval's `messages` | messages without replies are no stall |
 //! | | `is_main_process` | `tminus` waits for the end of the container |
-//! | | `tallies` | the thresholds on all HTTP requests, or on one name, are tallied from the timeline |
+//! | | [`Feature::Tallies`] | the thresholds on all HTTP requests, or on one name, are tallied from the timeline |
 //! | | a load shape's `vu_ramps` | all scenarios of a runner count as one, unless it has a share of their VUs |
 
 use std::mem;
@@ -60,6 +60,8 @@ pub enum Feature {
     FailedSetup,
     /// Taking its settings from the scheduler's message.
     HandedSettings,
+    /// Tallying each threshold over time.
+    Tallies,
 }
 
 impl Feature {
@@ -71,6 +73,7 @@ impl Feature {
             Self::WarmUp => 7,
             Self::ReportedCut | Self::FailedSetup => 8,
             Self::HandedSettings => 10,
+            Self::Tallies => 11,
         };
         let mut numbers = version.split('.').map(str::parse::<u32>);
         match (numbers.next(), numbers.next()) {

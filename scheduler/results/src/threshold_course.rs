@@ -1,9 +1,10 @@
 //! Each threshold over time, from the runners' tallies, or else from the timeline of their requests.
 
 use std::collections::BTreeMap;
+use std::mem;
 use std::ops::Range;
 
-use protocol::{Condition, Kind, Protocol, RunnerResult, Tallies, Tally, TallyRule};
+use protocol::{Condition, Feature, Kind, Protocol, RunnerResult, Tallies, Tally, TallyRule};
 
 use crate::merge::group::results_of;
 use crate::{MergedResult, Summary, Threshold, limit};
@@ -32,29 +33,33 @@ pub(crate) fn add_courses(summary: &mut Summary, results: &[RunnerResult]) {
         rows.retain(|row| row.script == name);
         runners_by_script.insert(name, results_of(&rows, results));
     }
-    let mut courses = Vec::new();
-    for threshold in &summary.thresholds {
+    let mut thresholds = mem::take(&mut summary.thresholds);
+    for threshold in &mut thresholds {
         let own_runners = runners_by_script.get(&threshold.script);
         let runners = own_runners.unwrap_or(&runners_by_script[&None]);
-        courses.push(course(threshold, runners, summary.merged_for(threshold)));
+        let merged = summary.merged_for(threshold);
+        let Some(rule) = rule(threshold, merged) else {
+            continue;
+        };
+        let tallies = reported_tallies(threshold, runners)
+            .or_else(|| tallies_from_timeline(threshold, &rule, merged));
+        match tallies {
+            Some(tallies) => threshold.course = Some(ThresholdCourse { rule, tallies }),
+            None => {
+                let old = runners.iter().find(|runner| runner.lacks(Feature::Tallies));
+                threshold.agent_without_course = old.map(|runner| runner.agent_version.clone());
+            }
+        }
     }
-    for (threshold, course) in summary.thresholds.iter_mut().zip(courses) {
-        threshold.course = course;
-    }
+    summary.thresholds = thresholds;
 }
 
-fn course(
-    threshold: &Threshold,
-    runners: &[&RunnerResult],
-    merged: &MergedResult,
-) -> Option<ThresholdCourse> {
+/// None for a threshold that says nothing about a part of the test, such as a Counter's.
+fn rule(threshold: &Threshold, merged: &MergedResult) -> Option<TallyRule> {
     if !matches!(merged.kind(&threshold.metric), Some(Kind::Trend | Kind::Rate)) {
         return None;
     }
-    let rule = TallyRule::of(&Condition::parse(&threshold.expression)?)?;
-    let tallies = reported_tallies(threshold, runners)
-        .or_else(|| tallies_from_timeline(threshold, &rule, merged))?;
-    Some(ThresholdCourse { rule, tallies })
+    TallyRule::of(&Condition::parse(&threshold.expression)?)
 }
 
 /// None if a runner has samples of the metric, but no tallies: it was lost, or has an old agent or too many thresholds.

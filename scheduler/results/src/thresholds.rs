@@ -47,6 +47,9 @@ pub struct Threshold {
     /// None if it cannot be judged for a part of the test.
     #[serde(skip)]
     pub course: Option<ThresholdCourse>,
+    /// The version of an agent that is too old to report that course.
+    #[serde(skip)]
+    pub agent_without_course: Option<String>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
@@ -84,6 +87,7 @@ impl Threshold {
             failing_runners: 0,
             is_added: false,
             course: None,
+            agent_without_course: None,
         }
     }
 

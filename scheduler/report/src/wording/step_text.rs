@@ -62,7 +62,8 @@ pub fn steps_sentence(steps: &[Step], thresholds: &[Threshold]) -> Option<String
     {
         sentences.extend(doubt_text(doubted));
     }
-    sentences.extend(failure_without_step_text(steps, thresholds));
+    sentences
+        .extend(unjudged_text(thresholds).or_else(|| missed_elsewhere_text(steps, thresholds)));
     (!sentences.is_empty()).then(|| sentences.join(" "))
 }
 
@@ -120,20 +121,32 @@ fn doubt_text(step: &Step) -> Option<String> {
         StepDoubt::Dropped => "too many iterations were dropped to tell".to_owned(),
         StepDoubt::Stall => "responses stalled".to_owned(),
         StepDoubt::MissingRunner => "a runner's load was missing".to_owned(),
-        // `failure_without_step_text` names the threshold.
+        // `unjudged_text` names the threshold.
         StepDoubt::UnplacedFailure => return None,
     };
     Some(format!("At {}, {reason}.", step_load_text(step)))
 }
 
-/// Names a threshold that fails the test, although no step misses it.
-fn failure_without_step_text(steps: &[Step], thresholds: &[Threshold]) -> Option<String> {
-    if let Some(threshold) = thresholds.iter().find(|it| it.has_failed_at_unknown_time()) {
-        let name = public_metric(&threshold.name());
-        return Some(format!(
-            "No step has a ✓, because {name} failed, and is known only for the whole test."
-        ));
-    }
+/// Names a threshold that cannot judge the steps, if it fails the test, or if a newer agent would help.
+fn unjudged_text(thresholds: &[Threshold]) -> Option<String> {
+    let failed = thresholds.iter().find(|it| it.has_failed_at_unknown_time());
+    let threshold = failed.or(thresholds
+        .iter()
+        .find(|it| it.agent_without_course.is_some()))?;
+    let name = public_metric(&threshold.name());
+    let known = match &threshold.agent_without_course {
+        Some(version) => format!("tminus-agent {version} knows it only for the whole test"),
+        None => "is known only for the whole test".to_owned(),
+    };
+    Some(if failed.is_some() {
+        format!("No step has a ✓, because {name} failed, and {known}.")
+    } else {
+        format!("No step is judged by {name}, because {known}.")
+    })
+}
+
+/// Names a threshold that fails the test, if no step is missed.
+fn missed_elsewhere_text(steps: &[Step], thresholds: &[Threshold]) -> Option<String> {
     if steps.iter().any(|step| step.holds == Some(false)) {
         return None;
     }
@@ -233,6 +246,28 @@ pub(crate) mod tests {
                 steps_sentence(&steps(marks), &summary.thresholds).as_deref(),
                 Some(expected)
             );
+        }
+    }
+
+    #[test]
+    fn an_agent_that_cannot_tally_a_threshold_is_named() {
+        for (share, expected) in [
+            (
+                0.0,
+                "No step is judged by errors rate<0.1, because tminus-agent 0.10.0 knows it only for the whole test.",
+            ),
+            (
+                0.5,
+                "because errors rate<0.1 failed, and tminus-agent 0.10.0 knows it only for the whole test.",
+            ),
+        ] {
+            let rate = json!({"passes": 4.0 * share, "fails": 2, "value": share, "thresholds": {"rate<0.1": share > 0.1}});
+            let runner = samples::finished("a", 0, json!({"errors": rate}));
+            let mut report = protocol::Report::clone(&runner.report.expect("it has ended"));
+            report.version = "0.10.0".to_owned();
+            let summary = samples::summary(&samples::outcome(vec![samples::from_report(report)]));
+            let sentence = steps_sentence(&steps("?1"), &summary.thresholds).unwrap_or_default();
+            assert!(sentence.ends_with(expected), "{sentence}");
         }
     }
 
