@@ -86,10 +86,12 @@ fn steps_of(run: &SummaryFile) -> &[Step] {
 fn on_shared_grid<'a>(run: &'a SummaryFile, other: &SummaryFile) -> Vec<&'a Step> {
     let mut steps = Vec::from_iter(steps_of(run));
     for coarse in &run.tminus.run.coarser_steps {
-        if steps_of(other)
+        let is_step_of_other = steps_of(other)
             .iter()
-            .any(|step| has_same_time(step, coarse))
-        {
+            .any(|step| has_same_time(step, coarse));
+        // The last step of an aborted ramp may reach a little beyond a cut.
+        let ends_with_fine_step = steps.iter().any(|fine| fine.to == coarse.to);
+        if is_step_of_other && ends_with_fine_step {
             steps.retain(|fine| fine.from < coarse.from || coarse.to < fine.to);
             steps.push(coarse);
         }
@@ -205,5 +207,25 @@ mod tests {
             assert_eq!(compared.last_held.map(|pair| pair.load_order()), Some(order), "{expected}");
         }
         assert!(compare_steps(&stairs(200), &[&run(&[])]).is_none());
+    }
+
+    #[test]
+    fn an_aborted_ramp_is_compared_on_the_grid_of_the_run_that_got_further() {
+        let longer = run(&[(4, 1, 10), (8, 2, 20), (12, 3, 30), (16, 4, 40)]);
+        for (last_end, expected) in [(8, "0-4 4-8 8-12 12-16"), (9, "0-4 4-6 4-8 6-9 8-12 12-16")] {
+            let mut shorter = run(&[(2, 1, 1), (4, 1, 1), (6, 7, 1), (last_end, 8, 900)]);
+            shorter.tminus.run.coarser_steps = run(&[(4, 1, 1), (8, 2, 700)]).tminus.run.steps;
+            for (now, before) in [(&longer, &shorter), (&shorter, &longer)] {
+                let mut pairs = compare_steps(now, &[before])
+                    .expect("both have steps")
+                    .steps;
+                assert!(pairs[0].before.is_some() && pairs[0].now.is_some());
+                let steps = pairs
+                    .iter_mut()
+                    .filter_map(|pair| pair.now.take().or(pair.before.take()));
+                let times = Vec::from_iter(steps.map(|step| format!("{}-{}", step.from, step.to)));
+                assert_eq!(times.join(" "), expected);
+            }
+        }
     }
 }
