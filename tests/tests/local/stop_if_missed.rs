@@ -15,7 +15,7 @@ fn a_collapse_ends_the_test_with_its_teardown_and_its_result() {
         ("--runners 1", 1, "out/summary.md"),
         ("--runners 2 --setup once", 1, "out/summary.md"),
         // The main test does not start.
-        ("--runners 2 --setup each --warm-up 100%", 2, "out/warm-up/summary.md"),
+        ("--runners 2 --warm-up 100%", 2, "out/warm-up/summary.md"),
     ] {
         let local = Local::default();
         let mut command = local.command(&[&script("collapses.js")], options);
