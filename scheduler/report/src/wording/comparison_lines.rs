@@ -74,7 +74,10 @@ fn finding_text(finding: &ComparisonFinding) -> String {
             "{} of the baseline's requests or checks failed, so its times and rates were not judged",
             percent_text(*share)
         ),
-        ComparisonFinding::OnlyItself { .. } => {
+        ComparisonFinding::OnlyItself { has_gate: false } => {
+            "both sides are the same run, because there is no earlier one".to_owned()
+        }
+        ComparisonFinding::OnlyItself { has_gate: true } => {
             "nothing was compared, because the only earlier run is the new run itself".to_owned()
         }
         ComparisonFinding::ShortOfCpu { before, now } => {

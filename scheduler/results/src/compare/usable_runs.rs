@@ -14,7 +14,9 @@ pub fn usable_runs(
 ) -> (Vec<Baseline>, Vec<ComparisonFinding>) {
     let is_itself = |run: &Baseline| run.file.is_same_run(now);
     if !baselines.runs.is_empty() && baselines.runs.iter().all(is_itself) {
-        return (Vec::new(), vec![ComparisonFinding::OnlyItself { has_gate }]);
+        // Its numbers can be shown, but they must not pass a gate.
+        let runs = if has_gate { Vec::new() } else { baselines.runs[..1].to_vec() };
+        return (runs, vec![ComparisonFinding::OnlyItself { has_gate }]);
     }
     let mut runs = Vec::new();
     let mut findings = Vec::new();
