@@ -223,7 +223,14 @@ impl Metrics {
                 }
             }
             Meaning::GroupDuration(group) => self.requests.add_group_duration(group, at, value),
-            Meaning::Check(position) => self.groups.count_check(*position, value != 0.0, at),
+            Meaning::Check(position) => {
+                let has_passed = value != 0.0;
+                self.groups.count_check(*position, has_passed, at);
+                if let Some(second) = self.over_time.second_of(at) {
+                    second.checks += 1;
+                    second.failed_checks += u64::from(!has_passed);
+                }
+            }
             Meaning::DataSent(part, tags) => self.data_sent = Some((at, *part, tags.clone())),
             Meaning::DataReceived => {
                 if let Some((sent_at, part, tags)) = data_sent

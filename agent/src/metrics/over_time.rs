@@ -121,8 +121,10 @@ impl OverTime {
             for part in parts.into_iter().flatten() {
                 interval.add_same_runner(part);
             }
-            // Only the HTML report needs the numbers for each request name, and gets them from the result.
+            // Only the result needs the numbers for each request name, and those of checks.
             interval.forget_names();
+            interval.checks = 0;
+            interval.failed_checks = 0;
             known.insert(second, interval);
         }
         known

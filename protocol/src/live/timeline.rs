@@ -54,6 +54,13 @@ pub struct Interval {
     /// How many iterations finished.
     #[serde(skip_serializing_if = "is_zero")]
     pub iterations: u64,
+    /// How many of them threw an exception. Only a result has this and the checks, since version 0.11.
+    #[serde(skip_serializing_if = "is_zero")]
+    pub exceptions: u64,
+    #[serde(skip_serializing_if = "is_zero")]
+    pub checks: u64,
+    #[serde(skip_serializing_if = "is_zero")]
+    pub failed_checks: u64,
     /// The iterations that k6 dropped, because no VU was free to run them.
     pub dropped: u64,
     /// How many ms the runner spent waiting for a CPU.
@@ -163,6 +170,9 @@ impl Interval {
         self.failed = self.failed.saturating_add(other.failed);
         self.messages.add(other.messages);
         self.iterations = self.iterations.saturating_add(other.iterations);
+        self.exceptions = self.exceptions.saturating_add(other.exceptions);
+        self.checks = self.checks.saturating_add(other.checks);
+        self.failed_checks = self.failed_checks.saturating_add(other.failed_checks);
         self.dropped = self.dropped.saturating_add(other.dropped);
         self.milliseconds_without_cpu = self
             .milliseconds_without_cpu

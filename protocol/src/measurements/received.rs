@@ -148,6 +148,9 @@ impl Interval {
             &mut self.messages.received,
             &mut self.vus,
             &mut self.iterations,
+            &mut self.exceptions,
+            &mut self.checks,
+            &mut self.failed_checks,
             &mut self.dropped,
             &mut self.milliseconds_without_cpu,
         ] {

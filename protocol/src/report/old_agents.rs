@@ -32,6 +32,7 @@
 //! | 0.11 | an interval's `messages` | messages without replies are no stall |
 //! | | `is_main_process` | `tminus` waits for the end of the container |
 //! | | [`Feature::Tallies`] | the thresholds on all HTTP requests, or on one name, are tallied from the timeline |
+//! | | an interval's checks and exceptions | they keep no step from holding |
 //! | | a load shape's `vu_ramps` | all scenarios of a runner count as one, unless it has a share of their VUs |
 
 use std::mem;

@@ -204,6 +204,8 @@ fn verdict_kind(runs: &FinishedRuns) -> VerdictKind {
             ComparisonFinding::Incomplete(_)
                 | ComparisonFinding::OtherLoad { .. }
                 | ComparisonFinding::SlowerEndpoint { .. }
+                | ComparisonFinding::EndedDown { .. }
+                | ComparisonFinding::NoSteps { .. }
         )
     });
     if has_loss || has_doubt {

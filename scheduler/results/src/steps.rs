@@ -3,6 +3,7 @@
 //! In: the planned load, the timeline and the thresholds' courses. Out: a [`Step`] for each plateau or part of a ramp.
 //! `step_times` cuts the test, and `step_marks` judges each part. Steps never change the verdict.
 
+mod partial_hang;
 pub mod step;
 mod step_marks;
 #[cfg(test)]
@@ -20,6 +21,9 @@ use step::Step;
 use step_marks::StepJudge;
 use step_times::StepTimes;
 
+/// A little more than a mark needs, because the target may give way below the average pace.
+const SAMPLES_OF_SHORTEST_STEP: f64 = 30.0;
+
 /// Returns the steps, and the [coarser steps](Summary::coarser_steps). Both are empty for a warm-up, and if the load is
 /// constant or unknown.
 pub(crate) fn find_steps(summary: &Summary) -> (Vec<Step>, Vec<Step>) {
@@ -31,7 +35,7 @@ pub(crate) fn find_steps(summary: &Summary) -> (Vec<Step>, Vec<Step>) {
     }
     let phases = load_phases(&load.shape);
     let skipped = summary.merged.skipped().as_secs_f64();
-    let times = StepTimes::new(&phases, skipped..load.end);
+    let times = StepTimes::new(&phases, skipped..load.end, shortest_seconds(summary, load.end));
     let mut judge = StepJudge::new(summary, load);
 
     let mut parts = Vec::new();
@@ -46,6 +50,13 @@ pub(crate) fn find_steps(summary: &Summary) -> (Vec<Step>, Vec<Step>) {
         judge.adapt_to(&parts);
     }
     (judge.steps(&parts), judge.steps(&parts_at(&load.shape, times.coarser())))
+}
+
+/// How long a step must be to have enough samples for a mark, at the test's average pace.
+fn shortest_seconds(summary: &Summary, end_of_load: f64) -> f64 {
+    let total = summary.merged.live_metrics.timeline.total();
+    let samples = total.requests.max(total.iterations).max(1);
+    SAMPLES_OF_SHORTEST_STEP * end_of_load / samples as f64
 }
 
 fn has_anything_over_time(summary: &Summary) -> bool {

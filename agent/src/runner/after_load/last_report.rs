@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use protocol::measurements::PlannedLoad;
-use protocol::{ExitMeaning, Report, RunnerResult, exit};
+use protocol::{ExitMeaning, Report, RunnerResult, Timeline, exit};
 use tokio::time::Instant;
 use tracing::{info, warn};
 
@@ -153,6 +153,14 @@ impl Runner<'_> {
             for error in &mut live.errors.most_frequent {
                 let first_at = SteadyTime::from_seconds_since_1970(error.first_at);
                 error.first_at = over_time.seconds_after_start(first_at);
+            }
+            let Timeline { step, intervals, .. } = &mut live.timeline;
+            for (time, count) in &k6_exit.exceptions_by_time {
+                if let Some(second) = over_time.number_of_second(*time)
+                    && let Some(interval) = intervals.get_mut(second as usize / *step)
+                {
+                    interval.exceptions += count;
+                }
             }
         }
         if self.has_unknown_thresholds.get() {

@@ -2,7 +2,7 @@
 
 mod conclusion_text;
 
-use program::units::{counted, duration_text, number_text, percent_text};
+use program::units::{clock_text, counted, duration_text, number_text, percent_text};
 use results::{ComparisonFinding, Difference, ENOUGH_RUNS, GateObstacle, Quantity, Severity};
 
 use crate::wording::obstacle_text::{ruled_out_text, unused_history_text};
@@ -74,6 +74,12 @@ fn finding_text(finding: &ComparisonFinding) -> String {
             "{} of the baseline's requests or checks failed, so its times and rates were not judged",
             percent_text(*share)
         ),
+        ComparisonFinding::EndedDown { second, .. } => {
+            format!("in the new run, the target was down from {} to the end", clock_text(*second))
+        }
+        ComparisonFinding::NoSteps { .. } => {
+            "both runs failed a threshold, and k6's files cannot show whether that was at another load".to_owned()
+        }
         ComparisonFinding::OnlyItself { has_gate: false } => {
             "both sides are the same run, because there is no earlier one".to_owned()
         }

@@ -118,6 +118,9 @@ fn doubt_text(step: &Step) -> Option<String> {
         StepDoubt::Failures => {
             format!("{} of the requests failed", percent_text(step.failed_share()?))
         }
+        StepDoubt::FailedChecks => "half or more of the checks failed".to_owned(),
+        StepDoubt::Exceptions => "half or more of the iterations threw an exception".to_owned(),
+        StepDoubt::Hang => "iterations hung, and some requests got no more responses".to_owned(),
         StepDoubt::Dropped => "too many iterations were dropped to tell".to_owned(),
         StepDoubt::Stall => "responses stalled".to_owned(),
         StepDoubt::MissingRunner => "a runner's load was missing".to_owned(),

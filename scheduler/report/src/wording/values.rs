@@ -108,6 +108,9 @@ pub fn change_text(difference: &Difference) -> String {
         // `+2.0 points` becomes `+2 points`.
         return text.replace(".0 ", " ");
     }
+    if difference.quantity == Quantity::Load && difference.before.median == 0.0 {
+        return "from none".to_owned();
+    }
     let percent = (100.0 * difference.change).round();
     // A tiny decrease is rounded to -0.0, which equals 0.0, but would be shown as `-0%`.
     let shown_percent = if percent == 0.0 { 0.0 } else { percent };

@@ -195,7 +195,9 @@ impl<'a> RunSteps<'a> {
             return measure.range(step);
         }
         let allowed = allowed_failures(self.run);
-        let may_have_held = |step: &&Step| step.holds.is_none() && !is_failing(step, allowed);
+        let may_have_held = |step: &&Step| {
+            step.holds.is_none() && !step.has_given_way() && !is_failing(step, allowed)
+        };
         let open = self.steps[..self.peak].iter().take_while(may_have_held);
         [0.0, open.last().map_or(0.0, |step| measure.range(step)[1])]
     }
@@ -273,5 +275,8 @@ fn successes(step: &Step) -> u64 {
 /// What "held" means for a script without thresholds.
 fn has_served_its_load(step: &Step) -> bool {
     let has_dropped = step.dropped > step.requests / REQUESTS_PER_DROP;
-    successes(step) >= FEWEST_SUCCESSES && !is_failing(step, FAILING_SHARE) && !has_dropped
+    successes(step) >= FEWEST_SUCCESSES
+        && !is_failing(step, FAILING_SHARE)
+        && !has_dropped
+        && !step.has_given_way()
 }

@@ -13,8 +13,9 @@ use super::capacity::Capacities;
 use super::compare_steps::{ComparedSteps, compare_steps};
 use super::comparison_finding::{ComparisonFinding, GateObstacle};
 use super::conclusion::{Change, Conclusion, Evidence};
-use super::difference::{Difference, Meaning, main_latency};
-use super::failed_shares::{failed_share, was_outage};
+use super::difference::{Difference, Meaning, Quantity, main_latency};
+use super::ending::Ending;
+use super::failed_shares::{HALF, failed_share, was_outage};
 use super::same_plan::{may_have_same_load, other_vus};
 use super::usable_runs::usable_runs;
 use crate::summary_file::SummaryFile;
@@ -67,11 +68,17 @@ pub fn compare(
     let capacities = Capacities::of(now, &before)
         .filter(|both| has_same_plan && (both.are_both_overloaded() || both.were_ramps_aborted()));
     let capacities = capacities.as_ref();
-    let by_rule =
-        Evidence { now, before: &before, differences: &differences, capacities }.conclusion();
+    let evidence = Evidence { now, before: &before, differences: &differences, capacities };
+    let by_rule = evidence.conclusion();
+    let serves_errors = evidence.has_more_wrong_answers() && failed_share(now) >= HALF;
 
     if let Some(aborted) = capacities.filter(|both| both.were_ramps_aborted()) {
-        differences.iter_mut().for_each(Difference::only_show);
+        for difference in &mut differences {
+            // A run that gets further has more load in its totals, but that does not make most answers wrong.
+            if !(serves_errors && difference.is_of_wrong_answers()) {
+                difference.only_show();
+            }
+        }
         differences.splice(..0, aborted.held_load(allowed_change));
     } else if is_after_outage {
         let times_and_rates = differences
@@ -92,8 +99,22 @@ pub fn compare(
 
     if let Some(conclusion) = by_rule.map(|by_rule| by_rule.with_gate(&differences)) {
         let are_totals_true = capacities.is_none() && !is_after_outage;
+        let down_from = Ending::of(now).down_from();
         for difference in &mut differences {
             conclusion.label(difference, are_totals_true);
+            let is_flattered = difference.meaning == Meaning::Better
+                && matches!(difference.quantity, Quantity::Time | Quantity::Throughput);
+            if down_from.is_some() && is_flattered {
+                difference.meaning = Meaning::Usual;
+            }
+        }
+        if conclusion.change != Change::Worse {
+            findings
+                .extend(down_from.map(|second| ComparisonFinding::EndedDown { second, has_gate }));
+        }
+        if conclusion.change == Change::Same && may_hide_other_capacity(now, &before, &differences)
+        {
+            findings.push(ComparisonFinding::NoSteps { has_gate });
         }
         if are_totals_true && !has_regression {
             findings.extend(slower_endpoint(&differences, &conclusion, allowed_change));
@@ -127,6 +148,21 @@ fn circumstances(
             .push(ComparisonFinding::ShortOfCpu { before: was_short, now: now.was_short_of_cpu() });
     }
     findings
+}
+
+/// Two ramps that a threshold aborted have the same latency, and differ only in how far they got.
+fn may_hide_other_capacity(
+    now: &SummaryFile,
+    before: &[&SummaryFile],
+    differences: &[Difference],
+) -> bool {
+    let all = || before.iter().chain([&now]);
+    let has_other_rate = |value: &Difference| {
+        value.quantity == Quantity::Throughput && value.meaning != Meaning::Usual
+    };
+    all().any(|run| run.is_of_k6())
+        && all().all(|run| run.tminus.exit_code == Some(protocol::exit::THRESHOLDS))
+        && differences.iter().any(has_other_rate)
 }
 
 fn has_other_interleaving(before: &SummaryFile, now: &SummaryFile) -> bool {

@@ -37,6 +37,15 @@ pub enum ComparisonFinding {
     },
     /// In all earlier runs, this share of requests or checks failed, so `--baseline-fail` judged no times or rates.
     Outage(f64),
+    /// The new run's target was down from this second on, which the conclusion does not say.
+    EndedDown {
+        second: i64,
+        has_gate: bool,
+    },
+    /// Both sides failed a threshold, at other rates, and a file of k6 cannot tell at what load.
+    NoSteps {
+        has_gate: bool,
+    },
     /// The only earlier run is the new one.
     OnlyItself {
         has_gate: bool,
@@ -96,6 +105,7 @@ impl ComparisonFinding {
             // A gate must pass without earlier runs, or a history could never begin.
             Self::NothingCompared { has_gate, .. } | Self::OnlyItself { has_gate } => *has_gate,
             Self::OtherLoad { has_gate, .. } | Self::SlowerEndpoint { has_gate, .. } => *has_gate,
+            Self::EndedDown { has_gate, .. } | Self::NoSteps { has_gate } => *has_gate,
             Self::Noisy { may_hide_regression, .. } => *may_hide_regression,
             Self::Concluded(_)
             | Self::ShortOfCpu { .. }

@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 use super::capacity::Capacities;
 use super::comparison_finding::ComparisonFinding;
 use super::difference::{Difference, Meaning, Quantity};
+use super::ending::Ending;
 use super::failed_shares::{HALF, failed_share, has_mostly_failed, has_only_hung};
 use super::noise::median;
 use crate::summary_file::SummaryFile;
@@ -49,6 +50,8 @@ pub enum DecidingFact {
     FirstMedian(Difference, Box<Step>),
     /// A number of the whole run, or of one endpoint.
     Value(Difference),
+    /// From this second on, one side's target was down, while the other's went on serving.
+    WentDown(i64),
     /// Unlike the earlier runs, this one has finished no request.
     NoRequests,
     /// The other way round.
@@ -139,10 +142,15 @@ impl Evidence<'_> {
             });
         }
         if let Some(by_steps) = self.capacities.and_then(by_steps) {
-            let is_false_gain = by_steps.change == Change::Better && self.has_more_wrong_answers();
+            let flatters = match by_steps.change {
+                Change::Better => true,
+                Change::Same => has_mostly_failed(self.now),
+                Change::Worse => false,
+            };
+            let is_false_gain = flatters && self.has_more_wrong_answers();
             let says_nothing = by_steps.change == Change::Same && self.have_both_mostly_failed();
             if !is_false_gain && !says_nothing {
-                return Some(by_steps);
+                return Some(self.by_ending(by_steps.change).unwrap_or(by_steps));
             }
         }
         if let Some(failures) = clearest(&self.failures()) {
@@ -174,22 +182,41 @@ impl Evidence<'_> {
         Some(Conclusion { change: Change::Same, fact: DecidingFact::Value(closest.clone()) })
     }
 
+    /// A target that stays down is worse, whatever it took before. One that no longer does is better, unless it takes less.
+    fn by_ending(&self, by_steps: Change) -> Option<Conclusion> {
+        let now = Ending::of(self.now);
+        let before = Vec::from_iter(self.before.iter().map(|run| Ending::of(run)));
+        let is_new = by_steps != Change::Worse && before.iter().all(|run| run.has_outlived(now));
+        let is_mended = by_steps == Change::Same && before.iter().all(|run| now.has_outlived(*run));
+        if is_new {
+            Some(Conclusion {
+                change: Change::Worse,
+                fact: DecidingFact::WentDown(now.down_from()?),
+            })
+        } else if is_mended {
+            let fact = DecidingFact::WentDown(before.last()?.down_from()?);
+            Some(Conclusion { change: Change::Better, fact })
+        } else {
+            None
+        }
+    }
+
     fn select(&self, is_wanted: impl Fn(&Difference) -> bool) -> Vec<&Difference> {
         let all = self.differences.iter();
         all.filter(|value| is_wanted(value)).collect()
     }
 
     fn failures(&self) -> Vec<&Difference> {
-        self.select(|value| value.is_judged && value.quantity.is_share())
+        self.select(|value| {
+            (value.is_judged || value.is_counted_by_script) && value.quantity.is_share()
+        })
     }
 
-    /// Whether more checks fail, although no more requests do. Steps count such responses as good.
-    fn has_more_wrong_answers(&self) -> bool {
+    /// Whether the script finds more answers wrong, although no more requests fail. Steps count such responses as good.
+    pub fn has_more_wrong_answers(&self) -> bool {
         let mut worse = self.failures();
         worse.retain(|share| share.meaning == Meaning::Worse);
-        let is_of_checks =
-            |share: &&Difference| matches!(share.quantity, Quantity::PassedShare { .. });
-        !worse.is_empty() && worse.iter().all(is_of_checks)
+        !worse.is_empty() && worse.iter().all(|share| share.is_of_wrong_answers())
     }
 
     fn have_both_mostly_failed(&self) -> bool {

@@ -64,6 +64,9 @@ pub struct Difference {
     /// Whether it is a median that changed so much that even a few samples show it.
     #[serde(skip)]
     pub has_jumped: bool,
+    /// Whether it is a share of exceptions, or of failures in a metric of the script's own.
+    #[serde(skip)]
+    pub is_counted_by_script: bool,
 }
 
 /// A number's values in the earlier runs.
@@ -258,6 +261,7 @@ impl Difference {
             is_within_noise: is_over_limit && !is_beyond_noise && !is_stray,
             rests_on_one_sample: false,
             has_jumped: false,
+            is_counted_by_script: false,
         })
     }
 
@@ -315,6 +319,11 @@ impl Difference {
     pub(super) fn has_changed_like_a_percentile(&self) -> bool {
         self.before
             .differ_from(self.now, self.quantity, PERCENTILE_FACTOR)
+    }
+
+    /// Whether it is a share of responses that arrived, but that the script found wrong.
+    pub(super) fn is_of_wrong_answers(&self) -> bool {
+        self.is_counted_by_script || matches!(self.quantity, Quantity::PassedShare { .. })
     }
 
     /// Whether it is about one endpoint, tag or script.

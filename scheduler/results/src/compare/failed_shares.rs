@@ -1,5 +1,6 @@
 //! How much of a run has failed. Failures are often quick, so they flatter its times and rates.
 
+use super::own_failures::own_failed_share;
 use crate::summary_file::SummaryFile;
 
 /// If an earlier run's share of failures exceeds the new run's by more than this, it distorts the other numbers.
@@ -9,14 +10,14 @@ pub const HALF: f64 = 0.5;
 /// Many scripts check a response's time besides its status, so half of the checks fail on a target that is only slow.
 const NEARLY_ALL: f64 = 0.9;
 
-/// The share of requests or of checks that failed, whichever is higher.
+/// The share of requests that failed, or of answers that the script found wrong, whichever is higher.
 pub fn failed_share(run: &SummaryFile) -> f64 {
-    failed_requests(run).max(failed_checks(run))
+    failed_requests(run).max(wrong_answers(run))
 }
 
 /// Whether its times say only how quickly the target fails.
 pub fn has_mostly_failed(run: &SummaryFile) -> bool {
-    failed_requests(run) >= HALF || failed_checks(run) >= NEARLY_ALL
+    failed_requests(run) >= HALF || wrong_answers(run) >= NEARLY_ALL
 }
 
 /// Whether its VUs ran, but finished no request and no iteration.
@@ -40,6 +41,7 @@ fn failed_requests(run: &SummaryFile) -> f64 {
     run.failed_request_share().unwrap_or(without_requests)
 }
 
-fn failed_checks(run: &SummaryFile) -> f64 {
-    1.0 - run.metrics.value("checks", "rate").unwrap_or(1.0)
+fn wrong_answers(run: &SummaryFile) -> f64 {
+    let failed_checks = 1.0 - run.metrics.value("checks", "rate").unwrap_or(1.0);
+    failed_checks.max(own_failed_share(run))
 }

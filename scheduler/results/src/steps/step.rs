@@ -35,23 +35,30 @@ pub struct Step {
     #[serde(skip)]
     pub held: Vec<String>,
     /// Why `holds` is None.
-    #[serde(skip)]
     pub doubt: Option<StepDoubt>,
     /// Whether the plan falls, even if by less than a whole VU.
     #[serde(skip)]
     pub is_ramp_down: bool,
 }
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
 pub enum StepDoubt {
-    FewSamples,
     /// Many requests failed, and no threshold limits that.
     Failures,
+    /// The same for half of the checks.
+    FailedChecks,
+    /// Half of the iterations threw.
+    Exceptions,
     Dropped,
     Stall,
+    /// A part of the requests stopped for good, and iterations hung.
+    Hang,
     MissingRunner,
     /// A threshold that cannot be judged for a step has failed the test.
     UnplacedFailure,
+    #[serde(other)]
+    FewSamples,
 }
 
 impl Step {
@@ -82,8 +89,15 @@ impl Step {
 
     /// Whether it is missed, or shows in another way that the target did not take its load.
     pub fn has_given_way(&self) -> bool {
-        use StepDoubt::{Dropped, Failures, Stall};
-        self.holds == Some(false) || matches!(self.doubt, Some(Failures | Stall | Dropped))
+        use StepDoubt::{Dropped, Hang, Stall};
+        let lacks_responses = matches!(self.doubt, Some(Stall | Hang | Dropped));
+        self.holds == Some(false) || self.has_unlimited_errors() || lacks_responses
+    }
+
+    /// Whether it had many errors that no threshold is about.
+    pub fn has_unlimited_errors(&self) -> bool {
+        use StepDoubt::{Exceptions, FailedChecks, Failures};
+        matches!(self.doubt, Some(Failures | FailedChecks | Exceptions))
     }
 
     /// Such a step mixes the requests of a higher load with those of a lower one, so it speaks for neither.

@@ -5,6 +5,7 @@ use std::ops::Range;
 
 use protocol::{Attempts, Interval, Timeline};
 
+use super::partial_hang::hung_from;
 use super::step::{Step, StepDoubt};
 use crate::load_phase::LoadPhase;
 use crate::{Summary, TestLoad, Threshold, ThresholdCourse};
@@ -28,6 +29,8 @@ pub struct StepJudge<'a> {
     has_unplaced_failure: bool,
     /// In seconds after the start.
     stalls: Vec<Range<i64>>,
+    /// From this second on, it is plain that a part of the test hung.
+    hung_from: Option<usize>,
 }
 
 struct WatchedThreshold<'a> {
@@ -60,6 +63,7 @@ impl<'a> StepJudge<'a> {
                 .iter()
                 .any(Threshold::has_failed_at_unknown_time),
             stalls: stalls.map(|stall| stall.time.clone()).collect(),
+            hung_from: hung_from(summary),
         }
     }
 
@@ -165,10 +169,16 @@ impl<'a> StepJudge<'a> {
         let due = part.first.rate.midpoint(part.last.rate) * seconds.len() as f64;
         if self.has_many_failures(total, seconds) {
             Some(StepDoubt::Failures)
+        } else if are_most_wrong(total.failed_checks, total.checks) && !self.limits_checks() {
+            Some(StepDoubt::FailedChecks)
+        } else if are_most_wrong(total.exceptions, total.iterations) {
+            Some(StepDoubt::Exceptions)
         } else if end > self.load.incomplete_from {
             Some(StepDoubt::MissingRunner)
         } else if self.stalls.iter().any(overlaps) {
             Some(StepDoubt::Stall)
+        } else if self.hung_from.is_some_and(|second| second < seconds.end) {
+            Some(StepDoubt::Hang)
         } else if due > 0.0 && total.dropped as f64 > MOST_DROPPED_SHARE * due {
             Some(StepDoubt::Dropped)
         } else if self.has_unplaced_failure {
@@ -188,6 +198,13 @@ impl<'a> StepJudge<'a> {
         }
         unlimited.failed >= FEWEST_MISSES
             && unlimited.failed as f64 >= MANY_FAILED_SHARE * unlimited.requests as f64
+    }
+
+    fn limits_checks(&self) -> bool {
+        let is_limit = |watched: &WatchedThreshold| {
+            watched.threshold.metric == "checks" && !watched.course.rule.allows(0.0)
+        };
+        self.thresholds.iter().any(is_limit)
     }
 
     /// Those of the intervals that lie wholly inside this part.
@@ -224,6 +241,11 @@ impl WatchedThreshold<'_> {
             .map(|(time, _tally)| time.end);
         ends.find(|end| self.is_missed_in(&(seconds.start..*end)))
     }
+}
+
+/// A script may check more than it demands, so only half of its checks or iterations show a broken target.
+fn are_most_wrong(wrong: u64, all: u64) -> bool {
+    wrong >= FEWEST_MISSES && wrong >= all.div_ceil(2)
 }
 
 /// One threshold on all HTTP requests, or else one for each script that has any.

@@ -9,7 +9,7 @@ use protocol::{Interval, LatencyHistogram, LiveMetrics, Report, RunnerResult, Ti
 use serde_json::{Value, json};
 
 use super::*;
-use crate::{Finding, TestEvent, Trouble, samples};
+use crate::{Finding, StepDoubt, TestEvent, Trouble, samples};
 
 const STAIRS: &[(u32, u32)] = &[(0, 0), (5, 10), (20, 10), (25, 20), (40, 20), (45, 0)];
 
@@ -144,6 +144,11 @@ fn a_plan_is_cut_into_steps_and_each_is_judged() {
         (
             Sample { skipped: 28, ..sample(&[(0, 0), (3600, 3600)], 37..40).stopped_at(40) },
             "✓28→34 28-34, ✗34→40 34-40",
+        ),
+        // Shorter steps would have too few requests for a mark.
+        (
+            sample(&[(0, 0), (40, 40)], 9..12).stopped_at(12),
+            "✓0→4 0-4, ✓4→8 4-8, ✗8→12 8-12",
         ),
         // Intervals of 32 s: one straddles the end of the first plateau, and the second plateau has none.
         (
@@ -298,6 +303,38 @@ fn each_threshold_sees_only_its_own_script() {
     ] {
         let runners = vec![sample(STAIRS, 0..0).runner("a"), other.runner("b")];
         assert_eq!(steps_of(&samples::outcome_of_scripts(runners)), expected);
+    }
+}
+
+#[test]
+fn errors_that_no_threshold_is_about_withhold_the_mark() {
+    use StepDoubt::{Exceptions, FailedChecks, Hang};
+    let unchanged: fn(&mut Interval) = |_interval| {};
+    let without_cart: fn(&mut Interval) = |interval| _ = interval.by_name.remove("GET /cart");
+    for (change, stuck, expected) in [
+        (unchanged, 9, None),
+        (|interval| (interval.checks, interval.failed_checks) = (20, 9), 0, None),
+        (
+            |interval| (interval.checks, interval.failed_checks) = (20, 10),
+            0,
+            Some(FailedChecks),
+        ),
+        (
+            |interval| (interval.iterations, interval.exceptions) = (10, 5),
+            0,
+            Some(Exceptions),
+        ),
+        (without_cart, 9, Some(Hang)),
+        // The script simply sends it no more.
+        (without_cart, 0, None),
+    ] {
+        let mut summary =
+            samples::summary(&samples::outcome(vec![sample(STAIRS, 0..0).runner("a")]));
+        let intervals = &mut summary.merged.live_metrics.timeline.intervals;
+        intervals[25..].iter_mut().for_each(change);
+        summary.findings.push(Finding::Stuck(stuck));
+        let (steps, _coarser) = find_steps(&summary);
+        assert_eq!([steps[0].doubt, steps[1].doubt], [None, expected]);
     }
 }
 

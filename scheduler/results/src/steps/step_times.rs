@@ -20,16 +20,19 @@ pub struct StepTimes<'a> {
     phases: &'a [LoadPhase],
     /// From the cut of `--skip-first` to the end of the load, which an abort brings forward.
     judged: Range<f64>,
+    /// Halving makes no step shorter than this.
+    shortest_seconds: f64,
 }
 
 impl<'a> StepTimes<'a> {
-    pub fn new(phases: &'a [LoadPhase], judged: Range<f64>) -> Self {
+    pub fn new(phases: &'a [LoadPhase], judged: Range<f64>, shortest_seconds: f64) -> Self {
         let is_constant = phases
             .iter()
             .all(|phase| phase.is_plateau_at(phases[0].first));
         Self {
             phases: if is_constant { &[] } else { phases },
             judged: judged.start.ceil()..judged.end.floor(),
+            shortest_seconds,
         }
     }
 
@@ -103,7 +106,8 @@ impl<'a> StepTimes<'a> {
             .max(1.0);
         let mut counts = vec![count];
         let wanted_seconds = (self.judged.end / STEPS_OF_LONGEST_RAMP).max(1.0);
-        while seconds / count >= HALVED_FROM * wanted_seconds {
+        let halved_from = (HALVED_FROM * wanted_seconds).max(2.0 * self.shortest_seconds);
+        while seconds / count >= halved_from {
             count *= 2.0;
             counts.push(count);
         }
@@ -156,7 +160,7 @@ mod tests {
         for (planned, skipped) in [(60.0, 0.0), (3600.0, 0.0), (777.0, 13.0)] {
             let rate = Corners(vec![(0.0, 1.0), (planned, 500.0)]);
             let phases = load_phases(&LoadShape { rate, ..LoadShape::default() });
-            let aborted_at = |end: f64| StepTimes::new(&phases, skipped..end.min(planned));
+            let aborted_at = |end: f64| StepTimes::new(&phases, skipped..end.min(planned), 0.0);
             let ends = [20.0, 21.0, 33.0, 50.0, 59.0, 140.0, 400.0, 700.0, 3600.0];
             for (position, early_end) in ends.into_iter().enumerate() {
                 let early = aborted_at(early_end);

@@ -1,6 +1,6 @@
 //! Finds the steps at which the target gave way and recovered.
 
-use super::step::{Step, StepDoubt};
+use super::step::Step;
 
 /// Positions in a test's steps.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -39,7 +39,7 @@ impl TurningPoints {
         let doubted = match above().find(|at| steps[*at].has_given_way()) {
             Some(first) => Some(first).filter(|first| !is_missed(first)),
             None => {
-                let has_failures = |at: &usize| steps[*at].doubt == Some(StepDoubt::Failures);
+                let has_failures = |at: &usize| steps[*at].has_unlimited_errors();
                 let doubted_peak = Some(peak).filter(|peak| heights[*peak] > held_height);
                 all().find(has_failures).or(doubted_peak)
             }

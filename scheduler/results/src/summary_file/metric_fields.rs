@@ -77,8 +77,12 @@ impl MetricFields {
         self.statistics.values().any(Value::is_number) && !has_counted_none
     }
 
+    pub fn is_rate(&self) -> bool {
+        self.statistics.contains_key("passes")
+    }
+
     /// The script chooses a Trend's statistics, but a Counter always has `rate`, and a Gauge or a Rate has `value`.
-    fn is_trend(&self) -> bool {
+    pub fn is_trend(&self) -> bool {
         !self.statistics.contains_key("rate") && !self.statistics.contains_key("value")
     }
 }

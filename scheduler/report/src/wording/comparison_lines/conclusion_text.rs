@@ -1,6 +1,6 @@
 //! Says whether a run is better or worse than earlier ones, in one sentence.
 
-use program::units::{percent_text, short_duration_text};
+use program::units::{clock_text, percent_text, short_duration_text};
 use results::compare::{Change, Conclusion, DecidingFact};
 use results::{Difference, ENOUGH_RUNS, Quantity, StepPair};
 
@@ -11,6 +11,12 @@ use crate::wording::values::{change_text, quantity_text, rounded_text};
 /// `better: the highest load that held rose from 30 to 45 iter./s`
 pub fn conclusion_text(conclusion: &Conclusion) -> String {
     let fact = &conclusion.fact;
+    if let (Change::Better, DecidingFact::WentDown(second)) = (conclusion.change, fact) {
+        return format!(
+            "better: the target kept serving, and was down from {} before",
+            clock_text(*second)
+        );
+    }
     match conclusion.change {
         Change::Better => format!("better: {}", fact_text(fact)),
         Change::Worse => format!("worse: {}", fact_text(fact)),
@@ -28,6 +34,9 @@ fn fact_text(fact: &DecidingFact) -> String {
             format!("at {}, the median {}", step_load_text(step), movement_text(median))
         }
         DecidingFact::Value(value) => format!("{} {}", value_name(value), movement_text(value)),
+        DecidingFact::WentDown(second) => {
+            format!("unlike before, the target was down from {} to the end", clock_text(*second))
+        }
         DecidingFact::NoRequests => "unlike before, no request has finished".to_owned(),
         DecidingFact::NoRequestsBefore => "unlike before, the target has answered".to_owned(),
         DecidingFact::MostlyFailed { before, now } => format!(
@@ -60,6 +69,7 @@ fn closest_text(fact: &DecidingFact) -> String {
             }
         }
         DecidingFact::HeldLoad(_)
+        | DecidingFact::WentDown(_)
         | DecidingFact::NoRequests
         | DecidingFact::NoRequestsBefore
         | DecidingFact::FirstMedian(..)

@@ -10,6 +10,7 @@ use super::throughput::{Rates, rates};
 use crate::Unit;
 use crate::compare::difference::{ComparedValue, Difference, Quantity};
 use crate::compare::failed_shares::had_more_failures;
+use crate::compare::own_failures::own_failure_differences;
 use crate::summary_file::{Metrics, SummaryFile};
 
 /// k6's own Counters of which fewer per second are worse.
@@ -23,7 +24,7 @@ const THROUGHPUTS: [&str; 8] = [
     "ws_msgs_received",
     "ws_msgs_sent",
 ];
-/// k6's own Rates. What a script's own Rate counts is unknown.
+/// k6's own Rates.
 const SHARES: [&str; 3] = ["http_req_failed", "checks", "browser_http_req_failed"];
 /// A time is judged by the first of these that both sides have. k6's own files have only those that the script chose.
 const JUDGED_STATISTICS: [&str; 6] = ["p(95)", "p(99)", "p(90)", "p(99.9)", "med", "avg"];
@@ -67,6 +68,7 @@ impl ComparedRuns<'_> {
                 .iter()
                 .filter_map(|metric| self.share(&whole, metric)),
         );
+        all.extend(own_failure_differences(self.now, self.before, self.allowed_change));
         for metric in main_trends(whole.now) {
             all.extend(self.trend(&whole, metric));
         }

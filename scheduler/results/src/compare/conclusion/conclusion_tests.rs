@@ -201,6 +201,73 @@ fn more_load_with_wrong_answers_is_no_gain() {
 }
 
 #[test]
+fn an_error_page_that_only_the_script_notices_is_worse_however_quick_it_is() {
+    let run = |median: u64, own: Value| {
+        let counted =
+            with(totals(median, 2 * median, 0), "iterations", json!({"count": 1000, "rate": 9}));
+        with(counted, "own", own)
+    };
+    let own_rate = |passes: u64, fails: u64, expression: &str, has_failed: bool| json!({"passes": passes, "fails": fails, "value": 0, "thresholds": {expression: has_failed}});
+    let counter =
+        |count: u64| json!({"count": count, "rate": 1, "thresholds": {"count<5": count >= 5}});
+    for (healthy, broken, fact) in [
+        (
+            own_rate(0, 1000, "rate<0.1", false),
+            own_rate(1000, 0, "rate<0.1", true),
+            "own rate",
+        ),
+        (
+            own_rate(1000, 0, "rate>0.9", false),
+            own_rate(0, 1000, "rate>0.9", true),
+            "not own rate",
+        ),
+        (
+            own_rate(0, 0, "rate<0.1", false),
+            own_rate(900, 0, "rate<0.1", true),
+            "own per iteration",
+        ),
+        (counter(0), counter(1000), "own per iteration"),
+    ] {
+        let (healthy, broken) = (run(100, healthy), run(3, broken));
+        check(&healthy, &broken, Worse, fact);
+        let fails_gate = |before, now| {
+            compared(before, now, Some(0.1))
+                .differences
+                .iter()
+                .any(|value| value.fails)
+        };
+        assert!(fails_gate(&healthy, &broken) && !fails_gate(&broken, &healthy), "{fact}");
+    }
+    let throwing = |median: u64, exceptions: u64| {
+        let mut run = run(median, counter(0));
+        run["tminus"]["iterationsThatThrew"] = exceptions.into();
+        run
+    };
+    check(&throwing(100, 0), &throwing(3, 780), Worse, "script_exceptions");
+}
+
+#[test]
+fn a_target_that_stays_down_after_an_overload_is_worse() {
+    // It answers 20 requests per second, and none from `down_from` on.
+    let run = |steps: &str, down_from: usize| {
+        let mut run = stress(steps, 100);
+        let second = |second| json!({"second": second, "requests": 20, "failed": if second < down_from { 0 } else { 20 }});
+        run["tminus"]["overTime"] = (0..30).map(second).collect();
+        run["tminus"]["requests"] = json!({"step": 1, "counts": []});
+        run
+    };
+    let spike = "✓8-8:8 ✗40-40:20 ?8-8:8";
+    check(&run(spike, 99), &run(spike, 22), Worse, "WentDown(22)");
+    check(&run(spike, 99), &run(spike, 29), Same, "GoodRate");
+    check(&run(spike, 21), &run(spike, 24), Same, "GoodRate");
+    // The earlier run never had the load at which the new one crashed.
+    let further =
+        compared(&run("✓8-8:8 ✗20-20:9", 99), &run("✓8-8:8 ✓20-20:20 ✗40-40:0!200", 20), None);
+    assert_eq!(further.conclusion().map(|it| it.change), Some(Better));
+    assert!(format!("{:?}", further.findings).contains("EndedDown { second: 20"));
+}
+
+#[test]
 fn aborted_ramps_fail_the_gate_only_by_the_load_that_held() {
     let aborted = |steps: &str, p95: u64| {
         let mut run = stress(steps, 100);

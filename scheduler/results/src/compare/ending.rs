@@ -1,0 +1,74 @@
+//! Whether the target was still serving when a run's steps ended. Capacities cannot show that it fell over afterwards.
+
+use crate::summary_file::SummaryFile;
+
+/// A target is down if it serves no more than this share of what it did in its best step.
+const DOWN_SHARE: f64 = 0.1;
+const DOWN_SECONDS: i64 = 3;
+const FAILURES_WHILE_DOWN: u64 = 10;
+/// With fewer failures in its quiet last seconds, a test has only ramped down.
+const STRAY_FAILURES: u64 = 3;
+
+/// Times are in seconds after the start.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Ending {
+    ServingUntil(i64),
+    DownFrom(i64),
+    /// The run has no steps, or ended too soon after the trouble began.
+    Unclear,
+}
+
+impl Ending {
+    pub fn of(run: &SummaryFile) -> Self {
+        let fields = &run.tminus.run;
+        let Some(end) = fields.steps.last().map(|step| step.to) else {
+            return Self::Unclear;
+        };
+        for event in &fields.events {
+            if event.kind == "stall"
+                && event.request.is_none()
+                && event.from < end
+                && event.to >= end
+            {
+                return Self::DownFrom(event.from);
+            }
+        }
+        let best_rate = fields
+            .steps
+            .iter()
+            .map(|step| step.good_per_second)
+            .fold(0.0, f64::max);
+        let most_successes = DOWN_SHARE * best_rate * fields.requests.step as f64;
+        let mut from = end;
+        let mut failed: u64 = 0;
+        for interval in fields.over_time.iter().rev() {
+            if interval.second as i64 >= end {
+                continue;
+            }
+            if interval.requests.saturating_sub(interval.failed) as f64 > most_successes {
+                break;
+            }
+            from = interval.second as i64;
+            failed = failed.saturating_add(interval.failed);
+        }
+        if failed >= FAILURES_WHILE_DOWN && end.saturating_sub(from) >= DOWN_SECONDS {
+            Self::DownFrom(from)
+        } else if failed < STRAY_FAILURES {
+            Self::ServingUntil(end)
+        } else {
+            Self::Unclear
+        }
+    }
+
+    pub fn down_from(self) -> Option<i64> {
+        match self {
+            Self::DownFrom(second) => Some(second),
+            Self::ServingUntil(_) | Self::Unclear => None,
+        }
+    }
+
+    /// Whether its target went on serving when the `other` run's was down.
+    pub fn has_outlived(self, other: Self) -> bool {
+        matches!((self, other), (Self::ServingUntil(end), Self::DownFrom(from)) if end.saturating_sub(from) >= DOWN_SECONDS)
+    }
+}
