@@ -85,7 +85,12 @@ impl SimulatedTest {
     pub fn planned_load(&self) -> TestLoad {
         let corners = vec![(0.0, 0.0), (self.ramp_share * self.seconds, 1.0), (self.seconds, 1.0)];
         let shape = LoadShape { rate: Corners(corners), ..LoadShape::default() };
-        TestLoad { shape, end: self.seconds, incomplete_from: f64::INFINITY }
+        TestLoad {
+            shape,
+            end: self.seconds,
+            was_cut_short: false,
+            incomplete_from: f64::INFINITY,
+        }
     }
 
     pub fn scenario(&self) -> Scenario {

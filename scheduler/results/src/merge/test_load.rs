@@ -18,6 +18,8 @@ pub struct TestLoad {
     pub shape: LoadShape,
     /// When the plan was over, or the test was aborted.
     pub end: f64,
+    /// Whether `end` is that of an abort.
+    pub was_cut_short: bool,
     /// From this time on, the timeline lacks some of a runner's load. Infinite if it never does.
     pub incomplete_from: f64,
 }
@@ -60,7 +62,12 @@ impl TestLoad {
                 incomplete_from = incomplete_from.min(early_end);
             }
         }
-        Some(Self { shape: LoadShape::sum(&shapes)?, end, incomplete_from })
+        let shape = LoadShape::sum(&shapes)?;
+        let was_cut_short = shape
+            .times()
+            .pop()
+            .is_some_and(|planned_end| end < planned_end);
+        Some(Self { shape, end, was_cut_short, incomplete_from })
     }
 }
 

@@ -70,7 +70,7 @@ impl<'a> StepJudge<'a> {
     /// A threshold such as `rate==0` can fail the test by a single sample. If it is missed in none of these parts, one
     /// miss is enough from now on.
     pub fn adapt_to(&mut self, parts: &[LoadPhase]) {
-        let periods = Vec::from_iter(parts.iter().map(|part| self.counted_seconds(part)));
+        let periods = Vec::from_iter(parts.iter().map(|part| self.judged_seconds(part)));
         for watched in &mut self.thresholds {
             watched.fewest_misses = FEWEST_MISSES;
             let is_missed_anywhere = periods.iter().any(|seconds| watched.is_missed_in(seconds));
@@ -95,23 +95,24 @@ impl<'a> StepJudge<'a> {
         if step.vus.is_none() && step.rate.is_none() {
             return None;
         }
+        let judged = self.judged_seconds(part);
         let mut missed = Vec::new();
         let mut has_enough_samples = false;
         let mut has_unsure_miss = false;
         for watched in &self.thresholds {
-            let Some((tally, holds)) = watched.course.judge(&seconds) else {
+            let Some((tally, holds)) = watched.course.judge(&judged) else {
                 continue;
             };
             if holds {
                 step.held.push(watched.threshold.name());
                 has_enough_samples |= tally.samples >= FEWEST_SAMPLES;
-            } else if watched.is_missed_in(&seconds) {
+            } else if watched.is_missed_in(&judged) {
                 missed.push(watched);
             } else {
                 has_unsure_miss = true;
             }
         }
-        missed.sort_by_cached_key(|watched| watched.gave_way_at(&seconds));
+        missed.sort_by_cached_key(|watched| watched.gave_way_at(&judged));
         step.missed = missed
             .iter()
             .map(|watched| watched.threshold.name())
@@ -205,6 +206,15 @@ impl<'a> StepJudge<'a> {
             watched.threshold.metric == "checks" && !watched.course.rule.allows(0.0)
         };
         self.thresholds.iter().any(is_limit)
+    }
+
+    /// The last step of an aborted test is also judged by its incomplete last interval, whose samples ended the test.
+    fn judged_seconds(&self, part: &LoadPhase) -> Range<usize> {
+        let counted = self.counted_seconds(part);
+        if !self.load.was_cut_short || part.time.end < self.load.end.floor() {
+            return counted;
+        }
+        counted.start..(self.load.end.ceil() as usize).next_multiple_of(self.timeline.step)
     }
 
     /// Those of the intervals that lie wholly inside this part.

@@ -307,6 +307,14 @@ fn each_threshold_sees_only_its_own_script() {
 }
 
 #[test]
+fn the_samples_that_aborted_a_test_count_for_its_last_step() {
+    // The load ended after 33.4 s.
+    let aborted = sample(STAIRS, 0..0).stopped_at(33);
+    let runner = runner_with_tallies(&aborted, &[("errors rate==0", true, 33..34)]);
+    assert_eq!(steps_of(&samples::outcome(vec![runner])), "✓10 5-20, ✗20 25-33");
+}
+
+#[test]
 fn errors_that_no_threshold_is_about_withhold_the_mark() {
     use StepDoubt::{Exceptions, FailedChecks, Hang};
     let unchanged: fn(&mut Interval) = |_interval| {};
