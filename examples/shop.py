@@ -8,6 +8,7 @@ After a request for /plant-slowdown, /search becomes slow 10 s into the next tes
 import sys
 import threading
 import time
+from contextlib import suppress
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 
@@ -36,6 +37,11 @@ class Shop(BaseHTTPRequestHandler):
     database = Database()
     is_planted: bool = False
     slow_from: float | None = None
+
+    def handle(self) -> None:
+        # An aborted test hangs up on its open requests.
+        with suppress(ConnectionError):
+            super().handle()
 
     def respond(self) -> None:
         self.rfile.read(int(self.headers.get("Content-Length", 0)))

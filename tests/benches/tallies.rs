@@ -3,10 +3,12 @@
 use std::path::Path;
 use std::thread::sleep;
 use std::time::Duration;
-use std::{env, fs};
+use std::{env, fs, thread};
 
 use tminus_tests::{Process, Run, percentile, program, project, script, until};
 
+/// Requests per second. In the long test, both agents run at once, and share them.
+const RATE: u32 = 4000;
 const PAIRS: usize = 5;
 const SECONDS_OF_PAIR: u64 = 20;
 /// Longer than the 4 minutes after which the intervals begin to grow.
@@ -16,8 +18,8 @@ const TICKS_PER_SECOND: f64 = 100.0;
 
 struct Figures {
     microseconds_per_request: f64,
-    /// After a tenth of the test, and after nine tenths.
-    megabytes: [f64; 2],
+    /// After each tenth of the test, except the last.
+    megabytes: Vec<f64>,
 }
 
 fn main() {
@@ -28,17 +30,21 @@ fn main() {
     let mut growth = Vec::new();
     for _pair in 0..PAIRS {
         let [before, now] = [&released, &today]
-            .map(|agent| measure(agent, SECONDS_OF_PAIR).microseconds_per_request);
+            .map(|agent| measure(agent, SECONDS_OF_PAIR, RATE).microseconds_per_request);
         println!(
             "the agent's CPU time per request: {before:.2} µs in the last release, {now:.2} µs now"
         );
         growth.push(now - before);
     }
     println!("median of the differences: {:+.2} µs", percentile(&growth, 50.0));
-    let [early, late] = measure(&today, SECONDS_OF_LONG_TEST).megabytes;
-    println!(
-        "the agent's memory in {SECONDS_OF_LONG_TEST} s: {early:.1} MB early, {late:.1} MB late"
-    );
+    thread::scope(|scope| {
+        for (name, agent) in [("in the last release", &released), ("now", &today)] {
+            scope.spawn(move || {
+                let megabytes = measure(agent, SECONDS_OF_LONG_TEST, RATE / 2).megabytes;
+                println!("the agent's MB after each tenth of {SECONDS_OF_LONG_TEST} s, {name}: {megabytes:.1?}");
+            });
+        }
+    });
 }
 
 /// Each request has a sample for each of them.
@@ -61,12 +67,13 @@ fn thresholds() -> String {
     lines.join("\n")
 }
 
-fn measure(agent: &Path, seconds: u64) -> Figures {
+fn measure(agent: &Path, seconds: u64, rate: u32) -> Figures {
     let run = Run { agent: agent.to_owned(), ..Run::default() };
     let mut scheduler =
         run.start(&["--runners", "1", "--lead", "1s", "--wait", "--threshold", &thresholds()]);
     let duration = format!("DURATION={seconds}s");
-    let agent = run.agent_with(&script("sale.js"), "a", &["VUS=40", "RATE=4000", &duration]);
+    let agent =
+        run.agent_with(&script("sale.js"), "a", &["VUS=40", &format!("RATE={rate}"), &duration]);
     until("the first request", || run.target.requests("/order").first().copied());
     let count_requests =
         || run.target.requests("/browse").len() + run.target.requests("/order").len();
@@ -74,17 +81,19 @@ fn measure(agent: &Path, seconds: u64) -> Figures {
 
     sleep(tenth);
     let (early_cpu, early_requests) = (cpu_seconds(&agent), count_requests());
-    let early_megabytes = megabytes(&agent);
-    sleep(8 * tenth);
+    let mut memory = vec![megabytes(&agent)];
+    for _tenth in 2..10 {
+        sleep(tenth);
+        memory.push(megabytes(&agent));
+    }
     let (late_cpu, late_requests) = (cpu_seconds(&agent), count_requests());
-    let late_megabytes = megabytes(&agent);
 
     let output = scheduler.ends_with(0);
     assert!(output.contains("21 of 21 thresholds hold"), "{output}");
     Figures {
         microseconds_per_request: 1e6 * (late_cpu - early_cpu)
             / (late_requests - early_requests) as f64,
-        megabytes: [early_megabytes, late_megabytes],
+        megabytes: memory,
     }
 }
 
