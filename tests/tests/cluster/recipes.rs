@@ -118,8 +118,8 @@ fn the_recipes_work_as_they_stand() {
     assert_eq!(target.requests("/nightly").len(), 6);
 
     let steps = steps(&page);
-    // Three runs, what precedes and follows them, and three messages.
-    assert_eq!(steps.len(), 11, "{steps:#?}");
+    // Four runs, what precedes and follows them, and three messages.
+    assert_eq!(steps.len(), 12, "{steps:#?}");
     let path = |name: &str| directory.join(name).to_string_lossy().into_owned();
     let (kubeconfig, job_summary) = (path("pipeline.kubeconfig"), path("job-summary.md"));
     let content = fs::read_to_string(&kubeconfig).expect("the first lines have written it");
