@@ -13,9 +13,19 @@ use crate::summary_file::SummaryFile;
 /// A script's own Rate or Counter that has a limit.
 struct FailureMetric<'a> {
     name: &'a str,
-    /// `passes`, `fails` or `count`.
-    field_of_failures: &'static str,
+    failures: Failures,
     has_failed: bool,
+}
+
+/// Which of a metric's numbers counts its failures.
+#[derive(Clone, Copy, PartialEq)]
+enum Failures {
+    /// As in `errors: rate<0.1`.
+    TrueSamples,
+    /// As in `paid: rate>0.9`.
+    FalseSamples,
+    /// As in `errors: count<5`.
+    Count,
 }
 
 /// The highest share of exceptions, or of own failures that have failed their threshold.
@@ -47,11 +57,7 @@ pub fn own_failure_differences(
             .iter()
             .chain([&now])
             .any(|run| metric.counts_only_failures(run));
-        let name = match (metric.field_of_failures, is_by_iteration) {
-            ("fails", _) => format!("not {}", clean_text(metric.name)),
-            (_, true) => format!("{} per iteration", clean_text(metric.name)),
-            (_, false) => clean_text(metric.name),
-        };
+        let name = metric.row_name(is_by_iteration);
         let with_metric = before
             .iter()
             .filter(|run| run.metrics.0.contains_key(metric.name));
@@ -83,43 +89,59 @@ fn failure_metrics(run: &SummaryFile) -> Vec<FailureMetric<'_>> {
             continue;
         }
         let mut expressions = fields.thresholds.keys();
-        if let Some(field_of_failures) =
-            expressions.find_map(|it| field_of_failures(fields.is_rate(), it))
+        if let Some(failures) =
+            expressions.find_map(|expression| limited_failures(fields.is_rate(), expression))
             && !fields.is_trend()
         {
             let has_failed = fields.thresholds.values().any(|has_failed| *has_failed);
-            metrics.push(FailureMetric { name, field_of_failures, has_failed });
+            metrics.push(FailureMetric { name, failures, has_failed });
         }
     }
     metrics
 }
 
 /// None unless the threshold is a limit on failures.
-fn field_of_failures(is_rate: bool, expression: &str) -> Option<&'static str> {
+fn limited_failures(is_rate: bool, expression: &str) -> Option<Failures> {
     let condition = Condition::parse(expression)?;
     let allows_none = condition.holds(0.0);
     if !is_rate {
         let is_upper_limit = allows_none && !condition.holds(f64::INFINITY);
-        return (condition.statistic == "count" && is_upper_limit).then_some("count");
+        return (condition.statistic == "count" && is_upper_limit).then_some(Failures::Count);
     }
     match (allows_none, condition.holds(1.0)) {
-        (true, false) => Some("passes"),
-        (false, true) => Some("fails"),
+        (true, false) => Some(Failures::TrueSamples),
+        (false, true) => Some(Failures::FalseSamples),
         (true, true) | (false, false) => None,
     }
 }
 
 impl FailureMetric<'_> {
+    fn row_name(&self, is_by_iteration: bool) -> String {
+        let name = clean_text(self.name);
+        if self.failures == Failures::FalseSamples {
+            format!("not {name}")
+        } else if is_by_iteration {
+            format!("{name} per iteration")
+        } else {
+            name
+        }
+    }
+
     /// True for a Counter, and for a Rate to which the script adds nothing but its errors.
     fn counts_only_failures(&self, run: &SummaryFile) -> bool {
-        self.field_of_failures != "fails"
+        self.failures != Failures::FalseSamples
             && self.field(run, "fails") == 0.0
             && self.field(run, "passes") < iterations(run)
     }
 
     fn share(&self, run: &SummaryFile, is_by_iteration: bool) -> f64 {
         let attempts = self.attempts(run, is_by_iteration).max(1.0);
-        (self.field(run, self.field_of_failures) / attempts).min(1.0)
+        let field = match self.failures {
+            Failures::TrueSamples => "passes",
+            Failures::FalseSamples => "fails",
+            Failures::Count => "count",
+        };
+        (self.field(run, field) / attempts).min(1.0)
     }
 
     fn attempts(&self, run: &SummaryFile, is_by_iteration: bool) -> f64 {

@@ -21,46 +21,86 @@ pub struct TurningPoints {
     pub still_missed: Option<usize>,
 }
 
+/// A test's steps, each with its load as a number that can be compared.
+struct RankedSteps<'a> {
+    steps: &'a [Step],
+    heights: Vec<f64>,
+}
+
 impl TurningPoints {
     /// None without steps.
     pub fn of(steps: &[Step]) -> Option<Self> {
-        let heights = heights(steps);
-        let all = || 0..steps.len();
-        let peak = first_highest(all(), &heights)?;
-        let highest_held = highest_held(steps, &heights, peak);
-        let held_height = highest_held.map_or(f64::NEG_INFINITY, |held| heights[held]);
-        let above = || all().filter(|at| heights[*at] > held_height && !steps[*at].is_falling());
+        let ranked = RankedSteps { steps, heights: heights(steps) };
+        let peak = first_highest(0..steps.len(), &ranked.heights)?;
+        let highest_held = highest_held(steps, &ranked.heights, peak);
+        let above_held = ranked.above(highest_held);
 
-        let is_missed = |at: &usize| steps[*at].holds == Some(false);
-        let missed_above = above().find(is_missed);
-        let missed_later = (highest_held.unwrap_or(0)..steps.len()).find(is_missed);
+        let missed_above = ranked.first_missed(above_held.iter().copied());
+        let missed_later = ranked.first_missed(highest_held.unwrap_or(0)..steps.len());
+        let missed_anywhere = ranked.first_missed(0..steps.len());
+        // Any other miss is a cold start, from which there is no recovery to speak of.
         let missed_for_load = missed_above.or(missed_later);
-
-        let doubted = match above().find(|at| steps[*at].has_given_way()) {
-            Some(first) => Some(first).filter(|first| !is_missed(first)),
-            None => {
-                let has_failures = |at: &usize| steps[*at].has_unlimited_errors();
-                let doubted_peak = Some(peak).filter(|peak| heights[*peak] > held_height);
-                all().find(has_failures).or(doubted_peak)
-            }
-        };
-        let last_given_way = all().rfind(|at| steps[*at].has_given_way());
-        let after_trouble = last_given_way.filter(|_| missed_for_load.is_some());
-        let held_again = after_trouble
-            .and_then(|last| (last..steps.len()).find(|at| steps[*at].holds == Some(true)));
-        let last_steady = all().rfind(|at| !steps[*at].is_falling());
-        let is_lower_and_later = |last: &usize| {
-            missed_above.is_some_and(|first| first < *last && heights[*last] < heights[first])
-        };
         Some(Self {
             peak,
             highest_held,
-            missed: missed_for_load.or(all().find(is_missed)),
+            missed: missed_for_load.or(missed_anywhere),
             is_missed_above: missed_above.is_some(),
-            doubted,
-            held_again,
-            still_missed: last_steady.filter(is_missed).filter(is_lower_and_later),
+            doubted: ranked.doubted(&above_held, peak, highest_held),
+            held_again: missed_for_load.and(ranked.held_after_last_trouble()),
+            still_missed: missed_above.and_then(|first| ranked.still_missed_after(first)),
         })
+    }
+}
+
+impl RankedSteps<'_> {
+    fn is_missed(&self, position: usize) -> bool {
+        self.steps[position].holds == Some(false)
+    }
+
+    /// Any load is higher than none.
+    fn is_higher(&self, position: usize, other: Option<usize>) -> bool {
+        other.is_none_or(|other| self.heights[position] > self.heights[other])
+    }
+
+    /// The steps with a higher load than the one that held, apart from falling ramps.
+    fn above(&self, held: Option<usize>) -> Vec<usize> {
+        let mut positions = Vec::new();
+        for (position, step) in self.steps.iter().enumerate() {
+            if self.is_higher(position, held) && !step.is_falling() {
+                positions.push(position);
+            }
+        }
+        positions
+    }
+
+    fn first_missed(&self, mut positions: impl Iterator<Item = usize>) -> Option<usize> {
+        positions.find(|position| self.is_missed(*position))
+    }
+
+    fn doubted(&self, above_held: &[usize], peak: usize, held: Option<usize>) -> Option<usize> {
+        for &position in above_held {
+            if self.is_missed(position) {
+                // The miss already shows the limit.
+                return None;
+            }
+            if self.steps[position].has_given_way() {
+                return Some(position);
+            }
+        }
+        let with_errors = self.steps.iter().position(Step::has_unlimited_errors);
+        with_errors.or(self.is_higher(peak, held).then_some(peak))
+    }
+
+    fn held_after_last_trouble(&self) -> Option<usize> {
+        let last_trouble = self.steps.iter().rposition(Step::has_given_way)?;
+        (last_trouble..self.steps.len()).find(|position| self.steps[*position].holds == Some(true))
+    }
+
+    fn still_missed_after(&self, first_missed: usize) -> Option<usize> {
+        let last = self.steps.iter().rposition(|step| !step.is_falling())?;
+        let has_load_fallen =
+            last > first_missed && self.heights[last] < self.heights[first_missed];
+        (has_load_fallen && self.is_missed(last)).then_some(last)
     }
 }
 
