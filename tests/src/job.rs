@@ -3,7 +3,7 @@
 use std::env;
 use std::fs;
 use std::io::Write;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
@@ -208,4 +208,14 @@ users: [{{name: test, user: {{{credentials}}}}}]
 contexts: [{{name: test, context: {{cluster: test, user: test}}}}]
 ",
     )
+}
+
+/// Builds an image for the test cluster from the files in `directory`.
+///
+/// # Panics
+/// If that fails.
+pub fn build_image(image: &str, dockerfile: &str, directory: &Path) {
+    fs::write(directory.join("Dockerfile"), dockerfile).expect("there is room");
+    let mut bake = Command::new(project().join("tests/bake.sh"));
+    Process::start(bake.arg(image).arg(directory)).ends_with(0);
 }

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use serde_json::Value;
 use tempfile::{NamedTempFile, TempDir};
-use tminus_tests::job::{apply, kubeconfig, kubectl, try_kubectl};
+use tminus_tests::job::{apply, build_image, kubeconfig, kubectl, try_kubectl};
 use tminus_tests::{Local, Process, Target, program, project, script};
 
 use crate::recipes::{console_lines, run, steps};
@@ -44,13 +44,7 @@ impl Reader {
             let with_script =
                 dockerfile.replace(r#""k6"]"#, r#""/tests/run.sh"]"#) + "COPY run.sh /tests/\n";
             for (image, dockerfile) in [(IMAGE, dockerfile), (IMAGE_WITH_SCRIPT, with_script)] {
-                fs::write(directory.path().join("Dockerfile"), dockerfile).expect("there is room");
-                Process::start(
-                    Command::new(project().join("tests/bake.sh"))
-                        .arg(image)
-                        .arg(directory.path()),
-                )
-                .ends_with(0);
+                build_image(image, &dockerfile, directory.path());
             }
         });
         run(&console_lines(&page), directory.path(), &[]);

@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 use tempfile::TempDir;
-use tminus_tests::job::{apply, kubeconfig, kubectl};
-use tminus_tests::{Process, Target, program, project, script};
+use tminus_tests::job::{apply, build_image, kubeconfig, kubectl};
+use tminus_tests::{Process, Target, program, script};
 
 use crate::Version::{self, Today, V0_9, V0_10};
 use crate::words;
@@ -92,13 +92,7 @@ fn bake(image: &str, agent: Version) {
     Process::start(&mut strip).ends_with(0);
     fs::copy(script("rows.js"), directory.path().join("rows.js")).expect("there is room");
     let dockerfile = "FROM tminus-k6:1\nCOPY tminus-agent /usr/local/bin/\nCOPY rows.js /tests/\n";
-    fs::write(directory.path().join("Dockerfile"), dockerfile).expect("there is room");
-    Process::start(
-        Command::new(project().join("tests/bake.sh"))
-            .arg(image)
-            .arg(directory.path()),
-    )
-    .ends_with(0);
+    build_image(image, dockerfile, directory.path());
 }
 
 impl Pipeline {
