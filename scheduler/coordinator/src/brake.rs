@@ -84,7 +84,7 @@ impl Brake {
         }
     }
 
-    /// Call this after seconds that nobody knows, because the thresholds may have held in them.
+    /// Call this after a gap in the reports, because the thresholds may have held during it.
     fn forget_misses(&mut self) {
         for watch in &mut self.watches {
             watch.misses = None;
@@ -116,7 +116,7 @@ mod tests {
         Some(interval)
     }
 
-    /// Plays a test such as `o300 f60`, and returns when it is stopped. Reports arrive `every` so many seconds.
+    /// Plays a test such as `o300 f60`, and returns when it is stopped. `every`: the seconds between two reports.
     fn play(condition: &str, test: &str, every: u32) -> Option<(u32, u32)> {
         let mut brake = Brake::new(&[condition.parse().expect("it is a condition")]);
         let mut seconds = SummedSeconds::default();

@@ -115,7 +115,7 @@ impl Threshold {
         matches!(self.verdict, ThresholdVerdict::Failed | ThresholdVerdict::NotEvaluated)
     }
 
-    /// Whether its samples fail the run, and nobody can tell in which part of the test they did.
+    /// Whether its samples fail the run, but cannot be placed in time.
     pub fn has_failed_at_unknown_time(&self) -> bool {
         self.verdict == ThresholdVerdict::Failed && self.course.is_none()
     }

@@ -83,7 +83,7 @@ impl StopCondition {
         format!("{} {}", self.threshold.metric, self.threshold.expression)
     }
 
-    /// Whether it holds in a window of this `length`, of which these `seconds` are known. None if they do not tell.
+    /// Whether it holds in a window of this `length`. None if the window's reported `seconds` cannot decide that.
     pub(super) fn holds_in(&self, seconds: &[&Interval], length: u32) -> Option<bool> {
         let mut total = Interval::default();
         for second in seconds {

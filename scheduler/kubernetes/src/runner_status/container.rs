@@ -82,7 +82,7 @@ pub fn container_status(
     Status::Waiting(Waiting::ContainerNotStarted)
 }
 
-/// Says so if a probe of k6's API has failed, for which the kubelet stops the container. The agent only sees a signal.
+/// Names a failed probe of k6's API that made the kubelet stop the container. The agent only sees a signal.
 pub fn failed_probe(pod: &Pod, stage: &StageName, events: &Events) -> Option<String> {
     let container = stage_container(pod, stage)?;
     for field in probes_of_k6(&container) {

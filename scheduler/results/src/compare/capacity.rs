@@ -10,7 +10,7 @@ use crate::{Step, StepPair, TurningPoints};
 
 /// Two loads differ if the lowest of one is over this many times the highest of the other.
 const LOAD_FACTOR: f64 = 1.1;
-/// A step with so many failures did not hold, unless a threshold allows more.
+/// A step with this share of failures did not hold, unless a threshold allows more.
 const FAILING_SHARE: f64 = 0.01;
 const FEWEST_FAILURES: u64 = 3;
 /// With a larger share, it has overloaded the target.
@@ -18,7 +18,7 @@ const OVERLOADED_SHARE: f64 = 0.1;
 /// Fewer successes say nothing about a load.
 const FEWEST_SUCCESSES: u64 = 20;
 const REQUESTS_FOR_MEDIAN: u64 = 50;
-/// Without thresholds, a step that dropped more than one iteration for so many requests did not hold.
+/// Without thresholds, a step that dropped more than one iteration per this many requests did not hold.
 const REQUESTS_PER_DROP: u64 = 20;
 /// A scenario that ended before this share of its time was cut short.
 const WHOLE_TIME: f64 = 0.95;

@@ -66,7 +66,7 @@ pub enum ComparisonFinding {
         why: String,
     },
     OtherInterleaving,
-    /// A history with only so many runs cannot fail `--baseline-fail` yet.
+    /// A history with only this many runs cannot fail `--baseline-fail` yet.
     TooFewRuns(usize),
     /// This latency varies so much between the earlier runs that even a large change is within noise.
     Noisy {

@@ -14,7 +14,7 @@ use super::noise::{is_chance, median, noise};
 /// 0% of the requests failed before and 0.2% fail now, the change is 0.002 / 0.01 = 20%, and not infinite.
 const MIN_DIVISOR: f64 = 0.01;
 
-/// After one or two earlier runs, a number has clearly changed if one side is over so many times the other.
+/// After one or two earlier runs, a number has clearly changed if one side is over this many times the other.
 const PERCENTILE_FACTOR: f64 = 1.3;
 const MEDIAN_FACTOR: f64 = 1.15;
 const THROUGHPUT_FACTOR: f64 = 1.2;
@@ -23,7 +23,7 @@ const SMALLEST_FACTOR: f64 = 1.1;
 /// In ms. Two runs against a nearby target differ by less than this, but easily by more than the factors.
 const SMALLEST_TIME: f64 = 1.0;
 
-/// A median has jumped if it doubled or halved, by at least so many ms, with so many samples on both sides.
+/// A median has jumped if it doubled or halved, by at least this many ms, with this many samples on both sides.
 const JUMP_FACTOR: f64 = 2.0;
 const JUMP_MILLISECONDS: f64 = 100.0;
 const SAMPLES_FOR_JUMP: f64 = 5.0;

@@ -25,7 +25,7 @@ pub struct StepJudge<'a> {
     thresholds: Vec<WatchedThreshold<'a>>,
     /// Those that limit the share of failed HTTP requests. No request is in two of them.
     failure_limits: Vec<&'a ThresholdCourse>,
-    /// Whether a threshold has failed the test, and nobody can tell in which step.
+    /// Whether a threshold has failed the test at an unknown time.
     has_unplaced_failure: bool,
     /// In seconds after the start.
     stalls: Vec<Range<i64>>,

@@ -210,7 +210,7 @@ impl ComparedRuns<'_> {
         all
     }
 
-    /// The statistic by which a Trend is judged, if it is a time.
+    /// A Trend's main statistic. The gate judges it only if the Trend is a time.
     fn percentile(
         &self,
         part: &Part,
