@@ -203,7 +203,7 @@ fn silence(view: &LiveView) -> Option<String> {
     let since = (0..end).rev().take_while(is_silent).last()?;
     let seconds = end - since;
     let before = steady_seconds_before(since, view)?;
-    if were_sessions_only_opened(&before) {
+    if were_sessions_only_opened(&before) || were_responses_only_replies(&before) {
         return None;
     }
     let fewest_responses = before.iter().map(|interval| interval.responses()).min()?;
@@ -232,6 +232,13 @@ fn were_sessions_only_opened(seconds: &[&Interval]) -> bool {
     let messages = MessageCounts::sum(seconds.iter().map(|second| &second.messages));
     let has_any_ended = seconds.iter().any(|second| second.iterations > 0);
     messages.sessions > 0 && !messages.has_more_than_greetings() && !has_any_ended
+}
+
+/// A script that stops sending rightly gets no more replies. If it goes on, [`unanswered_messages`] says so.
+fn were_responses_only_replies(seconds: &[&Interval]) -> bool {
+    let has_sent = seconds.iter().any(|second| second.messages.sent > 0);
+    let has_only_handshakes = |second: &&Interval| second.requests <= second.messages.sessions;
+    has_sent && seconds.iter().all(has_only_handshakes)
 }
 
 /// None if the test is too young, or if one of these seconds is unknown.
