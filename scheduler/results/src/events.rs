@@ -85,10 +85,13 @@ pub struct Medians {
 }
 
 impl Trouble {
+    /// The [name](Self::name) of both kinds of stalls.
+    pub(crate) const STALL_NAME: &str = "stall";
+
     /// Its name in JSON and in charts.
     pub fn name(self) -> &'static str {
         match self {
-            Self::Stall { .. } | Self::Unanswered { .. } => "stall",
+            Self::Stall { .. } | Self::Unanswered { .. } => Self::STALL_NAME,
             Self::Failures { .. } => "failures",
             Self::Slow(_) => "slow",
             Self::Slowing(_) => "slowing",

@@ -19,6 +19,7 @@ use crate::Summary;
 use crate::load_phase::{LoadPhase, load_phases};
 use step::Step;
 use step_marks::StepJudge;
+pub(crate) use step_marks::{FEWEST_MISSES, FEWEST_SAMPLES, MANY_FAILED_SHARE};
 use step_times::StepTimes;
 
 /// A little more than a mark needs, because the target may give way below the average pace.

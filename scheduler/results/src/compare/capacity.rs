@@ -5,18 +5,14 @@ use std::cmp::Ordering;
 use protocol::Condition;
 
 use super::difference::{ComparedValue, Difference, Meaning, Quantity};
+use crate::steps::{FEWEST_MISSES, FEWEST_SAMPLES, MANY_FAILED_SHARE};
 use crate::summary_file::SummaryFile;
 use crate::{Step, StepPair, TurningPoints};
 
 /// Two loads differ if the lowest of one is over this many times the highest of the other.
 const LOAD_FACTOR: f64 = 1.1;
-/// A step with this share of failures did not hold, unless a threshold allows more.
-const FAILING_SHARE: f64 = 0.01;
-const FEWEST_FAILURES: u64 = 3;
-/// With a larger share, it has overloaded the target.
+/// A step with this share of failures has overloaded the target.
 const OVERLOADED_SHARE: f64 = 0.1;
-/// Fewer successes say nothing about a load.
-const FEWEST_SUCCESSES: u64 = 20;
 const REQUESTS_FOR_MEDIAN: u64 = 50;
 /// Without thresholds, a step that dropped more than one iteration per this many requests did not hold.
 const REQUESTS_PER_DROP: u64 = 20;
@@ -134,7 +130,7 @@ impl<'a> Capacities<'a> {
             before: self.before.iter().map(good_rate).collect(),
         };
         let mut difference = Difference::new(value, None)?;
-        let has_few = |run: &RunSteps| successes(&run.steps[run.peak]) < FEWEST_SUCCESSES;
+        let has_few = |run: &RunSteps| successes(&run.steps[run.peak]) < FEWEST_SAMPLES;
         if has_few(&self.now) && has_few(self.typical()) {
             difference.meaning = Meaning::Usual;
         }
@@ -260,12 +256,12 @@ fn allowed_failures(run: &SummaryFile) -> f64 {
         }
     }
     let strictest = limits.into_iter().reduce(f64::min);
-    strictest.unwrap_or(0.0).max(FAILING_SHARE)
+    strictest.unwrap_or(0.0).max(MANY_FAILED_SHARE)
 }
 
 fn is_failing(step: &Step, allowed_share: f64) -> bool {
     let share = step.failed_share().unwrap_or(0.0);
-    step.failed >= FEWEST_FAILURES && share >= allowed_share
+    step.failed >= FEWEST_MISSES && share >= allowed_share
 }
 
 fn successes(step: &Step) -> u64 {
@@ -275,8 +271,8 @@ fn successes(step: &Step) -> u64 {
 /// What "held" means for a script without thresholds.
 fn has_served_its_load(step: &Step) -> bool {
     let has_dropped = step.dropped > step.requests / REQUESTS_PER_DROP;
-    successes(step) >= FEWEST_SUCCESSES
-        && !is_failing(step, FAILING_SHARE)
+    successes(step) >= FEWEST_SAMPLES
+        && !is_failing(step, MANY_FAILED_SHARE)
         && !has_dropped
         && !step.has_given_way()
 }

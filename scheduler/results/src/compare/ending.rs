@@ -1,5 +1,6 @@
 //! Whether the target was still serving when a run's steps ended. Capacities cannot show that it fell over afterwards.
 
+use crate::Trouble;
 use crate::summary_file::SummaryFile;
 
 /// A target is down if it serves no more than this share of what it did in its best step.
@@ -25,7 +26,7 @@ impl Ending {
             return Self::Unclear;
         };
         for event in &fields.events {
-            if event.kind == "stall"
+            if event.kind == Trouble::STALL_NAME
                 && event.request.is_none()
                 && event.from < end
                 && event.to >= end

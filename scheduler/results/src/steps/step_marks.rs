@@ -11,11 +11,11 @@ use crate::load_phase::LoadPhase;
 use crate::{Summary, TestLoad, Threshold, ThresholdCourse};
 
 /// With fewer samples, a threshold that holds does not show that the target can take a load.
-const FEWEST_SAMPLES: u64 = 20;
+pub const FEWEST_SAMPLES: u64 = 20;
 /// One or two stray samples, or failed requests, do not show that it cannot.
-const FEWEST_MISSES: u64 = 3;
+pub const FEWEST_MISSES: u64 = 3;
 /// From this share of failed requests on, a step holds only if a threshold allows them.
-const MANY_FAILED_SHARE: f64 = 0.01;
+pub const MANY_FAILED_SHARE: f64 = 0.01;
 /// If a larger share of its iterations was dropped, a step's load was not sent.
 const MOST_DROPPED_SHARE: f64 = 0.05;
 
