@@ -59,6 +59,9 @@ pub struct Scenario {
     pub stuck: Option<u64>,
     /// What versions 0.7 and 0.8 have instead of `stuck`: whether the interruptions are normal.
     pub has_long_iterations: bool,
+    /// Whether an old agent took part, which overlooks a few hung iterations among many that are cut off.
+    #[serde(skip)]
+    pub may_hide_hangs: bool,
 }
 
 impl Scenario {
@@ -87,6 +90,7 @@ impl Scenario {
         self.interrupted = self.interrupted.saturating_add(other.interrupted);
         self.skipped = self.skipped.saturating_add(other.skipped);
         self.has_long_iterations |= other.has_long_iterations;
+        self.may_hide_hangs |= other.may_hide_hangs;
     }
 
     /// Multiplies what is planned, for example to include runners that could not report their part.
@@ -131,9 +135,17 @@ impl Scenario {
         self.stuck.unwrap_or(of_old_agent).min(self.interrupted)
     }
 
-    /// How many iterations of an arrival rate were under way as usual when its planned end cut them off. If none ever
-    /// completed, nothing shows what is usual.
+    /// How many iterations of an arrival rate are known to have been under way as usual when its planned end cut them off.
     pub fn cut_by_planned_end(&self) -> u64 {
+        if self.may_hide_hangs {
+            0
+        } else {
+            self.seemingly_cut_by_planned_end()
+        }
+    }
+
+    /// The same, if the agents have noticed every hang. If no iteration ever completed, nothing shows what is usual.
+    pub fn seemingly_cut_by_planned_end(&self) -> u64 {
         let has_reached_end = self
             .planned_end()
             .is_some_and(|planned_end| self.end >= planned_end - EARLY_END_SECONDS);

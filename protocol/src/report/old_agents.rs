@@ -32,6 +32,7 @@
 //! | 0.11 | an interval's `messages` | messages without replies are no stall |
 //! | | `is_main_process` | `tminus` waits for the end of the container |
 //! | | [`Feature::Tallies`] | the thresholds on all HTTP requests, or on one name, are tallied from the timeline |
+//! | | [`Feature::PartialHangs`] | no interrupted iteration counts as load |
 //! | | an interval's checks and exceptions | they keep no step from holding |
 //! | | a load shape's `vu_ramps` | all scenarios of a runner count as one, unless it has a share of their VUs |
 
@@ -63,6 +64,8 @@ pub enum Feature {
     HandedSettings,
     /// Tallying each threshold over time.
     Tallies,
+    /// Noticing that an arrival rate had more interruptions than young iterations.
+    PartialHangs,
 }
 
 impl Feature {
@@ -74,7 +77,7 @@ impl Feature {
             Self::WarmUp => 7,
             Self::ReportedCut | Self::FailedSetup => 8,
             Self::HandedSettings => 10,
-            Self::Tallies => 11,
+            Self::Tallies | Self::PartialHangs => 11,
         };
         let mut numbers = version.split('.').map(str::parse::<u32>);
         match (numbers.next(), numbers.next()) {
@@ -133,6 +136,9 @@ impl RunnerResult {
         }
         if self.scenarios.is_empty() {
             self.add_scenario_from_totals(report.scaled_load);
+        }
+        for scenario in self.scenarios.values_mut() {
+            scenario.may_hide_hangs = report.lacks(Feature::PartialHangs);
         }
     }
 

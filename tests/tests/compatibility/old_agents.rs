@@ -5,7 +5,7 @@ use std::io::{self, Write};
 use tminus_tests::run::summary;
 use tminus_tests::{Local, Process, Run, script, until};
 
-use crate::Version::{self, V0_2, V0_3, V0_4, V0_6, V0_7, V0_9};
+use crate::Version::{self, V0_2, V0_3, V0_4, V0_6, V0_7, V0_9, V0_10};
 use crate::{tested_releases, words};
 
 /// The tested releases that `is_old` accepts.
@@ -118,6 +118,17 @@ fn settings_that_an_agent_cannot_take_are_refused_before_the_load() {
             agent.ends_with(76);
             assert!(run.target.rows("main").is_empty(), "{version:?}: {output}");
         }
+    }
+}
+
+#[test]
+fn cut_off_iterations_are_missing_load_if_the_agent_cannot_rule_out_a_hang() {
+    for version in releases(|version| (V0_9..=V0_10).contains(&version)) {
+        let run = Run { agent: version.program("tminus-agent"), ..Run::default() };
+        let mut scheduler = run.start(&words("--runners 1 --lead 2s --wait --min-load 95%"));
+        let _agent = run.agent_with(&script("long-visits.js"), "a", &[]);
+        let output = scheduler.ends_with(99);
+        assert!(output.contains("cannot rule out a hang"), "{version:?}: {output}");
     }
 }
 

@@ -121,6 +121,11 @@ fn line(summary: &Summary, finding: &Finding, names_stage: bool) -> Option<Strin
             let text = format!("completed {} of {} planned iterations", load.made, load.planned);
             with_name(part.name.as_deref(), text)
         }
+        Finding::UnjudgedInterruptions(count) => format!(
+            "the missing load includes {} that the planned end cut off: tminus-agent before 0.11 cannot rule out a \
+             hang, so rebuild the image",
+            counted(*count as usize, "iteration")
+        ),
         Finding::Stuck(count) => format!(
             "k6 interrupted {} that had waited far longer than usual, for a response or in sleep(): unanswered \
              requests are in no metric",

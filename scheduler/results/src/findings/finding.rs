@@ -71,6 +71,8 @@ pub enum Finding {
 
     // What was measured.
     LoadIncomplete(PartOfLoad),
+    /// This many interrupted iterations are missing load only because an old agent cannot show that none hung.
+    UnjudgedInterruptions(u64),
     /// This many iterations hung until k6 cut them off.
     Stuck(u64),
     Exceptions {
@@ -206,6 +208,7 @@ impl Finding {
             | Self::ScriptWithoutPlan(_)
             | Self::NeedsWait(_)
             | Self::SetupFailedInSome { .. }
+            | Self::UnjudgedInterruptions(_)
             | Self::UnlistedStatus(_)
             | Self::PartialRows(_)
             | Self::UnreachableLocalhost(_)

@@ -57,6 +57,9 @@ pub(crate) fn doubts(summary: &Summary) -> Vec<Finding> {
 fn missing_load(summary: &Summary) -> Vec<Finding> {
     let parts = incomplete_parts(&summary.scenarios, summary.completed_iterations);
     let mut findings = Vec::from_iter(parts.into_iter().map(Finding::LoadIncomplete));
+    if !findings.is_empty() {
+        findings.extend(unjudged_interruptions(summary));
+    }
     let mut stuck: u64 = 0;
     for row in &summary.scenarios {
         // tminus itself ends a warm-up, often in the middle of the first iteration.
@@ -71,6 +74,18 @@ fn missing_load(summary: &Summary) -> Vec<Finding> {
         findings.push(Finding::Stuck(stuck));
     }
     findings
+}
+
+fn unjudged_interruptions(summary: &Summary) -> Option<Finding> {
+    let mut count: u64 = 0;
+    for row in summary
+        .scenarios
+        .iter()
+        .filter(|row| row.load.may_hide_hangs)
+    {
+        count = count.saturating_add(row.load.seemingly_cut_by_planned_end());
+    }
+    (count > 0).then_some(Finding::UnjudgedInterruptions(count))
 }
 
 /// Whether the user or a runner ended the load before its time.

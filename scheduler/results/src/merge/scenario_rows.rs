@@ -292,6 +292,11 @@ mod tests {
             ("some were dropped", Scenario { completed: 30, dropped: 4, ..healthy }, 36.0),
             ("they hung", Scenario { stuck: Some(6), ..healthy }, 34.0),
             ("an old agent cannot tell", Scenario { stuck: None, ..healthy }, 34.0),
+            (
+                "one of 0.10 may miss a hang",
+                Scenario { may_hide_hangs: true, ..healthy },
+                34.0,
+            ),
             ("aborted", Scenario { end: 19.0, ..healthy }, 34.0),
             ("maxDuration was over", Scenario { planned_seconds: None, ..healthy }, 34.0),
             ("none ever ended", Scenario { completed: 0, interrupted: 40, ..healthy }, 0.0),

@@ -93,6 +93,7 @@ fn of_stage() -> Vec<(Finding, Severity)> {
         (Finding::Comparison(ComparisonFinding::OtherInterleaving), Note),
         (event(Trouble::Slow(medians)), Note),
         (event(Trouble::Slowing(medians)), Note),
+        (Finding::UnjudgedInterruptions(6), Note),
         (Finding::UnlistedStatus(404), Note),
         (Finding::PartialRows(1), Note),
         (Finding::UnreachableLocalhost(text()), Note),
