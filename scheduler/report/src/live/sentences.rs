@@ -18,6 +18,8 @@ const USUAL_AGE: Duration = Duration::from_secs(15);
 const SECONDS_BEFORE_SILENCE: u32 = 3;
 /// A silence is worth a line once this many responses are missing.
 const MISSING_RESPONSES: u64 = 5;
+/// A script that waits for each reply sends its last messages within this many seconds of a silence.
+const LAST_MESSAGES_WITHIN: usize = 2;
 /// A test in which nothing has finished gets a line after this many seconds.
 const FIRST_RESPONSE_WITHIN: u32 = 5;
 
@@ -203,7 +205,8 @@ fn silence(view: &LiveView) -> Option<String> {
     let since = (0..end).rev().take_while(is_silent).last()?;
     let seconds = end - since;
     let before = steady_seconds_before(since, view)?;
-    if were_sessions_only_opened(&before) || were_responses_only_replies(&before) {
+    let during = Vec::from_iter(view.seconds.range(since..end).map(|(_second, it)| it));
+    if were_sessions_only_opened(&before) || is_pause_of_chat(&before, &during) {
         return None;
     }
     let fewest_responses = before.iter().map(|interval| interval.responses()).min()?;
@@ -234,11 +237,18 @@ fn were_sessions_only_opened(seconds: &[&Interval]) -> bool {
     messages.sessions > 0 && !messages.has_more_than_greetings() && !has_any_ended
 }
 
-/// A script that stops sending rightly gets no more replies. If it goes on, [`unanswered_messages`] says so.
-fn were_responses_only_replies(seconds: &[&Interval]) -> bool {
-    let has_sent = seconds.iter().any(|second| second.messages.sent > 0);
+/// A script that stops sending rightly gets no more replies, unless it stopped to wait for one. If it goes on sending,
+/// [`unanswered_messages`] decides.
+fn is_pause_of_chat(before: &[&Interval], during: &[&Interval]) -> bool {
+    let has_sent = |second: &&Interval| second.messages.sent > 0;
     let has_only_handshakes = |second: &&Interval| second.requests <= second.messages.sessions;
-    has_sent && seconds.iter().all(has_only_handshakes)
+    let is_chat = before.iter().any(has_sent) && before.iter().all(has_only_handshakes);
+
+    let (onset, later) = during.split_at(during.len().min(LAST_MESSAGES_WITHIN));
+    let messages = MessageCounts::sum(before.iter().chain(onset).map(|second| &second.messages));
+    let has_stopped_sending = !later.is_empty() && !later.iter().any(has_sent);
+    let awaits_reply = has_stopped_sending && messages.sent > messages.received;
+    is_chat && !awaits_reply
 }
 
 /// None if the test is too young, or if one of these seconds is unknown.

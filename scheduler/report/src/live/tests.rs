@@ -75,6 +75,7 @@ fn a_received_message_is_a_response() {
         ([5, 0, 5], [0, 0, 0], "now no response", ""),
         ([0, 0, 40], [0, 0, 0], "now no response", "No response for 6 s, since 0:10."),
         ([0, 8, 8], [0, 0, 0], "now no response", ""),
+        ([0, 9, 8], [0, 0, 0], "now no response", "No response for 6 s, since 0:10."),
         ([0, 8, 8], [0, 1, 0], "now no response", ""),
         ([1, 8, 8], [1, 8, 0], "now", "No reply to 48 messages, since 0:10."),
     ] {
