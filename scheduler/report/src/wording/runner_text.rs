@@ -171,11 +171,12 @@ fn text(finding: &RunnerFinding, known_code: Option<u8>) -> Option<String> {
     })
 }
 
-/// `had all the failures: 30 of 30 requests failed there, and 0 of 60 elsewhere`
+/// `had all the failures: 30 of 30 requests failed there, and 0 of 60 elsewhere. The cause may be…`
 fn most_failures_text(here: Attempts, elsewhere: Attempts) -> String {
     let nearly = if elsewhere.failed > 0 { "nearly " } else { "" };
     format!(
-        "had {nearly}all the failures: {} of {} requests failed there, and {} of {} elsewhere",
+        "had {nearly}all the failures: {} of {} requests failed there, and {} of {} elsewhere. The cause may be \
+         the network, or a balancer that sends these requests to a broken backend",
         here.failed, here.requests, elsewhere.failed, elsewhere.requests
     )
 }
