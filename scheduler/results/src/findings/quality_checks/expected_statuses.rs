@@ -3,9 +3,11 @@
 //! k6 does not say whether a check has looked at a response. But a script that has a threshold on its checks, none of
 //! which failed, got what it asked for.
 
-use protocol::{FailureCause, Protocol, checks, without_tags};
+use protocol::{FailureCause, Protocol, checks};
 
-use super::many_failures::{CHECKS, are_many_failed, is_limited, unlimited_failures};
+use super::many_failures::{
+    CHECKS, are_many_failed, is_limited, thresholds_on, unlimited_failures,
+};
 use crate::events::FEWEST_FAILURES_OF_BURST;
 use crate::{Finding, MergedResult, Summary, TestEvent, Trouble};
 
@@ -86,10 +88,7 @@ fn are_http_failures_allowed(
     script: Option<&str>,
     merged: &MergedResult,
 ) -> bool {
-    let rate = Protocol::Http.failure_metric();
-    let mut thresholds = summary.thresholds_of(None);
-    thresholds.extend(summary.thresholds_of(script));
-    thresholds.retain(|threshold| Some(without_tags(&threshold.metric)) == rate);
+    let thresholds = thresholds_on(summary, script, "http_req_failed");
     unlimited_failures(summary, script, merged, Protocol::Http) == 0
         && !thresholds.iter().any(|threshold| threshold.has_failed())
 }

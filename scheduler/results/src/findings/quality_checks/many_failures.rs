@@ -1,11 +1,13 @@
 //! One rule for failed requests and checks: from 1% on, they are worth a warning, unless a threshold sets how many may
 //! fail. Each script, scenario and check is looked at by itself, because a small one hides in the sum.
 
-use protocol::{Attempts, Protocol, checks, tags_of_metric};
+use std::collections::BTreeMap;
+
+use protocol::{Attempts, Condition, Protocol, checks, tags_of_metric};
 use protocol::{measurements::ALL_SCENARIOS, without_tags};
 
 use super::expected_statuses::are_grpc_failures_expected;
-use crate::{Finding, MergedResult, Summary};
+use crate::{Finding, MergedResult, Summary, Threshold};
 
 /// A few failures are normal. From this share on, they are worth a warning.
 pub const MANY_FAILED_REQUESTS: f64 = 0.01;
@@ -93,12 +95,40 @@ pub(super) fn unlimited_failures(
         return 0;
     }
     let mut failed = merged.live_metrics.protocols.of(protocol).failed;
+    if failures_limited_by_tags(summary, script, merged, protocol) >= failed {
+        return 0;
+    }
     for row in &merged.scenarios {
         if are_requests_limited(summary, script, protocol, Some(&row.name)) {
             failed = failed.saturating_sub(row.failed);
         }
     }
     failed
+}
+
+/// At least this many failures are under a threshold such as `http_req_failed{name:login}: rate<0.3`.
+fn failures_limited_by_tags(
+    summary: &Summary,
+    script: Option<&str>,
+    merged: &MergedResult,
+    protocol: Protocol,
+) -> u64 {
+    let Some(rate) = protocol.failure_metric() else {
+        return 0;
+    };
+    // Only other values of the same tags are sure to select other requests.
+    let mut by_tag_names: BTreeMap<Vec<String>, BTreeMap<_, f64>> = BTreeMap::new();
+    for threshold in thresholds_on(summary, script, rate) {
+        // Some scripts have `rate>=0`, only to see the metric.
+        let is_limit = Condition::parse(&threshold.expression).is_some_and(|it| !it.holds(1.0));
+        if is_limit && let Some(failed) = merged.value(&threshold.metric, "passes") {
+            let tags = BTreeMap::from_iter(tags_of_metric(&threshold.metric));
+            let names = tags.keys().cloned().collect();
+            by_tag_names.entry(names).or_default().insert(tags, failed);
+        }
+    }
+    let sums = by_tag_names.values().map(|failed| failed.values().sum());
+    sums.fold(0.0, f64::max) as u64
 }
 
 /// `protocols`: those whose failures no finding and no threshold covers.
@@ -152,14 +182,25 @@ pub(super) fn is_limited(
     metric: &str,
     scenario: Option<&str>,
 ) -> bool {
+    thresholds_on(summary, script, metric)
+        .iter()
+        .any(|threshold| {
+            let tags = tags_of_metric(&threshold.metric);
+            tags.iter()
+                .all(|(tag, value)| tag == "scenario" && Some(value.as_str()) == scenario)
+        })
+}
+
+/// The thresholds that apply to a script's samples of this metric, with any tags.
+pub(super) fn thresholds_on<'a>(
+    summary: &'a Summary,
+    script: Option<&str>,
+    metric: &str,
+) -> Vec<&'a Threshold> {
     let mut thresholds = summary.thresholds_of(None);
     thresholds.extend(summary.thresholds_of(script));
     thresholds.retain(|threshold| without_tags(&threshold.metric) == metric);
-    thresholds.iter().any(|threshold| {
-        let tags = tags_of_metric(&threshold.metric);
-        tags.iter()
-            .all(|(tag, value)| tag == "scenario" && Some(value.as_str()) == scenario)
-    })
+    thresholds
 }
 
 #[cfg(test)]
@@ -215,6 +256,29 @@ mod tests {
                 usize::from(is_named),
                 "{requests_of_pay} {limited_metric}"
             );
+        }
+    }
+
+    #[test]
+    fn thresholds_with_tags_decide_if_they_limit_all_failed_requests() {
+        // 60 of 200 requests failed. Each threshold has its tags, and its number of failures.
+        for (limited, expression, is_named) in [
+            (&[("name:api", 60)][..], "rate<0.9", false),
+            (&[("name:api", 40), ("name:login", 20)], "rate<0.9", false),
+            (&[("name:api", 40)], "rate<0.9", true),
+            (&[("name:api", 30), ("method:GET", 30)], "rate<0.9", true),
+            (&[("name:api", 30), ("name: api", 30)], "rate<0.9", true),
+            (&[("name:api", 60)], "rate>=0", true),
+        ] {
+            let mut metrics = json!({"http_req_failed": failure_rate(60, 140, json!({}))});
+            for (tags, failed) in limited {
+                metrics[format!("http_req_failed{{{tags}}}")] =
+                    failure_rate(*failed, 40, json!({expression: false}));
+            }
+            let summary =
+                samples::summary(&samples::outcome(vec![samples::finished("a", 0, metrics)]));
+            let findings = failed_requests(&summary);
+            assert_eq!(findings.len(), usize::from(is_named), "{limited:?} {expression}");
         }
     }
 
