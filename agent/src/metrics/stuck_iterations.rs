@@ -3,7 +3,7 @@
 //! No sample shows how old an interrupted iteration was, or what it was waiting for. So a scenario's interruptions are
 //! compared with its own past, and a `sleep()` that is far longer than usual looks like a request without a response.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 
 use super::scenario_event::ScenarioEvent;
 use crate::clock::{SECOND, SteadyTime};
@@ -17,8 +17,14 @@ const INTERRUPTIONS_PER_LONG_ITERATION: u64 = 10;
 const SHORTEST_SILENCE_SECONDS: f64 = 3.0;
 /// "Far longer" and "far more" mean this many times as much.
 const MARGIN: f64 = 2.0;
+/// Once enough iterations have completed, hardly any takes this many times as long as the longest of them.
+const MARGIN_OF_LONGEST: f64 = 1.1;
+/// A busy machine can delay an iteration's start or end by this much.
+const LEEWAY_SECONDS: f64 = 1.0;
 /// Only this many of the latest seconds with samples are kept.
 const MOST_SECONDS: usize = 1000;
+/// The same for the durations of completed iterations.
+const MOST_DURATIONS: usize = 500;
 
 /// How a scenario's iterations have been getting on.
 #[derive(Debug, Default)]
@@ -33,6 +39,7 @@ pub struct Progress {
     completed: u64,
     long_iterations: u64,
     longest_iteration_seconds: f64,
+    latest_iteration_seconds: VecDeque<f64>,
     last_completed_at: SteadyTime,
     /// When the latest WebSocket or gRPC stream was opened.
     last_session_at: Option<SteadyTime>,
@@ -99,6 +106,10 @@ impl Progress {
         self.long_iterations += u64::from(seconds > LONG_SHARE_OF_GRACE * self.grace_seconds);
         self.longest_iteration_seconds = self.longest_iteration_seconds.max(seconds);
         self.last_completed_at = time;
+        if self.latest_iteration_seconds.len() == MOST_DURATIONS {
+            self.latest_iteration_seconds.pop_front();
+        }
+        self.latest_iteration_seconds.push_back(seconds);
     }
 
     pub fn completed(&self) -> u64 {
@@ -132,8 +143,8 @@ impl Progress {
             return false;
         }
         let cut_after = last_cut.map(|cut| cut.at.seconds_since(started_at));
-        let young = cut_after.and_then(|seconds| self.young_iterations(seconds, arrivals_within));
-        if young.is_some_and(|young| self.interrupted() as f64 > young) {
+        let most = cut_after.and_then(|seconds| self.most_under_way(seconds, arrivals_within));
+        if most.is_some_and(|most| self.interrupted() as f64 > most.ceil()) {
             return true;
         }
         if self.completed < ENOUGH_COMPLETED {
@@ -151,16 +162,29 @@ impl Progress {
         Some(second.last_end)
     }
 
-    /// How many iterations an arrival rate began so shortly before this second that they were not yet far older than
-    /// any that completed.
-    fn young_iterations(
+    /// How many iterations an arrival rate can have under way at this second, if none hangs.
+    fn most_under_way(
         &self,
         second: f64,
         arrivals_within: impl Fn(f64) -> Option<f64>,
     ) -> Option<f64> {
-        let oldest_seconds = (MARGIN * self.longest_iteration_seconds).max(1.0);
-        let from = (second - oldest_seconds).max(0.0);
-        Some((arrivals_within(second)? - arrivals_within(from)?).ceil())
+        let if_all_take = |seconds: f64| {
+            let from = (second - seconds - LEEWAY_SECONDS).max(0.0);
+            Some(arrivals_within(second)? - arrivals_within(from)?)
+        };
+        if self.completed < ENOUGH_COMPLETED {
+            return if_all_take(MARGIN * self.longest_iteration_seconds);
+        }
+        let by_longest = if_all_take(MARGIN_OF_LONGEST * self.longest_iteration_seconds)?;
+
+        // If only a few iterations are that long, many hung ones would fit under this bound. The latest durations give
+        // a closer one. They may lack a rare long kind by chance, so the longest is added three times.
+        let mut sum = 3.0 * by_longest;
+        for seconds in &self.latest_iteration_seconds {
+            sum += if_all_take(MARGIN * seconds)?;
+        }
+        let by_latest = sum / self.latest_iteration_seconds.len() as f64;
+        Some(by_longest.min(with_room_for_chance(by_latest)))
     }
 
     /// Whether the scenario is there to keep connections open, on which at most a greeting arrives.
@@ -201,6 +225,11 @@ impl Progress {
         }
         interrupted as f64 > MARGIN * signs_of_life as f64
     }
+}
+
+/// Adds three standard deviations to an expected count, and a few more, because a small count varies the most.
+fn with_room_for_chance(count: f64) -> f64 {
+    count + 3.0 * count.sqrt() + 5.0
 }
 
 impl SignsOfLife {
@@ -372,7 +401,8 @@ mod tests {
         let ten_per_second = |seconds: f64| Some(10.0 * seconds.min(30.0));
         for (what, grace_seconds, seconds, interrupted, has_hung) in [
             ("long journeys", 0.0, 3.0, 30, false),
-            ("they got slower at the end", 0.0, 3.0, 55, false),
+            ("they got slower at the end", 0.0, 3.0, 42, false),
+            ("every tenth hangs", 0.0, 3.0, 57, true),
             ("every fifth hangs", 0.0, 3.0, 84, true),
             ("journeys outlast the grace time", 2.0, 3.0, 10, false),
             ("every fifth of these hangs", 2.0, 3.0, 68, true),
@@ -388,6 +418,21 @@ mod tests {
                 has_hung,
                 "{what}"
             );
+        }
+    }
+
+    #[test]
+    fn a_few_long_iterations_do_not_hide_hung_ones() {
+        let ten_per_second = |seconds: f64| Some(10.0 * seconds.min(100.0));
+        // One in twenty takes 20 s and the others 1 s, so about 20 are under way.
+        for (interrupted, has_hung) in [(20, false), (40, false), (120, true)] {
+            let events = [
+                completed(1.0, 850, 1.0, 100.0),
+                completed(20.0, 40, 20.0, 100.0),
+                cut(interrupted, 100.0),
+            ];
+            let found = progress(0.0, &events).has_hung(SteadyTime::EPOCH, false, ten_per_second);
+            assert_eq!(found, has_hung, "{interrupted}");
         }
     }
 }
