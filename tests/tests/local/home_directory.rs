@@ -2,6 +2,7 @@
 //! npm, make, a shell, or a company's own k6.
 
 use std::fs::{self, Permissions};
+use std::io::{self, Write};
 use std::os::unix::fs::{MetadataExt, PermissionsExt, chown, symlink};
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -24,6 +25,10 @@ const PROTO: &str = "syntax = \"proto3\"; package shop; message Item { string na
 /// Nobody but root can become this user, which has no privileges.
 const NOBODY: u32 = 65534;
 
+fn is_root() -> bool {
+    fs::metadata("/proc/self").expect("Linux has it").uid() == 0
+}
+
 /// A home directory, and the programs that its owner can use.
 struct Home {
     directory: TempDir,
@@ -32,8 +37,7 @@ struct Home {
 
 impl Home {
     fn new() -> Self {
-        let is_root = fs::metadata("/proc/self").expect("Linux has it").uid() == 0;
-        let homes = if is_root {
+        let homes = if is_root() {
             PathBuf::from("/home")
         } else {
             std::env::home_dir().expect("this user has one")
@@ -62,7 +66,7 @@ impl Home {
         ] {
             home.write(file, content);
         }
-        if is_root {
+        if is_root() {
             for path in [home.directory.path(), home.programs.path()] {
                 chown(path, Some(NOBODY), Some(NOBODY)).expect("this is root");
             }
@@ -176,4 +180,24 @@ fn a_k6_that_the_agent_cannot_reach_makes_no_load() {
         assert!(output.contains(says), "{command}: {output}");
         assert_eq!(home.orders("orders.txt"), "", "{command}: {output}");
     }
+}
+
+#[test]
+fn k6_can_run_as_another_user_than_tminus() {
+    if !is_root() {
+        // The test harness would hide `eprintln!`.
+        let _ = writeln!(io::stderr(), "not tested, because it needs root: k6 as another user");
+        return;
+    }
+    let home = Home::new();
+    let k6 = format!("setpriv --reuid {NOBODY} --regid {NOBODY} --clear-groups k6");
+    let mut shell = Command::new("sh");
+    shell
+        .args(["-c", &format!("umask 022; tminus local --runners 2 -- {k6} run shop.js")])
+        .current_dir(&home.directory)
+        .env("HOME", home.directory.path())
+        .env("PATH", home.path());
+    let output = Process::start(&mut shell).ends_with(99);
+    assert!(output.contains("count of orders is 10, not <8"), "{output}");
+    assert_eq!(home.orders("orders.txt"), "10", "{output}");
 }

@@ -6,13 +6,14 @@
 use std::env;
 use std::ffi::OsString;
 use std::fs::File;
-use std::io::{self, Read, Seek, Write};
+use std::io::{self, PipeReader, PipeWriter, Read, Seek, Write};
 use std::path::{Path, absolute};
-use std::process::{ChildStdout, Command, Stdio};
+use std::process::Command;
 
 use anyhow::bail;
 use load::{ScriptLoad, uneven_split};
 use nix::sys::signal::Signal;
+use nix::sys::stat::{Mode, fchmod};
 use program::comments::{Comments, has_name, without_comments};
 use program::k6_command::FLAGS_NOT_FOR_ARCHIVE;
 use program::{K6Command, StandardInput, signals, unnamed_file};
@@ -225,6 +226,7 @@ fn run_archive_command(
     directory: &Path,
 ) -> anyhow::Result<Script> {
     let mut log = unnamed_file(directory)?;
+    let (mut pipe, stdout) = pipe_for_any_user()?;
     let mut command = Command::new(&words[0]);
     command
         .args(&words[1..])
@@ -233,7 +235,7 @@ fn run_archive_command(
         .env("K6_LOG_OUTPUT", "stderr")
         // The input is empty unless the script itself comes from there, as in `k6 run -`.
         .stdin(standard_input.or_nothing()?)
-        .stdout(Stdio::piped())
+        .stdout(stdout)
         .stderr(log.try_clone()?);
     if env::var_os(ENVIRONMENT_SWITCH).is_none() {
         // Let the script see the environment as it will in `k6 run`, because its options may depend on it.
@@ -241,11 +243,12 @@ fn run_archive_command(
     }
     signals::end_with_parent(&mut command, Signal::SIGKILL);
     let mut child = command.spawn()?;
-    let pipe = child.stdout.as_mut().expect("stdout is a pipe");
+    // The command holds the pipe's other end, so reading would never reach the end.
+    drop(command);
     // Check this result only after k6 exits. If k6 failed, its log explains more than a read error does.
-    let script = read_archive(pipe, directory);
+    let script = read_archive(&mut pipe, directory);
     // Close the pipe. Otherwise, k6 would wait forever if the archive was not read to its end.
-    drop(child.stdout.take());
+    drop(pipe);
     if child.wait()?.success() {
         return Ok(script?);
     }
@@ -257,8 +260,17 @@ fn run_archive_command(
     bail!(logged_message(last_line.unwrap_or("k6 archive failed")))
 }
 
+/// k6 opens its end again as `/dev/stdout`, and may be another user, as with `sudo -u load k6 run`. The pipe has no name,
+/// so no other process can reach it.
+fn pipe_for_any_user() -> io::Result<(PipeReader, PipeWriter)> {
+    let (reader, writer) = io::pipe()?;
+    // Some sandboxes cannot do this, which matters only for another user.
+    let _ = fchmod(&writer, Mode::from_bits_truncate(0o666));
+    Ok((reader, writer))
+}
+
 /// Reads an archive while k6 writes it, and keeps a copy.
-fn read_archive(archive: &mut ChildStdout, directory: &Path) -> io::Result<Script> {
+fn read_archive(archive: &mut PipeReader, directory: &Path) -> io::Result<Script> {
     let mut script = Script::default();
     let mut script_url = String::new();
     let mut bytes_of_files = 0;
@@ -317,7 +329,7 @@ fn file_name_in(url: &str) -> Option<String> {
 
 /// A reader that also writes everything it reads to a file, like `tee`.
 struct CopyingReader<'a> {
-    from: &'a mut ChildStdout,
+    from: &'a mut PipeReader,
     /// None if the file could not be created or written, for example on a full disk. Reading continues without it.
     copy: Option<File>,
 }
