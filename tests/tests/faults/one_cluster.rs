@@ -16,7 +16,7 @@ use chrono::{DateTime, TimeDelta, Utc};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use protocol::exit::{
-    CANNOT_RUN, CLOCK, INCOMPLETE, K6_FAILED, NO_ACCESS, NO_PLAN, NOT_READY, SIGKILLED,
+    CANNOT_RUN, CLOCK, INCOMPLETE, K6_FAILED, NO_ACCESS, NO_PLAN, NOT_READY, SIGKILLED, THRESHOLDS,
 };
 use tminus_tests::{Daemon, Process, Random, random, until};
 
@@ -151,6 +151,14 @@ impl Round {
             sleep(self.random.seconds(6));
         }
         let code = self.scheduler.code();
+        // A runner's first k6 only reads the script. Without it, the thresholds cannot be evaluated over all runners.
+        let was_k6_killed = self
+            .faults
+            .iter()
+            .any(|fault| fault.starts_with("k6 is killed (hit)"));
+        if was_k6_killed && self.scheduler.output().contains("`k6 archive` failed") {
+            allowed.push(THRESHOLDS);
+        }
         let is_allowed = allowed.iter().any(|allowed| i32::from(*allowed) == code);
         assert!(is_allowed, "the exit code is {code}, and not one of {allowed:?}");
         self.check(code);
