@@ -150,7 +150,14 @@ fn the_scripts_own_report_comes_back_from_the_cluster() {
 #[test]
 fn a_job_that_cannot_start_ends_the_wait_with_the_cause() {
     let cases = [
-        ("no-image", "image: tminus-k6:1", "image: tminus-k6:typo", 75, "tminus-k6:typo"),
+        // This registry refuses at once. Looking up a public one takes each pod a different time, and gives each its own line.
+        (
+            "no-image",
+            "image: tminus-k6:1",
+            "image: 127.0.0.1:9/tminus-k6:typo",
+            75,
+            "tminus-k6:typo",
+        ),
         (
             "no-agent",
             "image: tminus-k6:1",
