@@ -103,7 +103,7 @@ test-cluster: cluster-programs ## Runs the tests on a real Kubernetes, as root; 
 
 .PHONY: test-pipelines
 test-pipelines: cluster-programs ## Runs pipelines of 0.9.0 with either program upgraded first, on a real Kubernetes, as root
-	@tools/get.sh released-0.9.0 released-0.10.0 >/dev/null
+	@tools/get.sh released-0.9.0 released-0.10.0 released-0.11.0 >/dev/null
 	cargo build $(LOCKED) --workspace --test compatibility
 	$(IN_CLUSTER) $(CARGO_TEST) --test compatibility --offline -- --ignored pipelines::
 
@@ -166,7 +166,7 @@ check: ## Checks formatting, lints of the code, the scripts and the workflows, a
 		$$cargo clippy --workspace --test '*' $(LOCKED) -- --deny warnings && \
 		RUSTDOCFLAGS='--deny warnings' $$cargo doc --workspace --no-deps --document-private-items $(LOCKED)
 	linters=$$(tools/get.sh linters) && \
-		$$linters/shellcheck .ci/run .github/scripts/*.sh tests/*.sh tools/*.sh examples/*.sh && \
+		$$linters/shellcheck .ci/run .github/scripts/*.sh tests/*.sh tools/*.sh examples/*.sh scheduler/kubernetes/src/*/*.sh && \
 		$$linters/actionlint -shellcheck $$linters/shellcheck .github/workflows/*.yaml
 	linters=$$(tools/get.sh python-linters) && \
 		$$linters/ruff check --no-cache --select E4,E7,E9,F,B,UP --target-version py310 $(PYTHON_FILES) && \

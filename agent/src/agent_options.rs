@@ -28,7 +28,8 @@ pub struct Cli {
 const AFTER_HELP: &str = "\
 Each option can also be set by a variable: --max-run by TMINUS_MAX_RUN.
 
-Exits with k6's code (0 instead of 99 if tminus evaluates thresholds), or with:
+Exits with k6's code (0 instead of 99 if tminus evaluates thresholds), behind a
+script with the verdict over all runners, or with:
   64 invalid usage              72 overloaded      76 aborted
   69 no access to the cluster   73 k6 not ready    77 already started
   70 k6 hung                    74 too late       124 ran longer than --max-run
@@ -85,7 +86,7 @@ pub struct RunOptions {
     /// How long to wait for a message from tminus
     #[arg(value_name = "TIME", long, value_parser = humantime::parse_duration, default_value = "30m")]
     pub deadline: Duration,
-    /// How long to wait for k6 to stop before killing it
+    /// How long to wait for k6 to stop before killing it. teardown() counts towards this only after a signal
     #[arg(value_name = "TIME", long, value_parser = humantime::parse_duration, default_value = "20s")]
     pub grace: Duration,
     /// Stop k6 if it generates load for longer than this
@@ -102,6 +103,9 @@ pub struct RunOptions {
         hide = true
     )]
     pub termination_log: PathBuf,
+    /// A script around k6 that runs more than once. The agent before that script tells the one behind it
+    #[arg(value_name = "NAME", long, hide = true)]
+    pub repeated_script: Option<String>,
     /// Format of the agent's log: `text` or `json`
     #[arg(value_name = "FORMAT", long, default_value = "text")]
     pub log_format: Output,

@@ -14,7 +14,7 @@ use nix::sys::signal::Signal;
 use program::k6_command::{ADDED_FLAGS, add_flags_of_variable};
 use program::posing::{self, find_real_program, program_posed_as};
 
-use crate::agent_options::LINKS_PREFIX;
+use crate::agent_options::{LINKS_PREFIX, RunOptions};
 
 /// Where k6's official image has its binary. The agent falls back to this if it finds no real k6 on the `PATH`.
 const FALLBACK_DIRECTORY: &str = "/usr/bin";
@@ -70,11 +70,12 @@ pub fn agent_arguments() -> Vec<OsString> {
     agent_words
 }
 
-/// Runs a command with a `PATH` on which the agent poses as `k6`. The command replaces this process, so this
+/// Runs the user's command with a `PATH` on which the agent poses as `k6`. The command replaces this process, so this
 /// returns only if that fails.
 ///
 /// `directory`: where to put the agent under these names.
-pub fn start_with_agent_as_k6(command: &[OsString], directory: &Path) -> io::Error {
+pub fn start_with_agent_as_k6(run_options: &RunOptions, directory: &Path) -> io::Error {
+    let command = &run_options.k6;
     // The agent's own options are the arguments before `--`.
     let mut options = Vec::new();
     for word in env::args_os().skip(1).take_while(|word| word != "--") {
@@ -84,9 +85,17 @@ pub fn start_with_agent_as_k6(command: &[OsString], directory: &Path) -> io::Err
     users_command
         .args(&command[1..])
         .env(AGENT_OPTIONS, serde_json::json!(options).to_string());
+    if let Some(script) = &run_options.repeated_script {
+        users_command.env(program::variable_of_option("repeated-script"), script);
+    }
     // Without the links, the real k6 refuses to start, and other commands still work.
     let _ = posing::pose_as_k6_in(&mut users_command, directory);
     users_command.exec()
+}
+
+/// Whether this program was started under the name `k6`.
+pub fn is_posing() -> bool {
+    program_posed_as(&Vec::from_iter(env::args_os())).is_some()
 }
 
 /// Whether [`start_with_agent_as_k6`] started the command around this agent, which may have cleared all other variables.

@@ -21,7 +21,7 @@ use std::os::unix::process::CommandExt;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::{process, thread};
 
-use program::find_k6::{is_other_command_of_k6, k6_command};
+use program::find_k6::{find_k6, is_other_command_of_k6};
 use program::posing::mistake_with_container;
 use program::terminal::print_error_line;
 use program::{Output, Signals};
@@ -84,7 +84,9 @@ async fn run(mut options: RunOptions) -> u8 {
     // The next two calls may put a link named `k6` into this directory, which points to the agent.
     let link_directory = options.directory_for_links();
     // If the program is not named k6, this may run it with `run --help` to find out whether it is k6.
-    let Some(command) = k6_command(&command_line, &link_directory).await else {
+    let found = find_k6(&command_line, &link_directory).await;
+    options.repeated_script = found.repeated_script.or(options.repeated_script);
+    let Some(command) = found.command else {
         // The link would be in the store's directory. If that cannot be written, say so instead of blaming the command.
         if options.is_local()
             && let Err(reason) = open_store(&options)
@@ -93,7 +95,7 @@ async fn run(mut options: RunOptions) -> u8 {
         }
         // The command is not k6, but may start it, as `npm run load` does. Run it with the agent on the `PATH` under
         // the name `k6`. The command replaces this process, so this call returns only if that fails.
-        let error = start_with_agent_as_k6(&command_line, &link_directory);
+        let error = start_with_agent_as_k6(&options, &link_directory);
         return end_without_k6(&cannot_run(error), &options);
     };
 

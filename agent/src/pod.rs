@@ -65,3 +65,9 @@ mod tests {
         assert_eq!(pod_of_token(&token).expect("it is well-formed"), "a-0-b");
     }
 }
+
+/// Whether the container ends with this process. Its parent is then outside the pod, and so has no ID here. That also
+/// holds with `shareProcessNamespace`, where it is not process 1.
+pub fn is_main_process() -> bool {
+    std::os::unix::process::parent_id() == 0
+}

@@ -6,7 +6,6 @@
 mod live_numbers;
 
 use std::cell::Cell;
-use std::process;
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -25,6 +24,7 @@ use tracing::{debug, info, warn};
 use crate::agent_options::RunOptions;
 use crate::clock::{Clock, ResumedAt, largest_drift};
 use crate::k6::samples::Samples;
+use crate::pod;
 use live_numbers::{add_live_numbers, time_until_next_second};
 
 /// How long to wait after an error before publishing the report again.
@@ -57,7 +57,8 @@ impl Reporter {
         resumed_at: ResumedAt,
     ) -> Self {
         let report = Report {
-            is_main_process: process::id() == 1,
+            is_main_process: pod::is_main_process(),
+            repeated_script: options.repeated_script.clone(),
             ..Report::new(&options.stage, &options.runner)
         };
         let report = watch::Sender::new(report);
@@ -91,6 +92,22 @@ impl Reporter {
     /// How long after the start time this runner is due to resume k6.
     pub fn offset(&self) -> Duration {
         self.report.borrow().offset
+    }
+
+    /// Reports whether teardown() is under way, if that is news.
+    pub fn set_in_teardown(&self, is_in_teardown: bool) {
+        if self.is_in_teardown() != is_in_teardown {
+            self.change(|report| report.is_in_teardown = is_in_teardown);
+        }
+    }
+
+    pub fn is_in_teardown(&self) -> bool {
+        self.report.borrow().is_in_teardown
+    }
+
+    /// See [`Report::thresholds_unknown`].
+    pub fn thresholds_unknown(&self) -> Option<String> {
+        self.report.borrow().thresholds_unknown.clone()
     }
 
     /// Changes the report. [`keep_publishing`](Self::keep_publishing) notices that, and publishes it.

@@ -15,6 +15,7 @@ mod stop;
 
 use std::cell::{Cell, RefCell};
 use std::convert::Infallible;
+use std::future::pending;
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -34,6 +35,7 @@ use crate::k6::known_metrics::KnownMetrics;
 use crate::k6::samples::Samples;
 use crate::k6::{Api, ProcessGroup};
 use crate::reporter::Reporter;
+use after_load::last_report::RunnerExit;
 use after_load::run_teardown::Teardown;
 use before_load::read_test::{end_without_test, read_test};
 use before_load::single_runner::wait_for_start_time;
@@ -166,7 +168,6 @@ async fn run_k6(
         has_k6_failed: Cell::new(false),
         samples,
         known_metrics: RefCell::new(test.known_metrics.clone()),
-        has_unknown_thresholds: Cell::new(false),
         own_metrics: Cell::default(),
         messages: messages.clone(),
         reporter,
@@ -227,7 +228,15 @@ async fn run_k6(
     }
     let has_setup_failed = matches!(trigger, EndReason::Setup(_));
     // Report this runner's result first, because the summary below needs the results of all runners.
-    let exit_code = runner.report_end(trigger, k6_exit, has_k6_died).await;
+    let exit_code = match runner
+        .report_end(trigger, k6_exit, has_k6_died, signals)
+        .await
+    {
+        RunnerExit::Code(exit_code) => exit_code,
+        RunnerExit::ByVerdict { own_code } => {
+            return AfterK6::ExitWith(runner.summarize_until_verdict(own_code, signals).await);
+        }
+    };
     tokio::select! {
         // The scheduler chooses one runner per script to call handleSummary() with the merged metrics.
         () = runner.summarize_after_test(), if !has_setup_failed => {}
@@ -276,8 +285,6 @@ struct Runner<'a> {
     samples: Rc<Samples>,
     /// The type of each metric, such as Counter or Trend.
     known_metrics: RefCell<KnownMetrics>,
-    /// Whether k6 has thresholds that the agent does not know, because it could not read the script's options.
-    has_unknown_thresholds: Cell<bool>,
     /// This runner's metrics for handleSummary(), as JSON. None unless the agent may have to call it in k6's place.
     own_metrics: Cell<Option<String>>,
 
@@ -347,6 +354,13 @@ impl Runner<'_> {
                 .group
                 .signal_writer_of(self.samples.pipe(), Signal::SIGTERM);
         }
+    }
+
+    /// Keeps reporting while the runner ends, because a silent runner counts as lost.
+    async fn keep_reporting(&self) -> Infallible {
+        // This returns only after an error, which the last report will meet too.
+        self.reporter.keep_publishing(self.messages.clone()).await;
+        pending().await
     }
 
     /// How long ago this runner resumed k6. None if it has not.

@@ -42,6 +42,7 @@ spec:
         - name: z-warmup
           image: tminus-k6:1 # tminus: k6 with tminus-agent as its entrypoint
           args: [run, /scripts/script.js]
+          terminationMessagePolicy: FallbackToLogsOnError
           env:
             - {name: TMINUS_STAGE, value: warmup} # tminus
             - name: TMINUS_RUN # tminus
@@ -55,6 +56,7 @@ spec:
         - name: main
           image: tminus-k6:1 # tminus
           args: [run, /scripts/script.js]
+          terminationMessagePolicy: FallbackToLogsOnError
           env:
             - name: TMINUS_RUN # tminus
               valueFrom: {fieldRef: {fieldPath: "metadata.labels['batch.kubernetes.io/controller-uid']"}}

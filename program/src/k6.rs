@@ -8,3 +8,4 @@ pub mod k6_command;
 pub mod k6_log;
 pub mod posing;
 pub mod standard_input;
+mod wrapper_script;

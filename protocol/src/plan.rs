@@ -38,6 +38,9 @@ pub struct Plan {
     /// that. Schedulers before 0.7 do so only with `--setup once`.
     #[serde(default)]
     pub announces_teardown: bool,
+    /// Whether the scheduler publishes a [`Message::Verdict`](crate::Message::Verdict) for the runners that await one.
+    #[serde(default)]
+    pub announces_verdict: bool,
     /// How long the load of any runner can last. None if that is unknown, and in plans up to 0.6.0.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub longest_load: Option<Duration>,

@@ -74,6 +74,12 @@ pub struct Report {
     /// Whether the agent is its container's main process, so that no step can follow k6 there.
     #[serde(default, skip_serializing_if = "is_false")]
     pub is_main_process: bool,
+    /// The name of a script around k6 that runs more than once.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub repeated_script: Option<String>,
+    /// Why `k6 archive` failed, if k6 has thresholds, which the agent then does not know.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub thresholds_unknown: Option<String>,
     /// Why the runner is not ready yet, or why it ended.
     pub reason: Option<String>,
     /// Whether a threshold with abortOnFail stopped k6 early. None until the test is over.
@@ -161,6 +167,9 @@ pub struct Report {
     /// Whether this runner's load is over, and it will run teardown() as soon as that of all others is.
     #[serde(default, skip_serializing_if = "is_false")]
     pub awaits_teardown: bool,
+    /// Whether teardown() has begun, and has not reached its end. If the runner has ended, it was cut off.
+    #[serde(default, skip_serializing_if = "is_false")]
+    pub is_in_teardown: bool,
     /// Whether this runner is going to exit with an error after teardown() and its summary, for example after `exec.test.abort()`.
     #[serde(default, skip_serializing_if = "is_false")]
     pub failed_before_teardown: bool,
@@ -171,6 +180,9 @@ pub struct Report {
     /// with them.
     #[serde(default, skip_serializing_if = "is_false", rename = "awaitsFigures")]
     pub awaits_metrics: bool,
+    /// Whether this runner has finished, and a script around its k6 waits for the verdict.
+    #[serde(default, skip_serializing_if = "is_false")]
+    pub awaits_verdict: bool,
     /// How many parts this runner has stored of what handleSummary() returned. None if it has stored nothing.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub summary_parts: Option<usize>,
@@ -358,6 +370,8 @@ impl Report {
             *reason = first_clean_line(reason);
         }
         self.note_on_teardown = self.note_on_teardown.as_deref().map(first_clean_line);
+        self.repeated_script = self.repeated_script.as_deref().map(first_clean_line);
+        self.thresholds_unknown = self.thresholds_unknown.as_deref().map(first_clean_line);
         if let Some(arrivals) = &mut self.arrivals {
             arrivals.clean();
         }

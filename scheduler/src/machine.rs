@@ -108,8 +108,8 @@ impl Machine {
         let runners_ignored_abort = matches!(outcome.error, Some(Error::NotStopped));
         if !runners_ignored_abort && !is_cancelled {
             let mut signals = Signals::listen();
-            // After a complete test, wait without a timeout, because the user's command may have more to do after k6.
-            let is_test_complete = outcome.error.is_none() && outcome.aborted_for.is_none();
+            // After a test, wait without a timeout, because the user's command may have more to do after k6.
+            let is_test_complete = outcome.error.is_none();
             let exits = join_all(self.agents.iter_mut().map(|agent| agent.process.wait()));
             let line = || "the result follows when the runners' commands have ended".to_owned();
             let exits = with_signs_of_life(exits, line);

@@ -41,7 +41,7 @@ impl Default for Run {
 
 impl Run {
     /// Makes a command take part in this run.
-    fn join(&self, mut command: Command) -> Command {
+    pub fn join(&self, mut command: Command) -> Command {
         let mut store = OsString::from("dir:");
         store.push(self.directory.path());
         command.env("TMINUS_STORE", store).env("TMINUS_RUN", NAME);

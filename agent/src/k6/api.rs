@@ -13,6 +13,8 @@ use serde_json::{Value, json};
 /// The status of a k6 process that has created its VUs and waits to be resumed. k6 numbers its statuses in
 /// `lib.ExecutionStatus`; later ones have higher numbers.
 pub const PAUSED_BEFORE_RUN: u64 = 4;
+/// The status while k6 runs teardown() by itself, also after the test was stopped.
+pub const IN_TEARDOWN: u64 = 8;
 /// The status after the whole test and teardown(). k6 reports a higher one if something stopped the test early.
 const COMPLETED: u64 = 9;
 /// The status after a threshold, `exec.test.abort()` or the agent stopped the test.

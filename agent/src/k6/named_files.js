@@ -1,12 +1,10 @@
 // If several runners on one machine would write the same files, k6 runs this module in place of the script. The agent
-// first replaces the strings SCRIPT, RUNNER and LOG_MARKER with their values.
+// first replaces the strings SCRIPT and LOG_MARKER with their values.
 
 import * as script from 'SCRIPT';
 export * from 'SCRIPT';
 export default script.default;
 
-// The name to add to file names.
-const runner = 'RUNNER';
 // Shows in the log that the next lines are not about the whole test.
 const logMarker = 'LOG_MARKER';
 
@@ -31,14 +29,4 @@ function withNames(files) {
     named[withName(path)] = content;
   }
   return named;
-}
-
-// Returns `reports/shop.runner-1.txt` for `reports/shop.txt`.
-function withName(path) {
-  const isNoFile = path === 'stdout' || path === 'stderr' || path.startsWith('/dev/');
-  if (isNoFile || path.includes(runner)) {
-    return path;
-  }
-  const [, beginning, extension] = path.match(/^(.*?[^/])(\.[^./]*)?$/);
-  return `${beginning}.${runner}${extension || ''}`;
 }

@@ -151,7 +151,7 @@ function answerWithFiles(files) {
   const contents = {};
   for (const [path, content] of Object.entries(files || {})) {
     if (writesFiles && isFile(path) && path !== summaryExport) {
-      filesToWrite[path] = content;
+      filesToWrite[withName(path)] = content;
     }
     if (content instanceof ArrayBuffer) {
       contents[path] = { base64: encoding.b64encode(content) };
@@ -177,5 +177,5 @@ function answer(summary) {
     // tminus prints the export.
     summary.files.stdout = { text: filesToWrite.stdout };
   }
-  return { ...filesToWrite, stdout: JSON.stringify(summary) };
+  return { ...filesToWrite, stdout: `\n${JSON.stringify(summary)}\n` };
 }

@@ -1,6 +1,7 @@
 //! Makes k6 call the script's handleSummary() once more after a load test, with the metrics of all runners.
 
-use std::fs;
+use std::fs::{self, Permissions};
+use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::process::Output;
 use std::time::Duration;
@@ -15,12 +16,13 @@ use tokio::process::Command;
 use tokio::time::timeout;
 
 use super::log::log_entry::logged_message;
+use super::named_files::name_in_files;
 use super::script::archive::{Archive, command_for_module, literal};
 use crate::agent_options::Variables;
 
 /// The JavaScript module that k6 runs in place of the script. It calls the script's handleSummary(), and prints the
 /// result to standard output as JSON.
-const SUMMARY_MODULE: &str = include_str!("whole_test.js");
+const SUMMARY_MODULE: &str = concat!(include_str!("whole_test.js"), include_str!("with_name.js"));
 
 /// The reason with which the module aborts the test before its load. k6 logs it as an error.
 const NO_LOAD: &str = "this k6 only calls handleSummary()";
@@ -61,7 +63,7 @@ const FIXED_VARIABLES: [(&str, &str); 7] = [
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum SummaryOf {
     AllRunners,
-    /// k6 has written no summary of its own, and no other one follows.
+    /// k6 has written no summary of its own.
     ThisRunner,
 }
 
@@ -102,11 +104,13 @@ pub async fn summarize(
         SummaryOf::AllRunners => "all runners",
         SummaryOf::ThisRunner => "this runner",
     };
+    let name_in_files = name_in_files().filter(|_| test.summary_of == SummaryOf::ThisRunner);
     // Each of these texts in the module is replaced with a JavaScript expression.
     let placeholders = [
         ("'IS_ON_TERMINAL'", test.is_on_terminal.to_string()),
         ("'WRITES_FILES'", test.writes_files.to_string()),
         ("'LOG_MARKER'", literal(&format!("{BEFORE_HANDLE_SUMMARY} {runners}"))),
+        ("'RUNNER'", json!(name_in_files).to_string()),
         ("'NO_LOAD'", literal(NO_LOAD)),
         ("'SUMMARY_EXPORT'", json!(test.summary_export).to_string()),
         ("'PATHS_IN_ORDER'", json!(test.paths_in_order).to_string()),
@@ -115,10 +119,13 @@ pub async fn summarize(
         ("'SETUP_DATA'", format!("({setup_data})")),
     ];
     let module = archive.with_module(SUMMARY_MODULE, &placeholders)?;
-    // The user's config file may set outputs, so k6 gets an empty one.
-    let config_file = directory.join("empty-config.json");
+    // The user's config file may set outputs, so k6 gets an empty one. k6 may be another user.
+    let config_file = tempfile::Builder::new()
+        .suffix(".json")
+        .permissions(Permissions::from_mode(0o644))
+        .tempfile_in(directory)?;
     fs::write(&config_file, "{}")?;
-    let config_flag = format!("--config={}", config_file.display());
+    let config_flag = format!("--config={}", config_file.path().display());
     let mut added_flags = ADDED_FLAGS.to_vec();
     added_flags.push(&config_flag);
 
@@ -147,10 +154,12 @@ pub async fn summarize(
     // The script's log output belongs in this runner's log.
     eprint!("{log}");
     let sends_log = test.shows_log && test.summary_of == SummaryOf::AllRunners;
-    match serde_json::from_slice(&stdout) {
-        Ok(summary) if sends_log => Ok(with_log(summary, &log)),
-        Ok(summary) => Ok(summary),
-        Err(_not_json) => {
+    // A script around k6 may print lines of its own.
+    let mut printed_lines = stdout.split(|byte| *byte == b'\n');
+    match printed_lines.find_map(|line| serde_json::from_slice(line).ok()) {
+        Some(summary) if sends_log => Ok(with_log(summary, &log)),
+        Some(summary) => Ok(summary),
+        None => {
             // k6 printed no summary. The last line of its log is the best explanation.
             let last_line = log.lines().last().unwrap_or_default();
             bail!("k6 exited with {status}: {}", logged_message(last_line))

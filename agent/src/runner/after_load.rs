@@ -1,4 +1,4 @@
-//! A runner's steps after its load: teardown(), the result, and handleSummary().
+//! A runner's steps after its load: teardown(), the result, handleSummary(), and the verdict.
 //!
 //! In: a k6 whose load is over. Out: the last status report, with the result.
 
@@ -6,3 +6,4 @@ pub mod call_handle_summary;
 pub mod end_of_load;
 pub mod last_report;
 pub mod run_teardown;
+pub mod wait_for_verdict;

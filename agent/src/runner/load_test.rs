@@ -37,7 +37,8 @@ use users_variables::with_users_variables;
 /// If one of these is set, the user wants k6's own summary.
 const SUMMARY_SETTINGS: [&str; 2] = ["summary-export", "summary-mode"];
 /// A JavaScript module that wraps the user's script, and adds the runner's name to the files of its handleSummary().
-const RENAME_FILES_MODULE: &str = include_str!("../k6/named_files.js");
+const RENAME_FILES_MODULE: &str =
+    concat!(include_str!("../k6/named_files.js"), include_str!("../k6/with_name.js"));
 
 /// A k6 test as this runner runs it.
 pub struct LoadTest {

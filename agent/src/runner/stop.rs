@@ -1,19 +1,20 @@
-//! Stops k6 if it still runs when its runner must end, for example after a signal. k6 then has the time set by
-//! `--grace` to run teardown() and to write its summary.
+//! Stops k6 if it still runs when its runner must end, for example after a signal. k6 then runs teardown(), and
+//! has the time set by `--grace` to write its summary. After a signal, `--grace` is all that it has for both.
 
+use std::cell::Cell;
 use std::convert::Infallible;
 use std::future::pending;
 
 use nix::sys::signal::Signal;
 use program::Signals;
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 
-use protocol::Setup;
+use protocol::{ExitMeaning, Setup};
 
-use super::Runner;
 use super::after_load::run_teardown::OTHERS_STOP_WITHIN;
+use super::{POLL_INTERVAL_DURING_TEST, Runner};
 use crate::end::EndReason;
-use crate::k6::api::is_load_over;
+use crate::k6::api::{IN_TEARDOWN, is_load_over};
 use crate::k6::{K6Exit, Process};
 
 impl Runner<'_> {
@@ -27,45 +28,68 @@ impl Runner<'_> {
         process: &mut Process,
         signals: &mut Signals,
     ) -> K6Exit {
+        let signal_count = Cell::new(u32::from(matches!(end, EndReason::Signal(_))));
         if self.owes_teardown(end) {
             tokio::select! {
                 () = self.stop_load_and_wait_for_others(end) => {}
                 // Keep reporting that this runner waits. This returns only after an error.
                 _ = self.reporter.keep_publishing(self.messages.clone()) => {}
                 () = self.wait_until(|messages| messages.kill) => {}
-                _ = signals.next() => {}
+                _ = signals.next() => signal_count.update(|count| count + 1),
                 k6_exit = process.wait_for_end() => return k6_exit,
             }
         }
-        tokio::select! {
-            k6_exit = self.stop_gracefully(end, process, signals) => return k6_exit,
-            never = self.tell_others_to_stop(end) => match never {},
-            () = self.wait_until(|messages| messages.kill) => {}
-            () = self.wait_out_grace(end) => {}
-        }
-        self.k6.group.signal(Signal::SIGKILL);
-        process.wait_for_end().await
-    }
-
-    /// If `end` also stops the other runners, reports it now, because k6's summary may take long.
-    async fn tell_others_to_stop(&self, end: &EndReason) -> Infallible {
         if matches!(end, EndReason::Threshold(_) | EndReason::Overloaded) {
+            // This also stops the other runners, which must not wait for k6's summary.
             let awaits_teardown = false;
             self.report_stopped_load(end, awaits_teardown);
-            // This returns only after an error, which the last report will meet too.
-            self.reporter.keep_publishing(self.messages.clone()).await;
         }
-        pending().await
+        let why_killed = tokio::select! {
+            k6_exit = self.stop_gracefully(end, process, signals, &signal_count) => return k6_exit,
+            never = self.keep_reporting() => match never {},
+            never = self.follow_teardown_in_k6(), if !self.test.agent_runs_teardown() => match never {},
+            () = self.wait_until(|messages| messages.kill) => "k6 was killed, because tminus was stopped twice",
+            () = self.wait_out_grace(end, &signal_count) => "k6 was killed, because it did not stop within --grace",
+        };
+        self.k6.group.signal(Signal::SIGKILL);
+        let mut k6_exit = process.wait_for_end().await;
+        k6_exit.errors = format!("{why_killed}\n{}", k6_exit.errors)
+            .trim_end()
+            .to_owned();
+        k6_exit
     }
 
-    async fn wait_out_grace(&self, end: &EndReason) {
-        match end {
-            // Kubernetes kills the pod soon after its signal, and the result has to be reported before that.
-            EndReason::Signal(_) => sleep(self.options.grace).await,
-            _ => {
-                self.sleep_except_while_catching_up(self.options.grace)
-                    .await
+    /// Reports a teardown() that k6 runs by itself.
+    async fn follow_teardown_in_k6(&self) -> Infallible {
+        loop {
+            if let Some(status) = self.k6.api.status().await {
+                self.reporter.set_in_teardown(status == IN_TEARDOWN);
             }
+            sleep(POLL_INTERVAL_DURING_TEST).await;
+        }
+    }
+
+    async fn wait_out_grace(&self, end: &EndReason, signal_count: &Cell<u32>) {
+        let grace = self.options.grace;
+        // Kubernetes kills the pod soon after its signal, and the result has to be reported before that.
+        let after_signal = async {
+            poll_until(|| signal_count.get() > 0).await;
+            sleep(grace).await;
+        };
+        let after_teardown = async {
+            tokio::select! {
+                () = self.sleep_except_while_catching_up(grace) => return,
+                // A hung k6 has had the time for teardown() already.
+                () = poll_until(|| self.reporter.is_in_teardown()), if !matches!(end, EndReason::Hung(_)) => {}
+            }
+            let _ =
+                timeout(self.longest_teardown(), poll_until(|| !self.reporter.is_in_teardown()))
+                    .await;
+            self.sleep_except_while_catching_up(grace).await;
+        };
+        tokio::select! {
+            () = after_signal => {}
+            () = after_teardown => {}
         }
     }
 
@@ -94,6 +118,7 @@ impl Runner<'_> {
         end: &EndReason,
         process: &mut Process,
         signals: &mut Signals,
+        signal_count: &Cell<u32>,
     ) -> K6Exit {
         if self.owes_teardown(end) {
             let tearing_down = async {
@@ -103,28 +128,40 @@ impl Runner<'_> {
             };
             tokio::select! {
                 () = tearing_down => {}
-                // A user who sends a signal now does not want to wait for teardown().
-                _ = signals.next() => {}
+                _signal = next_repeated_signal(signals, signal_count) => {}
             }
         }
 
-        // Leave k6 alone if it was already told to finish, because another signal would cut its summary short.
-        let is_writing_summary = self.k6.is_finishing.get();
-        if !is_writing_summary {
-            match end {
-                // k6 gets the user's signal, and exits as it would without an agent.
-                EndReason::Signal(signal) => self.k6.group.signal(*signal),
-                _ => self.end_load(process).await,
+        let ending = async {
+            // Leave k6 alone if it was already told to finish, because another signal would cut its summary short.
+            let is_writing_summary = self.k6.is_finishing.get();
+            if !is_writing_summary {
+                match end {
+                    // k6 gets the user's signal, and exits as it would without an agent.
+                    EndReason::Signal(signal) => self.k6.group.signal(*signal),
+                    _ => self.end_load(process).await,
+                }
             }
-        }
-
-        loop {
-            tokio::select! {
-                k6_exit = process.wait_for_end() => return k6_exit,
-                // Pass further signals on, because a second one makes k6 exit at once, without its summary.
-                signal = signals.next() => self.k6.group.signal(signal),
+            process.wait_for_end().await
+        };
+        let passing_signals_on = async {
+            loop {
+                self.k6
+                    .group
+                    .signal(next_repeated_signal(signals, signal_count).await);
             }
+        };
+        let k6_exit: K6Exit = tokio::select! {
+            k6_exit = ending => k6_exit,
+            never = passing_signals_on => never,
+        };
+        let was_cut_short =
+            signal_count.get() > 1 || ExitMeaning::of(k6_exit.code) == ExitMeaning::Killed;
+        if !self.test.agent_runs_teardown() && !was_cut_short {
+            // k6 may have exited too soon after its teardown() for its status to show that.
+            self.reporter.set_in_teardown(false);
         }
+        k6_exit
     }
 
     async fn stop_load(&self) {
@@ -163,5 +200,22 @@ impl Runner<'_> {
         let others_run_no_test = matches!(end, EndReason::Aborted(_) | EndReason::NoPlan(_));
         let has_something_to_do = self.test.script.has_teardown || self.test.setup == Setup::Once;
         has_something_to_do && (!others_have_data || others_run_no_test)
+    }
+}
+
+/// As in k6, only a second signal means that the user waits neither for teardown() nor for the summary.
+async fn next_repeated_signal(signals: &mut Signals, count: &Cell<u32>) -> Signal {
+    loop {
+        let signal = signals.next().await;
+        count.update(|count| count + 1);
+        if count.get() > 1 {
+            return signal;
+        }
+    }
+}
+
+async fn poll_until(condition: impl Fn() -> bool) {
+    while !condition() {
+        sleep(POLL_INTERVAL_DURING_TEST).await;
     }
 }

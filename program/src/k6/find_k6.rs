@@ -2,10 +2,8 @@
 //! then starts `k6`, like `npm run load`.
 
 use std::ffi::OsString;
-use std::fs::File;
-use std::io::Read;
 use std::os::unix::process::ExitStatusExt;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::{Output, Stdio};
 use std::time::Duration;
 
@@ -13,7 +11,9 @@ use tokio::process::Command;
 use tokio::time::timeout;
 
 use crate::k6::guessed_k6::is_named_like_k6;
-use crate::k6::posing::{ENDS_PROBE, IS_PROBE, find_real_program, pose_as_k6_in};
+use crate::k6::k6_command::to_strings;
+use crate::k6::posing::{ENDS_PROBE, IS_PROBE, pose_as_k6_in};
+use crate::k6::wrapper_script::{WrapperScript, is_binary, locate};
 use crate::{Action, K6Command};
 
 /// A flag that `k6 run --help` lists, and that no other program has.
@@ -24,27 +24,70 @@ const CRASH_MARKS: [&str; 2] = ["panic: ", "fatal error: "];
 /// busy machine.
 const HELP_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Parses a command line that runs k6 directly. None if it starts k6 only through another program, or not at all.
-///
+/// What to change in a script that runs several times.
+pub const HOW_TO_RUN_ONCE: &str = "let it call `k6` by that name, without a path or sudo, and add directories only at \
+    the end of the PATH. See docs/entrypoint-scripts.md";
+
+/// How a command starts k6.
+#[derive(Default)]
+pub struct FoundK6 {
+    /// None if the command starts k6 only through another program, or not at all.
+    pub command: Option<K6Command>,
+    /// A script that runs more than once: it was asked for k6's help, or runs whenever k6 does, as for `k6 archive`.
+    pub repeated_script: Option<String>,
+}
+
+pub fn warning_of_repeated_script(script: &str) -> String {
+    format!("{script} runs several times, with its steps. To run it once, {HOW_TO_RUN_ONCE}")
+}
+
 /// `directory`: where to put a link named `k6` that points to this program. `ask_for_help` needs it.
-pub async fn k6_command(words: &[OsString], directory: &Path) -> Option<K6Command> {
-    // Look for a `k6` whose subcommand is `run`. It need not be the first word, as in `sudo -u load k6 run script.js`,
-    // or even the first `k6`: in `gosu k6 k6 run script.js`, that is a user name.
-    for (position, word) in words.iter().enumerate() {
-        let command = K6Command::with_program(words.to_vec(), position);
-        if word == "k6" && command.action == Action::Run {
-            return Some(command);
-        }
+pub async fn find_k6(words: &[OsString], directory: &Path) -> FoundK6 {
+    let Some(position) = position_of_plain_k6(words).or_else(|| position_before_run(words)) else {
+        return FoundK6::default();
+    };
+    let program = &words[..=position];
+    let is_plain_k6 = words[position] == "k6";
+    let mut scripts = WrapperScript::all_in(&to_strings(program));
+    let script_calls_k6 = if is_plain_k6 {
+        scripts.retain(WrapperScript::is_entrypoint);
+        !scripts.is_empty()
+    } else {
+        scripts.iter().any(WrapperScript::calls_k6)
+    };
+    let may_bypass_path = scripts.iter().any(WrapperScript::may_bypass_path)
+        || WrapperScript::of_words(to_strings(program)).may_bypass_path();
+    if script_calls_k6 && !may_bypass_path {
+        return FoundK6::default();
     }
-    // The word before `run` may be a k6 binary of any name, or a script that passes its arguments on to one.
+    let is_k6 = is_plain_k6 || answers_like_k6(program, directory).await;
+    FoundK6 {
+        command: is_k6.then(|| K6Command::with_program(words.to_vec(), position)),
+        repeated_script: scripts.pop().map(|script| script.name),
+    }
+}
+
+/// Looks for a `k6` whose subcommand is `run`. It need not be the first word, as in `sudo -u load k6 run script.js`,
+/// or even the first `k6`: in `gosu k6 k6 run script.js`, that is a user name.
+fn position_of_plain_k6(words: &[OsString]) -> Option<usize> {
+    let action_at = |position| K6Command::with_program(words.to_vec(), position).action;
+    (0..words.len()).find(|&position| words[position] == "k6" && action_at(position) == Action::Run)
+}
+
+/// The word before `run` may be a k6 binary of any name, or a script that passes its arguments on to one.
+fn position_before_run(words: &[OsString]) -> Option<usize> {
     let run_position = words.iter().position(|word| word == "run")?;
-    let program_position = run_position.checked_sub(1)?;
-    let program = words[program_position].to_string_lossy();
+    let position = run_position.checked_sub(1)?;
     // Asking for help runs the command, so spare one that cannot be k6, such as `./tasks.sh run load`.
-    if !is_named_like_k6(&program) && !words[run_position + 1..].iter().any(may_be_script) {
-        return None;
-    }
-    let is_k6 = match ask_for_help(&words[..run_position], directory).await {
+    let may_be_k6 = is_named_like_k6(&words[position].to_string_lossy())
+        || words[run_position + 1..].iter().any(may_be_script);
+    may_be_k6.then_some(position)
+}
+
+/// `words`: those before `run`.
+async fn answers_like_k6(words: &[OsString], directory: &Path) -> bool {
+    let program = words[words.len() - 1].to_string_lossy();
+    match ask_for_help(words, directory).await {
         Some(help) if contains(&help.stdout, FLAG_OF_K6) => true,
         Some(help) if help.status.success() => false,
         Some(help) if help.status.signal() == Some(ENDS_PROBE as i32) => false,
@@ -53,10 +96,10 @@ pub async fn k6_command(words: &[OsString], directory: &Path) -> Option<K6Comman
         // A script with a name such as `run-k6` may be a wrapper that rejects `--help`.
         _failed_or_too_late => {
             Path::new(&*program).ends_with("k6")
-                || (is_named_like_k6(&program) && is_binary(&program))
+                || (is_named_like_k6(&program)
+                    && locate(&program).is_some_and(|file| is_binary(&file)))
         }
-    };
-    is_k6.then(|| K6Command::with_program(words.to_vec(), program_position))
+    }
 }
 
 /// Whether a word may be a file, a URL, or standard input.
@@ -66,16 +109,6 @@ fn may_be_script(word: &OsString) -> bool {
 
 fn contains(output: &[u8], text: &str) -> bool {
     String::from_utf8_lossy(output).contains(text)
-}
-
-/// Whether a program is a compiled one, and not a script.
-fn is_binary(program: &str) -> bool {
-    let path = find_real_program(program).filter(|_| !program.contains('/'));
-    let Ok(mut file) = File::open(path.unwrap_or(PathBuf::from(program))) else {
-        return false;
-    };
-    let mut magic = [0; 4];
-    file.read_exact(&mut magic).is_ok() && magic == *b"\x7fELF"
 }
 
 /// Whether a command uses k6 for something other than running a test here, such as `k6 archive script.js`.

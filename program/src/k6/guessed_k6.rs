@@ -1,9 +1,10 @@
 //! Guesses from the words of a container's command whether and how it starts k6. tminus has to guess, because the
 //! binaries are in the container's image, where it cannot run them to find out.
 
+mod final_sleep;
 mod ignored_failure;
-mod shell_line;
-mod shell_words;
+pub(super) mod shell_line;
+pub(super) mod shell_words;
 mod warm_up_command;
 
 use std::ffi::OsString;
@@ -12,6 +13,7 @@ use std::path::Path;
 use crate::K6Command;
 use crate::k6::k6_command::{Action, first_argument, to_strings};
 
+pub use final_sleep::{FinalSleep, final_sleep};
 pub use ignored_failure::ignores_failure_of_k6;
 pub use warm_up_command::change_for_warm_up;
 
@@ -42,6 +44,14 @@ pub fn starts_k6_in_shell(command: &K6Command) -> bool {
     // Any word may be the shell script, such as the last one in `sh -c "k6 run a.js"`.
     let words = to_strings(&command.words);
     words.iter().any(|word| !k6_in_shell(word).is_empty())
+}
+
+/// Whether a command is a shell or a shell script by its name, so that its image must have a shell.
+pub fn needs_shell(command: &K6Command) -> bool {
+    let words = to_strings(&command.words);
+    words
+        .iter()
+        .any(|word| shell_line::is_shell(word) || word.ends_with(".sh"))
 }
 
 /// Whether a command runs a test with k6.

@@ -19,6 +19,8 @@ const CONTAINER_PROGRAMS: [&str; 3] = ["docker", "nerdctl", "podman"];
 const GUARD: &str = "K6_PAUSED";
 pub const K6_IS_OUT_OF_REACH: &str = "tminus needs k6 to be started as `k6`, without a path, and with no other k6 \
     before its own on the PATH: add k6's directory at the end of the PATH, or before tminus starts";
+/// The part of [`K6_IS_OUT_OF_REACH`] that agents of all versions have.
+pub const NEEDS_PLAIN_NAME: &str = "tminus needs k6 to be started as `k6`";
 /// This environment variable is set while a command is probed to see whether it is k6 (see `find_k6.rs`).
 pub(crate) const IS_PROBE: &str = "TMINUS_IS_QUESTION";
 /// A probe that leads to this program gets this signal. It has a process group of its own.
@@ -133,21 +135,26 @@ pub fn mistake_with_container(command: &[OsString]) -> Option<String> {
     ))
 }
 
-/// Finds the first program of this name in the `PATH` that is not this one.
+/// Finds the program of this name that comes after this one on the `PATH`, or else the first one. An earlier one may be
+/// another copy of this program, which would start this one again.
 pub fn find_real_program(name: &str) -> Option<PathBuf> {
+    let search_path = env::var_os("PATH")?;
+    let mut paths =
+        Vec::from_iter(env::split_paths(&search_path).map(|directory| directory.join(name)));
+    let own_position = paths.iter().position(|path| is_this_program(path));
+    paths.rotate_left(own_position.unwrap_or(0));
+    paths
+        .into_iter()
+        .find(|path| path.exists() && !is_this_program(path))
+}
+
+pub(crate) fn is_this_program(path: &Path) -> bool {
     // These two are usually the same file. They differ under an emulator such as QEMU, where /proc/self/exe opens the
     // emulator, and only `current_exe` leads to this program.
     let running_file = FileId::of(Path::new("/proc/self/exe"));
     let this_program = env::current_exe().ok().and_then(|path| FileId::of(&path));
-    for directory in env::split_paths(&env::var_os("PATH")?) {
-        let path = directory.join(name);
-        let candidate = FileId::of(&path);
-        let is_this_program = candidate == running_file || candidate == this_program;
-        if candidate.is_some() && !is_this_program {
-            return Some(path);
-        }
-    }
-    None
+    let file = FileId::of(path);
+    file.is_some() && (file == running_file || file == this_program)
 }
 
 /// Identifies a file, whatever path leads to it.

@@ -35,6 +35,8 @@
 //! | | [`Feature::PartialHangs`] | no interrupted iteration counts as load |
 //! | | an interval's checks and exceptions | they keep no step from holding |
 //! | | a load shape's `vu_ramps` | all scenarios of a runner count as one, unless it has a share of their VUs |
+//! | 0.12 | `awaits_verdict` | `k6` returns 0 to a script even if a threshold failed |
+//! | | `is_in_teardown`, `repeated_script`, `thresholds_unknown` before the start | no warning, and no refusal |
 
 use std::mem;
 

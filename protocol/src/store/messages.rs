@@ -9,7 +9,8 @@ use serde::de::Error;
 use super::{StoreError, decode};
 use crate::clean::first_clean_line;
 use crate::{
-    Plan, RunnerName, SharedSetup, StageName, StageSettings, Stop, WrongClock, is_plausible,
+    Plan, RENEW_EVERY, RunnerName, SharedSetup, StageName, StageSettings, Stop, WrongClock,
+    is_plausible,
 };
 
 /// The keys of the messages for the whole run. All other keys begin with a stage's name.
@@ -51,6 +52,10 @@ pub enum Message {
     TearDown,
     /// All of the stage's runners have finished. A runner that becomes ready only now has no test to join.
     Over,
+    /// The scheduler is still there, and waits for other runners before its `Verdict`. `number` counts from 0.
+    Heartbeat { number: u32 },
+    /// The exit code that `k6` returns to a script around it.
+    Verdict(u8),
     /// The metrics of all runners together, for the script's handleSummary(): JSON, packed into a text.
     MetricsOfAll(String),
     /// Replaces `MetricsOfAll` if the runners have different scripts: the metrics of all runners of one script, and the
@@ -92,6 +97,8 @@ impl Message {
             Self::Stop(stop) => (key("stop"), serde_json::to_string(stop)?),
             Self::TearDown => (key("teardown"), String::new()),
             Self::Over => (key("over"), String::new()),
+            Self::Heartbeat { number } => (key(&format!("heartbeat-{number}")), String::new()),
+            Self::Verdict(code) => (key("verdict"), code.to_string()),
             Self::MetricsOfAll(packed) => (key("figures"), packed.clone()),
             Self::MetricsOfScript { runner, metrics } => {
                 (key(&format!("{METRICS_FOR}{runner}")), metrics.clone())
@@ -126,6 +133,8 @@ pub struct Published {
     pub stop: Option<Stop>,
     pub tear_down: bool,
     pub is_over: bool,
+    pub heartbeats: u32,
+    pub verdict: Option<u8>,
     pub metrics_of_all: Option<String>,
     /// If runners have different scripts: the metrics for each runner that calls a handleSummary().
     pub metrics_by_runner: BTreeMap<RunnerName, String>,
@@ -144,6 +153,7 @@ impl Published {
             set_up_now: stage_entry("setup-now").is_some(),
             tear_down: stage_entry("teardown").is_some(),
             is_over: stage_entry("over").is_some(),
+            verdict: stage_entry("verdict").and_then(|code| code.parse().ok()),
             metrics_of_all: stage_entry("figures").cloned(),
             abort: entries.get(ABORT).cloned(),
             kill: entries.contains_key(KILL),
@@ -193,7 +203,15 @@ impl Published {
         {
             published.wrong_clocks.push(decode(json)?);
         }
+        while stage_entry(&format!("heartbeat-{}", published.heartbeats)).is_some() {
+            published.heartbeats += 1;
+        }
         Ok(published)
+    }
+
+    /// The time from the last heartbeat to the next. It grows, because each one stays in the store: a day has 130.
+    pub fn heartbeat_interval(&self) -> Duration {
+        RENEW_EVERY * (self.heartbeats + 1)
     }
 
     pub fn wrong_clock_of(&self, runner: &RunnerName) -> Option<&WrongClock> {

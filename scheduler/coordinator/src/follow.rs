@@ -41,6 +41,7 @@ impl<P: Backend> Run<P> {
         let mut over_timer = ConditionTimer::default();
         let mut past_start_timer = ConditionTimer::default();
         let mut silence_timer = ConditionTimer::default();
+        let mut heartbeat_timer = ConditionTimer::default();
         let mut report_times_before = Vec::new();
         let mut seconds = SummedSeconds::default();
         let mut brake = Brake::new(&self.options.stop_if_missed);
@@ -49,6 +50,7 @@ impl<P: Backend> Run<P> {
             self.update_runners_and_messages().await?;
             self.announce_wrong_clocks().await?;
             self.stop_if_missed(&mut brake, &mut seconds).await?;
+            self.send_heartbeat_if_due(&mut heartbeat_timer).await;
 
             // The stage is over when there is no runner left to wait for.
             let runners = &self.outcome.runners;

@@ -8,6 +8,7 @@
 //! A [`Backend`] hides where the runners are.
 
 mod absences;
+mod announce_verdict;
 mod backend;
 mod brake;
 mod clocks;
@@ -28,7 +29,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use chrono::TimeDelta;
-use model::{AfterK6, Error, Outcome, ReportedMetrics, Runner, Stage};
+use model::{AfterK6, Error, Outcome, ReportedMetrics, Runner, RunnerEnd, Stage};
 use program::terminal::erase_block;
 use program::{Signals, warn_once};
 use protocol::{Message, Published, RunMessage, RunnerName, StageSettings};
@@ -55,7 +56,7 @@ pub const STOPPED_BY_SIGNAL: &str = "tminus was stopped";
 const POLL_EVERY: Duration = Duration::from_millis(200);
 /// How long to wait for the API server to accept a message before checking the runners again.
 const ANSWER_WITHIN: Duration = Duration::from_secs(3);
-/// How long runners may take to stop: 20 s for k6 (the agent's --grace), and 6 s to report it.
+/// How long runners may take to stop after teardown(): 20 s for k6 (the agent's --grace), and 6 s to report it.
 pub const STOPPED_WITHIN: Duration = Duration::from_secs(26);
 
 /// Called after each poll of the runners. It shows the running test, on the terminal and in the HTML report.
@@ -115,7 +116,7 @@ pub struct Run<P> {
     pub reason_after_signal: String,
     quorum: Quorum,
     signals: Signals,
-    /// When this program received the first signal to stop.
+    /// When this program received the first signal to stop, or since then last saw a runner in teardown().
     stopped_at: Option<Instant>,
     /// Whether a signal has arrived after the load, so that nothing may delay the result any longer.
     is_cancelled: bool,
@@ -234,16 +235,34 @@ impl<P: Backend> Run<P> {
     pub fn have_too_many_failed(&self) -> bool {
         let mut failed = 0;
         for runner in &self.outcome.runners {
-            let has_step_failed = self
-                .after_k6
-                .iter()
-                .any(|(name, after)| *name == runner.name && matches!(after, AfterK6::Failed(_)));
+            let has_step_failed = self.failure_after_k6(runner).is_some();
             let has_failed = runner.has_failed() || runner.status.is_lost() || has_step_failed;
             if has_failed && !self.backend.may_replace(&runner.name) {
                 failed += 1;
             }
         }
         failed > self.quorum.wanted - self.quorum.minimum
+    }
+
+    /// The runners of the last stage that were taken away, and that Kubernetes replaces.
+    pub fn replaced_runners(&self) -> Vec<RunnerName> {
+        let mut replaced = Vec::new();
+        for runner in &self.outcome.runners {
+            let was_step_stopped =
+                matches!(self.failure_after_k6(runner), Some(end) if end.meaning().was_stopped());
+            let was_stopped = runner.status.is_lost() || was_step_stopped;
+            if was_stopped && self.backend.may_replace(&runner.name) {
+                replaced.push(runner.name.clone());
+            }
+        }
+        replaced
+    }
+
+    fn failure_after_k6(&self, runner: &Runner) -> Option<&RunnerEnd> {
+        self.after_k6.iter().find_map(|(name, after)| match after {
+            AfterK6::Failed(end) if *name == runner.name => Some(end),
+            _ => None,
+        })
     }
 
     /// Waits for the commands around the runners' k6 to end, and sets `after_k6`. A signal ends the wait.

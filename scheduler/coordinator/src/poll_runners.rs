@@ -117,6 +117,9 @@ impl<P: Backend> Run<P> {
     /// Waits until the next poll of the runners. After a signal such as Ctrl-C, tells the runners to stop, and fails if
     /// they do not stop in time.
     pub(super) async fn wait_for_next_poll(&mut self) -> Result<(), Error> {
+        if self.stopped_at.is_some() && self.is_teardown_under_way() {
+            self.stopped_at = Some(Instant::now());
+        }
         if let Some(stopped_at) = self.stopped_at
             && stopped_at.elapsed() > STOPPED_WITHIN
         {
@@ -136,6 +139,12 @@ impl<P: Backend> Run<P> {
         Ok(())
     }
 
+    fn is_teardown_under_way(&self) -> bool {
+        let is_busy =
+            |runner: &Runner| runner.status.is_ready_or_running() && runner.is_in_teardown();
+        self.are_reports_current && !self.published.kill && self.outcome.runners.iter().any(is_busy)
+    }
+
     /// Makes each runner stop k6 gracefully, after the first signal.
     fn stop_runners(&mut self) {
         let mut stopping = 0;
@@ -149,7 +158,7 @@ impl<P: Backend> Run<P> {
         if stopping > 0 {
             let runners = counted(stopping, "runner");
             self.progress.say(&format!(
-                "stopping {runners}, up to 20 s for teardown(); press Ctrl-C again to stop immediately"
+                "stopping {runners}, then teardown(); press Ctrl-C again to stop immediately"
             ));
         }
         self.notify_in_background(RunMessage::Abort(self.reason_after_signal.clone()));

@@ -20,10 +20,11 @@ use tracing::warn;
 
 use crate::ClusterOptions;
 pub use containers::{
-    AGENT_MOUNT, AGENT_PROGRAM, PodContainer, containers, containers_of_job, pod_spec,
+    AGENT_MOUNT, AGENT_PROGRAM, BEFORE_SHELL_SCRIPT, PodContainer, containers, containers_of_job,
+    pod_spec,
 };
 pub use job_names::{name_of_run, parse_job_name, possible_names};
-pub use late_failures::{containers_with_second_load, failure_after_stages};
+pub use late_failures::{containers_with_second_load, failure_after_stages, has_index_failed};
 pub use missing_lines::check_for_start;
 pub(crate) use probes::probes_of_k6;
 pub use remainder::{Remainder, UNPACKING, ends_with_its_load, remainder, time_to_end};

@@ -147,7 +147,7 @@ impl Jobs {
                 stage.kind = StageKind::AddedWarmUp;
             } else if stage.kind != StageKind::Main {
                 stage.may_miss_thresholds =
-                    containers.all(|container| ignores_failure_of_k6(&container.command().words));
+                    containers.all(|container| ignores_failure_of_k6(&container.users_words()));
             }
         }
         Ok(stages)

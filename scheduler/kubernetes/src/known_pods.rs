@@ -3,7 +3,7 @@
 //! This has two purposes:
 //! - To detect invented status reports, which come from none of these pods. Runners write their reports to Leases, so
 //!   anyone who can write Leases can invent one.
-//! - To show a pod's node, and why it was removed during the test, even after it is gone.
+//! - To show a pod's node, how it ended, and why it was removed during the test, even after it is gone.
 
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
@@ -33,6 +33,8 @@ struct KnownPod {
     node: Option<String>,
     /// `None` if no removal was seen.
     removal_reason: Option<String>,
+    /// `None` unless it was seen to finish.
+    finished: Option<Arc<Pod>>,
 }
 
 impl KnownPods {
@@ -63,9 +65,17 @@ impl KnownPods {
         for pod in pods {
             let name = RunnerName::new(pod.name_any());
             let node = node_of(pod).map(str::to_owned);
-            self.pods
-                .insert(name, KnownPod { node, removal_reason: removal_reason(pod, job) });
+            let finished = has_finished(pod).then(|| pod.clone());
+            self.pods.insert(
+                name,
+                KnownPod { node, finished, removal_reason: removal_reason(pod, job) },
+            );
         }
+    }
+
+    /// A pod as it was when it had finished.
+    pub fn finished(&self, name: &RunnerName) -> Option<&Arc<Pod>> {
+        self.pods.get(name)?.finished.as_ref()
     }
 
     /// Adds what is known about its pod to a runner.

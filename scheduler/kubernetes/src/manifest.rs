@@ -68,6 +68,7 @@ impl Manifest {
         }
         for manifest in &mut manifests {
             manifest.add_user_options(options)?;
+            manifest.keep_autoscalers_away();
             if let Some(changes) = &options.pod {
                 manifest.change_pods(changes);
             }

@@ -5,6 +5,7 @@
 
 mod container;
 mod events;
+mod exit_message;
 mod image_pull;
 mod later_steps;
 mod pod_security;
@@ -24,7 +25,7 @@ use protocol::{Phase, Report, RunnerName, StageName};
 use crate::job_objects::{failure_reason, is_suspended, pods_at_once, queue};
 use container::{container_status, failed_probe};
 use events::{Events, is_warning};
-pub use later_steps::after_k6;
+pub use later_steps::{after_k6, after_k6_without_pod};
 use refused_pod::refused_pod_status;
 pub use removal::removal_reason;
 

@@ -49,7 +49,7 @@ pub struct WatchedJob {
     events: reflector::Store<Event>,
     reports: Reports,
     /// All pods that the Job has had, including deleted ones, to tell real reports from forged ones.
-    known_pods: KnownPods,
+    pub(crate) known_pods: KnownPods,
     last_outage: LastOutage,
     expiry: JobExpiry,
 }

@@ -230,6 +230,13 @@ impl Runner {
             .is_some_and(|report| report.ended_by_script_abort())
     }
 
+    /// Whether teardown() had not reached its end when the runner last reported.
+    pub fn is_in_teardown(&self) -> bool {
+        self.report
+            .as_ref()
+            .is_some_and(|report| report.is_in_teardown)
+    }
+
     pub fn has_ended_without_abort(&self) -> bool {
         matches!(&self.status, Status::Ended(end) if end.meaning() != ExitMeaning::Aborted)
     }

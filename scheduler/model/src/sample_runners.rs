@@ -25,6 +25,7 @@ pub fn plan() -> Plan {
         wrong_clocks: Vec::new(),
         runner_for_teardown: None,
         announces_teardown: true,
+        announces_verdict: true,
         longest_load: None,
         runner_for_summary: None,
         runners_for_script_summaries: Vec::new(),

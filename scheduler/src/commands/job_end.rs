@@ -15,7 +15,7 @@ use kubernetes::job_objects::{
     time_to_end,
 };
 use kubernetes::jobs::{CONTAINERS_END_WITHIN, Jobs, Member};
-use model::{AfterK6, Error, Outcome, Status};
+use model::{Error, Outcome, Status};
 use program::terminal::print_error_line;
 use protocol::{ExitMeaning, RunnerName, exit};
 use results::{Finding, RunnerFinding};
@@ -71,10 +71,9 @@ async fn end_job(member: &Member, outcome: &Outcome, has_announced_wait: &Cell<b
         return;
     }
     let reporting_pods = &reporting_pods(outcome, member);
-    let is_still_running =
-        |(_runner, after): &(RunnerName, AfterK6)| matches!(after, AfterK6::StillRunning(_));
-    // Such a container has had its time before the result was made.
-    let has_had_its_time = error.is_none() && member.after_k6(outcome).iter().any(is_still_running);
+    // A running step has had its time before the result was made, and a final sleep gets none.
+    let has_had_its_time =
+        error.is_none() && (member.has_running_steps(outcome) || member.sleeps_after(outcome));
     let waited_before = if has_had_its_time { CONTAINERS_END_WITHIN } else { Duration::ZERO };
     let began = Instant::now();
     loop {

@@ -20,9 +20,9 @@ use chrono::Local;
 use coordinator::{Quorum, Run, Supervisor};
 use kubernetes::observe::Observation;
 use model::{Error, check};
-use program::Signals;
-use program::find_k6::k6_command;
+use program::find_k6::{find_k6, warning_of_repeated_script};
 use program::posing::mistake_with_container;
+use program::{Signals, warn_once};
 use results::search::Search;
 use results::{ExitReason, OutputDirectory, Summary, Verdict};
 
@@ -71,9 +71,15 @@ fn runner_count(options: &LocalOptions) -> Result<usize, Error> {
 
 /// Whether a command is a `k6 run`, and not a program that starts one.
 async fn is_k6_itself(command: &[OsString], shared: &CommandDirectory) -> bool {
-    // The agents reject this one, with the reason.
-    let is_k6_in_container = mistake_with_container(command).is_some();
-    is_k6_in_container || k6_command(command, &shared.links()).await.is_some()
+    if mistake_with_container(command).is_some() {
+        // The agents reject this one, with the reason.
+        return true;
+    }
+    let found = find_k6(command, &shared.links()).await;
+    if let Some(script) = &found.repeated_script {
+        warn_once(warning_of_repeated_script(script));
+    }
+    found.command.is_some()
 }
 
 /// The result of a `k6 run`.

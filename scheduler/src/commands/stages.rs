@@ -9,7 +9,7 @@ use kubernetes::observe::Observation;
 use model::{AfterK6, Error, Outcome, Stage, StageKind, on_file};
 use program::terminal::print_error_line;
 use program::warn_once;
-use protocol::{RunMessage, RunnerName, ScriptSummary, StageName};
+use protocol::{RunMessage, ScriptSummary, StageName};
 use results::history::{History, LoadToCompare};
 use results::{
     Assessment, Context, ExitReason, Finding, Pipeline, ResultOptions, RunnerFinding, Summary,
@@ -205,8 +205,8 @@ async fn judge_again(
         judge_stage(run, options, &start, &Observation::default(), &History::default()).await;
     // The other command has already waited for the containers.
     let has_waited = true;
-    let after_k6 = run.backend.end_agents(&run.outcome, has_waited).await;
-    add_findings_after_k6(&mut summary, &after_k6);
+    run.after_k6 = run.backend.end_agents(&run.outcome, has_waited).await;
+    add_findings_after_k6(&mut summary, run);
     summary
 }
 
@@ -222,11 +222,11 @@ async fn start_and_follow(run: &mut Run<impl Backend>, start: &StageStart<'_>, h
 }
 
 /// A stage that has already failed keeps its reason, which may also be why a later step has failed.
-fn add_findings_after_k6(summary: &mut Summary, after_k6: &[(RunnerName, AfterK6)]) {
+fn add_findings_after_k6(summary: &mut Summary, run: &Run<impl Backend>) {
     if summary.verdict().has_failed() {
         return;
     }
-    for (runner, after) in after_k6 {
+    for (runner, after) in &run.after_k6 {
         let finding = match after.clone() {
             AfterK6::Failed(end) => RunnerFinding::CommandFailed(end),
             AfterK6::StillRunning(container) => RunnerFinding::StillRunning(container),
@@ -235,6 +235,7 @@ fn add_findings_after_k6(summary: &mut Summary, after_k6: &[(RunnerName, AfterK6
             .findings
             .push(Finding::Runner(runner.clone(), finding));
     }
+    summary.excuse_replaced_runners(&run.replaced_runners());
 }
 
 fn were_runners_stopped(outcome: &Outcome) -> bool {
@@ -302,8 +303,10 @@ async fn run_stage(
         abort_waiting_runners(run, error).await;
     }
     if start.wait_for == WaitFor::AllEnded {
+        run.announce_verdict(Verdict::for_scripts(&summary.findings).exit_code())
+            .await;
         run.wait_for_commands().await;
-        add_findings_after_k6(&mut summary, &run.after_k6);
+        add_findings_after_k6(&mut summary, run);
     }
     if run.is_trial() {
         return Ok(StageResult { summary, course: Course::Trial });
@@ -331,6 +334,7 @@ async fn judge_stage(
     let context = context(&run.outcome, &assessment, options, history, start.earlier);
     let mut summary = judge(&run.outcome, assessment, &context);
     summary.excuse_allowed_failures(start.stage, &run.outcome, run.options.min_runners);
+    summary.excuse_replaced_runners(&run.replaced_runners());
     summary
 }
 

@@ -10,15 +10,13 @@ use chrono::Utc;
 use model::{Runner, RunnerEnd, Status, Waiting};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
-use program::posing::K6_IS_OUT_OF_REACH;
+use program::posing::{K6_IS_OUT_OF_REACH, NEEDS_PLAIN_NAME};
 use protocol::{RunnerName, exit};
 use tokio::process::Child;
 
 use super::runner_logs::RunnerOutput;
 
 const PROGRAM: &str = "tminus-agent";
-/// The part of [`K6_IS_OUT_OF_REACH`] that agents of all versions have.
-const NEEDS_PLAIN_NAME: &str = "tminus needs k6 to be started as `k6`";
 
 pub struct Agent {
     pub runner: RunnerName,

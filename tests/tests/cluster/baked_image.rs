@@ -8,8 +8,9 @@ use std::time::Duration;
 use serde_json::Value;
 use tempfile::{NamedTempFile, TempDir};
 use tminus_tests::job::{apply, build_image, kubeconfig, kubectl, try_kubectl};
-use tminus_tests::{Local, Process, Target, program, project, script};
+use tminus_tests::{Local, Process, Target, k6, program, project, script};
 
+use crate::entrypoint_shapes::{Behaviour, Container, SHAPES};
 use crate::recipes::{console_lines, run, steps};
 
 const IMAGE: &str = "registry.example.com/shop-tests:1";
@@ -242,6 +243,87 @@ fn run_and_start_give_the_same_counts_and_verdict() {
         if let Some(step) = step {
             assert_eq!(rows_of_local(options, step, code), Vec::from_iter(0..rows));
         }
+    }
+}
+
+#[test]
+fn entrypoint_scripts_behave_as_with_plain_k6() {
+    let image = "registry.example.com/shop-tests:entrypoints";
+    let [by_manifest, by_start] = ["scripts-run", "scripts-start"].map(Reader::new);
+    build_image_with_agent_as_k6(image);
+    for (number, test, verdict) in
+        [(0, "short failing", 99), (1, "long passing", 0), (2, "long failing", 99)]
+    {
+        let (command, code) = SHAPES[number];
+        let expected =
+            Container::new(code, &k6()).run_with_plain_k6(command, test, &by_start.target);
+        let words = command
+            .replace("run.sh", &format!("run-{number}.sh"))
+            .replace(' ', ", ");
+        let job_of = |reader: &Reader, agent: &str| {
+            without_warm_up(&reader.job(2, &format!("TEST={}", test.replace(' ', "-"))))
+                .replace(IMAGE, image)
+                .replace(
+                    "args: [run, --paused, /tests/script.js]",
+                    &format!("command: [{agent}{words}]"),
+                )
+        };
+        by_manifest.save(&job_of(&by_manifest, "").replace("TMINUS_RUN ", "UID "));
+        // With the default backoffLimit, the Job replaces the pods that fail.
+        by_start.deploy(
+            &job_of(&by_start, "tminus-agent, --, ").replace("backoffLimitPerIndex: 0", ""),
+        );
+        for (reader, mut tminus) in [
+            (&by_manifest, by_manifest.tminus("run -f job.yaml --agent none --split")),
+            (&by_start, by_start.start("--wait --split")),
+        ] {
+            let case = format!("{} {code}: {}", reader.name, tminus.ends_with(verdict));
+            assert_eq!(reader.target.requests("/order").len(), 4, "{case}");
+            reader.target.forget();
+            let result = reader.result();
+            assert_eq!(result["metrics"]["iterations"]["count"], 4, "{case}");
+            for index in 0..2 {
+                let pod = result["tminus"]["runners"][index]["runner"]
+                    .as_str()
+                    .expect("it has run");
+                assert_eq!(behaviour_of_pod(&reader.name, pod), expected, "{case}");
+            }
+        }
+    }
+}
+
+/// The manual's image for a script that names k6 by its path, as these then do.
+fn build_image_with_agent_as_k6(image: &str) {
+    let directory = TempDir::new().expect("there is room");
+    for (number, (_command, code)) in SHAPES[..3].iter().enumerate() {
+        let file = directory.path().join(format!("run-{number}.sh"));
+        fs::write(file, format!("#!{}\n", code.replace("k6 ", "/usr/bin/k6 ")))
+            .expect("there is room");
+    }
+    for name in ["step", "test.js"] {
+        fs::copy(script("entrypoints").join(name), directory.path().join(name))
+            .expect("there is room");
+    }
+    let page =
+        fs::read_to_string(project().join("docs/entrypoint-scripts.md")).expect("it is shipped");
+    let lines = block(&page, "Dockerfile")
+        .replace("registry.example.com/tminus-agent:VERSION", "tminus-k6:1");
+    let dockerfile =
+        format!("FROM k6:1\n{lines}COPY --chown=12345 --chmod=755 . /tests/\nWORKDIR /tests\n");
+    build_image(image, &dockerfile, directory.path());
+}
+
+fn behaviour_of_pod(namespace: &str, pod: &str) -> Behaviour {
+    let field = "jsonpath={.status.containerStatuses[0].state.terminated.exitCode}";
+    let exit_code = kubectl(&["-n", namespace, "get", "pod", pod, "-o", field]);
+    let log = kubectl(&["-n", namespace, "logs", pod]);
+    let steps = log
+        .lines()
+        .rev()
+        .find_map(|line| line.strip_prefix("steps: "));
+    Behaviour {
+        steps: steps.unwrap_or(&log).to_owned(),
+        exit_code: exit_code.parse().expect("it has ended"),
     }
 }
 

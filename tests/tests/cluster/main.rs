@@ -9,6 +9,8 @@ mod api_server_away;
 mod arm64;
 mod baked_image;
 mod cut_off;
+#[path = "../both/entrypoint_shapes.rs"]
+mod entrypoint_shapes;
 mod lesson;
 #[path = "../both/lesson_page.rs"]
 mod lesson_page;

@@ -28,7 +28,7 @@ fn a_threshold_on_infinite_samples_fails_a_long_load() {
 }
 
 #[test]
-fn a_long_load_ends_by_its_thresholds_and_has_one_summary() {
+fn a_long_load_ends_by_its_thresholds_and_has_its_summaries() {
     for (most_orders, code, expected) in
         [("1000", 0, "orders of all: 80\n"), ("10", 99, "ended early after")]
     {
@@ -44,18 +44,18 @@ fn a_long_load_ends_by_its_thresholds_and_has_one_summary() {
         let log =
             fs::read_to_string(directory.path().join("out/runner-1.log")).expect("it is there");
         assert!(log.contains("k6 keeps no samples"), "{log}");
-        assert!(!log.contains("orders of runner-1"), "k6 has written a summary: {log}");
+        assert_eq!(log.matches("orders of runner-1").count(), 1, "{log}");
     }
 }
 
 #[test]
 fn tminus_says_before_the_start_what_becomes_of_the_runners_own_summaries() {
-    let keeps_none = "keep no samples and write no summary of their own";
+    let keeps_none = "keep no samples and do not print k6's own summary";
     let may_not_fit = "may run out of memory";
-    for (name, flags, says, has_own_summary) in [
-        ("three-requests.js", &[][..], None, true),
-        ("long.js", &[], Some(keeps_none), false),
-        ("long.js", &["--summary-export=k6.json"], Some(may_not_fit), true),
+    for (name, flags, says) in [
+        ("three-requests.js", &[][..], None),
+        ("long.js", &[], Some(keeps_none)),
+        ("long.js", &["--summary-export=k6.json"], Some(may_not_fit)),
     ] {
         let directory = TempDir::new().expect("there is room");
         let target = Target::start("127.0.0.1:0", |_| Duration::ZERO).expect("it listens");
@@ -71,7 +71,7 @@ fn tminus_says_before_the_start_what_becomes_of_the_runners_own_summaries() {
         let log = fs::read_to_string(directory.path().join("out/runner-1.log"));
         let log = log.expect("it is there");
         let has_summary = log.contains("http_reqs") || log.contains("orders of runner-1");
-        assert_eq!(has_summary, has_own_summary, "{name}: {log}");
+        assert!(has_summary, "{name}: {log}");
     }
 }
 

@@ -10,6 +10,9 @@ mod commands;
 mod compare;
 mod connects_like_kubectl;
 mod endings;
+#[path = "../both/entrypoint_shapes.rs"]
+mod entrypoint_shapes;
+mod entrypoints;
 mod executors;
 mod find_limit;
 mod forged_reports;

@@ -2,10 +2,12 @@
 
 use std::fs;
 use std::process::Command;
+use std::thread;
 use std::time::{Duration, Instant};
 
+use nix::sys::signal::Signal;
 use tempfile::TempDir;
-use tminus_tests::{Local, Process, Target, k6, k6_has, program, script};
+use tminus_tests::{Local, Process, Target, k6, k6_has, program, script, until};
 
 struct Run {
     scheduler: Process,
@@ -97,4 +99,36 @@ fn a_runner_that_waits_for_it_still_aborts_the_others() {
     let output = run.scheduler.ends_with(108);
     assert!(run.times("load").is_empty(), "{output}");
     assert_eq!(run.times("teardown").len(), 2, "{output}");
+}
+
+#[test]
+fn it_outlasts_the_grace_time_after_an_abort_and_the_result_says_if_a_signal_cuts_it_off() {
+    thread::scope(|scope| {
+        for setup in ["early", "k6"] {
+            scope.spawn(move || abort_before_slow_teardown(setup, None));
+            scope.spawn(move || abort_before_slow_teardown(setup, Some(Signal::SIGTERM)));
+        }
+    });
+}
+
+/// `signal`: for the runner that `tminus` has aborted, once it is in teardown().
+fn abort_before_slow_teardown(setup: &str, signal: Option<Signal>) {
+    let run = tminus_tests::Run::default();
+    let start_agent = |name, variables: &str| {
+        let options = format!("--grace 5s --setup {setup} {variables}");
+        run.agent_with(&script("slow-teardown.js"), name, &Vec::from_iter(options.split(' ')))
+    };
+    let seconds = if signal.is_some() { 50 } else { 7 };
+    let _failing = start_agent("a", "SECONDS_OF_TEARDOWN=7 ABORT=1");
+    let aborted = start_agent("b", &format!("SECONDS_OF_TEARDOWN={seconds}"));
+    let mut scheduler =
+        run.start(&["--runners", "2", "--lead", "1s", "--late-tolerance", "1m", "--wait"]);
+    if let Some(signal) = signal {
+        until("its teardown()", || run.report_of("b").filter(|report| report.is_in_teardown));
+        aborted.signal(signal);
+    }
+    let output = scheduler.ends_with(99);
+    let cut_off = usize::from(signal.is_some());
+    assert_eq!(run.target.requests("/teardown/ended").len(), 2 - cut_off, "{setup}: {output}");
+    assert_eq!(output.matches(": teardown() was cut off").count(), cut_off, "{setup}: {output}");
 }

@@ -5,7 +5,7 @@
 
 use std::ffi::OsString;
 use std::fs::File;
-use std::io::{self, BufReader, BufWriter, Read, Seek, Write};
+use std::io::{self, BufRead, BufReader, BufWriter, Read, Seek, Write};
 use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 
@@ -83,6 +83,18 @@ impl Archive {
             copy_with_module(BufReader::new(original), &module, &self.script_url, empty_file)?;
         StandardInput::from_file(copy.into_inner()?)
     }
+}
+
+/// Skips what a script around k6 has printed before the archive. That begins with its first entry's name, and a zero.
+pub fn from_first_entry(output: impl Read) -> io::Result<impl Read> {
+    let beginning = format!("{METADATA}\0").into_bytes();
+    let mut output = BufReader::new(output);
+    let mut text = Vec::new();
+    output.read_until(0, &mut text)?;
+    if !text.ends_with(&beginning) {
+        return Err(io::Error::other("its output has no archive"));
+    }
+    Ok(io::Cursor::new(beginning).chain(output))
 }
 
 /// The command line that starts k6 with the agent's module, which k6 reads from its standard input.

@@ -24,7 +24,7 @@ use tar::Entry;
 use tracing::warn;
 
 use super::added_thresholds::{add_thresholds, thresholds_on_metrics};
-use super::archive::{Archive, MAIN_MODULE, METADATA};
+use super::archive::{Archive, MAIN_MODULE, METADATA, from_first_entry};
 use super::number_uses::picks_by;
 use crate::agent_options::Variables;
 use crate::k6::log::log_entry::logged_message;
@@ -246,7 +246,7 @@ fn run_archive_command(
     // The command holds the pipe's other end, so reading would never reach the end.
     drop(command);
     // Check this result only after k6 exits. If k6 failed, its log explains more than a read error does.
-    let script = read_archive(&mut pipe, directory);
+    let script = from_first_entry(&mut pipe).and_then(|archive| read_archive(archive, directory));
     // Close the pipe. Otherwise, k6 would wait forever if the archive was not read to its end.
     drop(pipe);
     if child.wait()?.success() {
@@ -270,7 +270,7 @@ fn pipe_for_any_user() -> io::Result<(PipeReader, PipeWriter)> {
 }
 
 /// Reads an archive while k6 writes it, and keeps a copy.
-fn read_archive(archive: &mut PipeReader, directory: &Path) -> io::Result<Script> {
+fn read_archive(archive: impl Read, directory: &Path) -> io::Result<Script> {
     let mut script = Script::default();
     let mut script_url = String::new();
     let mut bytes_of_files = 0;
@@ -328,13 +328,13 @@ fn file_name_in(url: &str) -> Option<String> {
 }
 
 /// A reader that also writes everything it reads to a file, like `tee`.
-struct CopyingReader<'a> {
-    from: &'a mut PipeReader,
+struct CopyingReader<R> {
+    from: R,
     /// None if the file could not be created or written, for example on a full disk. Reading continues without it.
     copy: Option<File>,
 }
 
-impl Read for CopyingReader<'_> {
+impl<R: Read> Read for CopyingReader<R> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         let length = self.from.read(buffer)?;
         if let Some(copy) = &mut self.copy

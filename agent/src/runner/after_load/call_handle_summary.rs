@@ -1,18 +1,21 @@
 //! Each k6 process calls the script's handleSummary() with its own metrics only. So when all runners have finished, one
 //! of them calls it again, with the metrics of all. The scheduler chooses that runner.
 //!
-//! In a long test, k6 does not call the function. If no merged metrics come either, the agent calls it with its own.
+//! In a long test, k6 does not call the function at all, so each agent first calls it with its own runner's metrics.
 
 use std::io::{self, Write};
 use std::time::Duration;
 
 use anyhow::Result;
+use nix::sys::signal::Signal;
+use program::Signals;
 use protocol::measurements::inflate;
 use protocol::store::{DataKey, DataOf};
 use protocol::{Published, Report, RunnerResult, ScriptSummary};
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 use tracing::{info, warn};
 
+use crate::end::EndReason;
 use crate::k6::named_files::name_in_files;
 use crate::k6::own_metrics::metrics_for_script;
 use crate::k6::script::script_facts::with_variables;
@@ -77,20 +80,33 @@ impl Runner<'_> {
         (!path.is_empty()).then_some(path)
     }
 
-    /// Makes the call of handleSummary() that is left to this runner, if there is one. Call this after its last report.
-    pub async fn summarize_after_test(&self) {
-        if self.is_chosen_for_summary() {
-            self.summarize_whole_test().await;
-        } else if !self.is_any_chosen_for_summary() {
-            self.summarize_own_metrics().await;
+    /// Writes this runner's own summary before its last report, as k6 does in a short test, because a pipeline may fetch
+    /// the files as soon as it has the result. Returns a signal that has cut this short.
+    pub async fn summarize_before_report(
+        &self,
+        end: &EndReason,
+        signals: &mut Signals,
+    ) -> Option<Signal> {
+        if let EndReason::Signal(signal) = end {
+            // The pod is about to be killed, so the result comes first.
+            return Some(*signal);
+        }
+        tokio::select! {
+            biased;
+            () = self.summarize_own_metrics() => None,
+            never = self.keep_reporting() => match never {},
+            () = sleep(self.options.grace), if matches!(end, EndReason::Aborted(_)) => None,
+            () = self.wait_until(|messages| messages.kill) => None,
+            signal = signals.next() => Some(signal),
         }
     }
 
-    fn is_any_chosen_for_summary(&self) -> bool {
-        let messages = self.messages.borrow();
-        messages.plan.as_ref().is_some_and(|plan| {
-            plan.runner_for_summary.is_some() || !plan.runners_for_script_summaries.is_empty()
-        })
+    /// Makes the calls of handleSummary() that are left to this runner. Call this after its last report.
+    pub async fn summarize_after_test(&self) {
+        self.summarize_own_metrics().await;
+        if self.is_chosen_for_summary() {
+            self.summarize_whole_test().await;
+        }
     }
 
     /// Calls handleSummary() as this runner's k6 would have, if it has not.
@@ -114,7 +130,6 @@ impl Runner<'_> {
             warn!(
                 "handleSummary() does not run for the whole test, because tminus did not send the metrics"
             );
-            self.summarize_own_metrics().await;
             return;
         };
         info!("handleSummary() runs with the metrics of all runners");

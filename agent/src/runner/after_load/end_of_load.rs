@@ -72,10 +72,9 @@ impl Runner<'_> {
 
     /// Why the scheduler wants this runner to stop. None if it does not.
     ///
-    /// An abort that answers this k6's own failure does not count, because it would cut handleSummary() short.
+    /// An abort that answers this k6's own failure does not count: k6 ends as it would without tminus.
     pub fn reason_to_abort(&self, messages: &Published) -> Option<String> {
-        let is_left_alone =
-            self.has_k6_failed.get() && self.k6.is_finishing.get() && !messages.kill;
+        let is_left_alone = self.has_k6_failed.get() && !messages.kill;
         messages.abort.clone().filter(|_| !is_left_alone)
     }
 

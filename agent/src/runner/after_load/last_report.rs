@@ -3,6 +3,7 @@
 
 use std::time::Duration;
 
+use program::Signals;
 use protocol::measurements::PlannedLoad;
 use protocol::{ExitMeaning, Report, RunnerResult, Timeline, exit};
 use tokio::time::Instant;
@@ -24,11 +25,26 @@ const TIMEOUT_AFTER_TEST: Duration = Duration::from_secs(120);
 /// after 30 s, of which k6 may have used 20 s (`--grace`).
 const TIMEOUT_AFTER_STOP: Duration = Duration::from_secs(5);
 
+/// The exit code of a runner that has sent its last report.
+pub enum RunnerExit {
+    Code(u8),
+    /// That of the verdict over all runners, or `own_code` if none comes.
+    ByVerdict {
+        own_code: u8,
+    },
+}
+
 impl Runner<'_> {
-    /// Reports to the scheduler how this runner ended, with its result, and returns the agent's exit code.
+    /// Reports to the scheduler how this runner ended, with its result.
     ///
     /// [`EndFacts`] explains the arguments.
-    pub async fn report_end(&self, trigger: EndReason, k6_exit: K6Exit, has_k6_died: bool) -> u8 {
+    pub async fn report_end(
+        &self,
+        trigger: EndReason,
+        k6_exit: K6Exit,
+        has_k6_died: bool,
+        signals: &mut Signals,
+    ) -> RunnerExit {
         let last_sample_at = self.samples.finish();
         // There is no result if there was no test.
         let result = self
@@ -56,6 +72,8 @@ impl Runner<'_> {
         let meaning = ExitMeaning::of(exit_code);
         end.log_reason(&k6_errors, &self.options.termination_log);
         info!("exit code {exit_code}");
+        let signal = self.summarize_before_report(&end, signals).await;
+        let awaits_verdict = signal.is_none() && self.needs_verdict(meaning);
 
         // Compress the result, so that it fits into the report.
         let mut packed_result = None;
@@ -79,6 +97,7 @@ impl Runner<'_> {
             report.ended_by_threshold = Some(matches!(end, EndReason::Threshold(_)));
             report.has_setup_failed = self.has_setup_failed(&end, exit_code);
             report.awaits_metrics = awaits_merged_metrics;
+            report.awaits_verdict = awaits_verdict;
             report.result = packed_result;
         };
         // If nothing stopped the runner from outside, there is time to wait for the API server.
@@ -96,18 +115,25 @@ impl Runner<'_> {
         };
         let scheduler_has_result = self.reporter.publish_end(add_end, timeout).await;
 
+        if awaits_verdict {
+            return RunnerExit::ByVerdict { own_code: exit_code };
+        }
+        if self.needs_verdict(meaning) {
+            // A signal leaves no time for the verdict, and the script must not take that for a pass.
+            return RunnerExit::Code(exit::INTERRUPTED);
+        }
         let scheduler_gives_verdict = scheduler_has_result && self.scheduler_judges_thresholds();
         if meaning == ExitMeaning::ThresholdFailed && scheduler_gives_verdict {
             info!("tminus evaluates the thresholds over all runners, so this one exits with 0");
-            return 0;
+            return RunnerExit::Code(0);
         }
         // A failed init container would end its pod, even with `--on-failure continue`.
         let has_k6_failed = meaning.is_failure() && !meaning.was_stopped();
         if has_k6_failed && self.options.settings.is_warm_up && scheduler_gives_verdict {
             info!("tminus decides whether the main test follows, so this warm-up exits with 0");
-            return 0;
+            return RunnerExit::Code(0);
         }
-        exit_code
+        RunnerExit::Code(exit_code)
     }
 
     fn has_setup_failed(&self, end: &EndReason, exit_code: u8) -> bool {
@@ -163,10 +189,7 @@ impl Runner<'_> {
                 }
             }
         }
-        if self.has_unknown_thresholds.get() {
-            // The agent could not read the script's thresholds, so pass on the reason.
-            result.thresholds_unknown = self.test.script.unknown_because.clone();
-        }
+        result.thresholds_unknown = self.reporter.thresholds_unknown();
         // The k6 version, the names of the `--env` variables, and the container's limits.
         result.made_with = Some(self.test.made_with());
         result.cpu_use = self.time_since_start().and_then(cpu_use_of_k6);

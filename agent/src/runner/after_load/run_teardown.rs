@@ -9,8 +9,7 @@ use std::time::Duration;
 
 use futures_util::FutureExt;
 use futures_util::future::{BoxFuture, Shared};
-use protocol::Published;
-use protocol::Setup;
+use protocol::{Published, Setup, exit};
 use tokio::time::{Instant, sleep, timeout};
 use tracing::warn;
 
@@ -123,8 +122,17 @@ impl Runner<'_> {
         }
         // The user may have disabled teardown().
         if self.test.wants_teardown() {
+            self.reporter.set_in_teardown(self.test.script.has_teardown);
             // The request keeps the outcome. If it times out, k6 hangs, and will not exit either.
-            let _ = timeout(self.longest_teardown(), self.teardown.request.clone()).await;
+            let outcome = timeout(self.longest_teardown(), self.teardown.request.clone()).await;
+            let has_reached_end = match outcome {
+                Ok(Ok(_took)) => true,
+                Ok(Err(error)) => error.exit_code != exit::TEARDOWN_TIMED_OUT,
+                Err(_hung) => false,
+            };
+            if has_reached_end {
+                self.reporter.set_in_teardown(false);
+            }
         }
         self.remove_setup_data().await;
     }

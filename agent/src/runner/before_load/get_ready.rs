@@ -43,11 +43,12 @@ impl Runner<'_> {
         self.samples.leave_pipe_to_k6();
         // A paused k6 can already report the types of the metrics whose thresholds it evaluates.
         self.ask_k6_for_metric_types().await;
-        let are_options_unknown = self.test.script.unknown_because.is_some();
-        if are_options_unknown {
-            // The agent could not read the script's thresholds, so any that k6 has are unknown to it.
-            let has_thresholds = self.k6.api.may_have_thresholds().await;
-            self.has_unknown_thresholds.set(has_thresholds);
+        // If the agent could not read the script's thresholds, any that k6 has are unknown to it.
+        if let Some(reason) = &self.test.script.unknown_because
+            && self.k6.api.may_have_thresholds().await
+        {
+            self.reporter
+                .change(|report| report.thresholds_unknown = Some(reason.clone()));
         }
         Ok(())
     }

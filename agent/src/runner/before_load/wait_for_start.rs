@@ -38,12 +38,22 @@ impl Runner<'_> {
         if plan.wrong_clocks.contains(runner) || messages.wrong_clock_of(runner).is_some() {
             return Err(ClockError::Contradicted.into());
         }
-        // With `--late join`, a runner can start during the others' test, but not after it. The other policies are
-        // applied right before k6 is resumed, when the exact delay is known.
-        if plan.late == LatePolicy::Join && (messages.is_over || messages.tear_down) {
-            return Err(EndReason::Over);
-        }
+        self.end_if_load_is_over(&plan)?;
         Ok(plan)
+    }
+
+    /// `--late join` and `--late-tolerance` let a runner start during the others' test, but not after it. It may be the
+    /// replacement of a pod that has failed with that test.
+    fn end_if_load_is_over(&self, plan: &Plan) -> Result<(), EndReason> {
+        let messages = self.messages.borrow();
+        if !messages.is_over && !messages.tear_down {
+            return Ok(());
+        }
+        Err(if plan.late == LatePolicy::Skip {
+            EndReason::Skipped
+        } else {
+            EndReason::Over
+        })
     }
 
     /// Fails if this runner can no longer take part in the test. Its setup() would then only disturb the others.
@@ -52,6 +62,7 @@ impl Runner<'_> {
             return Ok(());
         };
         let mut plan = self.options.own_plan(published_plan);
+        self.end_if_load_is_over(&plan)?;
         // The runner's offset is not chosen yet.
         plan.late_tolerance = plan.late_tolerance.saturating_add(plan.offsets.largest());
         check_start(&plan, &self.clock.now()?, self.clock.max_error)

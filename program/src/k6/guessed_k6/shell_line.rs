@@ -10,9 +10,12 @@ const SHELLS: [&str; 6] = ["sh", "ash", "bash", "dash", "ksh", "zsh"];
 /// What may stand before a program without hiding a shell function of its name.
 const KEYWORDS: [&str; 6] = ["if", "then", "elif", "else", "do", "!"];
 
+pub fn is_shell(word: &str) -> bool {
+    SHELLS.iter().any(|shell| Path::new(word).ends_with(shell))
+}
+
 /// The position of `LINE` in a command such as `bash -eo pipefail -c LINE`.
 pub fn line_of_shell(words: &[String]) -> Option<usize> {
-    let is_shell = |word: &String| SHELLS.iter().any(|shell| Path::new(word).ends_with(shell));
     let mut has_option_c = false;
     for (position, word) in words
         .iter()

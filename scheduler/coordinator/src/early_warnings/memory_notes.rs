@@ -23,7 +23,7 @@ pub fn note_on_missing_summaries(runners: &[Runner]) -> Option<&'static str> {
     let mut reports = runners.iter().filter_map(|runner| runner.report.as_ref());
     let is_any_missing = reports.any(|report| report.samples_may_not_fit && report.has_no_summary);
     is_any_missing.then_some(
-        "the runners keep no samples and write no summary of their own, to save memory; the result is complete",
+        "the runners keep no samples and do not print k6's own summary, to save memory; the result is complete",
     )
 }
 

@@ -84,6 +84,7 @@ impl<P: Backend> Run<P> {
             wrong_clocks,
             runner_for_teardown: setup_turns::choose_runner_for_teardown(runners),
             announces_teardown: wait_for == WaitFor::AllEnded,
+            announces_verdict: scheduler_judges_thresholds && self.outcome.is_main_test(),
             longest_load: longest_load(runners),
             runner_for_summary,
             runners_for_script_summaries,

@@ -10,7 +10,8 @@ use tokio::time::sleep;
 use tracing::info;
 
 use crate::early_warnings::{
-    memory_notes, repeated_numbers, settings_check, split_warnings, unheard_settings,
+    memory_notes, repeated_numbers, repeated_scripts, settings_check, split_warnings,
+    unheard_settings,
 };
 use crate::start::interleave;
 use crate::start::quorum::{QuorumDecision, count_awaiting_setup, count_ready};
@@ -117,6 +118,7 @@ impl<P: Backend> Run<P> {
                 repeated_numbers::warnings(&self.outcome)
                     .into_iter()
                     .chain(split_warnings::warnings(&self.outcome))
+                    .chain(repeated_scripts::check(&self.outcome, wait_for)?)
                     .for_each(warn_once);
             }
             let needs_setup = !self.have_run_setup(&gathering);

@@ -1,8 +1,10 @@
 //! The containers of a runner's pod. Each test stage (a warm-up, or the main test) has its own container, in which the
 //! agent (tminus-agent) starts and controls k6.
 
+use std::ffi::OsString;
+
 use program::K6Command;
-use program::guessed_k6::{makes_load, read_command};
+use program::guessed_k6::{FinalSleep, final_sleep, makes_load, read_command};
 use protocol::{SettingsError, StageName, StageSettings, WARM_UP_VARIABLE};
 
 use k8s_openapi::api::batch::v1::Job;
@@ -14,6 +16,9 @@ pub const AGENT_MOUNT: &str = "/usr/local/sbin/k6";
 
 /// The agent's name on the PATH of an image that contains it.
 pub const AGENT_PROGRAM: &str = "tminus-agent";
+
+/// What `tminus run` puts before a shell script, if the image contains the agent.
+pub const BEFORE_SHELL_SCRIPT: [&str; 4] = ["/bin/sh", "-c", include_str!("start_agent.sh"), "sh"];
 
 /// A container as described in a pod's spec.
 pub struct PodContainer<'a> {
@@ -114,6 +119,25 @@ impl PodContainer<'_> {
             words.push(word.into());
         }
         read_command(words)
+    }
+
+    /// The words of its command, without the shell of [`BEFORE_SHELL_SCRIPT`], which would hide the user's own.
+    pub(crate) fn users_words(&self) -> Vec<OsString> {
+        let words = self.command().words;
+        words
+            .strip_prefix(&BEFORE_SHELL_SCRIPT.map(OsString::from))
+            .unwrap_or(&words)
+            .to_vec()
+    }
+
+    /// The sleep that keeps the pod alive after the test. That of an init container only delays the next container.
+    pub(crate) fn final_sleep(&self) -> Option<FinalSleep> {
+        final_sleep(&self.users_words()).filter(|_| self.starts_agent() && !self.is_init)
+    }
+
+    /// Whether the pod's spec shows that the agent is there. Otherwise, it may be the image's entrypoint.
+    pub(crate) fn shows_agent(&self) -> bool {
+        self.has_agent_as_k6() || self.line().contains(AGENT_PROGRAM)
     }
 
     /// Converts a position in [`command()`](Self::command) to a position in the manifest, so that the caller can insert

@@ -1,5 +1,6 @@
 //! Failures that only a pod shows, because they follow its last runner's report.
 
+use k8s_openapi::api::batch::v1::Job;
 use k8s_openapi::api::core::v1::{ContainerStatus, Pod};
 use model::RunnerEnd;
 use protocol::clean::first_clean_line;
@@ -44,6 +45,21 @@ pub fn failure_after_stages(pod: &Pod) -> Option<RunnerEnd> {
     None
 }
 
+/// Whether the Job's `failedIndexes`, such as `1,3-5`, have the index in a pod's name, such as `load-4-x7k2p`.
+pub fn has_index_failed(job: &Job, pod_name: &str) -> bool {
+    let failed = job
+        .status
+        .as_ref()
+        .and_then(|status| status.failed_indexes.as_deref());
+    let Some(Ok(index)) = pod_name.rsplit('-').nth(1).map(str::parse::<u32>) else {
+        return false;
+    };
+    failed.unwrap_or_default().split(',').any(|range| {
+        let (first, last) = range.split_once('-').unwrap_or((range, range));
+        matches!((first.parse(), last.parse()), (Ok(first), Ok(last)) if (first..=last).contains(&index))
+    })
+}
+
 fn was_second_test_refused(container: &ContainerStatus) -> bool {
     let Some(end) = termination(container) else {
         return false;
@@ -55,4 +71,26 @@ fn was_second_test_refused(container: &ContainerStatus) -> bool {
     // tminus-agent gives the same refusal if Kubernetes restarts the container, but that is not a second test.
     let was_restarted = container.restart_count > 0;
     was_refused && !was_restarted
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{from_value, json};
+
+    use super::*;
+
+    #[test]
+    fn a_job_remembers_which_of_its_pods_failed() {
+        for (failed, pod, expected) in [
+            ("0", "load-0-x7k2p", true),
+            ("1,3-5", "load-2-4-24567", true),
+            ("1,3-5", "load-1-2-x7k2p", false),
+            ("10", "load-1-x7k2p", false),
+            ("", "load-0-x7k2p", false),
+        ] {
+            let job =
+                from_value(json!({"status": {"failedIndexes": failed}})).expect("it is a Job");
+            assert_eq!(has_index_failed(&job, pod), expected, "{failed} {pod}");
+        }
+    }
 }

@@ -4,9 +4,10 @@ use chrono::{DateTime, Utc};
 use k8s_openapi::api::core::v1::{ContainerStateTerminated, ContainerStatus, Pod, PodStatus};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use model::{AgentSource, RunnerEnd, Status, Stuck, Waiting};
-use protocol::{RUNNERS_VARIABLE, SPLIT_VARIABLE, StageName, exit};
+use protocol::StageName;
 
 use super::events::Events;
+use super::exit_message::exit_message;
 use super::image_pull::status_of_pull;
 use super::{ended_without_code, waiting_or_stuck};
 use crate::job_objects::{PodContainer, containers, probes_of_k6, termination};
@@ -42,14 +43,10 @@ pub fn container_status(
     if let Some(container) = container_of_stage
         && let Some(end) = termination(container)
     {
-        let mut ended = runner_end(end);
-        if let Some(mistake) = in_spec.and_then(|container| mistake_in_job(pod, &container, end)) {
-            ended.reason = Some(mistake.to_owned());
-        }
-        return Status::Ended(ended);
+        return ended_status(pod, &container.name, end);
     }
     if pod_status.phase.as_deref() == Some("Failed") {
-        return failed_pod_status(pod_status, &statuses);
+        return failed_pod_status(pod, pod_status, &statuses);
     }
 
     // If any container cannot start, the whole pod waits for it.
@@ -105,33 +102,12 @@ pub fn stage_container<'a>(pod: &'a Pod, stage: &StageName) -> Option<PodContain
     all.find(|container| container.stage().as_ref() == Some(stage))
 }
 
-/// What to change in the Job, if that explains an agent's exit better than its own message.
-fn mistake_in_job(
-    pod: &Pod,
-    container: &PodContainer,
-    end: &ContainerStateTerminated,
-) -> Option<&'static str> {
-    let code = u8::try_from(end.exit_code).ok()?;
-    let message = end.message.as_deref().unwrap_or_default();
-    let has_default_account = pod.spec.as_ref()?.service_account_name.as_deref() == Some("default");
-    if code == exit::NO_ACCESS && has_default_account && message.contains("forbidden") {
-        return Some(
-            "set `serviceAccountName: tminus-agent` in the pod's spec: the account `default` is forbidden to take part",
-        );
-    }
-    let splits_without_count =
-        container.has_variable(SPLIT_VARIABLE) && !container.has_variable(RUNNERS_VARIABLE);
-    if code == exit::USAGE && splits_without_count && message.is_empty() {
-        return Some("set TMINUS_RUNNERS too: tminus-agent needs it for TMINUS_SPLIT before 0.10");
-    }
-    // An agent would have left a message with these codes of k6.
-    let is_error_of_k6 = matches!(code, 99..=104 | 106..=110 | 255);
-    if is_error_of_k6 && message.is_empty() && !container.has_agent_as_k6() {
-        return Some(
-            "k6 seems to have run without tminus-agent: make the agent the image's entrypoint, and remove any `command:`",
-        );
-    }
-    None
+/// The status of a runner that has ended because the container of this name has.
+fn ended_status(pod: &Pod, name: &str, end: &ContainerStateTerminated) -> Status {
+    let mut all = pod.spec.iter().flat_map(containers);
+    let container = all.find(|container| container.spec.name == name);
+    let reason = container.and_then(|container| exit_message(pod, &container, end));
+    Status::Ended(RunnerEnd { reason, ..runner_end(end) })
 }
 
 /// Why the pod cannot be scheduled on any node. `None` if Kubernetes reports no such problem.
@@ -148,7 +124,7 @@ fn why_unscheduled(pod_status: &PodStatus) -> Option<String> {
 }
 
 /// The status of a runner whose pod failed before the stage's container could end.
-fn failed_pod_status(pod_status: &PodStatus, containers: &[&ContainerStatus]) -> Status {
+fn failed_pod_status(pod: &Pod, pod_status: &PodStatus, containers: &[&ContainerStatus]) -> Status {
     // If Kubernetes ended the pod, it gives a reason, such as `Evicted`.
     if let Some(why) = pod_status.message.as_ref().or(pod_status.reason.as_ref()) {
         return ended_without_code(why);
@@ -158,7 +134,7 @@ fn failed_pod_status(pod_status: &PodStatus, containers: &[&ContainerStatus]) ->
         if let Some(end) = termination(container)
             && end.exit_code != 0
         {
-            return Status::Ended(runner_end(end));
+            return ended_status(pod, &container.name, end);
         }
     }
     ended_without_code("pod failed")
@@ -169,19 +145,13 @@ fn unix_seconds(time: &Time) -> i64 {
     time.0.as_second()
 }
 
-/// The end of a runner whose container has exited.
+/// The end of a runner whose container has exited, without its reason.
 pub fn runner_end(end: &ContainerStateTerminated) -> RunnerEnd {
-    let mut reason = end.message.clone();
-    // Without a termination message, use Kubernetes' reason, such as `OOMKilled`. After a success, that would only be
-    // `Completed`, which adds nothing.
-    if reason.is_none() && end.exit_code != 0 {
-        reason.clone_from(&end.reason);
-    }
     let finished_at = end.finished_at.as_ref().map(unix_seconds);
     RunnerEnd {
         // On Linux, all exit codes are from 0 to 255.
         code: u8::try_from(end.exit_code).unwrap_or(u8::MAX),
-        reason,
+        reason: None,
         at: finished_at.and_then(DateTime::from_timestamp_secs),
     }
 }

@@ -1,27 +1,29 @@
 //! Compares the end of a stage's container with the end that its agent has reported.
 
+use k8s_openapi::api::batch::v1::Job;
 use k8s_openapi::api::core::v1::{ContainerStateTerminated, ContainerStatus, Pod};
-use model::{AfterK6, Runner, RunnerEnd};
-use protocol::StageName;
+use model::{AfterK6, Outcome, Runner, RunnerEnd};
+use program::guessed_k6::FinalSleep;
 use protocol::clean::first_clean_line;
+use protocol::{StageName, exit};
 
 use super::container::{runner_end, stage_container};
 use crate::job_objects::{
-    container_statuses, containers_with_second_load, has_finished, termination,
+    container_statuses, containers_with_second_load, has_finished, has_index_failed, termination,
 };
 
 /// `None` if the container has ended as its k6 did, or if its runner did not finish the test.
 pub fn after_k6(runner: &Runner, pod: &Pod, stage: &StageName) -> Option<AfterK6> {
-    runner.code_after_test()?;
-    if runner.report.as_ref()?.is_main_process {
-        // The container ends with its agent, so there is no need to wait until the node says so.
+    if !may_have_later_steps(runner) {
         return None;
     }
-    let name = &stage_container(pod, stage)?.spec.name;
+    let container = stage_container(pod, stage)?;
+    let name = &container.spec.name;
     let statuses = container_statuses(pod);
     let status = statuses.into_iter().find(|status| status.name == *name);
     let Some(terminated) = status.and_then(|status| end_after_start(status, runner)) else {
-        return (!has_finished(pod)).then(|| AfterK6::StillRunning(name.clone()));
+        let only_sleeps = container.final_sleep() == Some(FinalSleep::RightAfterK6);
+        return (!has_finished(pod) && !only_sleeps).then(|| AfterK6::StillRunning(name.clone()));
     };
     let end = runner_end(terminated);
     // A second `k6 run` has a finding of its own.
@@ -35,6 +37,33 @@ pub fn after_k6(runner: &Runner, pod: &Pod, stage: &StageName) -> Option<AfterK6
     };
     let reason = format!("the container {name} failed after k6 had finished: {why}");
     Some(AfterK6::Failed(RunnerEnd { reason: Some(first_clean_line(&reason)), ..end }))
+}
+
+/// The same for a pod that was gone before `tminus` saw it end. Its Job remembers only that it failed, which counts for
+/// its last stage.
+pub fn after_k6_without_pod(
+    runner: &Runner,
+    pod_name: &str,
+    job: &Job,
+    outcome: &Outcome,
+) -> Option<AfterK6> {
+    let is_judged_over_all = outcome.plan.as_ref()?.scheduler_judges_thresholds;
+    let has_k6_returned_error = runner.code_after_test()? != 0 && !is_judged_over_all;
+    if !outcome.is_main_test() || !may_have_later_steps(runner) || has_k6_returned_error {
+        return None;
+    }
+    let reason = "its pod failed after k6 had finished, and is gone".to_owned();
+    let end = RunnerEnd { code: exit::INCOMPLETE, reason: Some(reason), at: None };
+    has_index_failed(job, pod_name).then_some(AfterK6::Failed(end))
+}
+
+/// A container ends with an agent that is its main process, so there is no need to wait until the node says so.
+fn may_have_later_steps(runner: &Runner) -> bool {
+    let is_main_process = runner
+        .report
+        .as_ref()
+        .is_some_and(|report| report.is_main_process);
+    runner.code_after_test().is_some() && !is_main_process
 }
 
 /// With `restartPolicy: OnFailure`, the container that ran the test may already have been restarted.

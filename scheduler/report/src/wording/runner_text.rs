@@ -116,6 +116,7 @@ fn text(finding: &RunnerFinding, known_code: Option<u8>) -> Option<String> {
         RunnerFinding::StillRunning(container) => {
             format!("the container {container} is still running after k6, so its later steps may yet fail")
         }
+        RunnerFinding::TeardownCutOff => "teardown() was cut off, so test data may be left".to_owned(),
         RunnerFinding::MissedWarmUp(cause) => text(cause, known_code)?,
         RunnerFinding::CutShort => {
             "cut short by exec.test.abort() in another runner. If that only ends its test data, use \

@@ -143,6 +143,7 @@ fn runner_warning(finding: &RunnerFinding) -> Option<String> {
         RunnerFinding::ClockSet(_) => "a runner's clock was set".to_owned(),
         RunnerFinding::Absent { .. } => "a runner was cut off for a while".to_owned(),
         RunnerFinding::StillRunning(_) => "a runner's container has not ended".to_owned(),
+        RunnerFinding::TeardownCutOff => "teardown() was cut off".to_owned(),
         RunnerFinding::MissedWarmUp(_) => "a runner missed the warm-up".to_owned(),
         RunnerFinding::Unexpected
         | RunnerFinding::DidNotStart { .. }

@@ -1,10 +1,20 @@
 //! Which findings decide the verdict.
 
-use crate::{Finding, Severity, Verdict};
+use crate::{ExitReason, Finding, RunnerFinding, Severity, Verdict};
 
 impl Verdict {
     pub fn of_findings(findings: &[Finding]) -> Self {
         Self::of_severities(findings_that_count(findings).map(Finding::severity))
+    }
+
+    /// What `k6` returns to a script around it: the verdict of its own stage.
+    pub fn for_scripts(findings: &[Finding]) -> Self {
+        Self::of_severities(findings_that_count(findings).map(|finding| match finding {
+            Finding::EarlierStage(_) => Severity::Note,
+            // The code of a killed runner would make the others look killed too.
+            Finding::Runner(_, RunnerFinding::Lost(_)) => Severity::Failure(ExitReason::Incomplete),
+            _ => finding.severity(),
+        }))
     }
 }
 

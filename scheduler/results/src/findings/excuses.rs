@@ -1,8 +1,9 @@
-//! Failures of a stage before the main test that the user has allowed. They become warnings.
+//! Failures of a stage before the main test that the user has allowed, or that Kubernetes mends. They become warnings.
 
 use std::mem;
 
 use model::{Outcome, Stage};
+use protocol::RunnerName;
 
 use crate::{ExitReason, Finding, RunnerFinding, Severity, Summary};
 
@@ -32,6 +33,26 @@ impl Summary {
                 }
                 other => other,
             });
+        }
+    }
+
+    /// A warm-up can do without a pod that is replaced, and without its replacement, which comes too late. If that
+    /// misses the main test too, the main test fails.
+    pub fn excuse_replaced_runners(&mut self, replaced: &[RunnerName]) {
+        if !self.kind.is_warm_up() || self.start_at.is_none() || replaced.is_empty() {
+            return;
+        }
+        let have_others_started = self.started + replaced.len() >= self.wanted;
+        for finding in &mut self.findings {
+            if finding.is_failure()
+                && let Finding::Runner(runner, cause) = finding
+            {
+                let is_replacement =
+                    have_others_started && matches!(cause, RunnerFinding::DidNotStart { .. });
+                if replaced.contains(runner) || is_replacement {
+                    *cause = RunnerFinding::MissedWarmUp(Box::new(cause.clone()));
+                }
+            }
         }
     }
 
@@ -113,6 +134,26 @@ mod tests {
             let stage = Stage { may_miss_thresholds, ..stage("warmup") };
             let second = samples::finished("b", code, missed.clone());
             assert_eq!(verdict(&stage, second, 2, None), expected, "{stage:?} {code}");
+        }
+    }
+
+    #[test]
+    fn only_a_warm_up_can_do_without_a_pod_that_is_replaced() {
+        let incomplete = Failed(ExitReason::Incomplete);
+        for (stage, code, replaced, expected) in [
+            (stage("warmup"), exit::INTERRUPTED, &["b".into()][..], Doubtful),
+            (stage("warmup"), exit::SIGKILLED, &["b".into()], Doubtful),
+            (stage("warmup"), exit::INTERRUPTED, &["c".into()], incomplete),
+            (stage("search"), exit::INTERRUPTED, &["b".into()], incomplete),
+            (Stage::main(), exit::INTERRUPTED, &["b".into()], incomplete),
+        ] {
+            let runners = [("a", 0), ("b", code)]
+                .map(|(name, code)| samples::finished(name, code, json!({})));
+            let mut outcome = samples::outcome(runners.into());
+            outcome.kind = stage.kind;
+            let mut summary = samples::summary(&outcome);
+            summary.excuse_replaced_runners(replaced);
+            assert_eq!(summary.verdict(), expected, "{stage:?} {code} {replaced:?}");
         }
     }
 }

@@ -150,6 +150,9 @@ impl Assessment {
             }
         }
         self.runners.push(row);
+        if runner.is_in_teardown() && matches!(runner.status, Status::Ended(_)) {
+            self.add_finding(&runner.name, RunnerFinding::TeardownCutOff);
+        }
         if let Some(report) = &runner.report
             && let Some(note) = &report.note_on_teardown
         {

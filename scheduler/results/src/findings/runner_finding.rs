@@ -33,7 +33,9 @@ pub enum RunnerFinding {
     CommandFailed(RunnerEnd),
     /// k6 has finished, but the container with this name had not when tminus stopped waiting.
     StillRunning(String),
-    /// `--min-runners` has let a warm-up do without this runner. Contains what happened to it.
+    /// It ended in the middle of teardown().
+    TeardownCutOff,
+    /// A warm-up did without this runner, which was replaced, or spared by `--min-runners`. Contains what happened to it.
     MissedWarmUp(Box<RunnerFinding>),
     Late {
         seconds: f64,
@@ -128,6 +130,7 @@ impl RunnerFinding {
             Self::ClockSet(steps) if steps.largest_at_second < 0 => Severity::Note,
             Self::Absent { .. }
             | Self::StillRunning(_)
+            | Self::TeardownCutOff
             | Self::MissedWarmUp(_)
             | Self::Shortage(_)
             | Self::Overloaded { .. }

@@ -126,6 +126,7 @@ fn of_runner() -> Vec<(RunnerFinding, Severity)> {
         (RunnerFinding::Failed(end(exit::ALREADY_STARTED)), Failure(Incomplete)),
         (RunnerFinding::CommandFailed(end(3)), Failure(Runner(3))),
         (RunnerFinding::StillRunning(text()), Warning),
+        (RunnerFinding::TeardownCutOff, Warning),
         (RunnerFinding::MissedWarmUp(Box::new(not_started(0, false))), Warning),
         (RunnerFinding::Late { seconds: 2.0 }, Failure(Incomplete)),
         (RunnerFinding::WrongClock { seconds_ahead: 2.0 }, Failure(Incomplete)),

@@ -7,11 +7,13 @@
 //! PATH. So the command `k6` starts the agent, which then starts the real k6.
 
 use model::Error;
-use program::guessed_k6::{k6_in_shell, runs_k6_itself};
+use program::guessed_k6::{k6_in_shell, needs_shell, runs_k6_itself};
 use serde_json::{Value, json};
 use tracing::warn;
 
-use crate::job_objects::{AGENT_MOUNT, AGENT_PROGRAM, PodContainer, UNPACKING};
+use crate::job_objects::{
+    AGENT_MOUNT, AGENT_PROGRAM, BEFORE_SHELL_SCRIPT, PodContainer, UNPACKING,
+};
 use crate::manifest::Package;
 use crate::manifest::lists::{append, insert};
 
@@ -85,11 +87,16 @@ pub fn replace_k6_by_agent(container: &PodContainer, json: &mut Value) -> Result
 ///
 /// `json`: the same container in the manifest.
 pub fn start_agent_of_image(container: &PodContainer, json: &mut Value) -> Result<(), Error> {
-    // In a manifest that was made for tminus, a script may start the agent itself. Before 0.11, one agent cannot run
-    // behind another.
-    let may_start_agent_itself = container.starts_agent() && !container.runs_k6();
-    if container.replaces_agent() && !may_start_agent_itself {
-        check_shell(container)?;
+    // In a manifest that was made for tminus, a script starts the agent itself.
+    let starts_agent_itself = container.starts_agent() && !container.runs_k6();
+    if !container.replaces_agent() || starts_agent_itself {
+        return Ok(());
+    }
+    check_shell(container)?;
+    if needs_shell(&container.command()) && !container.runs_k6() {
+        // Only the pod can see whether this script does.
+        insert(&mut json["command"], 0, BEFORE_SHELL_SCRIPT.map(Value::from));
+    } else {
         insert(&mut json["command"], 0, [json!(AGENT_PROGRAM), json!("--")]);
     }
     Ok(())

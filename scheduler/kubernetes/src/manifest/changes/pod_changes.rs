@@ -42,6 +42,19 @@ impl PodChanges {
 }
 
 impl Manifest {
+    /// Keeps autoscalers from moving a runner to another node, unless the manifest says otherwise. `--pod` comes later.
+    pub fn keep_autoscalers_away(&mut self) {
+        let annotations = &mut self.job["spec"]["template"]["metadata"]["annotations"];
+        for (name, value) in [
+            ("cluster-autoscaler.kubernetes.io/safe-to-evict", "false"),
+            ("karpenter.sh/do-not-disrupt", "true"),
+        ] {
+            if annotations[name].is_null() {
+                annotations[name] = json!(value);
+            }
+        }
+    }
+
     /// Changes the Job's pods. The Job gets the same labels and annotations, because queues and policies look at both.
     pub fn change_pods(&mut self, changes: &PodChanges) {
         let PodChanges(pod) = changes;

@@ -140,12 +140,7 @@ fn make_job(name: &str, arguments: &[String], options: &JobOptions) -> Value {
         "volumes": [{"name": "tmp", "emptyDir": {}}],
         "containers": [container],
     });
-    // Otherwise, an autoscaler may move a runner to another node during the test.
-    let annotations = json!({
-        "cluster-autoscaler.kubernetes.io/safe-to-evict": "false",
-        "karpenter.sh/do-not-disrupt": "true",
-    });
-    let pod_metadata = json!({"labels": {RUNNER_LABEL: "true"}, "annotations": annotations});
+    let pod_metadata = json!({"labels": {RUNNER_LABEL: "true"}});
     json!({
         "apiVersion": "batch/v1",
         "kind": "Job",

@@ -1,0 +1,14 @@
+// The agent appends this to each module that writes a summary's files, and replaces the string RUNNER.
+
+// The name to add to file names. Null if they stay as they are.
+const runner = 'RUNNER';
+
+// Returns `reports/shop.runner-1.txt` for `reports/shop.txt`.
+function withName(path) {
+  const isNoFile = path === 'stdout' || path === 'stderr' || path.startsWith('/dev/');
+  if (runner === null || isNoFile || path.includes(runner)) {
+    return path;
+  }
+  const [, beginning, extension] = path.match(/^(.*?[^/])(\.[^./]*)?$/);
+  return `${beginning}.${runner}${extension || ''}`;
+}

@@ -1,0 +1,80 @@
+//! Recognizes a shell line such as `k6 run a.js; sleep 600`, which keeps its pod alive while a pipeline copies files.
+
+use std::ffi::OsString;
+
+use super::shell_line::{is_k6_run, line_of_shell, program_of};
+use super::shell_words::{ShellCommand, split_commands};
+use crate::k6::k6_command::to_strings;
+
+/// A shorter sleep leaves no time to copy files. It is a step like any other, in which a sidecar may send its last data.
+const SHORTEST_SECONDS: f64 = 20.0;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum FinalSleep {
+    RightAfterK6,
+    /// Steps that may fail come between, such as an upload.
+    AfterSteps,
+}
+
+/// None if the command does not end with such a sleep, or if that cannot be seen, as with a script in a file.
+pub fn final_sleep(command: &[OsString]) -> Option<FinalSleep> {
+    let command = to_strings(command);
+    let mut steps = split_commands(&command[line_of_shell(&command)?]);
+    steps.retain(is_step);
+    let [.., before, last] = &steps[..] else {
+        return None;
+    };
+    let mut words = last.words.iter().skip_while(|word| *word == "exec");
+    if words.next()? != "sleep" || is_short(words.next()?) {
+        return None;
+    }
+    Some(if is_k6_run(before) {
+        FinalSleep::RightAfterK6
+    } else {
+        FinalSleep::AfterSteps
+    })
+}
+
+/// False for what takes no time after k6, such as `code=$?`.
+fn is_step(command: &ShellCommand) -> bool {
+    !matches!(
+        program_of(command),
+        "" | ":" | "true" | "echo" | "printf" | "tee" | "touch" | "exit"
+    )
+}
+
+fn is_short(time: &str) -> bool {
+    let seconds = time.trim_end_matches('s').parse::<f64>();
+    seconds.is_ok_and(|seconds| seconds < SHORTEST_SECONDS)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::FinalSleep::{AfterSteps, RightAfterK6};
+    use super::*;
+
+    #[test]
+    fn only_a_long_sleep_at_the_end_holds_the_pod() {
+        for (line, expected) in [
+            ("k6 run a.js; sleep 50", Some(RightAfterK6)),
+            (
+                "k6 run a.js | tee log && exec sleep infinity # for kubectl cp",
+                Some(RightAfterK6),
+            ),
+            (
+                "k6 run a.js\ncode=$?\necho done\nsleep \"$KEEP\"\nexit $code\n",
+                Some(RightAfterK6),
+            ),
+            ("k6 run a.js || true; touch /tmp/done; sleep 5m", Some(RightAfterK6)),
+            ("k6 run a.js && ./check.sh && sleep 60s", Some(AfterSteps)),
+            ("./run.sh; sleep 600", Some(AfterSteps)),
+            ("k6 run a.js && sleep 15", None),
+            ("sleep 50; k6 run a.js", None),
+            ("k6 run a.js; sleep 50; ./check.sh", None),
+            ("k6 run a.js; until ./upload.sh; do sleep 30; done", None),
+        ] {
+            let command = ["tminus-agent", "--", "sh", "-ec", line].map(OsString::from);
+            assert_eq!(final_sleep(&command), expected, "{line}");
+        }
+    }
+}

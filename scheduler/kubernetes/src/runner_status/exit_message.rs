@@ -1,0 +1,119 @@
+//! Says why a container has exited, for a runner whose agent has not reported that.
+//!
+//! The pod's status has what the agent wrote to its termination log. If it wrote nothing, and the container has
+//! `terminationMessagePolicy: FallbackToLogsOnError`, it has the end of the container's log instead.
+
+use k8s_openapi::api::core::v1::{ContainerStateTerminated, Pod};
+use program::posing::{K6_IS_OUT_OF_REACH, NEEDS_PLAIN_NAME};
+use program::url_text::without_url_secrets;
+use protocol::{ExitMeaning, RUNNERS_VARIABLE, SPLIT_VARIABLE, exit};
+
+use crate::job_objects::PodContainer;
+
+const WITHOUT_AGENT: &str = "k6 seems to have run without tminus-agent: make the agent the image's entrypoint, and remove any `command:`";
+const TO_SEE_LOG: &str = "see its log, or set `terminationMessagePolicy: FallbackToLogsOnError` to get its last line here";
+
+/// None if there is nothing to say.
+pub fn exit_message(
+    pod: &Pod,
+    container: &PodContainer,
+    end: &ContainerStateTerminated,
+) -> Option<String> {
+    let code = u8::try_from(end.exit_code).unwrap_or(u8::MAX);
+    let message = end.message.as_deref().unwrap_or_default().trim();
+    if let Some(mistake) = mistake_in_job(pod, container, code, message) {
+        return Some(mistake);
+    }
+    let meaning = ExitMeaning::of(code);
+    let falls_back =
+        container.spec.termination_message_policy.as_deref() == Some("FallbackToLogsOnError");
+    let may_be_log = falls_back && !matches!(meaning, ExitMeaning::Passed | ExitMeaning::NoLoad);
+    if !message.is_empty() && !may_be_log {
+        return Some(message.to_owned());
+    }
+    if meaning == ExitMeaning::Passed {
+        return None;
+    }
+    if meaning == ExitMeaning::Killed {
+        // Such as `OOMKilled`. Whatever it logged last is not the reason.
+        return end.reason.clone();
+    }
+    let name = &container.spec.name;
+    Some(match message.rsplit(['\n', '\r']).next() {
+        Some("") | None if falls_back => format!("the container {name} failed, and logged nothing"),
+        Some("") | None => format!("the container {name} failed: {TO_SEE_LOG}"),
+        Some(last_line) => without_url_secrets(last_line.trim()),
+    })
+}
+
+/// What to change in the Job, if that explains an exit better than its own message.
+fn mistake_in_job(pod: &Pod, container: &PodContainer, code: u8, message: &str) -> Option<String> {
+    if !container.starts_agent() {
+        return None;
+    }
+    let has_default_account = pod.spec.as_ref()?.service_account_name.as_deref() == Some("default");
+    if code == exit::NO_ACCESS && has_default_account && message.contains("forbidden") {
+        return Some(
+            "set `serviceAccountName: tminus-agent` in the pod's spec: the account `default` is forbidden to take part".to_owned(),
+        );
+    }
+    let splits_without_count =
+        container.has_variable(SPLIT_VARIABLE) && !container.has_variable(RUNNERS_VARIABLE);
+    let lacks_count = message.is_empty() || message.contains("--runners <");
+    if code == exit::USAGE && splits_without_count && lacks_count {
+        return Some(
+            "set TMINUS_RUNNERS too: tminus-agent needs it for TMINUS_SPLIT before 0.10".to_owned(),
+        );
+    }
+    // An agent before a script makes any k6 that bypasses it exit with this message and this code.
+    if message.contains(NEEDS_PLAIN_NAME) {
+        return Some(K6_IS_OUT_OF_REACH.to_owned());
+    }
+    let is_hidden_code = code == 0 && container.shows_agent();
+    if message.is_empty() && (code == exit::WRONG_CONFIGURATION || is_hidden_code) {
+        return Some(format!(
+            "no k6 reached tminus-agent: see the pod's log. In a script, {K6_IS_OUT_OF_REACH}"
+        ));
+    }
+    // An agent would have left a message of its own with these codes of k6.
+    let is_code_of_k6 = matches!(code, 99..=103 | 106..=110 | 255);
+    let may_be_from_k6 = message.is_empty() || message.contains("level=error");
+    (is_code_of_k6 && may_be_from_k6 && !container.shows_agent()).then(|| WITHOUT_AGENT.to_owned())
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{from_value, json};
+
+    use super::*;
+    use crate::job_objects::containers;
+
+    #[test]
+    fn a_failed_step_is_quoted_and_no_advice_names_what_is_there() {
+        let guard = format!("level=error msg={K6_IS_OUT_OF_REACH}\nthe test failed\n");
+        let (file, log) = ("File", "FallbackToLogsOnError");
+        for (program, policy, code, message, expected) in [
+            ("./run.sh", log, 3, "logging in\r\nlogin refused\r\n\n", "login refused"),
+            ("./run.sh", log, 255, "no http://vault/?token=abc\n", "no http://vault/?token=…"),
+            ("./run.sh", log, 3, "", "the container main failed, and logged nothing"),
+            ("./run.sh", file, 3, "", "the container main failed: see its log"),
+            ("./run.sh", log, 137, "running (0m01.0s)\n", "OOMKilled"),
+            ("./run.sh", log, 69, "no access\nan error of k6", "no access"),
+            ("./run.sh", log, 1, &guard, NEEDS_PLAIN_NAME),
+            ("./run.sh", file, 104, "", "no k6 reached tminus-agent"),
+            ("./run.sh", file, 99, "", WITHOUT_AGENT),
+            ("./run.sh", log, 99, "level=error msg=thresholds", WITHOUT_AGENT),
+            ("tminus-agent", file, 255, "", "the container main failed: see its log"),
+            ("tminus-agent", log, 0, "", "no k6 reached tminus-agent"),
+        ] {
+            let container = json!({"name": "main", "command": [program], "env": [{"name": "TMINUS_RUN"}], "terminationMessagePolicy": policy});
+            let pod: Pod =
+                from_value(json!({"spec": {"containers": [container]}})).expect("it is a pod");
+            let reason = if code == 137 { "OOMKilled" } else { "Error" };
+            let end = from_value(json!({"exitCode": code, "message": message, "reason": reason}));
+            let all = containers(pod.spec.as_ref().expect("it has one"));
+            let said = exit_message(&pod, &all[0], &end.expect("it is an end")).unwrap_or_default();
+            assert!(said.starts_with(expected), "{program} {policy} {code}: {said}");
+        }
+    }
+}
