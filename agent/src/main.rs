@@ -39,8 +39,7 @@ use show_clock::show_clock;
 async fn main() {
     // If this program was started through a link named `k6`, this turns k6's arguments into the agent's.
     let arguments = in_place_of_k6::agent_arguments();
-    let hint_for_unknown_option = None;
-    let cli: Cli = program::options(arguments, &OPTIONS_WITHOUT_EFFECT, hint_for_unknown_option);
+    let cli: Cli = program::options(arguments, &OPTIONS_WITHOUT_EFFECT, |_unknown| None);
     let exit_code = match cli.command {
         Some(Command::Clock(clock_options)) => {
             program::log("info", Output::Text);

@@ -94,6 +94,14 @@ impl Reporter {
         self.report.borrow().offset
     }
 
+    /// The next regular report tells this, because all runners get here at once, and most are about to send their result.
+    pub fn set_past_load(&self) {
+        self.report.send_if_modified(|report| {
+            report.is_past_load = true;
+            false
+        });
+    }
+
     /// Reports whether teardown() is under way, if that is news.
     pub fn set_in_teardown(&self, is_in_teardown: bool) {
         if self.is_in_teardown() != is_in_teardown {

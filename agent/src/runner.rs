@@ -13,7 +13,7 @@ mod metric_kinds;
 mod read_messages;
 mod stop;
 
-use std::cell::{Cell, RefCell};
+use std::cell::{Cell, OnceCell, RefCell};
 use std::convert::Infallible;
 use std::future::pending;
 use std::rc::Rc;
@@ -164,7 +164,7 @@ async fn run_k6(
         has_run_setup: Cell::new(false),
         setup_data: RefCell::default(),
         setup_took: Cell::default(),
-        load_ended_at: Cell::default(),
+        load_ended_at: OnceCell::new(),
         has_k6_failed: Cell::new(false),
         samples,
         known_metrics: RefCell::new(test.known_metrics.clone()),
@@ -279,8 +279,8 @@ struct Runner<'a> {
     teardown: Teardown,
     /// Whether a lingering k6 ended its load by itself, and will exit with an error.
     has_k6_failed: Cell<bool>,
-    /// When the test ended. Set only if k6 keeps running after the test (`--linger`).
-    load_ended_at: Cell<Option<Instant>>,
+    /// When the agent saw that the load was over. Empty if k6 exited before that.
+    load_ended_at: OnceCell<Instant>,
     /// What k6 measures.
     samples: Rc<Samples>,
     /// The type of each metric, such as Counter or Trend.

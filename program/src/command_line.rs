@@ -18,22 +18,22 @@ pub const TERMINATION_LOG: &str = "/dev/termination-log";
 ///
 /// - `old_options` lists options that no longer have any effect. Existing manifests and pipelines may still set them,
 ///   so they are accepted with a warning.
-/// - `hint` says what to do about an unknown option.
+/// - `hint` says what to do about an unknown option or subcommand.
 pub fn options<O: CommandFactory + FromArgMatches>(
     arguments: impl IntoIterator<Item = OsString>,
     old_options: &[&'static str],
-    hint: Option<&str>,
+    hint: impl Fn(&str) -> Option<String>,
 ) -> O {
     let command = with_old_options(O::command(), old_options);
     let command = with_env_variables(command);
     let matches = match command.try_get_matches_from(arguments) {
         Ok(matches) => matches,
-        Err(error) => show_and_exit(&error, hint),
+        Err(error) => show_and_exit(error, hint),
     };
     warn_of_old_options(&matches, old_options);
     match O::from_arg_matches(&matches) {
         Ok(options) => options,
-        Err(error) => show_and_exit(&error, None),
+        Err(error) => show_and_exit(error, hint),
     }
 }
 
@@ -64,18 +64,23 @@ fn warn_of_old_options(matches: &ArgMatches, names: &[&'static str]) {
 }
 
 /// Shows a clap message, and exits.
-fn show_and_exit(error: &clap::Error, hint: Option<&str>) -> ! {
+fn show_and_exit(mut error: clap::Error, hint: impl Fn(&str) -> Option<String>) -> ! {
     // clap also returns the texts of `--help` and `--version` as errors, but prints those to standard output.
     let is_mistake = error.use_stderr();
+    // clap would advise `-- -u` for an unknown `-u`, which also hands the script and all later options to k6.
+    error.remove(ContextKind::Suggested);
     let _ = error.print();
-    if let Some(hint) = hint
-        && error.kind() == ErrorKind::UnknownArgument
-    {
+    let unknown = match error.kind() {
+        ErrorKind::UnknownArgument => error.get(ContextKind::InvalidArg),
+        ErrorKind::InvalidSubcommand => error.get(ContextKind::InvalidSubcommand),
+        _ => None,
+    };
+    if let Some(hint) = unknown.and_then(|word| hint(&word.to_string())) {
         let _ = writeln!(io::stderr(), "\n{hint}");
     }
     // A pipeline may read a pod's status, but not its log.
     if is_mistake && let Ok(mut file) = File::options().write(true).open(TERMINATION_LOG) {
-        let _ = writeln!(file, "{}", mistake_in_one_line(error));
+        let _ = writeln!(file, "{}", mistake_in_one_line(&error));
     }
     process::exit(if is_mistake { USAGE_EXIT_CODE.into() } else { 0 })
 }

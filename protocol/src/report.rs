@@ -167,6 +167,9 @@ pub struct Report {
     /// Whether this runner's load is over, and it will run teardown() as soon as that of all others is.
     #[serde(default, skip_serializing_if = "is_false")]
     pub awaits_teardown: bool,
+    /// Whether k6 generates no more load, for whatever reason. It may still run teardown() or write its summary.
+    #[serde(default, skip_serializing_if = "is_false")]
+    pub is_past_load: bool,
     /// Whether teardown() has begun, and has not reached its end. If the runner has ended, it was cut off.
     #[serde(default, skip_serializing_if = "is_false")]
     pub is_in_teardown: bool,

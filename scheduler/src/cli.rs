@@ -28,7 +28,7 @@ pub use local_options::{
     CommandRuns, InCommand, LocalOptions, LocalScript, name_in_command, name_of_test,
 };
 pub use results_option::UnparsedOptions;
-pub use script_position::{hint_for_flags_of_k6, with_script_before_baseline};
+pub use script_position::{hint_for_unknown, with_script_before_baseline};
 pub use setup_options::{Destination, SetupOptions};
 pub use sharing_options::SharingOptions;
 pub use test_options::TestOptions;

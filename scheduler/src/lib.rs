@@ -23,7 +23,7 @@ use results::compare::summary_paths;
 use results::{ExitReason, OutputDirectory};
 
 use cli::{
-    Cli, Command, OPTIONS_WITHOUT_EFFECT, UnparsedOptions, hint_for_flags_of_k6,
+    Cli, Command, OPTIONS_WITHOUT_EFFECT, UnparsedOptions, hint_for_unknown,
     with_script_before_baseline,
 };
 use commands::K6Call;
@@ -52,10 +52,9 @@ pub async fn main() -> ExitCode {
     if k6_call.is_none() {
         remove_earlier_results(&arguments);
     }
-    let subcommand = arguments.get(1);
-    // After `run` or `local`, an unknown option is usually a k6 flag. The hint says where to put those.
-    let hint_for_unknown_option = subcommand.and_then(hint_for_flags_of_k6);
-    let cli: Cli = program::options(arguments, &OPTIONS_WITHOUT_EFFECT, hint_for_unknown_option);
+    let subcommand = arguments.get(1).cloned().unwrap_or_default();
+    let hint = |unknown: &str| hint_for_unknown(unknown, &subcommand);
+    let cli: Cli = program::options(arguments, &OPTIONS_WITHOUT_EFFECT, hint);
     screen::set_up();
     if k6_call.is_some() || cli.command.is_quiet() {
         screen::forbid_block();

@@ -141,7 +141,7 @@ impl Machine {
         failures
     }
 
-    /// Forwards terminal events such as Ctrl-Z to the agents, until `end_agents`.
+    /// Forwards terminal events such as Ctrl-Z to the agents, until `ends_of_commands`.
     fn follow_terminal(&mut self) {
         let mut processes = Vec::new();
         for agent in &self.agents {
@@ -260,7 +260,7 @@ impl Backend for Machine {
         Ok(())
     }
 
-    async fn end_agents(
+    async fn ends_of_commands(
         &mut self,
         outcome: &Outcome,
         is_cancelled: bool,

@@ -1,11 +1,10 @@
-//! What it costs an agent to tally 20 thresholds over time, next to the last release's agent with the same thresholds.
+//! What it costs an agent to tally 20 thresholds over time, next to the same test without them.
 
-use std::path::Path;
 use std::thread::sleep;
 use std::time::Duration;
-use std::{env, fs, thread};
+use std::{fs, thread};
 
-use tminus_tests::{Process, Run, percentile, program, project, script, until};
+use tminus_tests::{Process, Run, percentile, script, until};
 
 /// Requests per second. In the long test, both agents run at once, and share them.
 const RATE: u32 = 4000;
@@ -23,24 +22,20 @@ struct Figures {
 }
 
 fn main() {
-    let released = project()
-        .join(env::var_os("TMINUS_LAST_RELEASE").expect("run `make bench`"))
-        .join("tminus-agent");
-    let today = program("tminus-agent");
     let mut growth = Vec::new();
     for _pair in 0..PAIRS {
-        let [before, now] = [&released, &today]
-            .map(|agent| measure(agent, SECONDS_OF_PAIR, RATE).microseconds_per_request);
+        let [without, with] = [&[][..], &thresholds()]
+            .map(|added| measure(added, SECONDS_OF_PAIR, RATE).microseconds_per_request);
         println!(
-            "the agent's CPU time per request: {before:.2} µs in the last release, {now:.2} µs now"
+            "the agent's CPU time per request: {without:.2} µs without the thresholds, {with:.2} µs with them"
         );
-        growth.push(now - before);
+        growth.push(with - without);
     }
     println!("median of the differences: {:+.2} µs", percentile(&growth, 50.0));
     thread::scope(|scope| {
-        for (name, agent) in [("in the last release", &released), ("now", &today)] {
+        for (name, added) in [("without them", Vec::new()), ("with them", thresholds())] {
             scope.spawn(move || {
-                let megabytes = measure(agent, SECONDS_OF_LONG_TEST, RATE / 2).megabytes;
+                let megabytes = measure(&added, SECONDS_OF_LONG_TEST, RATE / 2).megabytes;
                 println!("the agent's MB after each tenth of {SECONDS_OF_LONG_TEST} s, {name}: {megabytes:.1?}");
             });
         }
@@ -48,7 +43,7 @@ fn main() {
 }
 
 /// Each request has a sample for each of them.
-fn thresholds() -> String {
+fn thresholds() -> Vec<String> {
     let mut lines = Vec::new();
     for metric in [
         "http_req_duration",
@@ -64,13 +59,18 @@ fn thresholds() -> String {
         lines.push(format!("checks: rate>{limit}"));
         lines.push(format!("http_req_failed: rate<{limit}"));
     }
-    lines.join("\n")
+    lines
 }
 
-fn measure(agent: &Path, seconds: u64, rate: u32) -> Figures {
-    let run = Run { agent: agent.to_owned(), ..Run::default() };
-    let mut scheduler =
-        run.start(&["--runners", "1", "--lead", "1s", "--wait", "--threshold", &thresholds()]);
+fn measure(thresholds: &[String], seconds: u64, rate: u32) -> Figures {
+    let run = Run::default();
+    let mut options = vec!["--runners", "1", "--lead", "1s", "--wait"];
+    options.extend(
+        thresholds
+            .iter()
+            .flat_map(|threshold| ["--threshold", threshold]),
+    );
+    let mut scheduler = run.start(&options);
     let duration = format!("DURATION={seconds}s");
     let agent =
         run.agent_with(&script("sale.js"), "a", &["VUS=40", &format!("RATE={rate}"), &duration]);
@@ -89,7 +89,9 @@ fn measure(agent: &Path, seconds: u64, rate: u32) -> Figures {
     let (late_cpu, late_requests) = (cpu_seconds(&agent), count_requests());
 
     let output = scheduler.ends_with(0);
-    assert!(output.contains("21 of 21 thresholds hold"), "{output}");
+    // The script has one of its own.
+    let all = thresholds.len() + 1;
+    assert!(output.contains(&format!("{all} of {all} threshold")), "{output}");
     Figures {
         microseconds_per_request: 1e6 * (late_cpu - early_cpu)
             / (late_requests - early_requests) as f64,

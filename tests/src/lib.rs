@@ -18,13 +18,14 @@ pub mod skewed_clock;
 pub mod target;
 pub mod together;
 
-use std::env;
 use std::io::{self, Write};
+use std::os::unix::fs::MetadataExt;
 use std::path::PathBuf;
 use std::process::Command;
 use std::sync::LazyLock;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
+use std::{env, fs};
 
 use serde_json::Value;
 
@@ -87,6 +88,12 @@ pub fn percentile(samples: &[f64], percent: f64) -> f64 {
     let rank = percent / 100.0 * (sorted.len() - 1) as f64;
     let [below, above] = [rank.floor(), rank.ceil()].map(|rank| sorted[rank as usize]);
     below + (above - below) * rank.fract()
+}
+
+/// # Panics
+/// Without `/proc`.
+pub fn is_root() -> bool {
+    fs::metadata("/proc/self").expect("Linux has it").uid() == 0
 }
 
 /// The directory of this repository.

@@ -46,6 +46,8 @@ pub struct RequestTags {
 pub struct RequestFailure {
     /// Such as `status 503`.
     pub reason: String,
+    /// Whether no response came, as after a timeout.
+    pub is_unanswered: bool,
     /// The resource that the runner ran out of, such as ports. None if the request failed for another reason.
     pub shortage: Option<Shortage>,
 }
@@ -135,5 +137,6 @@ fn failure(tags: &impl Tags) -> RequestFailure {
     } else {
         FailureCause::Unknown.to_string()
     };
-    RequestFailure { reason, shortage: shortage_of_error(error) }
+    let is_unanswered = !error.is_empty() || status == "0";
+    RequestFailure { reason, is_unanswered, shortage: shortage_of_error(error) }
 }

@@ -83,6 +83,11 @@ impl Requests {
         if let Some(second) = second {
             second.count_request(request.milliseconds, bucket);
             second.failed += u64::from(request.has_failed);
+            second.unanswered += u64::from(
+                request
+                    .failure()
+                    .is_some_and(|failure| failure.is_unanswered),
+            );
             if self.followed_names.follow(&tags.name) {
                 second.count_name(&tags.name, bucket);
                 if request.has_failed {

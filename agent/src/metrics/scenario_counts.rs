@@ -212,7 +212,9 @@ impl ScenarioCounts {
 
     /// How many seconds after the start teardown() ended. 0 if there was none.
     pub fn end_of_teardown(&self, time: TestTime) -> f64 {
-        time.seconds_until(self.teardown_ended_at)
+        self.teardown_ended_at
+            .seconds_since(time.resumed_at)
+            .max(0.0)
     }
 }
 

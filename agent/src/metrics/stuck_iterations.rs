@@ -2,6 +2,14 @@
 //!
 //! No sample shows how old an interrupted iteration was, or what it was waiting for. So a scenario's interruptions are
 //! compared with its own past, and a `sleep()` that is far longer than usual looks like a request without a response.
+//!
+//! All of a scenario's interrupted iterations count as hung if there is one of these signs:
+//!
+//! - **Silence.** Before the last interruption, there was no sign of life for far longer than ever before.
+//! - **Too old.** An arrival rate had more interruptions than it can have iterations under way, if each takes a little
+//!   more than the longest completed one, or if the latest took twice as long. Both get `LEEWAY_SECONDS` on top.
+//! - **Too many.** Too few iterations came near the grace time to explain the interruptions. That time is
+//!   `gracefulStop`, or a shorter `gracefulRampDown` if a stage lowers the VUs. Without one, the sign is a pile-up.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -21,6 +29,11 @@ const MARGIN: f64 = 2.0;
 const MARGIN_OF_LONGEST: f64 = 1.1;
 /// A busy machine can delay an iteration's start or end by this much.
 const LEEWAY_SECONDS: f64 = 1.0;
+/// The latest durations may lack a rare long kind by chance, so the longest is added this many times.
+const ADDED_LONGEST: f64 = 3.0;
+/// Chance adds this many standard deviations to an expected count, and a few more, because a small count varies the most.
+const DEVIATIONS_BY_CHANCE: f64 = 3.0;
+const ITERATIONS_BY_CHANCE: f64 = 5.0;
 /// Only this many of the latest seconds with samples are kept.
 const MOST_SECONDS: usize = 1000;
 /// The same for the durations of completed iterations.
@@ -172,19 +185,31 @@ impl Progress {
             let from = (second - seconds - LEEWAY_SECONDS).max(0.0);
             Some(arrivals_within(second)? - arrivals_within(from)?)
         };
+        let by_longest = self.bound_by_longest(if_all_take)?;
         if self.completed < ENOUGH_COMPLETED {
-            return if_all_take(MARGIN * self.longest_iteration_seconds);
+            return Some(by_longest);
         }
-        let by_longest = if_all_take(MARGIN_OF_LONGEST * self.longest_iteration_seconds)?;
+        Some(by_longest.min(self.bound_by_latest(if_all_take)?))
+    }
 
-        // If only a few iterations are that long, many hung ones would fit under this bound. The latest durations give
-        // a closer one. They may lack a rare long kind by chance, so the longest is added three times.
-        let mut sum = 3.0 * by_longest;
+    /// `if_all_take`: how many iterations are under way if each takes so many seconds.
+    fn bound_by_longest(&self, if_all_take: impl Fn(f64) -> Option<f64>) -> Option<f64> {
+        let margin = if self.completed < ENOUGH_COMPLETED {
+            MARGIN
+        } else {
+            MARGIN_OF_LONGEST
+        };
+        if_all_take(margin * self.longest_iteration_seconds)
+    }
+
+    /// This is the closer bound if only a few iterations are long. Many hung ones would then fit under the other.
+    fn bound_by_latest(&self, if_all_take: impl Fn(f64) -> Option<f64>) -> Option<f64> {
+        let mut sum = ADDED_LONGEST * self.bound_by_longest(&if_all_take)?;
         for seconds in &self.latest_iteration_seconds {
             sum += if_all_take(MARGIN * seconds)?;
         }
-        let by_latest = sum / self.latest_iteration_seconds.len() as f64;
-        Some(by_longest.min(with_room_for_chance(by_latest)))
+        let expected = sum / self.latest_iteration_seconds.len() as f64;
+        Some(expected + DEVIATIONS_BY_CHANCE * expected.sqrt() + ITERATIONS_BY_CHANCE)
     }
 
     /// Whether the scenario is there to keep connections open, on which at most a greeting arrives.
@@ -225,11 +250,6 @@ impl Progress {
         }
         interrupted as f64 > MARGIN * signs_of_life as f64
     }
-}
-
-/// Adds three standard deviations to an expected count, and a few more, because a small count varies the most.
-fn with_room_for_chance(count: f64) -> f64 {
-    count + 3.0 * count.sqrt() + 5.0
 }
 
 impl SignsOfLife {

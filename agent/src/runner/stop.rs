@@ -64,6 +64,9 @@ impl Runner<'_> {
         loop {
             if let Some(status) = self.k6.api.status().await {
                 self.reporter.set_in_teardown(status == IN_TEARDOWN);
+                if status >= IN_TEARDOWN {
+                    self.note_end_of_load();
+                }
             }
             sleep(POLL_INTERVAL_DURING_TEST).await;
         }
@@ -167,6 +170,7 @@ impl Runner<'_> {
     async fn stop_load(&self) {
         if self.has_started() && self.k6.api.stop().await {
             self.k6.wait_for_status(is_load_over).await;
+            self.note_end_of_load();
         }
     }
 

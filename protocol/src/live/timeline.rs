@@ -43,6 +43,9 @@ pub struct Interval {
     pub by_name: BTreeMap<String, LatencyHistogram>,
     /// How many of the requests failed.
     pub failed: u64,
+    /// How many of those got no response, as after a timeout. Zero up to version 0.11.
+    #[serde(skip_serializing_if = "is_zero")]
+    pub unanswered: u64,
     /// How many of the requests in `by_name` failed. Empty in results up to version 0.8.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub failed_by_name: BTreeMap<String, u64>,
@@ -168,6 +171,7 @@ impl Interval {
             }
         }
         self.failed = self.failed.saturating_add(other.failed);
+        self.unanswered = self.unanswered.saturating_add(other.unanswered);
         self.messages.add(other.messages);
         self.iterations = self.iterations.saturating_add(other.iterations);
         self.exceptions = self.exceptions.saturating_add(other.exceptions);

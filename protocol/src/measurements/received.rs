@@ -143,6 +143,7 @@ impl Interval {
         for count in [
             &mut self.requests,
             &mut self.failed,
+            &mut self.unanswered,
             &mut self.messages.sessions,
             &mut self.messages.sent,
             &mut self.messages.received,

@@ -37,6 +37,7 @@
 //! | | a load shape's `vu_ramps` | all scenarios of a runner count as one, unless it has a share of their VUs |
 //! | 0.12 | `awaits_verdict` | `k6` returns 0 to a script even if a threshold failed |
 //! | | `is_in_teardown`, `repeated_script`, `thresholds_unknown` before the start | no warning, and no refusal |
+//! | | [`Feature::UnansweredRequests`], `is_past_load` | `--stop-if-missed` counts timeouts, and may judge a teardown() that k6 runs |
 
 use std::mem;
 
@@ -68,6 +69,8 @@ pub enum Feature {
     Tallies,
     /// Noticing that an arrival rate had more interruptions than young iterations.
     PartialHangs,
+    /// Counting the requests without a response in each second.
+    UnansweredRequests,
 }
 
 impl Feature {
@@ -80,6 +83,7 @@ impl Feature {
             Self::ReportedCut | Self::FailedSetup => 8,
             Self::HandedSettings => 10,
             Self::Tallies | Self::PartialHangs => 11,
+            Self::UnansweredRequests => 12,
         };
         let mut numbers = version.split('.').map(str::parse::<u32>);
         match (numbers.next(), numbers.next()) {

@@ -68,10 +68,10 @@ pub trait Backend {
     /// Waits for a limited time until the containers of the runners that have finished their test have ended.
     async fn wait_for_containers(&self, _outcome: &Outcome) {}
 
-    /// Waits for the agents of `start_agents` to exit. Returns the runners whose commands did not end as their k6 did.
+    /// The runners whose commands did not end as their k6 did. This first waits for any agents of `start_agents`.
     ///
     /// `is_cancelled`: whether a signal has already ended the waiting.
-    async fn end_agents(
+    async fn ends_of_commands(
         &mut self,
         _outcome: &Outcome,
         _is_cancelled: bool,

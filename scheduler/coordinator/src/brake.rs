@@ -98,8 +98,8 @@ mod tests {
 
     use super::*;
 
-    /// What 5 VUs measure in a second, by a letter: `o` is ok, `f` fails, `s` is slow, `h` hangs, `p` is a pause
-    /// without VUs, and `?` is never reported.
+    /// What 5 VUs measure in a second, by a letter: `o` is ok, `f` fails, `s` is slow, `h` hangs, `t` times out,
+    /// `p` is a pause without VUs, and `?` is never reported.
     fn second(state: char) -> Option<Interval> {
         let mut interval = Interval { vus: 5, ..Interval::default() };
         let milliseconds = match state {
@@ -112,7 +112,8 @@ mod tests {
         for _request in 0..10 {
             interval.count_request(milliseconds, LatencyHistogram::bucket_of(milliseconds));
         }
-        interval.failed = if state == 'f' { 10 } else { 0 };
+        interval.failed = if "ft".contains(state) { 10 } else { 0 };
+        interval.unanswered = if state == 't' { 10 } else { 0 };
         Some(interval)
     }
 
@@ -162,6 +163,8 @@ mod tests {
             (latency, "o300 s100", Some((301, 331))),
             (latency, "o300 f100", None),
             (requests, "o300 h100", Some((310, 340))),
+            (requests, "o60 h19 t1 h19 t1 h19", Some((70, 100))),
+            (requests, "o60 f100", None),
             (requests, "o60 h35 o60", None),
             (requests, "o60 p100 o60", None),
             (requests, "o60 ?100 o60", None),

@@ -12,6 +12,7 @@ use program::warn_once;
 use protocol::{Feature, Message, Phase, RunMessage, RunnerName};
 
 use crate::brake::Brake;
+use crate::brake::stop_condition::StopCondition;
 use crate::early_warnings::memory_notes;
 use crate::start::interleave::line_about_offsets;
 use crate::{
@@ -145,6 +146,7 @@ impl<P: Backend> Run<P> {
         if !is_ending
             && !self.options.stop_if_missed.is_empty()
             && let Some(elapsed) = self.since_start().and_then(|time| time.to_std().ok())
+            && !self.outcome.is_load_over(elapsed)
         {
             seconds.update(&self.outcome, elapsed);
             if let Some(stop) = brake.update(seconds, elapsed.as_secs() as u32) {
@@ -167,19 +169,22 @@ impl<P: Backend> Run<P> {
     }
 
     fn warn_of_unguarded_runners(&self) {
-        if self.options.stop_if_missed.is_empty() {
+        let conditions = &self.options.stop_if_missed;
+        if conditions.is_empty() {
             return;
         }
+        let counts_responses = conditions.iter().any(StopCondition::counts_responses);
         for runner in &self.outcome.runners {
-            if let Some(report) = &runner.report
-                && report.lacks(Feature::LiveMetrics)
-            {
-                warn_once(format!(
-                    "{} has tminus-agent {}, whose requests --stop-if-missed cannot see",
-                    runner.name, report.version
-                ));
-                return;
-            }
+            let Some(report) = &runner.report else { continue };
+            let gap = if report.lacks(Feature::LiveMetrics) {
+                "whose requests --stop-if-missed cannot see"
+            } else if counts_responses && report.lacks(Feature::UnansweredRequests) {
+                "whose timeouts count as http_reqs for --stop-if-missed: watch http_req_failed too"
+            } else {
+                continue;
+            };
+            warn_once(format!("{} has tminus-agent {}, {gap}", runner.name, report.version));
+            return;
         }
     }
 

@@ -187,6 +187,12 @@ impl<P: Backend> Run<P> {
         progress_hook: ProgressHook,
     ) {
         self.begin_stage(stage, progress_hook);
+        for condition in &self.options.stop_if_missed {
+            condition
+                .warning_if_reversed()
+                .into_iter()
+                .for_each(warn_once);
+        }
 
         // Wait until enough runners are ready and publish the start plan. Then send it to all other clusters.
         let plan_or_error = match self.wait_for_plan(wait_for).await {
@@ -276,7 +282,7 @@ impl<P: Backend> Run<P> {
         }
         self.after_k6 = self
             .backend
-            .end_agents(&self.outcome, self.is_cancelled)
+            .ends_of_commands(&self.outcome, self.is_cancelled)
             .await;
     }
 

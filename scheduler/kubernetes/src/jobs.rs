@@ -353,7 +353,7 @@ impl Backend for Jobs {
         self.wait_for_stage_containers(outcome).await;
     }
 
-    async fn end_agents(
+    async fn ends_of_commands(
         &mut self,
         outcome: &Outcome,
         _is_cancelled: bool,

@@ -18,6 +18,8 @@ pub enum Error {
     /// There is no cluster, or something in it is missing or wrong, such as the Job.
     #[error("{0}")]
     Cluster(String),
+    #[error("no cluster is configured: {0}")]
+    NoCluster(String),
     /// The cluster does not know the kind of an object in the manifest. `api` is the object's `apiVersion`.
     #[error(
         "the {kind} {name} was not created, because this cluster has no such kind in {api}: install its CustomResourceDefinition \

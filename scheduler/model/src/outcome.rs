@@ -1,6 +1,8 @@
 //! How a test stage (a warm-up or the main test) went, or is going. `coordinator` collects this, and `results`
 //! evaluates it.
 
+use std::time::Duration;
+
 use protocol::{Plan, StageName, Stop};
 
 use crate::{Error, ReportedMetrics, Runner, StageKind};
@@ -62,6 +64,20 @@ impl Outcome {
             .iter()
             .filter(|runner| runner.has_started(plan));
         started.count()
+    }
+
+    /// Whether no runner starts iterations any more, this long after the start time.
+    pub fn is_load_over(&self, since_start: Duration) -> bool {
+        let active = self
+            .runners
+            .iter()
+            .filter(|runner| runner.status.is_ready_or_running());
+        active.flat_map(|runner| &runner.report).all(|report| {
+            let is_past_plan = report
+                .script_duration
+                .is_some_and(|planned| planned <= since_start);
+            report.is_past_load || report.has_ended_load() || is_past_plan
+        })
     }
 
     /// Whether offsets spread the runners' arrivals. Latencies are then lower than with bursts.

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use chrono::{DateTime, SubsecRound, Utc};
 use model::{Error, Outcome, StageKind};
-use protocol::{AddedThreshold, RunnerResult, StageName};
+use protocol::{AddedThreshold, RunnerResult, StageName, Stop};
 
 use crate::findings::deciding::deciding_finding;
 use crate::findings::option_checks::check_demands;
@@ -105,6 +105,15 @@ impl Summary {
     pub fn events(&self) -> impl Iterator<Item = &TestEvent> {
         self.findings.iter().filter_map(|finding| match finding {
             Finding::Event(event) => Some(event),
+            _ => None,
+        })
+    }
+
+    /// Why `--stop-if-missed` has ended this stage, or one before it.
+    pub fn stop(&self) -> Option<&Stop> {
+        self.findings.iter().find_map(|finding| match finding {
+            Finding::Stopped(stop) => Some(stop),
+            Finding::EarlierStage(earlier) => earlier.stop(),
             _ => None,
         })
     }

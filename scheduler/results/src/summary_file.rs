@@ -14,7 +14,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use chrono::{DateTime, Utc};
-use protocol::Shortage;
+use protocol::{Shortage, Stop};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::Value;
@@ -66,6 +66,12 @@ pub struct TminusFields {
     pub verdict: String,
     /// Whether it passed with warnings.
     pub amber: bool,
+    /// None unless `--stop-if-missed` has ended the run.
+    #[serde(
+        deserialize_with = "or_default",
+        skip_serializing_if = "Option::is_none"
+    )]
+    pub stop: Option<Stop>,
     pub problems: Vec<String>,
     pub notes: Vec<String>,
     /// The conclusion of the comparison with earlier runs. None if nothing was compared.

@@ -23,6 +23,23 @@ use crate::cli::{RunOptions, SharingOptions, TestOptions};
 use crate::machine::agent_program;
 
 pub async fn run(options: RunOptions) -> Result<ExitReason, Error> {
+    let scripts = Vec::from_iter(
+        options
+            .job
+            .scripts
+            .iter()
+            .map(|script| script.display().to_string()),
+    );
+    match run_in_cluster(options).await {
+        Err(Error::NoCluster(why)) if !scripts.is_empty() => Err(Error::NoCluster(format!(
+            "{why}\nTo run it on this machine: tminus local {}",
+            scripts.join(" ")
+        ))),
+        other => other,
+    }
+}
+
+async fn run_in_cluster(options: RunOptions) -> Result<ExitReason, Error> {
     // There is one manifest per script.
     let mut manifests = Manifest::from_options(&options.job).await?;
     if options.job.dry_run {

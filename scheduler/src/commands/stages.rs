@@ -205,7 +205,7 @@ async fn judge_again(
         judge_stage(run, options, &start, &Observation::default(), &History::default()).await;
     // The other command has already waited for the containers.
     let has_waited = true;
-    run.after_k6 = run.backend.end_agents(&run.outcome, has_waited).await;
+    run.after_k6 = run.backend.ends_of_commands(&run.outcome, has_waited).await;
     add_findings_after_k6(&mut summary, run);
     summary
 }

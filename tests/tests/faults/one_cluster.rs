@@ -88,6 +88,7 @@ struct Round {
     /// What the schedulers have written that were killed before it.
     output: String,
     faults: Vec<String>,
+    was_k6_killed: bool,
 }
 
 impl Round {
@@ -110,6 +111,7 @@ impl Round {
             place,
             output: String::new(),
             faults: Vec::new(),
+            was_k6_killed: false,
         }
     }
 
@@ -152,11 +154,7 @@ impl Round {
         }
         let code = self.scheduler.code();
         // A runner's first k6 only reads the script. Without it, the thresholds cannot be evaluated over all runners.
-        let was_k6_killed = self
-            .faults
-            .iter()
-            .any(|fault| fault.starts_with("k6 is killed (hit)"));
-        if was_k6_killed && self.scheduler.output().contains("`k6 archive` failed") {
+        if self.was_k6_killed && self.scheduler.output().contains("`k6 archive` failed") {
             allowed.push(THRESHOLDS);
         }
         let is_allowed = allowed.iter().any(|allowed| i32::from(*allowed) == code);
@@ -237,8 +235,11 @@ impl Round {
     }
 
     fn kill_k6(&mut self) -> bool {
-        self.pick("k6")
-            .is_some_and(|k6| kill(k6, Signal::SIGKILL).is_ok())
+        let has_hit = self
+            .pick("k6")
+            .is_some_and(|k6| kill(k6, Signal::SIGKILL).is_ok());
+        self.was_k6_killed |= has_hit;
+        has_hit
     }
 
     /// First it stops its k6, which could end by itself otherwise before anybody sees that it has outlived its agent.

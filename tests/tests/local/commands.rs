@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::env;
 use std::fs::{self, Permissions};
-use std::os::unix::fs::{MetadataExt, PermissionsExt, symlink};
+use std::os::unix::fs::{PermissionsExt, symlink};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::thread;
@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use serde_json::Value;
 use tempfile::TempDir;
-use tminus_tests::{Process, Target, k6, program};
+use tminus_tests::{Process, Target, is_root, k6, program};
 
 /// What people type into a shell, and the file that k6 then writes, if any. `$LOCAL` is empty for plain k6, and
 /// `tminus local … --` for the runners.
@@ -137,8 +137,7 @@ impl Shop {
         path.push(":");
         path.push(env::var_os("PATH").unwrap_or_default());
         let mut shell = Command::new("sh");
-        let is_root = fs::metadata("/proc/self").expect("Linux has it").uid() == 0;
-        if is_root {
+        if is_root() {
             // Root can use every directory, unless it gives up these rights.
             shell = Command::new("setpriv");
             shell.args(["--bounding-set", "-dac_override,-dac_read_search", "sh"]);

@@ -172,10 +172,8 @@ impl Finished {
                     let most = planned + self.plan.runners as f64;
                     let due = completed + hanging + number(&row["dropped"]);
                     assert!(due <= most, "{row}");
-                    // A runner that completes nothing in so short a test cannot tell that its iterations hang.
-                    let is_excused = completed > 0.0 && !row["plannedSeconds"].is_null();
-                    let cut_off = if is_excused { hanging - number(&row["stuck"]) } else { 0.0 };
-                    script_completed += (completed + cut_off).min(planned);
+                    // What the target has left hanging is no load.
+                    script_completed += completed.min(planned);
                     // The last iteration of a ramp is due just when its time is over, so k6 may not start it.
                     let optional = if scenario.is_ramping_rate() { copies as f64 } else { 0.0 };
                     script_planned += due.clamp(planned - optional, planned);

@@ -12,7 +12,7 @@ const IMPORTS: &str = "import exec from 'k6/execution';
     const rows = Array.from({ length: 100 }, (_, row) => row);";
 
 /// Options of tminus, the script's options, and its iteration.
-const SCRIPTS: [(&str, &str, &str); 7] = [
+const SCRIPTS: [(&str, &str, &str); 6] = [
     ("", "vus: 2, iterations: 4", "get(`?id=${__VU}-${__ITER}`); console.log(`[VU ${__VU}]`)"),
     ("", "vus: 2, iterations: 4", "get(rows[exec.vu.iterationInInstance])"),
     ("", "vus: 2, iterations: 4", "get(rows[(__VU - 1) * 2 + Number(__ENV.TMINUS_INDEX)])"),
@@ -30,13 +30,6 @@ const SCRIPTS: [(&str, &str, &str); 7] = [
         }",
         "get('page')",
     ),
-    (
-        "--min-load 95%",
-        "scenarios: {
-          visits: { executor: 'constant-arrival-rate', rate: 5, duration: '3s', preAllocatedVUs: 15, gracefulStop: '0s' },
-        }",
-        "get('page'); sleep(1)",
-    ),
 ];
 
 /// What is true if other tests take this machine's CPUs.
@@ -44,13 +37,18 @@ const SIGNS_OF_BUSY_MACHINE: [&str; 3] = ["CPU", " late", "overloaded"];
 
 #[test]
 fn a_healthy_script_gets_no_warning() {
+    let long_visits = include_str!("../../scripts/long-visits.js");
+    let mut scripts = vec![("--min-load 95%", long_visits.to_owned())];
     for (options, script_options, iteration) in SCRIPTS {
-        let local = Local::default();
-        let script = local.directory.path().join("a.js");
         let code = format!(
             "{IMPORTS} export const options = {{ {script_options} }}; export default () => {{ {iteration} }};"
         );
-        fs::write(&script, code).expect("there is room");
+        scripts.push((options, code));
+    }
+    for (options, code) in scripts {
+        let local = Local::default();
+        let script = local.directory.path().join("a.js");
+        fs::write(&script, &code).expect("there is room");
         let options = format!("--runners 2 --lead 1s --output json {options}");
         let mut run = local.start(&[&script], &options);
         run.code();
@@ -59,11 +57,11 @@ fn a_healthy_script_gets_no_warning() {
         let is_of_busy_machine =
             |text: &str| SIGNS_OF_BUSY_MACHINE.iter().any(|sign| text.contains(sign));
         for warning in output.lines().filter(|line| line.starts_with("warning:")) {
-            assert!(is_of_busy_machine(warning), "{iteration}: {output}");
+            assert!(is_of_busy_machine(warning), "{code}: {output}");
         }
         let result = &summary(&output)["tminus"];
         let findings = format!("{} {} {}", result["verdict"], result["problems"], result["notes"]);
         let is_green = result["exitCode"] == 0 && result["amber"] == false;
-        assert!(is_green || is_of_busy_machine(&findings), "{iteration}: {output}");
+        assert!(is_green || is_of_busy_machine(&findings), "{code}: {output}");
     }
 }

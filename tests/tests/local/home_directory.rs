@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use tempfile::TempDir;
-use tminus_tests::{Process, k6, program};
+use tminus_tests::{Process, is_root, k6, program};
 
 /// It makes 5 orders. Its threshold holds for one runner, and not for two together.
 const SCRIPT: &str = "
@@ -24,10 +24,6 @@ export function handleSummary(data) { return { 'orders.txt': String(data.metrics
 const PROTO: &str = "syntax = \"proto3\"; package shop; message Item { string name = 1; }";
 /// Nobody but root can become this user, which has no privileges.
 const NOBODY: u32 = 65534;
-
-fn is_root() -> bool {
-    fs::metadata("/proc/self").expect("Linux has it").uid() == 0
-}
 
 /// A home directory, and the programs that its owner can use.
 struct Home {

@@ -15,6 +15,7 @@ mod entrypoint_shapes;
 mod entrypoints;
 mod executors;
 mod find_limit;
+mod first_commands;
 mod forged_reports;
 mod gates;
 mod generated_loads;

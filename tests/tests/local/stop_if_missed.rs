@@ -43,6 +43,30 @@ fn a_later_command_gives_the_same_verdict() {
 }
 
 #[test]
+fn a_pipe_does_not_hide_the_stop() {
+    let local = Local::default();
+    let mut command = local.command(&[], "--runners 2 --late-tolerance 1m --output json");
+    command
+        .args(BRAKE)
+        .args(["--", "sh", "-c", r#"k6 run "$0" | tee log"#]);
+    let result = summary(&Process::start(command.arg(script("collapses.js"))).ends_with(99));
+    assert!(result["tminus"]["verdict"].to_string().contains(STOPPED), "{result}");
+    assert_eq!(result["tminus"]["stop"]["threshold"], "http_req_failed rate<0.1");
+}
+
+#[test]
+fn nothing_after_the_load_is_judged() {
+    let local = Local::default();
+    let script = local.directory.path().join("a.js");
+    let code = "import http from 'k6/http'; import { sleep } from 'k6';
+        export default () => {};
+        export function teardown() { for (let n = 0; n < 8; n++) { sleep(1); http.get(`${__ENV.TARGET}/refused/a`); } }";
+    fs::write(&script, code).expect("there is room");
+    Process::start(local.command(&[&script], "--runners 1").args(BRAKE)).ends_with(0);
+    assert_eq!(local.target.requests("/refused/a").len(), 8);
+}
+
+#[test]
 fn what_cannot_be_guarded_is_refused_before_the_load() {
     for (arguments, reason) in [
         (&["local", "a.js", "--stop-if-missed", "checks: rate>0.9"][..], "knows only"),

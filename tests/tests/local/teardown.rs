@@ -7,7 +7,8 @@ use std::time::{Duration, Instant};
 
 use nix::sys::signal::Signal;
 use tempfile::TempDir;
-use tminus_tests::{Local, Process, Target, k6, k6_has, program, script, until};
+use tminus_tests::run::summary;
+use tminus_tests::{Local, Process, Target, k6, k6_has, number, program, script, until};
 
 struct Run {
     scheduler: Process,
@@ -121,8 +122,17 @@ fn abort_before_slow_teardown(setup: &str, signal: Option<Signal>) {
     let seconds = if signal.is_some() { 50 } else { 7 };
     let _failing = start_agent("a", "SECONDS_OF_TEARDOWN=7 ABORT=1");
     let aborted = start_agent("b", &format!("SECONDS_OF_TEARDOWN={seconds}"));
-    let mut scheduler =
-        run.start(&["--runners", "2", "--lead", "1s", "--late-tolerance", "1m", "--wait"]);
+    let mut scheduler = run.start(&[
+        "--runners",
+        "2",
+        "--lead",
+        "1s",
+        "--late-tolerance",
+        "1m",
+        "--wait",
+        "--output",
+        "json",
+    ]);
     if let Some(signal) = signal {
         until("its teardown()", || run.report_of("b").filter(|report| report.is_in_teardown));
         aborted.signal(signal);
@@ -130,5 +140,18 @@ fn abort_before_slow_teardown(setup: &str, signal: Option<Signal>) {
     let output = scheduler.ends_with(99);
     let cut_off = usize::from(signal.is_some());
     assert_eq!(run.target.requests("/teardown/ended").len(), 2 - cut_off, "{setup}: {output}");
-    assert_eq!(output.matches(": teardown() was cut off").count(), cut_off, "{setup}: {output}");
+    let result = &summary(&output)["tminus"];
+    assert_eq!(
+        result["notes"]
+            .to_string()
+            .contains("b: teardown() was cut off"),
+        signal.is_some(),
+        "{output}"
+    );
+    let load = run.target.requests("/load/b");
+    let seconds_of_load = (load[load.len() - 1] - load[0]).as_secs_f64();
+    assert!(
+        number(&result["scenarios"][0]["end"]) < seconds_of_load + 7.0,
+        "teardown() is no load: {output}"
+    );
 }

@@ -227,8 +227,7 @@ impl Runner<'_> {
 
     fn test_time(&self, last_sample_at: Instant) -> TestTime {
         let resumed_at = self.reporter.resumed_at.get().map(|at| at.steady_time);
-        // The end is recorded only if k6 keeps running after the test. Otherwise its last sample marks the end.
-        let seen_over_at = self.load_ended_at.get().unwrap_or(last_sample_at);
+        let seen_over_at = last_sample_at.min(*self.load_ended_at.get().unwrap_or(&last_sample_at));
         // The start is a UTC time and the end is an `Instant`, so compare how long ago each of them was.
         let time_since_start = self.time_since_start().unwrap_or_default();
         let seen_over_after = time_since_start.saturating_sub(seen_over_at.elapsed());

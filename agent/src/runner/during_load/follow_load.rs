@@ -5,7 +5,7 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::end::EndReason;
-use crate::k6::api::{PAUSED_BEFORE_RUN, has_load_begun, is_load_over};
+use crate::k6::api::{IN_TEARDOWN, PAUSED_BEFORE_RUN, has_load_begun, is_load_over};
 use crate::runner::{POLL_INTERVAL_DURING_TEST, Runner};
 
 /// How long k6 may take to resume. It usually takes a few milliseconds.
@@ -29,7 +29,7 @@ impl Runner<'_> {
         let limit = self.options.max_run.unwrap_or(Duration::MAX);
         tokio::select! {
             // A lingering k6 waits for a signal after the test, and its status shows that the test is over.
-            _ = self.k6.wait_for_status(is_load_over) => {}
+            () = self.follow_status() => {}
             // Otherwise, k6 writes its last samples and exits.
             () = self.wait_for_last_samples() => {}
             () = sleep(limit) => return Err(EndReason::RanTooLong(limit)),
@@ -43,11 +43,22 @@ impl Runner<'_> {
                 return Err(EndReason::Threshold(threshold));
             }
         }
-        // A k6 with `--linger` keeps running, so its exit does not show when the test ended.
-        if self.k6.group.lingers {
-            self.load_ended_at.set(Some(Instant::now()));
-        }
+        self.note_end_of_load();
         Ok(())
+    }
+
+    /// Call this when k6 shows that its load is over. Its exit may come much later, after teardown().
+    pub fn note_end_of_load(&self) {
+        self.load_ended_at.get_or_init(Instant::now);
+        self.reporter.set_past_load();
+    }
+
+    async fn follow_status(&self) {
+        self.k6
+            .wait_for_status(|status| status >= IN_TEARDOWN)
+            .await;
+        self.note_end_of_load();
+        self.k6.wait_for_status(is_load_over).await;
     }
 
     async fn wait_for_last_samples(&self) {

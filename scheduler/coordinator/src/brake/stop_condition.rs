@@ -83,6 +83,29 @@ impl StopCondition {
         format!("{} {}", self.threshold.metric, self.threshold.expression)
     }
 
+    pub(crate) fn counts_responses(&self) -> bool {
+        matches!(self.judged, Judged::RequestCount)
+    }
+
+    /// For a condition that says when to stop, such as `p(95)>1000`. It is not refused, because 0.11 takes it.
+    pub(crate) fn warning_if_reversed(&self) -> Option<String> {
+        let opposites: &[(&str, &str)] = match self.judged {
+            Judged::Latencies(_) => &[(">=", "<"), (">", "<")],
+            Judged::RequestCount => &[("<=", ">"), ("<", ">="), ("===", ">"), ("==", ">")],
+            Judged::Failures(_) => &[],
+        };
+        let AddedThreshold { metric, expression } = &self.threshold;
+        let (operator, opposite) = opposites
+            .iter()
+            .find(|(operator, _)| expression.contains(operator))?;
+        Some(format!(
+            "--stop-if-missed stops the test unless {}, even if it is healthy. Write what must hold: '{metric}: {} for {}s'",
+            self.name(),
+            expression.replace(operator, opposite),
+            self.seconds
+        ))
+    }
+
     /// Whether it holds in a window of this `length`. None if the window's reported `seconds` cannot decide that.
     pub(super) fn holds_in(&self, seconds: &[&Interval], length: u32) -> Option<bool> {
         let mut total = Interval::default();
@@ -96,7 +119,7 @@ impl StopCondition {
             }
             Judged::RequestCount => {
                 let condition = Condition::parse(&self.threshold.expression)?;
-                let count = total.requests as f64;
+                let count = total.requests.saturating_sub(total.unanswered) as f64;
                 let is_rate = condition.statistic == "rate";
                 let holds =
                     condition.holds(if is_rate { count / f64::from(length) } else { count });
@@ -138,6 +161,27 @@ mod tests {
                 (Err(mistake), Err(words)) => assert!(mistake.contains(words), "{text}: {mistake}"),
                 (read, _) => panic!("{text}: {read:?}"),
             }
+        }
+    }
+
+    #[test]
+    fn a_reversed_condition_gets_its_right_form() {
+        for (text, expected) in [
+            ("http_req_duration: p(95)>1000", Some("http_req_duration: p(95)<1000 for 30s")),
+            (
+                "http_req_duration: avg >= 200 for 1m",
+                Some("http_req_duration: avg < 200 for 60s"),
+            ),
+            ("http_reqs: count==0 for 5s", Some("http_reqs: count>0 for 5s")),
+            ("http_reqs: rate<10", Some("http_reqs: rate>=10 for 30s")),
+            ("http_req_duration: p(95)<=1000", None),
+            ("http_req_failed: rate==0", None),
+            ("http_reqs: count!=0", None),
+            ("http_reqs: rate>=10", None),
+        ] {
+            let condition: StopCondition = text.parse().expect("it is a condition");
+            let warning = condition.warning_if_reversed().unwrap_or_default();
+            assert_eq!(warning.split('\'').nth(1), expected, "{text}");
         }
     }
 }

@@ -115,7 +115,7 @@ fn certificates_in(pem: &[u8]) -> Result<Vec<Vec<u8>>, Error> {
 }
 
 pub fn no_cluster(why: &str) -> Error {
-    Error::Cluster(format!("no cluster is configured: {why}"))
+    Error::NoCluster(why.to_owned())
 }
 
 #[cfg(test)]

@@ -62,7 +62,7 @@ impl Jobs {
         let mut containers = member.stage_containers().into_iter();
         if let Some(container) =
             containers.find(|container| container.stage().as_ref() == Some(stage))
-            && let Ok(own) = check_container(&container, &settings)
+            && let Ok(own) = container.settings()
             && own.miscounts_runners(&settings)
         {
             settings.runners = None;

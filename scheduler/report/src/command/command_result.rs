@@ -212,10 +212,14 @@ impl CommandResult {
             CommandFinding::Failed(_) => self
                 .failed_tests_text()
                 .unwrap_or("the command failed, but none of its tests did".to_owned()),
-            CommandFinding::IgnoredGate { test, .. } => format!(
-                "the command exited with 0, but {} did not pass the checks that were given to tminus",
-                self.tests[*test].heading()
-            ),
+            CommandFinding::IgnoredGate { test, .. } => {
+                let test = &self.tests[*test];
+                let failure = match test.stop() {
+                    Some(stop) => format!("was {stop}"),
+                    None => "did not pass the checks that were given to tminus".to_owned(),
+                };
+                format!("the command exited with 0, but {} {failure}", test.heading())
+            }
             CommandFinding::IgnoredFailure { .. } | CommandFinding::DoubtfulTest { .. } => {
                 return None;
             }

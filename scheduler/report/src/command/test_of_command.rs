@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use model::Error;
-use protocol::exit;
+use protocol::{Stop, exit};
 use results::command::JudgedTest;
 use results::search::Search;
 use results::summary_file::SummaryFile;
@@ -72,6 +72,7 @@ impl TestOfCommand {
         match end {
             TestEnd::Run(summary) => {
                 test.sentence = verdict(summary);
+                test.judged.has_passed_gates &= summary.stop().is_none();
                 test.warnings = warnings_text(summary);
                 test.markdown = test.section(run_document::document(summary));
                 test.suites = junit::suites(summary);
@@ -98,6 +99,10 @@ impl TestOfCommand {
     /// `test 2, load.js`
     pub(crate) fn heading(&self) -> String {
         format!("test {}, {}", self.number, self.script)
+    }
+
+    pub(crate) fn stop(&self) -> Option<&Stop> {
+        self.json.as_ref()?.tminus.stop.as_ref()
     }
 
     pub(crate) fn mark(&self) -> &'static str {

@@ -92,6 +92,7 @@ fn optional_parts() -> Value {
         "wanted": 1, "oldResult": true, "units": {"a": "time"}, "steps": [{}], "coarserSteps": [{}],
         "load": {"planned": 1, "made": 1}, "scenarios": [scenario], "scenarioTags": [requests], "groups": [group],
         "byRequest": {"a": requests}, "clusters": [{}], "scripts": [script],
+        "stop": {"threshold": "a", "missedFrom": 1, "at": 2},
         "target": {"workloads": [workload], "queries": [{}]}, "limit": {}, "trials": [{}], "tests": [{}],
     }})))
 }

@@ -16,6 +16,8 @@ const CURRENT_FOR: Duration = Duration::from_secs(2);
 const USUAL_AGE: Duration = Duration::from_secs(15);
 /// A silence is measured against this many seconds before it, all of which must have had responses.
 const SECONDS_BEFORE_SILENCE: u32 = 3;
+/// In seconds. All VUs may sleep for the same one.
+const SHORTEST_SILENCE: u32 = 2;
 /// A silence is worth a line once this many responses are missing.
 const MISSING_RESPONSES: u64 = 5;
 /// A script that waits for each reply sends its last messages within this many seconds of a silence.
@@ -210,17 +212,16 @@ fn silence(view: &LiveView) -> Option<String> {
         return None;
     }
     let fewest_responses = before.iter().map(|interval| interval.responses()).min()?;
-    let usual_responses = before.iter().map(|interval| interval.responses()).max()?;
     let vus_before = before.iter().map(|interval| interval.vus).min()?;
 
     let is_load_over = view
         .planned_duration()
-        .is_some_and(|planned| planned.as_secs() <= since.into());
-    let are_many_missing = usual_responses.saturating_mul(seconds.into()) >= MISSING_RESPONSES;
-    // With an arrival rate, each new iteration needs another VU. Otherwise, all VUs may sleep for the same second.
+        .is_some_and(|planned| planned.as_secs() <= since.into())
+        || view.outcome.is_load_over(Duration::from_secs(since.into()));
+    let are_many_missing = fewest_responses.saturating_mul(seconds.into()) >= MISSING_RESPONSES;
+    // With an arrival rate, each new iteration needs another VU.
     let have_vus_risen = newest.vus >= vus_before.saturating_add(2.max(vus_before / 2));
-    let is_long = seconds >= 2 || have_vus_risen || newest.dropped > 0;
-    if is_load_over || fewest_responses == 0 || !are_many_missing || !is_long {
+    if is_load_over || !are_many_missing || seconds < SHORTEST_SILENCE {
         return None;
     }
     let mut text = format!("No response for {seconds} s, since {}.", clock_text(since.into()));

@@ -67,6 +67,23 @@ fn a_stall_is_told_while_it_lasts() {
 }
 
 #[test]
+fn think_time_is_no_silence() {
+    for (requests, is_told) in
+        [([2, 6, 3, 8, 0], false), ([1, 6, 2, 0, 0], false), ([6, 7, 6, 0, 0], true)]
+    {
+        let mut test = LiveTest::default();
+        for (second, requests) in (0..).zip(requests) {
+            let interval =
+                Interval { requests, vus: 2 + 3 * u64::from(second), ..Interval::default() };
+            test.seconds.by_second.insert(second, interval);
+        }
+        let outcome = Shop::Healthy.after(5);
+        let view = test.update(&outcome, None, TimeDelta::seconds(5), true);
+        assert_eq!(alerts(&view).concat().contains("No response"), is_told, "{requests:?}");
+    }
+}
+
+#[test]
 fn a_received_message_is_a_response() {
     let outcome = Shop::Healthy.after(16);
     // In each of 10 seconds, and then of 6 more: how many sessions are opened, and messages sent and received.

@@ -2,6 +2,12 @@
 //!
 //! No sample ties a reply to its message, and many messages rightly get none. So only a silence counts that follows a
 //! time in which each sending was answered.
+//!
+//! - In each of the last `ANSWERED_INTERVALS` in which the script sent, a message arrived at once or in the next one.
+//! - Then none arrived, apart from one greeting for each new connection, while the script went on sending.
+//! - No scenario ended just as the replies did.
+//!
+//! In a test of over 4 minutes, an interval is longer than a second, and the silence must fill at least two.
 
 use std::ops::Range;
 

@@ -23,7 +23,7 @@ pub enum CommandEnd {
 #[derive(Debug, Clone, Copy, Serialize, Deserialize)]
 pub struct JudgedTest {
     pub verdict: Verdict,
-    /// Whether the options `--threshold`, `--min-load` and `--baseline-fail` were evaluated and passed, if given.
+    /// Whether `--threshold`, `--min-load`, `--baseline-fail` and `--stop-if-missed` were evaluated and passed, if given.
     pub has_passed_gates: bool,
 }
 

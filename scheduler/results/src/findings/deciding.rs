@@ -1,5 +1,7 @@
 //! Which findings decide the verdict.
 
+use std::ptr;
+
 use crate::{ExitReason, Finding, RunnerFinding, Severity, Verdict};
 
 impl Verdict {
@@ -24,13 +26,14 @@ pub(crate) fn deciding_finding(findings: &[Finding]) -> Option<&Finding> {
     findings_that_count(findings).find(|finding| finding.severity() == failure)
 }
 
-/// An error that ends a stage for all runners also causes their problems, such as being killed. So only that error
-/// counts then, and the stages before.
+/// What ends a stage for all runners also causes their problems, such as being killed. So only the first such finding
+/// counts, and the stages before.
 fn findings_that_count(findings: &[Finding]) -> impl Iterator<Item = &Finding> {
-    let is_stage_error = |finding: &Finding| matches!(finding, Finding::StageFailed(_));
-    let has_stage_error = findings.iter().any(is_stage_error);
+    let ends_stage =
+        |finding: &&Finding| matches!(finding, Finding::Stopped(_) | Finding::StageFailed(_));
+    let end = findings.iter().find(ends_stage);
     findings.iter().filter(move |finding| {
-        !has_stage_error || is_stage_error(finding) || matches!(finding, Finding::EarlierStage(_))
+        end.is_none_or(|end| ptr::eq(end, *finding)) || matches!(finding, Finding::EarlierStage(_))
     })
 }
 
@@ -94,6 +97,18 @@ mod tests {
             findings.reverse();
             assert_eq!(Verdict::of_findings(&findings), expected, "{findings:?}");
             assert_eq!(deciding_finding(&findings).is_some(), expected.has_failed());
+        }
+    }
+
+    #[test]
+    fn a_killed_runner_hides_no_stop_and_gives_no_script_its_exit_code() {
+        let stop = protocol::Stop { threshold: "a".to_owned(), missed_from: 1, at: 31 };
+        for (stop, of_run, for_scripts) in [(Some(stop), 99, 99), (None, 137, 78)] {
+            let killed = crate::samples::finished("a", 137, serde_json::json!({}));
+            let outcome = model::Outcome { stop, ..crate::samples::outcome(vec![killed]) };
+            let findings = crate::samples::summary(&outcome).findings;
+            assert_eq!(Verdict::of_findings(&findings).exit_code(), of_run);
+            assert_eq!(Verdict::for_scripts(&findings).exit_code(), for_scripts);
         }
     }
 }

@@ -29,6 +29,7 @@ impl Summary {
                 tested: Some(self.run_metadata.clone()),
                 exit_code: Some(self.verdict().exit_code()),
                 amber: self.verdict() == Verdict::Doubtful,
+                stop: self.stop().cloned(),
                 change: self.conclusion().map(|conclusion| conclusion.change),
                 baseline: to_json(&self.differences),
                 baseline_steps: to_json(&self.compared_steps),

@@ -100,6 +100,7 @@ impl ExitReason {
             }
             // The cluster is unreachable, or lacks or denies what is needed.
             Error::Cluster(_)
+            | Error::NoCluster(_)
             | Error::UnknownKind { .. }
             | Error::Refused(_)
             | Error::MissingRbac { .. } => Self::NoAccess,

@@ -46,8 +46,16 @@ pub fn are_grpc_failures_expected(
 /// Advice for the `findings` that warn of failed HTTP requests, if most of these have a status of 4xx.
 pub fn advice_on_statuses(summary: &Summary, findings: &[Finding]) -> Option<Finding> {
     let live = &summary.merged.live_metrics;
-    let are_most = client_errors_of_http(&summary.merged) > live.count_failures(|_| true) / 2;
-    if !are_most || !findings.iter().any(warns_of_failed_requests) {
+    let client_errors = client_errors_of_http(&summary.merged);
+    let are_most = client_errors > live.count_failures(|_| true) / 2;
+    let all_checks = checks(&summary.merged.root_group);
+    let failed_checks = all_checks
+        .iter()
+        .map(|check| check.fails)
+        .fold(0, u64::saturating_add);
+    // The script has then said that it does not expect them.
+    let have_most_failed_a_check = failed_checks > client_errors / 2;
+    if !are_most || have_most_failed_a_check || !findings.iter().any(warns_of_failed_requests) {
         return None;
     }
     let mut causes = live.failure_causes();
@@ -162,6 +170,7 @@ mod tests {
             (Http, &[(429, 60), (503, 10)], both, 0, "amber, 429"),
             (Http, &[(503, 60)], both, 0, "amber"),
             (Http, &[(401, 60)], both, 1, "amber, 401"),
+            (Http, &[(401, 60)], both, 60, "amber"),
             (Http, &[(404, 60)], &["checks"], 0, "amber, 404"),
             (Http, &[(404, 60)], &["http_req_failed"], 0, "amber, 404"),
             (WebSocket, &[(429, 60)], both, 0, "amber"),
