@@ -155,8 +155,7 @@ bench: build ## Measures on a real Kubernetes, as root: starts of six pods, test
 	TMINUS_LAST_RELEASE=$$(tools/get.sh last-release-optimized) tests/cluster.sh $(CARGO_BENCH) --offline --bench start
 	tests/clusters.sh $(CARGO_BENCH) --offline --bench clusters
 	tests/cluster.sh $(CARGO_BENCH) --offline --bench long_test --bench scale
-	TMINUS_LAST_RELEASE=$$(tools/get.sh last-release-optimized) $(CARGO_BENCH) --bench tallies
-	$(CARGO_BENCH) --bench percentiles --bench interleaving --bench limit
+	$(CARGO_BENCH) --bench tallies --bench percentiles --bench interleaving --bench limit
 
 .PHONY: check
 check: ## Checks formatting, lints of the code, the scripts and the workflows, and the licences and sources of the dependencies
@@ -171,6 +170,7 @@ check: ## Checks formatting, lints of the code, the scripts and the workflows, a
 	linters=$$(tools/get.sh python-linters) && \
 		$$linters/ruff check --no-cache --select E4,E7,E9,F,B,UP --target-version py310 $(PYTHON_FILES) && \
 		$$linters/python -m mypy --strict --python-version 3.11 --cache-dir target/mypy $(PYTHON_FILES)
+	tools/check-recipes.sh
 	$$(tools/get.sh cargo-deny) $(LOCKED) check bans licenses sources
 
 .PHONY: advisories

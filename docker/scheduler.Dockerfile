@@ -6,9 +6,10 @@
 
 # Alpine, because a program built there is linked statically against musl and so runs on any base below.
 ARG RUST_IMAGE=rust:1.95-alpine@sha256:606fd313a0f49743ee2a7bd49a0914bab7deedb12791f3a846a34a4711db7ed2
+ARG ALPINE_IMAGE=alpine:3.22@sha256:5291449c3df73caf6ed85e649dec1b9e818b39a5d8c871e97afc13e9cd5e8fa8
 # Pipelines run their lines in a shell of the image, and a kubeconfig may call a cloud's program for its credentials:
 # give an image that has it. The program itself needs nothing, not even a file system (`scratch`).
-ARG BASE_IMAGE=alpine:3.22@sha256:5291449c3df73caf6ed85e649dec1b9e818b39a5d8c871e97afc13e9cd5e8fa8
+ARG BASE_IMAGE
 
 FROM ${RUST_IMAGE} AS build
 RUN ["apk", "add", "--no-cache", "musl-dev"]
@@ -19,7 +20,11 @@ RUN ["cargo", "build", "--release", "--locked", "--package", "tminus-scheduler",
 RUN mkdir /programs && cp target/release/tminus-scheduler target/release/tminus-agent /programs && \
     ln -s tminus-scheduler /programs/tminus
 
-FROM ${BASE_IMAGE}
+# GitHub's actions/cache runs the image's tar. With BusyBox's, it saves nothing, and only warns.
+FROM ${ALPINE_IMAGE} AS with-gnu-tar
+RUN ["apk", "add", "--no-cache", "tar"]
+
+FROM ${BASE_IMAGE:-with-gnu-tar}
 COPY --from=build /programs/ /usr/local/bin/
 # Nobody in particular, and not root.
 USER 12345:12345

@@ -164,7 +164,7 @@ ENTRYPOINT ["k6"]
 DOCKERFILE
     build tminus-k6:1 source "$root/docker/agent.Dockerfile" RUST_IMAGE=busybox:1 K6_IMAGE=k6:1
     build "$archive/tminus-scheduler:1" source "$root/docker/scheduler.Dockerfile" \
-        RUST_IMAGE=busybox:1 BASE_IMAGE=busybox:1
+        RUST_IMAGE=busybox:1 ALPINE_IMAGE=busybox:1
     build shop-load-tests:1 k6 - <<'DOCKERFILE'
 FROM k6:1
 ENTRYPOINT ["/bin/sh", "-c", "echo starting; exec k6 run \"$SCRIPT\""]

@@ -8,7 +8,7 @@ use tminus_tests::{Process, program, script};
 fn the_last_lines_say_what_to_type() {
     for (line, code, advice) in [
         ("load.js", 64, "tminus local load.js"),
-        ("run load.js --agent none", 69, "tminus local load.js"),
+        ("run load.js", 69, "tminus local load.js"),
         ("run load.js --parallelism=4", 64, "--runners 4"),
         ("local load.js -r 4", 64, "--runners 4"),
         ("local -u 4 load.js", 64, "script.js -- --vus"),

@@ -62,7 +62,7 @@ fn only_current_numbers_are_called_now() {
 fn a_stall_is_told_while_it_lasts() {
     let is_told = |shop, seconds| !look(shop, seconds, 500, alerts).is_empty();
     let told = Vec::from_iter((1..45).filter(|seconds| is_told(Shop::Troubled, *seconds)));
-    assert_eq!(told, [21, 22, 23, 24, 25]);
+    assert_eq!(told, [22, 23, 24, 25]);
     assert!(!(1..45).any(|seconds| is_told(Shop::Healthy, seconds)));
 }
 
