@@ -14,7 +14,7 @@ use tempfile::{NamedTempFile, TempDir};
 use tminus_tests::project;
 use tminus_tests::target::read_request;
 
-use crate::Version::{self, Today, V0_2, V0_3, V0_4, V0_5, V0_6, V0_7, V0_8, V0_9, V0_10};
+use crate::Version::{self, Today, V0_2, V0_3, V0_4, V0_5, V0_6, V0_7, V0_8, V0_9, V0_10, V0_11};
 use crate::words;
 
 /// What the server answers to a command that asks for the Job `load-test` in the namespace `load-test`.
@@ -24,7 +24,7 @@ const LOAD_TEST_IN_DEFAULT: &str = "/namespaces/default/jobs/load-test is forbid
 
 /// The columns are the version that a command line is for, the command line, its exit code, and words that are in the first
 /// line of its output.
-const COMMAND_LINES: [(Version, &str, i32, &str); 47] = [
+const COMMAND_LINES: [(Version, &str, i32, &str); 49] = [
     // From the documentation of 0.2.0.
     (V0_2, "run -f examples/job.yaml -n load-test", 69, LOAD_TEST),
     (V0_2, "run -f job.yaml -n load-test --results results/", 69, LOAD_TEST),
@@ -167,6 +167,19 @@ const COMMAND_LINES: [(Version, &str, i32, &str); 47] = [
     (
         V0_10,
         "start --job load-test -n load-test --wait --split --threshold http_req_duration{name:search}:p(95)<200",
+        69,
+        LOAD_TEST,
+    ),
+    // From the documentation of 0.11.0.
+    (
+        V0_11,
+        "start --job job.batch/load-test -n load-test --wait --max-wait 5m",
+        69,
+        LOAD_TEST,
+    ),
+    (
+        V0_11,
+        "run -f job.yaml -n load-test --stop-if-missed http_req_failed:rate<0.1",
         69,
         LOAD_TEST,
     ),

@@ -9,7 +9,7 @@ use tempfile::TempDir;
 use tminus_tests::job::{apply, build_image, kubeconfig, kubectl};
 use tminus_tests::{Process, Target, program, script};
 
-use crate::Version::{self, Today, V0_9, V0_10};
+use crate::Version::{self, Today, V0_9, V0_10, V0_11};
 use crate::words;
 
 const NODE: &str = "10.89.0.1";
@@ -68,7 +68,14 @@ const PIPELINES: [Pipeline; 4] = [
 #[ignore = "needs a cluster: `make test-pipelines`"]
 fn pipelines_of_0_9_work_with_either_program_upgraded_first() {
     // The first pair shows that the table is right.
-    let pairs = [(V0_9, V0_9), (V0_9, Today), (Today, V0_9), (Today, V0_10), (Today, Today)];
+    let pairs = [
+        (V0_9, V0_9),
+        (V0_9, Today),
+        (Today, V0_9),
+        (Today, V0_10),
+        (Today, V0_11),
+        (Today, Today),
+    ];
     for (number, (scheduler, agent)) in pairs.into_iter().enumerate() {
         let image = &format!("registry.example.com/pipeline:{number}");
         bake(image, agent);

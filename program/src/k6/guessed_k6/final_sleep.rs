@@ -21,18 +21,13 @@ pub fn final_sleep(command: &[OsString]) -> Option<FinalSleep> {
     let command = to_strings(command);
     let mut steps = split_commands(&command[line_of_shell(&command)?]);
     steps.retain(is_step);
-    let [.., before, last] = &steps[..] else {
-        return None;
-    };
+    let last = steps.pop()?;
     let mut words = last.words.iter().skip_while(|word| *word == "exec");
     if words.next()? != "sleep" || is_short(words.next()?) {
         return None;
     }
-    Some(if is_k6_run(before) {
-        FinalSleep::RightAfterK6
-    } else {
-        FinalSleep::AfterSteps
-    })
+    let is_k6_last = steps.iter().position(is_k6_run).is_some_and(|k6| k6 + 1 == steps.len());
+    Some(if is_k6_last { FinalSleep::RightAfterK6 } else { FinalSleep::AfterSteps })
 }
 
 /// False for what takes no time after k6, such as `code=$?`.
@@ -67,6 +62,7 @@ mod tests {
             ),
             ("k6 run a.js || true; touch /tmp/done; sleep 5m", Some(RightAfterK6)),
             ("k6 run a.js && ./check.sh && sleep 60s", Some(AfterSteps)),
+            ("k6 run a.js; k6 run b.js; sleep 600", Some(AfterSteps)),
             ("./run.sh; sleep 600", Some(AfterSteps)),
             ("k6 run a.js && sleep 15", None),
             ("sleep 50; k6 run a.js", None),
