@@ -1,11 +1,13 @@
 //! Examples for tests: results, and the runners that they come from.
 
 mod sample_findings;
+mod sample_steps;
 
 pub use model::samples::*;
 use model::{Outcome, Runner, Script};
 use protocol::{Condition, Report, RunnerResult, TallyRule};
 pub use sample_findings::findings;
+pub use sample_steps::steps;
 
 use crate::summary_file::SummaryFile;
 use crate::{Baseline, Context, Summary, assess_runners, judge};

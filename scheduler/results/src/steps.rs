@@ -3,6 +3,8 @@
 //! In: the planned load, the timeline and the thresholds' courses. Out: a [`Step`] for each plateau or part of a ramp.
 //! `step_times` cuts the test, and `step_marks` judges each part. Steps never change the verdict.
 
+pub mod load_limit;
+pub mod load_measure;
 mod partial_hang;
 pub mod step;
 mod step_marks;

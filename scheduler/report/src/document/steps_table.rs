@@ -82,8 +82,9 @@ fn positions_in_log(steps: &[Step]) -> BTreeSet<usize> {
 
 #[cfg(test)]
 mod tests {
+    use results::samples::steps;
+
     use super::*;
-    use crate::wording::step_text::tests::steps;
 
     #[test]
     fn the_log_marks_where_it_leaves_steps_out() {

@@ -87,9 +87,10 @@ fn optional_parts() -> Value {
     }
     scenario["name"] = "a".into();
     let workload = json!({"pods": [{}], "atCpuLimit": [{}], "cpu": {}, "memory": {}, "events": [{"exitCode": 1}]});
+    let step = json!({"byRequest": {"a": {}}});
     let script = json!({"metrics": run()["metrics"], "overTime": [{}]});
     to_json(&samples::file(json!({"tminus": {
-        "wanted": 1, "oldResult": true, "units": {"a": "time"}, "steps": [{}], "coarserSteps": [{}],
+        "wanted": 1, "oldResult": true, "units": {"a": "time"}, "steps": [step], "coarserSteps": [step],
         "load": {"planned": 1, "made": 1}, "scenarios": [scenario], "scenarioTags": [requests], "groups": [group],
         "byRequest": {"a": requests}, "clusters": [{}], "scripts": [script],
         "target": {"workloads": [workload], "queries": [{}]}, "limit": {}, "trials": [{}], "tests": [{}],

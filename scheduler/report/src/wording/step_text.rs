@@ -160,32 +160,11 @@ fn missed_elsewhere_text(steps: &[Step], thresholds: &[Threshold]) -> Option<Str
 }
 
 #[cfg(test)]
-pub(crate) mod tests {
-    use results::samples;
+mod tests {
+    use results::samples::{self, steps};
     use serde_json::json;
 
     use super::*;
-
-    /// Steps of 10 s from a text such as `✓10 ✗20→30 ?30 !40`. `?` has stalled, and `!` has failed requests.
-    pub fn steps(text: &str) -> Vec<Step> {
-        let mut steps = Vec::new();
-        for (word, from) in text.split(' ').zip((0..).step_by(10)) {
-            let load = word.trim_start_matches(['✓', '✗', '?', '!']);
-            let (first, last) = load.split_once('→').unwrap_or((load, load));
-            let rate = [first, last].map(|rate| rate.parse().expect("it is a number"));
-            let step = Step { from, to: from + 10, rate: Some(rate), ..Step::default() };
-            let names = vec!["a med<50".to_owned()];
-            steps.push(match word.chars().next() {
-                Some('✓') => Step { holds: Some(true), held: names, ..step },
-                Some('✗') => Step { holds: Some(false), missed: names, ..step },
-                Some('!') => {
-                    Step { doubt: Some(StepDoubt::Failures), requests: 9, failed: 9, ..step }
-                }
-                _ => Step { doubt: Some(StepDoubt::Stall), ..step },
-            });
-        }
-        steps
-    }
 
     #[test]
     fn the_sentence_names_the_highest_load_that_held_and_the_first_above_it_that_did_not() {

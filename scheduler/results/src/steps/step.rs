@@ -1,5 +1,7 @@
 //! What was measured at one load, as `summary.json` has it.
 
+use std::collections::BTreeMap;
+
 use protocol::Interval;
 use protocol::measurements::LoadShape;
 use serde::{Deserialize, Serialize};
@@ -19,6 +21,11 @@ pub struct Step {
     pub rate: Option<[f64; 2]>,
     pub requests: u64,
     pub failed: u64,
+    /// None before 0.12, and if the runners counted their checks only for the whole test.
+    pub checks: Option<u64>,
+    pub failed_checks: Option<u64>,
+    /// The test's most frequent names, such as `GET /orders`, if they have requests in this step. Empty before 0.12.
+    pub by_request: BTreeMap<String, StepRequests>,
     /// How many iterations were dropped.
     pub dropped: u64,
     pub good_per_second: f64,
@@ -39,6 +46,17 @@ pub struct Step {
     /// Whether the plan falls, even if by less than a whole VU.
     #[serde(skip)]
     pub is_ramp_down: bool,
+}
+
+/// The requests of one name in one step.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct StepRequests {
+    pub requests: u64,
+    pub failed: u64,
+    /// In ms.
+    #[serde(rename = "med")]
+    pub median: f64,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -78,6 +96,7 @@ impl Step {
             rate: if_any([part.first.rate, part.last.rate]),
             requests: total.requests,
             failed: total.failed,
+            by_request: requests_by_name(total),
             dropped: total.dropped,
             good_per_second: total.successes() as f64 / counted_seconds as f64,
             median: total.percentile(50.0),
@@ -118,4 +137,22 @@ impl Step {
     pub fn failed_share(&self) -> Option<f64> {
         (self.requests > 0).then(|| self.failed as f64 / self.requests as f64)
     }
+}
+
+fn requests_by_name(total: &Interval) -> BTreeMap<String, StepRequests> {
+    let mut by_name = BTreeMap::new();
+    for (name, latency) in &total.by_name {
+        // The range keeps the estimate within what was measured.
+        let of_name = Interval {
+            latency: latency.clone(),
+            latency_range: total.latency_range,
+            ..Interval::default()
+        };
+        if let Some(median) = of_name.percentile(50.0) {
+            let requests = latency.count();
+            let failed = total.failed_by_name.get(name).copied().unwrap_or(0);
+            by_name.insert(name.clone(), StepRequests { requests, failed, median });
+        }
+    }
+    by_name
 }

@@ -31,6 +31,7 @@ pub struct StepJudge<'a> {
     stalls: Vec<Range<i64>>,
     /// From this second on, it is plain that a part of the test hung.
     hung_from: Option<usize>,
+    are_checks_known: bool,
 }
 
 struct WatchedThreshold<'a> {
@@ -64,6 +65,7 @@ impl<'a> StepJudge<'a> {
                 .any(Threshold::has_failed_at_unknown_time),
             stalls: stalls.map(|stall| stall.time.clone()).collect(),
             hung_from: hung_from(summary),
+            are_checks_known: are_checks_known(summary),
         }
     }
 
@@ -94,6 +96,10 @@ impl<'a> StepJudge<'a> {
         let mut step = Step::new(part, &self.load.shape, &total, seconds.len());
         if step.vus.is_none() && step.rate.is_none() {
             return None;
+        }
+        if self.are_checks_known {
+            step.checks = Some(total.checks);
+            step.failed_checks = Some(total.failed_checks);
         }
         let judged = self.judged_seconds(part);
         let mut missed = Vec::new();
@@ -251,6 +257,13 @@ impl WatchedThreshold<'_> {
             .map(|(time, _tally)| time.end);
         ends.find(|end| self.is_missed_in(&(seconds.start..*end)))
     }
+}
+
+/// Agents up to version 0.10 do not count them over time.
+fn are_checks_known(summary: &Summary) -> bool {
+    let has_checks = summary.merged.value("checks", "passes").is_some();
+    let intervals = &summary.merged.live_metrics.timeline.intervals;
+    !has_checks || intervals.iter().any(|interval| interval.checks > 0)
 }
 
 /// A script may check more than it demands, so only half of its checks or iterations show a broken target.
