@@ -28,6 +28,7 @@ use failure_bursts::find_failure_bursts;
 use lasting_rises::find_lasting_rises;
 use message_stalls::find_message_stalls;
 pub use message_stalls::{Unanswered, unanswered_times};
+pub(crate) use named_latencies::far_above;
 use named_latencies::{leave_out_events, names};
 use request_series::Requests;
 use slow_times::find_slow_times;
@@ -144,12 +145,26 @@ pub fn find_events(
 
     let slow_times = find_slow_times(&names, &requests);
     leave_out_events(&mut names, &slow_times, timeline);
+    for name in &mut names {
+        name.leave_out(after_load(timeline, scenarios));
+    }
     let rises = find_lasting_rises(&names, &requests, scenarios, load);
     events.extend(slow_times.into_iter().chain(rises).filter(had_cpu));
 
     events.retain(|event| event.time.end as f64 > timeline.skipped.as_secs_f64());
     events.sort_by_key(|event| event.time.start);
     events
+}
+
+/// The intervals in which k6 only waits for its last iterations. The slow ones remain, so they stand for no others.
+fn after_load(timeline: &Timeline, scenarios: &[Scenario]) -> Range<usize> {
+    let count = timeline.intervals.len();
+    let ends = scenarios
+        .iter()
+        .map(|scenario| scenario.planned_end().unwrap_or(scenario.end));
+    let end = ends.reduce(f64::max).unwrap_or(f64::INFINITY);
+    let first = (end / timeline.step as f64).round() as usize;
+    first.min(count)..count
 }
 
 /// A paused k6 looks like a stall, and a busy one like a slow target.

@@ -82,7 +82,7 @@ fn planted_troubles_are_found() {
         (shop(&[(0, 10, Some(2), AddedMs(500.0))]), "slow GET /2 0-10"),
         (ramping(shop(&[(20, 30, None, AddedMs(500.0))])), "slow 20-30"),
         (shop(&[(10, 20, None, AddedMs(50.0))]), ""),
-        (looping(shop(&[(20, 99, None, AddedMs(300.0))])), "slowing 20-45"),
+        (looping(shop(&[(20, 99, None, AddedMs(300.0))])), "slowing 20-40"),
         (shop(&[leak, (20, 25, None, Freeze)]), "slowing GET /1 10-40, stall 20-25"),
         (
             shop(&[leak, (25, 30, None, AddedMs(900.0))]),
@@ -263,6 +263,12 @@ fn responses_that_never_resume_are_a_stall_only_if_the_plan_went_on_and_iteratio
         };
         assert_eq!(text_of(find_events(&live, &[scenario], None, 1)), expected, "{scenario:?}");
     }
+}
+
+#[test]
+fn the_wait_for_the_last_iterations_is_no_rise() {
+    let test = SimulatedTest { think: (5.0, 5.0), ..shop(&[(40, 99, None, AddedMs(3000.0))]) };
+    assert!(!events_text(&test.run(1), &test).contains("slowing"));
 }
 
 /// A test whose target never changes, however odd it or the script is. It has a few thousand requests at most.
