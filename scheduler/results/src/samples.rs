@@ -7,7 +7,7 @@ pub use model::samples::*;
 use model::{Outcome, Runner, Script};
 use protocol::{Condition, Report, RunnerResult, TallyRule};
 pub use sample_findings::findings;
-pub use sample_steps::steps;
+pub use sample_steps::{steps, steps_with_requests};
 
 use crate::summary_file::SummaryFile;
 use crate::{Baseline, Context, Summary, assess_runners, judge};

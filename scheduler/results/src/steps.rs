@@ -1,11 +1,13 @@
 //! The result at each load of a test whose load varies.
 //!
 //! In: the planned load, the timeline and the thresholds' courses. Out: a [`Step`] for each plateau or part of a ramp.
-//! `step_times` cuts the test, and `step_marks` judges each part. Steps never change the verdict.
+//! `step_times` cuts the test, and `step_marks` judges each part. `load_limit` and `request_courses` read the steps.
+//! Steps never change the verdict.
 
 pub mod load_limit;
 pub mod load_measure;
 mod partial_hang;
+pub mod request_courses;
 pub mod step;
 mod step_marks;
 #[cfg(test)]
@@ -19,6 +21,7 @@ use protocol::measurements::LoadShape;
 
 use crate::Summary;
 use crate::load_phase::{LoadPhase, load_phases};
+use load_limit::LoadLimit;
 use step::Step;
 use step_marks::StepJudge;
 pub(crate) use step_marks::{FEWEST_MISSES, FEWEST_SAMPLES, MANY_FAILED_SHARE};
@@ -46,9 +49,12 @@ pub(crate) fn find_steps(summary: &Summary) -> (Vec<Step>, Vec<Step>) {
         parts.extend(cut_at_recovery(part, &phases, &load.shape, &judge));
     }
     judge.adapt_to(&parts);
-    if let Some(plateau) = broken_lowest_plateau(&parts, &judge) {
+    if let Some(plateau) = first_broken_plateau(&parts, &judge) {
         let on_way_up = parts_at(&load.shape, times.of_ramp_up_to(plateau.time.start));
-        parts.extend(on_way_up);
+        let samples: u64 = on_way_up.iter().map(|part| judge.samples_in(part)).sum();
+        if samples >= FEWEST_SAMPLES * on_way_up.len() as u64 {
+            parts.extend(on_way_up);
+        }
         parts.sort_by(|one, other| one.time.start.total_cmp(&other.time.start));
         judge.adapt_to(&parts);
     }
@@ -94,15 +100,11 @@ fn cut_at_recovery(
     vec![part]
 }
 
-/// The first plateau at which the target gave way, if no step shows how it did at a lower load.
-fn broken_lowest_plateau<'a>(parts: &'a [LoadPhase], judge: &StepJudge) -> Option<&'a LoadPhase> {
-    let has_given_way =
-        |part: &&LoadPhase| judge.step(part).is_some_and(|step| step.has_given_way());
-    let plateau = parts
-        .iter()
-        .filter(|part| part.is_plateau())
-        .find(has_given_way)?;
-    let mut with_step = parts.iter().filter(|part| judge.step(part).is_some());
-    let has_lower_step = with_step.any(|part| plateau.first.exceeds(part.top()));
-    (!has_lower_step).then_some(plateau)
+/// The first plateau above the load that held at which the target gave way.
+fn first_broken_plateau<'a>(parts: &'a [LoadPhase], judge: &StepJudge) -> Option<&'a LoadPhase> {
+    let steps = judge.steps(parts);
+    let limit = LoadLimit::of(&steps)?;
+    let is_broken = |step: Step| step.has_given_way() && limit.is_above(&step, limit.held());
+    let mut plateaus = parts.iter().filter(|part| part.is_plateau());
+    plateaus.find(|plateau| judge.step(plateau).is_some_and(is_broken))
 }

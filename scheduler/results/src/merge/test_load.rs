@@ -108,10 +108,14 @@ impl Participant<'_> {
         let Some(result) = self.result else {
             return Some(0.0);
         };
-        let has_ended_normally = matches!(
-            &self.runner.status,
-            Status::Ended(end) if matches!(end.meaning(), ExitMeaning::Passed | ExitMeaning::ThresholdFailed)
-        );
+        let has_ended_normally = match &self.runner.status {
+            // The last responses can mend the threshold that aborted k6, and the runner then reports no abort.
+            Status::Ended(end) if end.meaning() == ExitMeaning::ThresholdFailed => {
+                result.aborting_thresholds.is_empty()
+            }
+            Status::Ended(end) => end.meaning() == ExitMeaning::Passed,
+            _ => false,
+        };
         let is_partial = result.scenarios.is_empty();
         let was_stopped = !has_ended_normally || self.runner.ended_by_threshold() || is_partial;
         was_stopped.then(|| result.load_seconds())

@@ -1,6 +1,6 @@
 //! Steps for tests.
 
-use crate::{Step, StepDoubt};
+use crate::{Step, StepDoubt, StepRequests};
 
 /// Steps of 10 s from a text such as `✓10 ✗20→30 ?30 !40 50`. `?` has stalled, `!` has failed requests, and a step
 /// without a mark has too few samples. The loads are rates, and VUs stand before a plus: `2+` or `2+10`.
@@ -24,6 +24,24 @@ pub fn steps(text: &str) -> Vec<Step> {
             Some('?') => Step { doubt: Some(StepDoubt::Stall), ..step },
             _ => Step { doubt: Some(StepDoubt::FewSamples), ..step },
         });
+    }
+    steps
+}
+
+/// A row such as `cart 30 - 900/20/3` has a name, and for each step its median, its requests (or else 50) and its
+/// failures.
+pub fn steps_with_requests(marks: &str, rows: &[&str]) -> Vec<Step> {
+    let mut steps = steps(marks);
+    for (name, cells) in rows.iter().filter_map(|row| row.split_once(' ')) {
+        for (step, cell) in steps.iter_mut().zip(cells.split(' ')) {
+            let mut numbers = cell.split('/').flat_map(str::parse::<u64>);
+            if let Some(median) = numbers.next() {
+                let requests = numbers.next().unwrap_or(50);
+                let failed = numbers.next().unwrap_or(0);
+                let measured = StepRequests { requests, failed, median: median as f64 };
+                step.by_request.insert(name.to_owned(), measured);
+            }
+        }
     }
     steps
 }

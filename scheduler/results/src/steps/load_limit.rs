@@ -59,6 +59,11 @@ impl<'a> LoadLimit<'a> {
         Some(Self { measure, peak, range: LimitRange::new(&loads, measure, has_held) })
     }
 
+    /// Any load is above none, and a falling ramp is above nothing.
+    pub(super) fn is_above(&self, step: &Step, other: Option<&Step>) -> bool {
+        !step.is_falling() && other.is_none_or(|other| self.measure.order(step, other).is_gt())
+    }
+
     /// The highest load that held, unless the target gave way both below and above it.
     pub fn held(&self) -> Option<&'a Step> {
         match self.range {

@@ -139,6 +139,13 @@ impl Step {
     }
 }
 
+impl StepRequests {
+    /// From 0 to 1.
+    pub fn failed_share(self) -> f64 {
+        self.failed as f64 / self.requests.max(1) as f64
+    }
+}
+
 fn requests_by_name(total: &Interval) -> BTreeMap<String, StepRequests> {
     let mut by_name = BTreeMap::new();
     for (name, latency) in &total.by_name {

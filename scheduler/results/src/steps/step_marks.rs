@@ -136,6 +136,16 @@ impl<'a> StepJudge<'a> {
         Some(step)
     }
 
+    /// Its requests, or the samples of a threshold that has more.
+    pub fn samples_in(&self, part: &LoadPhase) -> u64 {
+        let seconds = self.counted_seconds(part);
+        let mut samples = self.total(&seconds).requests;
+        for watched in &self.thresholds {
+            samples = samples.max(watched.course.tallies.sum(&seconds).samples);
+        }
+        samples
+    }
+
     /// When the leading intervals stop missing the thresholds. None if they never begin, or never stop.
     pub fn recovery_in(&self, plateau: &LoadPhase) -> Option<f64> {
         let length = self.timeline.step;

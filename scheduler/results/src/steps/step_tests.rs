@@ -26,6 +26,7 @@ struct Sample {
     failing: Range<usize>,
     metric: &'static str,
     skipped: u64,
+    aborts_on_fail: bool,
     exit_code: u8,
 }
 
@@ -40,6 +41,7 @@ fn sample(corners: &'static [(u32, u32)], slow: Range<usize>) -> Sample {
         failing: 0..0,
         metric,
         skipped: 0,
+        aborts_on_fail: false,
         exit_code: 0,
     }
 }
@@ -81,7 +83,13 @@ impl Sample {
             .iter()
             .map(|&(second, rate)| (second.into(), rate.into()));
         let shape = LoadShape { rate: Corners(corners.collect()), ..LoadShape::default() };
+        let threshold = (self.metric.to_owned(), vec!["p(95)<500".to_owned()]);
         let result = RunnerResult {
+            aborting_thresholds: self
+                .aborts_on_fail
+                .then_some(threshold)
+                .into_iter()
+                .collect(),
             metrics: serde_json::from_value(metrics).expect("they are metrics"),
             scenarios: [("shop".to_owned(), Scenario::default())].into(),
             load_shape: (!self.corners.is_empty()).then_some(shape),
@@ -129,11 +137,15 @@ fn a_plan_is_cut_into_steps_and_each_is_judged() {
         (sample(spike, 12..26), "✓5 0-10, ✗50 11-20, ✗5 21-26, ✓5 26-40"),
         (sample(spike, 12..40), "✓5 0-10, ✗50 11-20, ✗5 21-40"),
         (sample(spike, 12..22), "✓5 0-10, ✗50 11-20, ✗5 21-22, ✓5 22-40"),
-        // Only a plateau that is missed, with no lower load beside it, shows the way up.
+        // Only a plateau that is missed shows the way up. That of `STAIRS` has too few requests.
         (sample(&[(0, 0), (9, 30), (30, 30), (35, 0)], 0..0), "✓30 9-30"),
         (
             sample(&[(0, 0), (9, 30), (30, 30), (35, 0)], 7..30),
             "✓0→10 0-3, ✓10→20 3-6, ✗20→30 6-9, ✗30 9-30",
+        ),
+        (
+            sample(&[(0, 10), (9, 10), (18, 40), (30, 40), (39, 70), (50, 70)], 16..50),
+            "✓10 0-9, ✓10→20 9-12, ✓20→30 12-15, ✗30→40 15-18, ✗40 18-30, ✗70 39-50",
         ),
         // A cold start is no backlog.
         (sample(spike, 0..3), "✗5 0-10, ✓50 11-20, ✓5 21-40"),
@@ -297,7 +309,7 @@ fn a_step_holds_only_with_the_load_of_all_runners() {
 fn each_threshold_sees_only_its_own_script() {
     let slow = || sample(&[(0, 1), (45, 1)], 25..45);
     for (other, expected) in [
-        (slow(), "✓11 5-20, ✗21 25-40"),
+        (slow(), "✓11 5-20, ✓11→15 20-22, 15→17 22-23, ✓17→21 23-25, ✗21 25-40"),
         (Sample { metric: "own_trend", ..slow() }, "✓11 5-20, ✓21 25-40"),
         (Sample { corners: &[], ..slow() }, ""),
     ] {
@@ -312,6 +324,15 @@ fn the_samples_that_aborted_a_test_count_for_its_last_step() {
     let aborted = sample(STAIRS, 0..0).stopped_at(33);
     let runner = runner_with_tallies(&aborted, &[("errors rate==0", true, 33..34)]);
     assert_eq!(steps_of(&samples::outcome(vec![runner])), "✓10 5-20, ✗20 25-33");
+}
+
+#[test]
+fn the_steps_end_at_an_abort_even_if_its_threshold_holds_again() {
+    let ended_early = Sample { seconds: 33, exit_code: exit::THRESHOLDS, ..sample(STAIRS, 0..0) };
+    for (aborts_on_fail, end) in [(true, 33), (false, 40)] {
+        let runner = Sample { aborts_on_fail, ..ended_early.clone() }.runner("a");
+        assert_eq!(samples::summary(&samples::outcome(vec![runner])).steps[1].to, end);
+    }
 }
 
 #[test]

@@ -61,15 +61,19 @@ impl<'a> StepTimes<'a> {
         times
     }
 
-    /// The parts of the ramp that leads to the plateau at this second. Empty if it has usual steps, or there is none.
+    /// The parts of the ramp that leads to the plateau at this second. Empty if there is none, if it has usual steps, or
+    /// if it is a jump, with less than a second for each part.
     pub fn of_ramp_up_to(&self, second: f64) -> Vec<Range<f64>> {
         let ends_there = |phase: &LoadPhase| phase.is_rising() && phase.time.end.ceil() == second;
-        match self.phases.iter().position(ends_there) {
-            Some(position) if self.is_ramp_of_longer_plateau(position) => {
-                self.parts_that_began(&self.phases[position], STEPS_UP_TO_PLATEAU)
-            }
-            _ => Vec::new(),
+        let Some(position) = self.phases.iter().position(ends_there) else {
+            return Vec::new();
+        };
+        let ramp = &self.phases[position];
+        let is_jump = ramp.seconds().round() < STEPS_UP_TO_PLATEAU;
+        if is_jump || !self.is_ramp_of_longer_plateau(position) {
+            return Vec::new();
         }
+        self.parts_that_began(ramp, STEPS_UP_TO_PLATEAU)
     }
 
     fn phases_with_steps(&self) -> impl Iterator<Item = &LoadPhase> {
