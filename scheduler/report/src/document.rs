@@ -5,6 +5,7 @@ pub mod compared_steps_table;
 pub mod errors;
 pub mod facts;
 pub mod key_metrics;
+pub mod requests_by_load;
 pub mod run_document;
 pub mod search_document;
 pub mod steps_table;
@@ -75,6 +76,13 @@ pub enum Part {
     /// Key numbers, such as the request rate.
     Metrics(Vec<KeyMetric>),
     Table(Table),
+    /// A table with a column for each step, which only the HTML report has the room to show whole.
+    WideTable {
+        whole: Box<Table>,
+        short: Box<Table>,
+    },
+    /// The conclusion of a table, which the HTML report repeats below the verdict.
+    Lead(String),
     /// Charts as ready-made HTML, which only the HTML report shows.
     Charts(Markup),
 }
@@ -87,7 +95,7 @@ const SLOWEST_ROWS: usize = 3;
 pub struct Table {
     pub title: String,
     /// The headings of the columns after the first, which contains the rows' names.
-    pub columns: Vec<&'static str>,
+    pub columns: Vec<String>,
     pub rows: Vec<Row>,
     /// Follows the rows, and adds up all of them.
     pub total: Option<Box<Row>>,
@@ -97,6 +105,8 @@ pub struct Table {
     pub rows_in_log: usize,
     /// What the minor rows have in common, as in `and 4 that passed`.
     pub minor_rows: &'static str,
+    /// Counts what a table has left out by itself, as in `and 4 without a clear change`.
+    pub left_out: Option<String>,
     /// Whether the rows follow each other in time. The log then shows all but the minor ones, and marks each gap.
     pub is_sequence: bool,
     /// The log drops these columns before it shortens a name.
@@ -112,6 +122,8 @@ pub struct Row {
     pub mark: &'static str,
     /// The row's name, followed by a cell for each column.
     pub cells: Vec<String>,
+    /// The positions of the columns whose cells stand out.
+    pub highlighted: Vec<usize>,
     /// The page that the name links to.
     pub link: Option<String>,
     /// Replaces the name in the Markdown summary, which people post to chats, if the name may contain secrets.
@@ -159,12 +171,13 @@ impl Table {
     pub fn new(title: &str, columns: &[&'static str], rows: Vec<Row>) -> Self {
         Self {
             title: title.to_owned(),
-            columns: columns.to_vec(),
+            columns: columns.iter().copied().map(str::to_owned).collect(),
             rows,
             total: None,
             conclusion: None,
             rows_in_log: 0,
             minor_rows: "",
+            left_out: None,
             is_sequence: false,
             spare_columns: &[],
             essential_columns: &["failed", "p(95)"],
@@ -244,6 +257,7 @@ impl Table {
         if minor > 0 {
             parts.push(format!("and {minor} {}", self.minor_rows));
         }
+        parts.extend(self.left_out.clone());
         (!parts.is_empty()).then(|| parts.join(", "))
     }
 
@@ -268,12 +282,26 @@ impl Row {
         Self {
             mark,
             cells,
+            highlighted: Vec::new(),
             link: None,
             public_name: None,
             failures: 0,
             slowness: None,
             is_minor: false,
         }
+    }
+
+    /// Adds the cell of the next column.
+    pub fn push(&mut self, cell: String, is_highlighted: bool) {
+        if is_highlighted {
+            self.highlighted.push(self.cells.len() - 1);
+        }
+        self.cells.push(cell);
+    }
+
+    /// `cell`: a position in `cells`, which begin with the name.
+    pub fn is_highlighted(&self, cell: usize) -> bool {
+        cell > 0 && self.highlighted.contains(&(cell - 1))
     }
 
     /// A row about these requests. It has a mark if any of them failed.

@@ -1,6 +1,7 @@
 //! The HTML report. It uses no JavaScript and loads only its stylesheet, so that build servers can display it.
 
 pub mod axes;
+mod chart_labels;
 pub(crate) mod charts;
 mod frame;
 pub(crate) mod history_page;
@@ -37,6 +38,9 @@ pub fn render(document: &Document) -> String {
     let body = html! {
         header {
             h1 { (name) " " b class=(verdict_class(*verdict_kind)) { (verdict) } }
+            @for part in parts {
+                @if let Part::Lead(sentence) = part { p.lead { (sentence) } }
+            }
             (draw_lines(problems))
             @if !has_findings_first { (remarks) }
         }
@@ -68,7 +72,10 @@ fn draw_part(part: &Part) -> Markup {
     match part {
         Part::Metrics(key_metrics) => draw_metrics(key_metrics),
         Part::Table(table) => draw_table(table),
+        Part::WideTable { whole, .. } => draw_wide_table(whole),
         Part::Charts(charts) => charts.clone(),
+        // The header has it.
+        Part::Lead(_) => Markup::default(),
     }
 }
 
@@ -124,6 +131,17 @@ fn draw_table(table: &Table) -> Markup {
     }
 }
 
+/// Its columns scroll, while the names stay in view.
+fn draw_wide_table(table: &Table) -> Markup {
+    html! {
+        section {
+            h2 { (table.title) }
+            div.wide tabindex="0" { (draw_rows(table)) }
+            @if let Some(conclusion) = &table.conclusion { p { (conclusion) } }
+        }
+    }
+}
+
 fn draw_rows(table: &Table) -> Markup {
     html! {
         table {
@@ -146,6 +164,8 @@ fn draw_row(row: &Row) -> Markup {
                     // The first cell contains the row's name, which may link to another page.
                     @if column == 0 && let Some(link) = &row.link {
                         a href=(link) { (cell) }
+                    } @else if row.is_highlighted(column) {
+                        mark { (cell) }
                     } @else { (cell) }
                 }
             }

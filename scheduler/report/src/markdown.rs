@@ -26,7 +26,8 @@ pub fn render(document: &Document) -> String {
         match part {
             Part::Metrics(key_metrics) => text += &metrics_table(key_metrics),
             Part::Table(table) => text += &short_table(table),
-            Part::Charts(_) => {}
+            Part::WideTable { short, .. } => text += &short_table(short),
+            Part::Charts(_) | Part::Lead(_) => {}
         }
     }
     if let Some(target) = target {
@@ -85,8 +86,9 @@ fn short_table(table: &Table) -> String {
 fn row_text(row: &Row) -> String {
     let mut text = format!("| {} |", row.mark);
     let name = row.public_name.as_ref().or(row.cells.first());
-    for cell in name.into_iter().chain(row.cells.iter().skip(1)) {
-        text += &format!(" {} |", escape(cell));
+    for (position, cell) in name.into_iter().chain(row.cells.iter().skip(1)).enumerate() {
+        let bold = if row.is_highlighted(position) { "**" } else { "" };
+        text += &format!(" {bold}{}{bold} |", escape(cell));
     }
     text + "\n"
 }

@@ -15,6 +15,7 @@ use screen::{Line, Tone, Window, sentence};
 
 use crate::document::compared_steps_table::compared_steps_table;
 use crate::document::errors;
+use crate::document::requests_by_load::RequestsByLoad;
 use crate::document::run_document::document;
 use crate::document::steps_table::steps_table;
 use crate::document::tables;
@@ -93,6 +94,7 @@ fn all_sections(summary: &Summary, form: MetricForm, window: Window) -> Vec<Vec<
         table(errors::table(summary)),
         table(tables::checks_table(summary)),
         table(steps_table(summary)),
+        table(requests_by_load(summary, window)),
         table(tables::thresholds(summary)),
         table(compared_steps_table(summary.compared_steps.as_ref())),
         table(tables::comparison(summary)),
@@ -107,10 +109,18 @@ fn additions_to_k6(summary: &Summary, window: Window) -> Vec<Vec<Line>> {
         tables::failures(summary),
         errors::table(summary),
         steps_table(summary),
+        requests_by_load(summary, window),
         compared_steps_table(summary.compared_steps.as_ref()),
         tables::comparison(summary),
     ];
     Vec::from(tables.map(|table| table_section(&table, window)))
+}
+
+fn requests_by_load(summary: &Summary, window: Window) -> Table {
+    match RequestsByLoad::of(summary) {
+        Some(requests) => requests.short_table(window.columns),
+        None => Table::new("", &[], Vec::new()),
+    }
 }
 
 pub(crate) fn table_section(table: &Table, window: Window) -> Vec<Line> {

@@ -25,7 +25,7 @@ pub struct Grid {
 }
 
 pub struct Column {
-    pub heading: &'static str,
+    pub heading: String,
     pub need: Need,
 }
 
@@ -43,6 +43,8 @@ pub struct GridRow {
     pub name: String,
     /// One for each column.
     pub cells: Vec<String>,
+    /// The positions of the cells that stand out.
+    pub highlighted: Vec<usize>,
     /// Goes below the name. Can be empty.
     pub remark: String,
 }
@@ -77,8 +79,8 @@ impl Grid {
             lines.extend(title.iter().map(|part| Line::new(Tone::Strong, part)));
             heading = Line::default();
         }
-        let heading_of = |index: usize| self.columns[index].heading;
-        lines.push(with_cells(heading, room_for_names, &placed, Tone::Faint, heading_of));
+        let heading_of = |index: usize| (Tone::Faint, self.columns[index].heading.as_str());
+        lines.push(with_cells(heading, room_for_names, &placed, heading_of));
         let names = self.name_lines(room_for_names.saturating_sub(MARK_WIDTH));
         for (row, name) in self.rows.iter().zip(&names) {
             lines.extend(Self::row_lines(row, name, room_for_names, &placed, columns));
@@ -92,7 +94,7 @@ impl Grid {
         for (index, column) in self.columns.iter().enumerate() {
             let widest_cell = self.rows.iter().map(|row| width(&row.cells[index])).max();
             if let Some(cell_width @ 1..) = widest_cell {
-                placed.push(Placed { index, width: cell_width.max(width(column.heading)) });
+                placed.push(Placed { index, width: cell_width.max(width(&column.heading)) });
             }
         }
         let shortened_width = names_width.min(MARK_WIDTH + SHORTEST_NAME);
@@ -136,8 +138,15 @@ impl Grid {
     ) -> Vec<Line> {
         let mark = row.mark.clone().padded_to(MARK_WIDTH);
         let first = mark.and(Tone::Plain, &name[0]);
-        let cell = |index: usize| row.cells[index].as_str();
-        let mut lines = vec![with_cells(first, room_for_names, placed, Tone::Plain, cell)];
+        let cell = |index: usize| {
+            let tone = if row.highlighted.contains(&index) {
+                Tone::Warning
+            } else {
+                Tone::Plain
+            };
+            (tone, row.cells[index].as_str())
+        };
+        let mut lines = vec![with_cells(first, room_for_names, placed, cell)];
         let indent = || Line::default().padded_to(MARK_WIDTH);
         for part in &name[1..] {
             lines.push(indent().and(Tone::Plain, part));
@@ -160,14 +169,14 @@ fn with_cells<'a>(
     name: Line,
     room_for_names: usize,
     placed: &[Placed],
-    tone: Tone,
-    text_of: impl Fn(usize) -> &'a str,
+    cell_of: impl Fn(usize) -> (Tone, &'a str),
 ) -> Line {
     let mut line = name;
     let mut end = room_for_names;
     for column in placed {
         end += GAP + column.width;
-        line = line.and_at_right(tone, text_of(column.index), end);
+        let (tone, text) = cell_of(column.index);
+        line = line.and_at_right(tone, text, end);
     }
     line
 }
@@ -178,7 +187,7 @@ mod tests {
     use crate::plain_text;
 
     fn grid() -> Grid {
-        let column = |heading, need| Column { heading, need };
+        let column = |heading: &str, need| Column { heading: heading.to_owned(), need };
         Grid {
             title: "REQUESTS".to_owned(),
             columns: vec![
@@ -190,6 +199,7 @@ mod tests {
                 mark: Line::new(Tone::Bad, "✗"),
                 name: "GET /商品/recently-viewed".to_owned(),
                 cells: ["12345", "74.2ms", "1.25s"].map(str::to_owned).into(),
+                highlighted: Vec::new(),
                 remark: String::new(),
             }],
             long_names: LongNames::Shorten,

@@ -36,6 +36,7 @@ mod over_time;
 mod plain_k6_answers;
 mod published_time;
 mod random_scripts;
+mod requests_by_load;
 mod script_environment;
 mod script_output;
 mod setup_once;

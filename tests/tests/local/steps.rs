@@ -17,6 +17,7 @@ fn check_steps(options: &str) -> f64 {
     };
     for text in [log, read("summary.md"), read("report.html")] {
         assert!(text.contains("0.7 held at 20 iter./s, and was missed at 40."), "{text}");
+        assert!(text.contains("only the 20 most frequent names"), "{text}");
     }
     for expected in ["planned: 40", "95th percentile by request"] {
         assert!(read("report.html").contains(expected), "{expected}");

@@ -6,6 +6,7 @@ use crate::PAGE_RENEWED_EVERY;
 use crate::document::compared_steps_table::compared_steps_table;
 use crate::document::facts::{Fact, facts};
 use crate::document::key_metrics::key_metrics;
+use crate::document::requests_by_load::RequestsByLoad;
 use crate::document::steps_table::steps_table;
 use crate::document::target_table::target_table;
 use crate::document::{Document, Line, Part, Target, VerdictKind, errors, tables};
@@ -14,22 +15,32 @@ use crate::wording::event_lines::event_lines;
 use crate::wording::findings::{notes, problems};
 use crate::wording::marks::{FAILED, NOTE};
 use crate::wording::runners_line::{runners_line, runners_line_with_stage};
+use crate::wording::step_text::steps_sentence;
 use crate::wording::target_lines::target_lines;
 use crate::wording::values::date_text;
 use crate::wording::verdict::{problem_in_verdict, verdict};
 
+/// How many characters of a table a comment on a merge request shows without scrolling.
+const MARKDOWN_WIDTH: usize = 100;
+
 pub fn document(summary: &Summary) -> Document {
-    let (first_charts, other_charts) = all_charts(summary);
-    let mut parts = vec![
-        Part::Charts(first_charts),
-        Part::Table(steps_table(summary)),
+    let charts = all_charts(summary);
+    let mut parts = vec![Part::Charts(charts.first), Part::Table(steps_table(summary))];
+    parts.extend(steps_sentence(&summary.steps, &summary.thresholds).map(Part::Lead));
+    if let Some(requests) = RequestsByLoad::of(summary) {
+        let whole = Box::new(requests.whole_table());
+        let short = Box::new(requests.short_table(MARKDOWN_WIDTH));
+        parts.push(Part::WideTable { whole, short });
+    }
+    parts.extend([
+        Part::Charts(charts.below_requests_by_load),
         Part::Table(compared_steps_table(summary.compared_steps.as_ref())),
         Part::Table(tables::thresholds(summary)),
         Part::Metrics(key_metrics(summary)),
         Part::Table(tables::failures(summary)),
         Part::Table(errors::table(summary)),
-        Part::Charts(other_charts),
-    ];
+        Part::Charts(charts.others),
+    ]);
     for table in tables::all_others(summary) {
         parts.push(Part::Table(table));
     }

@@ -6,6 +6,7 @@ use program::units::{percent_text, short_duration_text};
 use results::{Step, Summary, TurningPoints};
 use screen::LongNames;
 
+use crate::document::requests_by_load::{RequestsByLoad, missing_names_text};
 use crate::document::{Row, Table};
 use crate::wording::marks::{FAILED, PASSED};
 use crate::wording::step_text::{step_load_text, step_time_text, steps_sentence};
@@ -31,9 +32,18 @@ pub fn steps_table(summary: &Summary) -> Table {
         is_sequence: true,
         spare_columns: &["median"],
         long_names: LongNames::Wrap,
-        conclusion: steps_sentence(&summary.steps, &summary.thresholds),
+        conclusion: conclusion(summary),
         ..Table::new("Steps", &columns, rows).without_idle_columns()
     }
+}
+
+fn conclusion(summary: &Summary) -> Option<String> {
+    let mut sentences = Vec::from_iter(steps_sentence(&summary.steps, &summary.thresholds));
+    // Otherwise, the lack of that table would say that no request changed.
+    if RequestsByLoad::of(summary).is_none() {
+        sentences.extend(missing_names_text(summary));
+    }
+    (!sentences.is_empty()).then(|| sentences.join(" "))
 }
 
 fn row(step: &Step) -> Row {
@@ -72,6 +82,9 @@ fn positions_in_log(steps: &[Step]) -> BTreeSet<usize> {
         .into_iter()
         .flatten(),
     );
+    if let Some((held, given_way)) = points.first_flip {
+        kept.extend([held, given_way]);
+    }
     for next in 1..steps.len() {
         if steps[next - 1].holds != steps[next].holds && kept.len() + 2 <= STEPS_IN_LOG {
             kept.extend([next - 1, next]);

@@ -8,8 +8,8 @@ const LEFT_MARGIN: f64 = 52.0;
 const LABEL_GAP: f64 = 8.0;
 /// SVG positions a text by its baseline. Moving a label down by this much centres it on its grid line.
 const HALF_LETTER_HEIGHT: f64 = 4.0;
-/// The height of a row of labels below the plot area.
-const LABEL_ROW_HEIGHT: f64 = 18.0;
+/// The height of a row of labels.
+pub const LABEL_ROW_HEIGHT: f64 = 18.0;
 /// An axis has at most this many steps from one label to the next, which still fit on a phone.
 const MAX_STEPS: u32 = 5;
 

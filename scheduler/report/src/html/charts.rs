@@ -7,15 +7,19 @@ use maud::{Markup, html};
 use program::units::{duration_text, number_text};
 use protocol::measurements::Corners;
 use protocol::{Interval, Timeline};
-use results::{LimitedMetric, State, Summary, TargetActivity, TestEvent, is_named, limit};
+use results::{
+    LimitedMetric, RequestCourse, State, Summary, TargetActivity, TestEvent, is_named, limit,
+};
 
 use super::line_chart::{
     BLUE, COLOURS, Chart, GREY, LimitLine, Line, Mark, RED, Shade, VIOLET, YELLOW,
 };
 use super::target_charts::{marks, target_charts};
 use crate::complete_intervals::complete_intervals;
+use crate::document::requests_by_load::RequestsByLoad;
 use crate::document::tables::origin_of_requests;
 use crate::document::threshold_limits::misses;
+use crate::wording::event_lines::shown_events;
 use crate::wording::request_names::without_origin;
 use crate::wording::values::whole_number_text;
 
@@ -29,14 +33,21 @@ enum Placement {
     WithoutLine,
 }
 
-/// The latency and the load, which go to the top of the page, and all other charts. They have the same time axis, so
-/// that it is easy to see what happened first.
-pub fn all_charts(summary: &Summary) -> (Markup, Markup) {
+/// A page's charts, by their place. They have the same time axis, so that it is easy to see what happened first.
+#[derive(Default)]
+pub struct PageCharts {
+    /// The latency and the load.
+    pub first: Markup,
+    pub below_requests_by_load: Markup,
+    pub others: Markup,
+}
+
+pub fn all_charts(summary: &Summary) -> PageCharts {
     let timeline = &complete_intervals(summary, &summary.merged);
     let has_results = summary.state == State::Ended && summary.has_results();
     if timeline.intervals.is_empty() && has_results {
         let why = "There are no metrics over time: k6 generated no load, or the runners' tminus-agent is older than 0.5.";
-        return (Markup::default(), html! { p { (why) } });
+        return PageCharts { others: html! { p { (why) } }, ..PageCharts::default() };
     }
     let no_target = TargetActivity::default();
     let target = summary.target.as_ref().unwrap_or(&no_target);
@@ -45,7 +56,11 @@ pub fn all_charts(summary: &Summary) -> (Markup, Markup) {
     others.extend(messages(timeline));
     others.extend(target_charts(target, timeline));
     others.extend(charts_by_script(summary, timeline));
-    others.extend(latency_by_request(summary, timeline));
+    let mut below_table = Vec::new();
+    match RequestsByLoad::of(summary) {
+        Some(table) => below_table.extend(latency_by_request(summary, timeline, table.changed())),
+        None => others.extend(latency_by_request(summary, timeline, &[])),
+    }
 
     let shape = summary.load.as_ref().map(|load| &load.shape);
     let planned_rate = shape.and_then(|shape| planned_line(&shape.rate, timeline));
@@ -57,13 +72,17 @@ pub fn all_charts(summary: &Summary) -> (Markup, Markup) {
     place_of_vus.push(vus(timeline, planned_vus));
 
     others.push(waits_for_cpu(summary, timeline));
-    (draw_section(summary, first), draw_section(summary, others))
+    PageCharts {
+        first: draw_section(summary, first),
+        below_requests_by_load: draw_section(summary, below_table),
+        others: draw_section(summary, others),
+    }
 }
 
 fn draw_section(summary: &Summary, charts: Vec<Chart>) -> Markup {
     let mut drawn = Vec::new();
     for mut chart in charts {
-        chart.shades = summary.events().map(shade).collect();
+        chart.shades = shown_events(summary).map(shade).collect();
         drawn.extend(chart.draw(summary.start_at));
     }
     html! { @if !drawn.is_empty() { section.charts { @for chart in drawn { (chart) } } } }
@@ -151,7 +170,12 @@ fn charts_by_script(summary: &Summary, whole_test: &Timeline) -> [Chart; 2] {
     [latency, requests]
 }
 
-fn latency_by_request(summary: &Summary, timeline: &Timeline) -> Option<Chart> {
+/// Draws the requests that `changed` with the load, and then the slowest.
+fn latency_by_request(
+    summary: &Summary,
+    timeline: &Timeline,
+    changed: &[RequestCourse],
+) -> Option<Chart> {
     // Runners report the latencies over time only for the most frequent names.
     let known = timeline.total().by_name;
     // With a single name, this chart would only repeat the first one.
@@ -159,11 +183,13 @@ fn latency_by_request(summary: &Summary, timeline: &Timeline) -> Option<Chart> {
         return None;
     }
     let mut lines = Vec::new();
-    let slowest_first = summary.merged.requests.iter().map(|row| &row.name);
-    let drawn = slowest_first
-        .filter(|name| known.contains_key(*name))
-        .take(COLOURS);
-    for (colour, name) in drawn.enumerate() {
+    let mut names = Vec::from_iter(changed.iter().map(|course| course.name));
+    for row in &summary.merged.requests {
+        if known.contains_key(&row.name) && !names.contains(&row.name.as_str()) {
+            names.push(&row.name);
+        }
+    }
+    for (colour, name) in names.into_iter().take(COLOURS).enumerate() {
         lines.push(line(name, colour, timeline, |interval| {
             let latency = interval.by_name.get(name)?;
             latency.percentile(95.0)

@@ -8,8 +8,9 @@ use maud::{Markup, html};
 use program::units::clock_text;
 use protocol::Timeline;
 
+use super::chart_labels::{Label, stack};
 use super::spikes::{highest_to_scale, spikes};
-use crate::html::axes::{Axes, percent, ticks, time_ticks};
+use crate::html::axes::{Axes, LABEL_ROW_HEIGHT, percent, ticks, time_ticks};
 
 const AXES: Axes = Axes { top: 18.0, bottom: 140.0 };
 
@@ -167,11 +168,13 @@ impl Chart {
         }
         let seconds = self.number_of_values * self.seconds_per_value;
         let scale = Scale { seconds: seconds as f64, peak, start_at };
+        let label_rows = stack(self.labels(&highest_values, &scale));
+        // The axes leave room for one row.
+        let added_rows = (label_rows.len() - 1) as f64;
         // Later elements of the drawing cover earlier ones.
         let content = html! {
             @if self.skipped_seconds > 0.0 {
                 (scale.column("skipped", 0.0..self.skipped_seconds, html! {}))
-                text x="4" y=(AXES.top - 3.0) { "not judged" }
             }
             @for shade in &self.shades { (draw_shade(shade, &scale)) }
             @for missed in self.limits.iter().flat_map(|limit| &limit.missed) {
@@ -191,34 +194,47 @@ impl Chart {
                 // The first line is the most important one, so it is on top.
                 @for line in self.lines.iter().rev() { path.{ "c" (line.colour) } d=(self.path(line, &scale)) {} }
             }
-            @for limit in drawn_limits { (draw_limit(limit, &scale)) }
-            @for (index, value) in spikes(&highest_values, peak) { (self.draw_spike(index, value, &scale)) }
+            @for limit in &drawn_limits { (draw_limit(limit, &scale)) }
+            (draw_labels(&label_rows))
             (self.values_on_hover(&scale))
             @for mark in &self.marks { (draw_mark(mark, &scale)) }
         };
+        let lowered = html! { g transform={ "translate(0 " (added_rows * LABEL_ROW_HEIGHT) ")" } { (content) } };
         Some(html! {
             figure {
                 h2 {
                     (self.title) " "
                     (self.legend_of_lines())
+                    @for limit in &drawn_limits { small { i.dashed.{ "c" (limit.colour) } {} (limit.name) } }
                     (legend_of_marks(&self.marks))
                     @for limit in &limits_above_chart { small { "↑ " (limit.name) " is above this chart" } }
                 }
-                (AXES.svg(2.0, content))
+                (AXES.svg(2.0 + added_rows, lowered))
             }
         })
     }
 
-    /// The real value of a clipped spike, on the side that has more room.
-    fn draw_spike(&self, index: usize, value: f64, scale: &Scale) -> Markup {
-        let is_in_left_half = 2 * index < self.number_of_values;
-        let (edge, anchor, gap) = if is_in_left_half {
-            (index + 1, "start", 4)
-        } else {
-            (index, "end", -4)
-        };
-        let x = scale.x((edge * self.seconds_per_value) as f64);
-        html! { text x=(x) dx=(gap) y=(AXES.top + 12.0) text-anchor=(anchor) { "↑ " ((self.label)(value)) } }
+    /// What stands above the chart. Those that point at one moment come first, so they stay nearest to it.
+    fn labels(&self, highest_values: &[f64], scale: &Scale) -> Vec<Label> {
+        let mut labels = Vec::new();
+        for mark in &self.marks {
+            let details = Some(mark.text.clone());
+            labels.push(Label { details, ..scale.label(mark.symbol, mark.second, mark.class) });
+        }
+        for (index, value) in spikes(highest_values, scale.peak) {
+            let middle = (index as f64 + 0.5) * self.seconds_per_value as f64;
+            labels.push(scale.label(&format!("↑ {}", (self.label)(value)), middle, "other"));
+        }
+        if self.skipped_seconds > 0.0 {
+            labels.push(scale.label("not judged", 0.0, "other"));
+        }
+        for Shade { seconds, name, class } in &self.shades {
+            let start = seconds.start as f64;
+            if start < scale.seconds {
+                labels.push(scale.label(name, start.midpoint(seconds.end as f64), class));
+            }
+        }
+        labels
     }
 
     fn legend_of_lines(&self) -> Markup {
@@ -281,25 +297,37 @@ impl Chart {
     }
 }
 
-/// A dashed line, with its name above its right end.
+fn draw_labels(rows: &[Vec<Label>]) -> Markup {
+    html! {
+        @for (number, row) in rows.iter().enumerate() {
+            @let y = AXES.top - 3.0 - number as f64 * LABEL_ROW_HEIGHT;
+            @for label in row {
+                text.label.(label.class) x=(percent(label.at, 1.0)) y=(y) text-anchor=(label.anchor()) {
+                    @if let Some(details) = &label.details { title { (details) } }
+                    (label.text)
+                }
+            }
+        }
+    }
+}
+
+/// A dashed line, which the legend names.
 fn draw_limit(limit: &LimitLine, scale: &Scale) -> Markup {
     let y = scale.y(limit.value);
     html! {
         g.limit.{ "c" (limit.colour) } {
             line x2="100%" y1=(y) y2=(y) {}
-            text x="100%" y=(y - 4.0) text-anchor="end" { (limit.name) }
         }
     }
 }
 
-/// A column with its name above it. Nothing if it is in the last, incomplete interval, which the axis leaves out.
-fn draw_shade(Shade { seconds, name, class }: &Shade, scale: &Scale) -> Markup {
+/// A column. Nothing if it is in the last, incomplete interval, which the axis leaves out.
+fn draw_shade(Shade { seconds, class, .. }: &Shade, scale: &Scale) -> Markup {
     let start = seconds.start as f64;
     html! {
         @if start < scale.seconds {
             g.event.(class) {
                 (scale.column("time", start..seconds.end as f64, html! {}))
-                text x=(scale.x(start)) y=(AXES.top - 3.0) { (name) }
             }
         }
     }
@@ -312,7 +340,6 @@ fn draw_mark(mark: &Mark, scale: &Scale) -> Markup {
         g.mark.(mark.class) {
             title { (mark.text) }
             line x1=(x) x2=(x) y1=(AXES.top) y2=(AXES.bottom) {}
-            text x=(x) y=(AXES.top - 3.0) text-anchor="middle" { (mark.symbol) }
         }
     }
 }
@@ -335,6 +362,11 @@ impl Scale {
             .start_at?
             .checked_add_signed(TimeDelta::try_seconds(second as i64)?)?;
         Some(time.format("%H:%M:%S").to_string())
+    }
+
+    fn label(&self, text: &str, second: f64, class: &'static str) -> Label {
+        let at = (second / self.seconds).min(1.0);
+        Label { text: text.to_owned(), at, class, details: None }
     }
 
     fn x(&self, seconds: f64) -> String {

@@ -183,7 +183,7 @@ fn requests(view: &LiveView, room: Window) -> Vec<Line> {
     if shown.is_empty() {
         return Vec::new();
     }
-    let column = |heading, need| Column { heading, need };
+    let column = |heading: &str, need| Column { heading: heading.to_owned(), need };
     let grid = Grid {
         title: "SO FAR".to_owned(),
         columns: vec![
@@ -219,6 +219,7 @@ fn request_row(row: &RequestTotals, origin: Option<&str>) -> GridRow {
             percentile(50.0).unwrap_or_default(),
             percentile(95.0).unwrap_or_default(),
         ],
+        highlighted: Vec::new(),
         remark: String::new(),
     }
 }

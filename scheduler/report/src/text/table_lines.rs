@@ -19,10 +19,10 @@ pub fn table_lines(table: &Table, columns: usize) -> Vec<Line> {
     };
     grid.rows
         .extend(table.total.iter().map(|row| grid_row(table, row)));
-    for heading in table.columns.iter().copied() {
+    for heading in &table.columns {
         if heading != REMARK_COLUMN {
             grid.columns
-                .push(Column { heading, need: need(table, heading) });
+                .push(Column { heading: heading.clone(), need: need(table, heading) });
         }
     }
     let mut lines = grid.lines(columns);
@@ -54,11 +54,20 @@ fn need(table: &Table, heading: &str) -> Need {
 fn grid_row(table: &Table, row: &Row) -> GridRow {
     let mut cells = row.cells.clone();
     let name = cells.remove(0);
-    let has_remarks = table.columns.last() == Some(&REMARK_COLUMN);
+    let has_remarks = table
+        .columns
+        .last()
+        .is_some_and(|heading| heading == REMARK_COLUMN);
     let remark = if has_remarks {
         cells.pop().unwrap_or_default()
     } else {
         String::new()
     };
-    GridRow { mark: Line::new(tone_of_mark(row.mark), row.mark), name, cells, remark }
+    GridRow {
+        mark: Line::new(tone_of_mark(row.mark), row.mark),
+        name,
+        cells,
+        highlighted: row.highlighted.clone(),
+        remark,
+    }
 }

@@ -8,6 +8,7 @@ use protocol::{Attempts, Timeline};
 use results::{Medians, Summary, TestEvent, Trouble};
 
 use crate::document::Line;
+use crate::document::requests_by_load::RequestsByLoad;
 use crate::wording::marks::NOTE;
 use crate::wording::phrases::first_and_count;
 use crate::wording::request_names::{shared_origin, without_origin};
@@ -19,7 +20,7 @@ const MOST_SENTENCES: usize = 5;
 /// The events and the target's changes, in the order of time. If there are too many, warnings and events stay.
 pub fn event_lines(summary: &Summary) -> Vec<Line> {
     let mut changes = Vec::new();
-    for event in summary.events() {
+    for event in shown_events(summary) {
         let text = event_sentence(summary, event);
         changes.push(Change { second: event.time.start, text, is_warning: event.is_warning() });
     }
@@ -43,6 +44,16 @@ pub fn event_lines(summary: &Summary) -> Vec<Line> {
         last.text += &format!(" ({left_out} more in summary.json)");
     }
     lines
+}
+
+/// The table of requests by load replaces the rises of single requests, which often name only the victims.
+pub fn shown_events(summary: &Summary) -> impl Iterator<Item = &TestEvent> {
+    let has_table = RequestsByLoad::of(summary).is_some();
+    summary.events().filter(move |event| {
+        let is_rise_of_one =
+            matches!(event.trouble, Trouble::Slowing(_)) && event.request.is_some();
+        !(has_table && is_rise_of_one)
+    })
 }
 
 /// `No response from 0:20 to 0:25.`

@@ -2,7 +2,7 @@
 
 use program::units::counted;
 use protocol::{RunnerName, exit};
-use results::{ExitReason, Finding, RunnerFinding, Summary};
+use results::{DroppedIterations, ExitReason, Finding, RunnerFinding, Summary};
 
 use crate::wording::comparison_lines::comparison_line;
 use crate::wording::obstacle_text::{not_evaluated_text, target_note_text};
@@ -119,7 +119,7 @@ fn line(summary: &Summary, finding: &Finding, names_stage: bool) -> Option<Strin
         Finding::LoadIncomplete(part) => {
             let load = part.iterations;
             let text = format!("completed {} of {} planned iterations", load.made, load.planned);
-            with_name(part.name.as_deref(), text)
+            with_name(part.name.as_deref(), text + &dropped_text(part.dropped))
         }
         Finding::UnjudgedInterruptions(count) => format!(
             "the missing load includes {} that the planned end cut off: tminus-agent before 0.11 cannot rule out a \
@@ -173,6 +173,27 @@ fn line(summary: &Summary, finding: &Finding, names_stage: bool) -> Option<Strin
         | Finding::Event(_)
         | Finding::TargetDisrupted => return None,
     })
+}
+
+/// A clause for each reason.
+fn dropped_text(dropped: DroppedIterations) -> String {
+    let mut text = String::new();
+    for (count, reason) in [
+        (
+            dropped.without_free_vu,
+            "because no VU was free: unless the target is slow, raise maxVUs in the script",
+        ),
+        (
+            dropped.while_adding_vus,
+            "while it added VUs: raise preAllocatedVUs in the script",
+        ),
+        (dropped.out_of_time, "when maxDuration or an abort ended their scenario"),
+    ] {
+        if count > 0 {
+            text += &format!("; k6 dropped {count} {reason}");
+        }
+    }
+    text
 }
 
 #[cfg(test)]

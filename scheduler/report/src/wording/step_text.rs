@@ -1,7 +1,9 @@
 //! Says at what load the thresholds held, and at what load they were missed.
 
 use program::units::{clock_text, counted, number_text, percent_text};
-use results::{Step, StepDoubt, Threshold, ThresholdVerdict, TurningPoints};
+use results::{
+    LimitRange, LoadLimit, LoadMeasure, Step, StepDoubt, Threshold, ThresholdVerdict, TurningPoints,
+};
 
 use crate::wording::request_names::public_metric;
 use crate::wording::values::rounded_text;
@@ -14,6 +16,42 @@ pub fn step_load_text(step: &Step) -> String {
     });
     let rate = step.rate.map(|rate| format!("{} iter./s", rate_text(rate)));
     Vec::from_iter(vus.into_iter().chain(rate)).join(" + ")
+}
+
+pub fn load_unit(measure: LoadMeasure) -> &'static str {
+    match measure {
+        LoadMeasure::Rate => "iter./s",
+        LoadMeasure::Vus => "VUs",
+    }
+}
+
+/// A step's load in a table whose title has the [`load_unit`].
+pub fn load_heading(step: &Step, measure: LoadMeasure) -> String {
+    let number = match measure {
+        LoadMeasure::Rate => step.rate.map(rate_text),
+        LoadMeasure::Vus => step.vus.map(vus_text),
+    };
+    number.unwrap_or_else(|| step_load_text(step))
+}
+
+/// `at 30 VUs`. A falling ramp is no load, because it has the requests of its top.
+fn at_load_text(step: &Step) -> String {
+    if !step.is_falling() {
+        return format!("at {}", step_load_text(step));
+    }
+    let top = |[first, _last]: [f64; 2]| [first; 2];
+    let at_top = Step { vus: step.vus.map(top), rate: step.rate.map(top), ..Step::default() };
+    format!("on the way down from {}", step_load_text(&at_top))
+}
+
+/// For the verdict. None if the first steps have too few samples to tell.
+pub fn held_load_text(steps: &[Step]) -> Option<String> {
+    let limit = LoadLimit::of(steps)?;
+    if let Some(held) = limit.held() {
+        return Some(format!("the load that held was {}", step_load_text(held)));
+    }
+    let from_the_start = LimitRange::Unknown { first_given_way: steps.first() };
+    (limit.range == from_the_start).then(|| "no load held".to_owned())
 }
 
 /// `0:25–0:40`
@@ -62,9 +100,33 @@ pub fn steps_sentence(steps: &[Step], thresholds: &[Threshold]) -> Option<String
     {
         sentences.extend(doubt_text(doubted));
     }
+    sentences.extend(range_text(steps));
     sentences
         .extend(unjudged_text(thresholds).or_else(|| missed_elsewhere_text(steps, thresholds)));
     (!sentences.is_empty()).then(|| sentences.join(" "))
+}
+
+/// What the highest load that held, and the miss above it, leave unsaid about the limit.
+fn range_text(steps: &[Step]) -> Option<String> {
+    match LoadLimit::of(steps)?.range {
+        LimitRange::Between { low, first_given_way, high, .. } if first_given_way != high => {
+            let how = if first_given_way.holds == Some(false) {
+                "was missed first"
+            } else {
+                "has no ✓"
+            };
+            Some(format!(
+                "But {} {how}, so the limit lies between {} and {}.",
+                step_load_text(first_given_way),
+                next_load_text(low, first_given_way),
+                next_load_text(high, low)
+            ))
+        }
+        LimitRange::Unknown { .. } if steps.iter().all(|step| step.holds == Some(false)) => {
+            Some("No load held, so the limit is unknown.".to_owned())
+        }
+        _ => None,
+    }
 }
 
 fn held_text(step: &Step) -> Option<String> {
@@ -88,7 +150,9 @@ fn miss_text(steps: &[Step], points: TurningPoints, missed: &Step) -> Option<Str
     let mut clauses = Vec::from_iter(held.map(|step| format!("held at {}", step_load_text(step))));
 
     let load = held.map_or_else(|| step_load_text(missed), |held| next_load_text(missed, held));
-    if points.is_missed_above {
+    if missed.is_falling() {
+        clauses.push(format!("was missed {}", at_load_text(missed)));
+    } else if points.is_missed_above {
         clauses.push(format!("was missed at {load}"));
     } else {
         clauses.push(format!("was missed at {load} ({})", step_time_text(missed)));
@@ -127,7 +191,9 @@ fn doubt_text(step: &Step) -> Option<String> {
         // `unjudged_text` names the threshold.
         StepDoubt::UnplacedFailure => return None,
     };
-    Some(format!("At {}, {reason}.", step_load_text(step)))
+    let mut text = format!("{}, {reason}.", at_load_text(step));
+    text[..1].make_ascii_uppercase();
+    Some(text)
 }
 
 /// Names a threshold that cannot judge the steps, if it fails the test, or if a newer agent would help.
@@ -171,7 +237,19 @@ mod tests {
         for (marks, expected) in [
             ("✓1 ✓2 ✓1", "held at 2 iter./s."),
             ("✗1 ✓2 ✗3 ✗4 ?5", "held at 2 iter./s, and was missed at 3."),
-            ("✗1 ✗2", "was missed at 1 iter./s."),
+            ("✗1 ✗2", "was missed at 1 iter./s. No load held, so the limit is unknown."),
+            ("1 ✗2", "was missed at 2 iter./s."),
+            (
+                "✓1 ✗2 ✗3 ✓4 ✗5",
+                "held at 4 iter./s, and was missed at 5. But 2 iter./s was missed first, so the limit lies \
+                 between 1 and 5.",
+            ),
+            ("✓2+ ✓10 ✓20 ✗30", "held at 20 iter./s, and was missed at 30."),
+            (
+                "✓0→9 ✗9→0",
+                "held at 0→9 iter./s, and was missed on the way down from 9 iter./s.",
+            ),
+            ("✗9→0", "was missed on the way down from 9 iter./s."),
             ("✓1 ✗9 ✗1 ✓1", "held at 1 iter./s, was missed at 9, and held again from 0:30."),
             ("✓1 ✗9 ✗1", "held at 1 iter./s, was missed at 9, and was still missed at 1."),
             (

@@ -15,7 +15,8 @@ use crate::wording::comparison_lines::changes_text;
 use crate::wording::findings::line_of;
 use crate::wording::phrases::load_text;
 use crate::wording::request_names::public_metric;
-use crate::wording::warnings::warnings_text;
+use crate::wording::step_text::held_load_text;
+use crate::wording::warnings::{is_failed_stress_test, warnings_text};
 
 /// The verdict cuts off a problem's text after this many characters. The list of problems shows the full text.
 const MAX_PROBLEM_LENGTH: usize = 240;
@@ -45,6 +46,11 @@ fn final_verdict(summary: &Summary) -> String {
             ": "
         };
         verdict += &format!("{separator}{explanation}");
+    }
+    if is_failed_stress_test(summary)
+        && let Some(held) = held_load_text(&summary.steps)
+    {
+        verdict += &format!("; {held}");
     }
     if let Some(warnings) = warnings_text(summary) {
         let separator = if summary.verdict().has_failed() { "; " } else { ", but " };
@@ -298,6 +304,26 @@ mod tests {
             let mut outcome = samples::outcome(vec![samples::finished("a", exit_code, metrics)]);
             outcome.wanted = wanted_runners;
             assert_eq!(verdict(&samples::summary(&outcome)), expected);
+        }
+    }
+
+    #[test]
+    fn a_failed_stress_test_has_one_reason_and_the_load_that_held() {
+        for (threshold, marks, ending) in [
+            ("max<3", "✓1 ✓2 ✗3", "not <3; the load that held was 2 iter./s"),
+            ("max<3", "✓1 ✗2 ✓3 ✗4", "not <3; the load that held was 1 iter./s"),
+            ("max<3", "✗1 ✗2", "not <3; no load held"),
+            ("max<3", "1 ✗2", "not <3"),
+            ("max<3", "✓1 ✓2", "not <3; 5 of 9 checks failed"),
+            ("max>3", "✓1 ✗2", "holds, but 5 of 9 checks failed"),
+        ] {
+            let runner = samples::finished("a", 0, metrics(json!({threshold: false})));
+            let mut summary = samples::summary(&samples::outcome(vec![runner]));
+            summary.steps = samples::steps(marks);
+            summary
+                .findings
+                .push(Finding::FailedChecks { failed: 5, all: 9 });
+            assert!(verdict(&summary).ends_with(ending), "{}", verdict(&summary));
         }
     }
 

@@ -3,7 +3,7 @@
 use chrono::{DateTime, Utc};
 use program::units::counted;
 use protocol::checks;
-use results::{Finding, RunnerFinding, Severity, Summary, Trouble};
+use results::{ExitReason, Finding, RunnerFinding, Severity, Summary, Trouble};
 
 use crate::wording::comparison_lines::comparison_warning;
 use crate::wording::event_lines::event_warning;
@@ -18,11 +18,13 @@ const SAME_WITHIN_ONE_IN: u64 = 10;
 
 /// Such as `6 of 6 checks failed, and refused has no samples`. None if there is nothing to say.
 pub fn warnings_text(summary: &Summary) -> Option<String> {
+    let is_explained_by_steps = is_failed_stress_test(summary);
     let mut texts = Vec::new();
     for finding in &summary.findings {
         // Several runners can have the same one.
         if finding.severity() == Severity::Warning
             && !repeats_burst(summary, finding)
+            && !(is_explained_by_steps && is_symptom(finding))
             && let Some(text) = warning_text(summary, finding)
             && !texts.contains(&text)
         {
@@ -34,6 +36,31 @@ pub fn warnings_text(summary: &Summary) -> Option<String> {
         texts.retain(|text| text != SHORT_OF_CPU);
     }
     (!texts.is_empty()).then(|| texts.join(", and "))
+}
+
+/// Whether thresholds fail the run, and the steps show at what load.
+pub fn is_failed_stress_test(summary: &Summary) -> bool {
+    // `--baseline-fail` and `--min-load` have the same exit code.
+    let is_own_failure = |finding: &Finding| {
+        finding.is_failure()
+            && !matches!(finding, Finding::Comparison(_) | Finding::LoadTooSmall(_))
+    };
+    summary.verdict().reason() == ExitReason::ThresholdFailed
+        && summary.findings.iter().any(is_own_failure)
+        && summary.steps.iter().any(|step| step.holds == Some(false))
+}
+
+/// What follows when a target gives way. The tables and lines above the verdict have each of these.
+fn is_symptom(finding: &Finding) -> bool {
+    matches!(
+        finding,
+        Finding::Event(_)
+            | Finding::FailedRequests { .. }
+            | Finding::FailedChecks { .. }
+            | Finding::FailedCheck { .. }
+            | Finding::Exceptions { .. }
+            | Finding::LoadIncomplete(_)
+    )
 }
 
 /// Whether a finding counts the same failures as the burst that the verdict names: the requests themselves, or the

@@ -6,6 +6,8 @@ use protocol::RunnerResult;
 use protocol::measurements::{Scenario, Scenarios};
 use serde::{Deserialize, Serialize};
 
+use super::dropped_iterations::DroppedIterations;
+
 /// The load counts as complete if at least this share of the planned iterations completed. It is not 100%, because the
 /// last iterations may not end in time.
 pub const COMPLETE_SHARE: f64 = 0.99;
@@ -140,6 +142,18 @@ pub struct PartOfLoad {
     /// None for the whole test.
     pub name: Option<String>,
     pub iterations: CompletedIterations,
+    pub dropped: DroppedIterations,
+}
+
+impl PartOfLoad {
+    fn new<'a>(
+        name: Option<String>,
+        iterations: CompletedIterations,
+        rows: impl IntoIterator<Item = &'a ScenarioRow>,
+    ) -> Self {
+        let dropped = DroppedIterations::of(rows.into_iter().map(|row| &row.load));
+        Self { name, iterations, dropped }
+    }
 }
 
 /// What misses `--min-load`: the whole test, or else single scripts. `total`: the sum of all `rows`.
@@ -151,7 +165,7 @@ pub fn too_small_parts(
         return Vec::new();
     };
     if iterations.is_too_small() {
-        return vec![PartOfLoad { name: None, iterations }];
+        return vec![PartOfLoad::new(None, iterations, rows)];
     }
     let mut scripts = load_by_script(rows, iterations.required_share);
     scripts.retain(|script| script.iterations.is_too_small());
@@ -167,7 +181,7 @@ pub fn incomplete_parts(
         return Vec::new();
     };
     if !iterations.is_complete() {
-        return vec![PartOfLoad { name: None, iterations }];
+        return vec![PartOfLoad::new(None, iterations, rows)];
     }
     let mut parts = load_by_script(rows, iterations.required_share);
     parts.retain(|script| !script.iterations.is_complete());
@@ -182,7 +196,7 @@ pub fn incomplete_parts(
             && !iterations.is_complete()
             && has_lost_iterations
         {
-            parts.push(PartOfLoad { name: Some(row.full_name()), iterations });
+            parts.push(PartOfLoad::new(Some(row.full_name()), iterations, [row]));
         }
     }
     parts
@@ -195,8 +209,8 @@ fn load_by_script(rows: &[ScenarioRow], required_share: Option<f64>) -> Vec<Part
         let own_rows = rows
             .iter()
             .filter(|row| row.script.as_ref() == Some(script));
-        if let Some(iterations) = CompletedIterations::of(own_rows, required_share) {
-            parts.push(PartOfLoad { name: Some(script.clone()), iterations });
+        if let Some(iterations) = CompletedIterations::of(own_rows.clone(), required_share) {
+            parts.push(PartOfLoad::new(Some(script.clone()), iterations, own_rows));
         }
     }
     parts

@@ -172,7 +172,7 @@ fn threshold(verdict: ThresholdVerdict) -> Threshold {
 
 fn half_of_load(required_share: Option<f64>) -> PartOfLoad {
     let iterations = CompletedIterations { planned: 100.0, made: 50.0, required_share };
-    PartOfLoad { name: None, iterations }
+    PartOfLoad { name: None, iterations, dropped: crate::DroppedIterations::default() }
 }
 
 fn difference() -> Difference {
