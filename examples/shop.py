@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
 """A web shop on 127.0.0.1 to try load tests on. Usage: shop.py [PORT]
 
-It answers 200 to everything, except that /stock can take only 40 requests per second.
+It answers 200 to everything, except that /stock can take only 40 requests per second, and /payments about 3.
+A payment that waits keeps one of the connections that /account needs too.
 After a request for /plant-slowdown, /search becomes slow 10 s into the next test.
 """
 
@@ -13,9 +14,10 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 
 class Database:
-    """Answers one query at a time, in 25 ms. A query that has to wait for over 2 s times out."""
+    """Answers one query at a time. A query that has to wait for over 2 s times out."""
 
-    def __init__(self) -> None:
+    def __init__(self, query_seconds: float) -> None:
+        self.query_seconds = query_seconds
         self.lock = threading.Lock()
         self.free_at = 0.0
 
@@ -23,7 +25,7 @@ class Database:
         """Waits for the answer, and returns whether there was one."""
         with self.lock:
             now = time.monotonic()
-            wait = max(self.free_at - now, 0) + 0.025
+            wait = max(self.free_at - now, 0) + self.query_seconds
             is_answered = wait <= 2
             if is_answered:
                 self.free_at = now + wait
@@ -34,7 +36,9 @@ class Database:
 class Shop(BaseHTTPRequestHandler):
     protocol_version = "HTTP/1.1"
     disable_nagle_algorithm = True
-    database = Database()
+    stock = Database(query_seconds=0.025)
+    ledger = Database(query_seconds=0.3)
+    connections = threading.Semaphore(6)
     is_planted: bool = False
     slow_from: float | None = None
 
@@ -47,7 +51,7 @@ class Shop(BaseHTTPRequestHandler):
         self.rfile.read(int(self.headers.get("Content-Length", 0)))
         if self.path == "/plant-slowdown":
             Shop.is_planted, Shop.slow_from = True, None
-        if self.path.startswith("/stock") and not self.database.query():
+        if not self.query():
             self.send_error(503)
             return
         time.sleep(self.search_seconds() if self.path.startswith("/search") else 0.005)
@@ -57,6 +61,18 @@ class Shop(BaseHTTPRequestHandler):
         self.wfile.write(b"ok\n")
 
     do_GET = do_POST = do_DELETE = respond
+
+    def query(self) -> bool:
+        """Waits for the database that the request needs, if any. Returns False after a timeout."""
+        if self.path.startswith("/stock"):
+            return self.stock.query()
+        if not self.path.startswith(("/account", "/payments")):
+            return True
+        if not self.connections.acquire(timeout=2):
+            return False
+        is_answered = self.path.startswith("/account") or self.ledger.query()
+        self.connections.release()
+        return is_answered
 
     def search_seconds(self) -> float:
         if not Shop.is_planted:
