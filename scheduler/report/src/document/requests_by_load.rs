@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use program::units::{counted, percent_text, short_duration_text};
 use protocol::FEW_NAMES;
-use results::{LoadLimit, LoadMeasure, RequestCourse, Step, Summary, request_courses};
+use results::{LoadLimit, LoadMeasure, RequestCourse, Summary, request_courses};
 
 use crate::document::tables::origin_of_requests;
 use crate::document::{Row, Table};
@@ -165,12 +165,15 @@ fn failed_row(course: &RequestCourse, positions: &BTreeSet<usize>) -> Option<Row
 
 /// None if the steps know the name of each request and each failure.
 pub fn missing_names_text(summary: &Summary) -> Option<String> {
-    let mut unnamed_requests = 0;
-    let mut unnamed_failures = 0;
-    for Step { requests, failed, by_request, .. } in &summary.steps {
-        let named = || by_request.values();
-        unnamed_requests += requests.saturating_sub(named().map(|name| name.requests).sum());
-        unnamed_failures += failed.saturating_sub(named().map(|name| name.failed).sum());
+    let mut unnamed_requests = 0_u64;
+    let mut unnamed_failures = 0_u64;
+    for step in &summary.steps {
+        unnamed_requests = unnamed_requests.saturating_add(step.requests);
+        unnamed_failures = unnamed_failures.saturating_add(step.failed);
+        for named in step.by_request.values() {
+            unnamed_requests = unnamed_requests.saturating_sub(named.requests);
+            unnamed_failures = unnamed_failures.saturating_sub(named.failed);
+        }
     }
     let unnamed = if unnamed_requests > 0 {
         counted(unnamed_requests as usize, "request")
