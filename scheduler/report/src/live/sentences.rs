@@ -16,8 +16,6 @@ const CURRENT_FOR: Duration = Duration::from_secs(2);
 const USUAL_AGE: Duration = Duration::from_secs(15);
 /// A silence is measured against this many seconds before it, all of which must have had responses.
 const SECONDS_BEFORE_SILENCE: u32 = 3;
-/// In seconds. All VUs may sleep for the same one.
-const SHORTEST_SILENCE: u32 = 2;
 /// A silence is worth a line once this many responses are missing.
 const MISSING_RESPONSES: u64 = 5;
 /// A script that waits for each reply sends its last messages within this many seconds of a silence.
@@ -219,9 +217,12 @@ fn silence(view: &LiveView) -> Option<String> {
         .is_some_and(|planned| planned.as_secs() <= since.into())
         || view.outcome.is_load_over(Duration::from_secs(since.into()));
     let are_many_missing = fewest_responses.saturating_mul(seconds.into()) >= MISSING_RESPONSES;
-    // With an arrival rate, each new iteration needs another VU.
     let have_vus_risen = newest.vus >= vus_before.saturating_add(2.max(vus_before / 2));
-    if is_load_over || !are_many_missing || seconds < SHORTEST_SILENCE {
+    // With an arrival rate, each new iteration needs another VU. Looping VUs may all sleep for the same second, also
+    // while a ramp adds more.
+    let have_arrivals_piled_up = (have_vus_risen && !has_looping_vus(view)) || newest.dropped > 0;
+    let is_long = seconds >= 2 || have_arrivals_piled_up;
+    if is_load_over || !are_many_missing || !is_long {
         return None;
     }
     let mut text = format!("No response for {seconds} s, since {}.", clock_text(since.into()));
@@ -229,6 +230,11 @@ fn silence(view: &LiveView) -> Option<String> {
         text += &format!(" Active VUs rose from {vus_before} to {}.", newest.vus);
     }
     Some(text)
+}
+
+fn has_looping_vus(view: &LiveView) -> bool {
+    let mut reports = view.outcome.runners.iter().flat_map(|runner| &runner.report);
+    reports.any(|report| report.planned_iterations.is_none())
 }
 
 /// A test that holds idle sessions gets no more responses once all are open.

@@ -68,16 +68,23 @@ fn a_stall_is_told_while_it_lasts() {
 
 #[test]
 fn think_time_is_no_silence() {
-    for (requests, is_told) in
-        [([2, 6, 3, 8, 0], false), ([1, 6, 2, 0, 0], false), ([6, 7, 6, 0, 0], true)]
-    {
+    for (requests, planned_iterations, is_told) in [
+        ([6, 6, 7, 6, 0], None, false),
+        ([6, 6, 7, 6, 0], Some(600), true),
+        ([2, 6, 3, 8, 0], Some(200), false),
+        ([1, 6, 2, 0, 0], None, false),
+        ([6, 7, 6, 0, 0], None, true),
+    ] {
         let mut test = LiveTest::default();
         for (second, requests) in (0..).zip(requests) {
             let interval =
                 Interval { requests, vus: 2 + 3 * u64::from(second), ..Interval::default() };
             test.seconds.by_second.insert(second, interval);
         }
-        let outcome = Shop::Healthy.after(5);
+        let mut outcome = Shop::Healthy.after(5);
+        for report in outcome.runners.iter_mut().flat_map(|runner| &mut runner.report) {
+            std::sync::Arc::make_mut(report).planned_iterations = planned_iterations;
+        }
         let view = test.update(&outcome, None, TimeDelta::seconds(5), true);
         assert_eq!(alerts(&view).concat().contains("No response"), is_told, "{requests:?}");
     }
