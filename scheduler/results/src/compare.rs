@@ -17,6 +17,8 @@ pub(crate) mod failed_shares;
 pub(crate) mod finished_runs;
 pub(crate) mod noise;
 mod own_failures;
+#[cfg(test)]
+mod pair_tests;
 pub(crate) mod run_files;
 pub(crate) mod same_plan;
 mod usable_runs;

@@ -1,0 +1,50 @@
+//! Holds the conclusion and the gate against the real runs in `tests/pairs`.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::path::Path;
+
+use serde_json::Value;
+
+use crate::summary_file::{SummaryFile, to_json};
+use crate::{Baseline, FinishedRuns};
+
+fn read(name: &str) -> String {
+    let pairs = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/pairs");
+    fs::read_to_string(pairs.join(name)).expect("it is part of the tests")
+}
+
+fn score(set: &str) -> String {
+    let runs: Value = serde_json::from_str(&read(&format!("{set}.json"))).expect("it is JSON");
+    let run = |name: &str| {
+        let file = SummaryFile::parse(runs[name].to_string().into(), Path::new(name));
+        Baseline::chosen(name, file.expect("it is a result"))
+    };
+    let mut mistakes = String::new();
+    let mut gates_by_truth: BTreeMap<&str, Vec<bool>> = BTreeMap::new();
+    let pairs = read(&format!("{set}.txt"));
+    for pair in pairs.lines() {
+        let [before, now, truth] = Vec::from_iter(pair.split(' '))[..] else {
+            panic!("expected two runs and the truth: {pair}");
+        };
+        let compare = |gate| FinishedRuns::compare(vec![run(before)], run(now), gate);
+        let said = to_json(&compare(None).comparison.conclusion().map(|it| it.change));
+        if said != truth {
+            mistakes += &format!("  {pair}, not {said}\n");
+        }
+        let has_failed = compare(Some(0.1)).verdict().has_failed();
+        gates_by_truth.entry(truth).or_default().push(has_failed);
+    }
+    let all = pairs.lines().count();
+    let mut text = format!("{set}: {} of {all} right\n{mistakes}", all - mistakes.lines().count());
+    for (truth, gates) in gates_by_truth {
+        let failed = gates.iter().filter(|has_failed| **has_failed).count();
+        text += &format!("  the gate fails {failed} of {} that are {truth}\n", gates.len());
+    }
+    text
+}
+
+#[test]
+fn real_runs() {
+    insta::assert_snapshot!(["given", "damage", "services"].map(score).join("\n"));
+}
