@@ -1,5 +1,8 @@
 //! The result of `tminus compare`, in each format.
 
+#[cfg(test)]
+mod law_tests;
+
 use std::fs;
 use std::path::{Path, PathBuf};
 
@@ -8,10 +11,11 @@ use program::Output;
 use program::terminal::print_json;
 use program::units::number_text;
 use protocol::clean::clean_text;
-use results::compare::{Change, Comparison, DecidingFact, has_mostly_failed, result_in};
+use results::compare::{Change, Comparison, result_in};
 use results::summary_file::{ComparedPaths, SummaryFile, TminusFields, to_json};
 use results::{
-    Baseline, ComparisonFinding, FinishedRuns, Meaning, OutputDirectory, Severity, Verdict,
+    Baseline, ComparisonFinding, Difference, FinishedRuns, Meaning, OutputDirectory, Severity,
+    Topic, Verdict,
 };
 use screen::{LongNames, Stream, Window};
 
@@ -25,8 +29,8 @@ use crate::files::result_files::{
 };
 use crate::html::STYLES_FILE;
 use crate::html::overlay_charts::overlay_charts;
-use crate::junit::difference_case;
 use crate::junit::junit_file::{self, Case, CaseStatus, Suite};
+use crate::junit::{by_name, difference_case};
 use crate::text::{marked_sentence, table_section, verdict_lines};
 use crate::wording::comparison_lines::{
     changes_text, comparison_line, comparison_warning, conclusion_text,
@@ -94,10 +98,14 @@ fn table_lines(runs: &FinishedRuns, window: Window) -> Vec<screen::Line> {
 
 fn tables(runs: &FinishedRuns) -> [Table; 3] {
     let differences = differences_table(&runs.comparison.differences, quantity_text);
+    let mut rows = runs.comparison.differences.iter();
+    let has_limits = rows.any(|row| row.value.topic == Topic::HighestLoad);
+    let conclusion =
+        has_limits.then(|| "An overload distorts the totals, so they are only shown.".to_owned());
     [
         runs_table(runs),
         compared_steps_table(runs.comparison.steps.as_ref()),
-        Table { minor_rows: "without a clear change", ..differences },
+        Table { minor_rows: "without a clear change", conclusion, ..differences },
     ]
 }
 
@@ -184,31 +192,27 @@ fn lines(runs: &FinishedRuns, is_wanted: fn(Severity) -> bool) -> Vec<String> {
     wanted.filter_map(comparison_line).collect()
 }
 
-/// A broken run is never green. Without a gate nothing fails, but a loss or a doubt is amber.
+/// A broken run is never green, nor is a gain beside a loss. Without a gate nothing fails, but a loss or a doubt is amber.
 fn verdict_kind(runs: &FinishedRuns) -> VerdictKind {
-    let now = &runs.after.file;
-    if runs.verdict() == Verdict::Passed && (has_mostly_failed(now) || now.threw_throughout()) {
+    let conclusion = runs.comparison.conclusion();
+    let is_mixed = conclusion.as_ref().is_some_and(|it| it.opposite.is_some());
+    if runs.verdict() == Verdict::Passed && (runs.after.file.is_outage() || is_mixed) {
         return VerdictKind::Doubtful;
     }
     if runs.allowed_change.is_some() {
         return runs.verdict().into();
     }
-    let Comparison { differences, findings, .. } = &runs.comparison;
-    let has_loss = change(runs).is_none_or(|change| change == Change::Worse)
-        || differences
-            .iter()
-            .any(|value| value.meaning == Meaning::Worse);
-    let has_doubt = findings.iter().any(|finding| {
+    let is_good = conclusion.is_some_and(|it| it.is_reassuring());
+    let has_doubt = runs.comparison.findings.iter().any(|finding| {
         matches!(
             finding,
             ComparisonFinding::Incomplete(_)
                 | ComparisonFinding::OtherLoad { .. }
-                | ComparisonFinding::SlowerEndpoint { .. }
                 | ComparisonFinding::EndedDown { .. }
                 | ComparisonFinding::NoSteps { .. }
         )
     });
-    if has_loss || has_doubt {
+    if !is_good || has_doubt {
         VerdictKind::Doubtful
     } else {
         VerdictKind::Passed
@@ -221,13 +225,13 @@ fn change(runs: &FinishedRuns) -> Option<Change> {
 
 /// The conclusion, after what `--baseline-fail` says.
 fn verdict(runs: &FinishedRuns) -> String {
-    let conclusion = runs.comparison.conclusion().map(conclusion_text);
+    let conclusion = runs.comparison.conclusion();
     let Some(allowed_change) = runs.allowed_change else {
-        return conclusion.unwrap_or_else(|| "nothing was compared".to_owned());
+        return conclusion.map_or_else(|| "nothing was compared".to_owned(), conclusion_text);
     };
     let mut parts = vec![gate_text(runs, allowed_change)];
-    if !is_conclusion_in_gate_text(runs) {
-        parts.extend(conclusion);
+    if !runs.verdict().has_failed() {
+        parts.extend(conclusion.map(conclusion_text));
     }
     parts.join("; ")
 }
@@ -239,7 +243,9 @@ fn gate_text(runs: &FinishedRuns, allowed_change: f64) -> String {
             format!("passed --baseline-fail {}%", number_text(100.0 * allowed_change))
         }
         Verdict::Doubtful => {
-            let warnings = findings.iter().filter_map(comparison_warning);
+            let warnings = findings
+                .iter()
+                .filter_map(|finding| warning_text(finding, differences));
             format!("passed, but {}", Vec::from_iter(warnings).join(", and "))
         }
         Verdict::Failed(reason) => {
@@ -251,21 +257,15 @@ fn gate_text(runs: &FinishedRuns, allowed_change: f64) -> String {
     }
 }
 
-/// Whether the gate has failed, or warns of the very number that decides.
-fn is_conclusion_in_gate_text(runs: &FinishedRuns) -> bool {
-    let fact = runs
-        .comparison
-        .conclusion()
-        .map(|conclusion| &conclusion.fact);
-    let warns_of_fact = |finding: &ComparisonFinding| match (finding, fact) {
-        (
-            ComparisonFinding::SlowerEndpoint { median: named, .. }
-            | ComparisonFinding::WithinNoise(named),
-            Some(DecidingFact::Value(deciding)),
-        ) => named.metric == deciding.metric,
-        _ => false,
-    };
-    runs.verdict().has_failed() || runs.comparison.findings.iter().any(warns_of_fact)
+/// A loss that the conclusion names anyway needs only the reason why it passes.
+fn warning_text(finding: &ComparisonFinding, rows: &[Difference]) -> Option<String> {
+    let first_loss = rows.iter().find(|row| row.meaning == Meaning::Worse);
+    match (finding, first_loss) {
+        (ComparisonFinding::UnjudgedLoss(loss), Some(named)) if loss.metric == named.metric => {
+            Some("with a loss that --baseline-fail does not judge".to_owned())
+        }
+        _ => comparison_warning(finding),
+    }
 }
 
 fn suite(runs: &FinishedRuns) -> Suite {
@@ -276,7 +276,7 @@ fn suite(runs: &FinishedRuns) -> Suite {
         CaseStatus::Failed
     };
     let mut cases = vec![Case::new("the runs could be compared", status, problems.join("\n"))];
-    for difference in &runs.comparison.differences {
+    for difference in by_name(&runs.comparison.differences) {
         cases.push(difference_case(difference, |value| quantity_text(difference, value)));
     }
     Suite::new("compared with earlier runs", cases)

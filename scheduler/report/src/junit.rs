@@ -198,12 +198,19 @@ fn check_cases(summary: &Summary) -> Vec<Case> {
 
 fn comparison_cases(summary: &Summary) -> Vec<Case> {
     let mut cases = Vec::new();
-    for difference in &summary.differences {
+    for difference in by_name(&summary.differences) {
         let case =
             difference_case(difference, |value| compared_value_text(summary, difference, value));
         cases.push(case.note_missing_runners(summary, &difference.metric));
     }
     cases
+}
+
+/// Tests keep their order from run to run, unlike the rows of a comparison.
+pub(crate) fn by_name(differences: &[Difference]) -> Vec<&Difference> {
+    let mut sorted = Vec::from_iter(differences);
+    sorted.sort_by_key(|row| (&row.metric, &row.statistic));
+    sorted
 }
 
 pub(crate) fn difference_case(difference: &Difference, with_unit: impl Fn(f64) -> String) -> Case {

@@ -2,28 +2,33 @@
 //!
 //! In: the `summary.json` of a run or a search, and those of earlier ones. Out: each difference, what fails the gate,
 //! and one [`Conclusion`].
+//!
+//! `basis` chooses what to compare, `values` lists it, `classify` makes a row of each value, and `conclude` lets the
+//! first change decide. No row is changed afterwards.
 
 pub(crate) mod baseline;
-pub(crate) mod capacity;
+mod basis;
 pub(crate) mod chosen_runs;
 pub(crate) mod compare_limit;
 pub(crate) mod compare_run;
 pub(crate) mod compare_steps;
+mod compared_runs;
+pub(crate) mod compared_value;
 pub(crate) mod comparison_finding;
 mod conclusion;
 pub(crate) mod difference;
 mod ending;
-pub(crate) mod failed_shares;
 pub(crate) mod finished_runs;
+mod gaps;
 pub(crate) mod noise;
-mod own_failures;
 #[cfg(test)]
 mod pair_tests;
 pub(crate) mod run_files;
 pub(crate) mod same_plan;
 mod usable_runs;
+mod values;
 
+pub use crate::summary_file::Change;
 pub use compare_run::Comparison;
-pub use conclusion::{Change, Conclusion, DecidingFact};
-pub use failed_shares::has_mostly_failed;
+pub use conclusion::{Conclusion, conclude};
 pub use run_files::{result_in, summary_paths};

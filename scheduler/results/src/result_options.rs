@@ -30,7 +30,7 @@ pub struct ResultOptions {
     #[arg(long, value_name = "DIR", group = EARLIER_RUNS)]
     pub history: Option<PathBuf>,
     /// Exit with 99 if a built-in k6 rate, or the p(95) of a Trend that measures time, has regressed by more than
-    /// PERCENT, and by more than the earlier runs' noise
+    /// PERCENT, and by more than the earlier runs' noise. A stress test is judged by its steps instead
     #[arg(long, value_name = "PERCENT", requires = EARLIER_RUNS, value_parser = parse_percent)]
     pub baseline_fail: Option<f64>,
     /// A threshold in addition to the script's own, such as 'http_req_duration: p(95)<500'. It applies to all runners

@@ -6,6 +6,7 @@
 
 pub mod load_limit;
 pub mod load_measure;
+pub(crate) mod old_steps;
 mod partial_hang;
 pub mod request_courses;
 pub mod step;
@@ -24,7 +25,7 @@ use crate::load_phase::{LoadPhase, load_phases};
 use load_limit::LoadLimit;
 use step::Step;
 use step_marks::StepJudge;
-pub(crate) use step_marks::{FEWEST_MISSES, FEWEST_SAMPLES, MANY_FAILED_SHARE};
+pub(crate) use step_marks::{FEWEST_MISSES, FEWEST_SAMPLES};
 use step_times::StepTimes;
 
 /// A little more than a mark needs, because the target may give way below the average pace.

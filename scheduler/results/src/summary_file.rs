@@ -30,7 +30,6 @@ pub use target_fields::{
     WorkloadFields,
 };
 
-use crate::compare::Change;
 use crate::merge::unit::built_in_unit;
 use crate::{RunMetadata, ScenarioRow, Unit};
 
@@ -90,6 +89,15 @@ pub struct TminusFields {
     pub tests: Option<Vec<TestFields>>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub compared: Option<ComparedPaths>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Change {
+    Better,
+    Worse,
+    /// No clear change.
+    Same,
 }
 
 /// One of the tests that a command has started.
@@ -190,11 +198,6 @@ impl SummaryFile {
     pub fn exception_share(&self) -> Option<f64> {
         let exceptions = self.tminus.run.iterations_that_threw?;
         Some(exceptions as f64 / self.metrics.value("iterations", "count")?)
-    }
-
-    /// Whether the script threw an exception in nearly all iterations. Its numbers are then not those of the test.
-    pub fn threw_throughout(&self) -> bool {
-        self.exception_share().is_some_and(|share| share >= 0.9)
     }
 
     /// The highest load that held, if this is the result of `--find-limit`.

@@ -34,12 +34,13 @@ fn write(directory: &Path, file: &str, content: &str) {
 
 /// A failed stress test with this latency at its second step, in which so many of 1000 requests failed.
 fn stress_test(p95: u32, failed: u32) -> String {
-    let step = |from: u32, rate: u32, p95: u32| json!({"from": from, "to": from + 10, "rate": [rate, rate], "p(95)": p95, "holds": p95 < 500});
+    let capacity = if p95 < 500 { 50 } else { 40 };
+    let step = |from: u32, rate: u32, p95: u32| json!({"from": from, "to": from + 10, "rate": [rate, rate], "requests": 10 * rate, "goodPerSecond": rate.min(capacity), "p(95)": p95, "holds": p95 < 500});
     let failures =
         json!({"passes": failed, "fails": 1000 - failed, "value": f64::from(failed) / 1e3});
     let interval = json!({"requests": 30, "p(95)": p95});
     let result = json!({
-        "metrics": {"http_req_duration": {"p(95)": 3000}, "http_req_failed": failures},
+        "metrics": {"http_req_duration": {"p(95)": 60 * capacity}, "http_req_failed": failures},
         "tminus": {
             "subject": "<script>\u{1b}[2J", "stage": "main", "exitCode": 99, "overTime": [interval, interval],
             "steps": [step(0, 30, 185), step(10, 45, p95), step(20, 60, 3000)],
@@ -56,7 +57,7 @@ fn a_gain_is_shown_in_each_format_and_its_loss_fails_the_gate() {
     write(directory, "new/summary.json", &stress_test(215, 4));
     let log = compare(directory, "old new --results both", 0);
     let page = read(directory, "both/report.html");
-    let conclusion = "better: the highest load that held rose from 30 to 45 iter./s";
+    let conclusion = "better: throughput at the highest load rose from 40/s to 50/s, and the highest load that held rose from 30 to 45 iter./s";
     assert!(log.trim_end().ends_with(conclusion), "{log}");
     for text in [&log, &page, &read(directory, "both/summary.md")] {
         for expected in ["before: old", "11.80%", "2.18s → 215ms", conclusion] {
@@ -66,6 +67,8 @@ fn a_gain_is_shown_in_each_format_and_its_loss_fails_the_gate() {
     assert_eq!(page.matches("<path").count(), 4, "two runs in two charts: {page}");
     assert!(!page.contains("<script"), "{page}");
 
+    // The p(95) of the whole test rose by a quarter.
+    compare(directory, "old new --baseline-fail 10%", 0);
     compare(directory, "new old old --results both --baseline-fail 10%", 99);
     assert!(read(directory, "both/junit.xml").contains("<failure"));
     assert_eq!(result(directory, "both")["change"], "worse");

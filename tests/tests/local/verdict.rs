@@ -68,6 +68,14 @@ const CASES: &[Case] = &[
         code: 0,
         says: &["✓ passed: 1 of 1 threshold holds\n"],
     },
+    // This threshold only makes k6 show the scenario's failures.
+    Case {
+        script: "shows-failures-by-scenario",
+        options: ONE_RUNNER,
+        variables: &[],
+        code: 0,
+        says: &["! passed: 1 of 1 threshold holds, but 3 of 3 requests failed"],
+    },
     // k6 takes 0 for the value of a Trend without samples.
     Case {
         script: "misspells-a-tag",

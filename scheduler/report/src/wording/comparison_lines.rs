@@ -3,20 +3,19 @@
 mod conclusion_text;
 
 use program::units::{clock_text, counted, duration_text, number_text, percent_text};
-use results::{ComparisonFinding, Difference, ENOUGH_RUNS, GateObstacle, Quantity, Severity};
+use results::{
+    ComparisonFinding, Difference, ENOUGH_RUNS, GateObstacle, Quantity, Severity, Topic,
+};
 
 use crate::wording::obstacle_text::{ruled_out_text, unused_history_text};
 use crate::wording::request_names::{public_metric, public_name};
 use crate::wording::values::change_text;
-pub use conclusion_text::conclusion_text;
-use conclusion_text::movement_text;
-
-const HELD_LOAD: &str = "the highest load that held";
+use conclusion_text::fact_text;
+pub use conclusion_text::{conclusion_text, load_unit};
 
 /// The finding's line above the verdict. None if the verdict or the table says it.
 pub fn comparison_line(finding: &ComparisonFinding) -> Option<String> {
-    let has_own_place =
-        matches!(finding, ComparisonFinding::Regression(_) | ComparisonFinding::Concluded(_));
+    let has_own_place = matches!(finding, ComparisonFinding::Regression(_));
     let is_said = has_own_place || finding.severity() == Severity::Warning;
     (!is_said).then(|| finding_text(finding))
 }
@@ -28,14 +27,13 @@ pub fn comparison_warning(finding: &ComparisonFinding) -> Option<String> {
 
 fn finding_text(finding: &ComparisonFinding) -> String {
     match finding {
-        ComparisonFinding::Concluded(conclusion) => conclusion_text(conclusion),
         ComparisonFinding::Regression(difference) => regression_text(difference),
         ComparisonFinding::PossibleRegression(difference) => {
-            let runs = counted(difference.before.runs, "earlier run");
+            let runs = counted(difference.before.all.len(), "earlier run");
             format!("{} (only {runs})", regression_text(difference))
         }
         ComparisonFinding::WithinNoise(difference) => {
-            let excuse = if difference.rests_on_one_sample {
+            let excuse = if difference.value.rests_on_one_sample {
                 "from one slow sample"
             } else {
                 "within noise"
@@ -43,9 +41,7 @@ fn finding_text(finding: &ComparisonFinding) -> String {
             let name = value_name(difference);
             format!("{name} is over the limit: {} ({excuse})", change_text(difference))
         }
-        ComparisonFinding::SlowerEndpoint { median, .. } => {
-            format!("{} {}", value_name(median), movement_text(median))
-        }
+        ComparisonFinding::UnjudgedLoss(difference) => fact_text(difference),
         ComparisonFinding::NotEvaluated(obstacle) => {
             format!("--baseline-fail was not evaluated: {}", obstacle_text(obstacle))
         }
@@ -142,14 +138,21 @@ fn obstacle_text(obstacle: &GateObstacle) -> String {
 
 /// `p(95) of http_req_duration`
 fn value_name(difference: &Difference) -> String {
-    if difference.quantity == Quantity::Load {
-        return HELD_LOAD.to_owned();
+    let Difference { metric, statistic, value, .. } = difference;
+    let request = value.request.as_deref().map(public_name);
+    match (value.topic, request) {
+        (Topic::LightLoad, Some(request)) => format!("{statistic} of {request} at light load"),
+        (Topic::LightLoad, None) if value.quantity == Quantity::Time => {
+            "the median at light load".to_owned()
+        }
+        (Topic::LightLoad | Topic::Outage, _) => format!("the share of {metric}"),
+        (Topic::HighestLoad, _) => "throughput at the highest load".to_owned(),
+        (Topic::HeldLoad, _) => "the highest load that held".to_owned(),
+        (Topic::Downtime, _) => "the downtime at the end".to_owned(),
+        (Topic::Total | Topic::Answers, request) => {
+            format!("{statistic} of {}", request.unwrap_or_else(|| public_metric(metric)))
+        }
     }
-    let what = match &difference.request {
-        Some(request) => public_name(request),
-        None => public_metric(&difference.metric),
-    };
-    format!("{} of {what}", difference.statistic)
 }
 
 /// `p(95) of http_req_duration is worse than before: +40%`

@@ -38,12 +38,9 @@ pub fn difference_mark(difference: &Difference) -> &'static str {
     if difference.fails {
         return FAILED;
     }
-    if difference.is_within_noise {
-        return NOTE;
-    }
-    match difference.meaning {
-        // `Different` means that the number changed, but it is unknown whether that is good or bad.
-        Meaning::Worse | Meaning::Different => NOTE,
-        Meaning::Usual | Meaning::Better => "",
+    if difference.is_excused() || difference.meaning == Meaning::Worse {
+        NOTE
+    } else {
+        ""
     }
 }

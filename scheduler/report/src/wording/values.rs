@@ -83,17 +83,17 @@ pub fn measured_text(summary: &Summary, threshold: &Threshold) -> MeasuredText {
 
 /// A value of a number that is compared with earlier runs.
 pub fn quantity_text(difference: &Difference, value: f64) -> String {
-    match difference.quantity {
+    match difference.value.quantity {
         Quantity::Time => duration_text(value),
-        Quantity::Throughput | Quantity::OtherThroughput => format!("{}/s", number_text(value)),
+        Quantity::Throughput => format!("{}/s", number_text(value)),
         Quantity::FailedShare { .. } | Quantity::PassedShare { .. } => percent_text(value),
-        Quantity::Load | Quantity::Other => number_text(value),
+        Quantity::Amount | Quantity::Other => number_text(value),
     }
 }
 
 /// The same in a run's own result, whose script may set the unit of times.
 pub fn compared_value_text(summary: &Summary, difference: &Difference, value: f64) -> String {
-    if difference.quantity == Quantity::Time {
+    if difference.value.quantity == Quantity::Time {
         summary.merged.time_text(value)
     } else {
         quantity_text(difference, value)
@@ -108,7 +108,7 @@ pub fn change_text(difference: &Difference) -> String {
         // `+2.0 points` becomes `+2 points`.
         return text.replace(".0 ", " ");
     }
-    if difference.quantity == Quantity::Load && difference.before.median == 0.0 {
+    if difference.now > 0.0 && difference.before.median == 0.0 {
         return "from none".to_owned();
     }
     let percent = (100.0 * difference.change).round();
@@ -121,11 +121,11 @@ pub fn change_text(difference: &Difference) -> String {
 pub fn comparison_text(difference: &Difference) -> String {
     let change = change_text(difference);
     match difference.meaning {
-        Meaning::Usual if difference.is_within_noise => format!("{change}, within noise"),
-        Meaning::Usual => change,
         Meaning::Better => format!("{change}, better"),
         Meaning::Worse => format!("{change}, worse"),
-        Meaning::Different => format!("{change}, unusual"),
+        _ if !difference.is_within_noise => change,
+        _ if difference.value.rests_on_one_sample => format!("{change}, one sample"),
+        _ => format!("{change}, within noise"),
     }
 }
 

@@ -1,7 +1,8 @@
 //! Compares the highest load that the target sustains (`--find-limit`) with earlier searches.
 
 use crate::compare::baseline::runs_needed;
-use crate::compare::difference::{ComparedValue, Quantity};
+use crate::compare::compared_value::{ComparedValue, Quantity, Rank, Topic};
+use crate::compare::difference::{Gate, classify};
 use crate::{Baseline, Difference};
 
 /// Compares this search's maximum load with the earlier ones. None if no earlier search found a load in the same unit.
@@ -17,17 +18,12 @@ pub fn compare_limit(
     baselines: &[Baseline],
     allowed_change: Option<f64>,
 ) -> Option<Difference> {
-    let before = Vec::from_iter(baselines.iter().filter_map(|baseline| baseline.limit(unit)));
-    let limit = ComparedValue {
-        metric: "limit",
-        // It has no statistic such as `p(95)`, so that field holds its unit.
-        statistic: unit,
-        quantity: Quantity::Load,
-        is_judged: before.len() >= runs_needed(baselines),
-        now,
-        before,
-    };
-    Difference::new(limit, allowed_change)
+    let before = baselines.iter().map(|baseline| baseline.limit(unit));
+    let value =
+        ComparedValue::new("limit", unit, Quantity::Amount, [Some(now)].into_iter().chain(before))?;
+    let is_judged = value.before.all.len() >= runs_needed(baselines);
+    let limit = ComparedValue { topic: Topic::HeldLoad, rank: Rank::Limit, is_judged, ..value };
+    Some(classify(limit, Gate::new(allowed_change, baselines)))
 }
 
 #[cfg(test)]

@@ -1,25 +1,24 @@
 //! Compares a run with earlier runs. With `--baseline-fail`, a metric that got too much worse fails it.
 
-mod compared_values;
 #[cfg(test)]
 mod direction_tests;
-mod endpoints;
 #[cfg(test)]
 mod gate_tests;
-mod throughput;
 
-use super::baseline::{Baseline, Baselines, runs_needed};
-use super::capacity::Capacities;
+use super::baseline::{Baseline, Baselines};
+use super::basis::{Basis, basis};
 use super::compare_steps::{ComparedSteps, compare_steps};
-use super::comparison_finding::{ComparisonFinding, GateObstacle};
-use super::conclusion::{Change, Conclusion, Evidence};
-use super::difference::{Difference, Meaning, Quantity, main_latency};
+use super::compared_runs::ComparedRuns;
+use super::compared_value::{Meaning, Quantity};
+use super::comparison_finding::ComparisonFinding;
+use super::conclusion::{Conclusion, conclude};
+use super::difference::{Difference, Gate, classify, main_latency};
 use super::ending::Ending;
-use super::failed_shares::{HALF, failed_share, was_outage};
-use super::same_plan::{may_have_same_load, other_vus};
+use super::gaps::gaps;
+use super::same_plan::other_vus;
 use super::usable_runs::usable_runs;
-use crate::summary_file::SummaryFile;
-use compared_values::{ComparedRuns, Gaps};
+use super::values::values;
+use crate::summary_file::{Change, SummaryFile};
 
 /// If the noise of the latency is more than this share of it, a comparison says little.
 const MAX_NOISE: f64 = 0.5;
@@ -29,20 +28,18 @@ const MAX_NOISE: f64 = 0.5;
 pub struct Comparison {
     /// The earlier runs that could be used.
     pub runs: Vec<Baseline>,
+    /// In the order in which they decide.
     pub differences: Vec<Difference>,
     /// None unless both sides have steps, and the same plan.
     pub steps: Option<ComparedSteps>,
-    /// The conclusion, what got too much worse, and why the comparison is incomplete or unreliable.
+    /// What got too much worse, and why the comparison is incomplete or unreliable.
     pub findings: Vec<ComparisonFinding>,
 }
 
 impl Comparison {
     /// None if nothing was compared.
-    pub fn conclusion(&self) -> Option<&Conclusion> {
-        self.findings.iter().find_map(|finding| match finding {
-            ComparisonFinding::Concluded(conclusion) => Some(&**conclusion),
-            _ => None,
-        })
+    pub fn conclusion(&self) -> Option<Conclusion> {
+        conclude(&self.differences)
     }
 }
 
@@ -59,85 +56,33 @@ pub fn compare(
         return Comparison { findings, ..Comparison::default() };
     }
     let before = Vec::from_iter(runs.iter().map(|run| &*run.file));
-    let has_same_plan = before.iter().all(|run| may_have_same_load(run, now));
-    let is_after_outage = before.iter().all(|run| was_outage(run, now));
-    findings.extend(circumstances(now, &before, has_same_plan, has_gate));
+    let compared = ComparedRuns { now, before: &before, allowed_change };
+    let gate = Gate::new(allowed_change, &runs);
+    let basis = basis(now, &before);
+    let values = values(&compared, &basis);
+    let differences = Vec::from_iter(values.into_iter().map(|value| classify(value, gate)));
 
-    let compared = ComparedRuns { now, before: &before, has_same_plan, allowed_change };
-    let mut differences = compared.differences();
-    let capacities = Capacities::of(now, &before)
-        .filter(|both| has_same_plan && (both.are_both_overloaded() || both.were_ramps_aborted()));
-    let capacities = capacities.as_ref();
-    let evidence = Evidence { now, before: &before, differences: &differences, capacities };
-    let by_rule = evidence.conclusion();
-    let serves_errors = evidence.has_more_wrong_answers() && failed_share(now) >= HALF;
-
-    if let Some(aborted) = capacities.filter(|both| both.were_ramps_aborted()) {
-        for difference in &mut differences {
-            // A run that gets further has more load in its totals, but that does not make most answers wrong.
-            if !(serves_errors && difference.is_of_wrong_answers()) {
-                difference.only_show();
-            }
-        }
-        differences.splice(..0, aborted.held_load(allowed_change));
-    } else if is_after_outage {
-        let times_and_rates = differences
-            .iter_mut()
-            .filter(|value| !value.quantity.is_share());
-        times_and_rates.for_each(Difference::only_show);
-        findings.extend(has_gate.then(|| ComparisonFinding::Outage(failed_share(before[0]))));
-    }
-    let needed = runs_needed(&runs);
-    let regressions = judge_regressions(&mut differences, needed);
-    let has_regression = !regressions.is_empty();
-    findings.extend(regressions);
-    if has_gate && runs.len() < needed {
+    findings.extend(circumstances(&compared));
+    findings.extend(regressions(&differences));
+    if gate.is_some_and(|gate| runs.len() < gate.runs_needed) {
         findings.push(ComparisonFinding::TooFewRuns(runs.len()));
-    } else if !is_after_outage {
-        findings.extend(what_is_missing(compared.gaps(), &differences, has_gate));
+    } else if compared.follow_outage() && matches!(basis, Basis::Totals) {
+        findings.extend(has_gate.then(|| ComparisonFinding::Outage(before[0].failed_share())));
+    } else {
+        findings.extend(gaps(&compared, !differences.is_empty()));
     }
-
-    if let Some(conclusion) = by_rule.map(|by_rule| by_rule.with_gate(&differences)) {
-        let are_totals_true = capacities.is_none() && !is_after_outage;
-        let down_from = Ending::of(now).down_from();
-        for difference in &mut differences {
-            conclusion.label(difference, are_totals_true);
-            let is_flattered = difference.meaning == Meaning::Better
-                && matches!(difference.quantity, Quantity::Time | Quantity::Throughput);
-            if down_from.is_some() && is_flattered {
-                difference.meaning = Meaning::Usual;
-            }
-        }
-        if conclusion.change != Change::Worse {
-            findings
-                .extend(down_from.map(|second| ComparisonFinding::EndedDown { second, has_gate }));
-        }
-        if conclusion.change == Change::Same && may_hide_other_capacity(now, &before, &differences)
-        {
-            findings.push(ComparisonFinding::NoSteps { has_gate });
-        }
-        if are_totals_true && !has_regression {
-            findings.extend(slower_endpoint(&differences, &conclusion, allowed_change));
-            findings
-                .extend(main_latency(&differences).and_then(|time| doubt(time, allowed_change)));
-        }
-        findings.push(ComparisonFinding::Concluded(Box::new(conclusion)));
-    }
-    let steps = if has_same_plan { compare_steps(now, &before) } else { None };
+    findings.extend(doubts(&compared, &differences));
+    let steps = compare_steps(now, &before).filter(|_| compared.have_same_plan());
     Comparison { runs, differences, steps, findings }
 }
 
 /// What may explain a difference, besides the target.
-fn circumstances(
-    now: &SummaryFile,
-    before: &[&SummaryFile],
-    has_same_plan: bool,
-    has_gate: bool,
-) -> Vec<ComparisonFinding> {
+fn circumstances(runs: &ComparedRuns) -> Vec<ComparisonFinding> {
+    let ComparedRuns { now, before, allowed_change } = *runs;
     let mut findings = Vec::new();
-    if !has_same_plan {
+    if !runs.have_same_plan() {
         let vus = before.iter().find_map(|run| other_vus(run, now));
-        findings.push(ComparisonFinding::OtherLoad { vus, has_gate });
+        findings.push(ComparisonFinding::OtherLoad { vus, has_gate: allowed_change.is_some() });
     }
     if before.iter().any(|run| has_other_interleaving(run, now)) {
         findings.push(ComparisonFinding::OtherInterleaving);
@@ -150,108 +95,72 @@ fn circumstances(
     findings
 }
 
-/// Two ramps that a threshold aborted have the same latency, and differ only in how far they got.
-fn may_hide_other_capacity(
-    now: &SummaryFile,
-    before: &[&SummaryFile],
-    differences: &[Difference],
-) -> bool {
-    let all = || before.iter().chain([&now]);
-    let has_other_rate = |value: &Difference| {
-        value.quantity == Quantity::Throughput && value.meaning != Meaning::Usual
-    };
-    all().any(|run| run.is_of_k6())
-        && all().all(|run| run.tminus.exit_code == Some(protocol::exit::THRESHOLDS))
-        && differences.iter().any(has_other_rate)
-}
-
 fn has_other_interleaving(before: &SummaryFile, now: &SummaryFile) -> bool {
     // k6's own files had a single runner.
     let are_both_of_tminus = !before.is_of_k6() && !now.is_of_k6();
     are_both_of_tminus && before.is_interleaved() != now.is_interleaved()
 }
 
-/// The endpoint whose median has jumped most. A gate allows it as much as any other time.
-fn slower_endpoint(
-    differences: &[Difference],
-    conclusion: &Conclusion,
-    allowed_change: Option<f64>,
-) -> Option<ComparisonFinding> {
-    let has_gate = allowed_change.is_some();
-    let is_slower = |value: &&Difference| {
-        value.is_of_part() && value.has_jumped && value.change > allowed_change.unwrap_or(0.0)
-    };
-    let slower = differences.iter().filter(is_slower);
-    let median = slower
-        .max_by(|one, other| one.change.total_cmp(&other.change))?
-        .clone();
-    let is_news = has_gate || conclusion.change != Change::Worse;
-    is_news.then_some(ComparisonFinding::SlowerEndpoint { median, has_gate })
-}
-
-/// Returns each regression, or else the number that is closest to being one. A number no longer fails if fewer earlier
-/// runs have it than are `needed`.
-pub(super) fn judge_regressions(
-    differences: &mut [Difference],
-    needed: usize,
-) -> Vec<ComparisonFinding> {
-    let mut regressions = Vec::new();
-    let mut suspects = Vec::new();
-    for difference in differences {
-        if difference.fails && difference.before.runs >= needed {
-            regressions.push(ComparisonFinding::Regression(difference.clone()));
-        } else if difference.fails || difference.is_within_noise {
-            difference.fails = false;
-            suspects.push(difference.clone());
-        }
-    }
-    if !regressions.is_empty() {
-        return regressions;
-    }
-    let worst = suspects
-        .into_iter()
-        .max_by(|one, other| one.size().total_cmp(&other.size()));
-    match worst {
-        Some(worst) if worst.is_within_noise => vec![ComparisonFinding::WithinNoise(worst)],
-        Some(worst) => vec![ComparisonFinding::PossibleRegression(worst)],
-        None => Vec::new(),
+/// Each regression, or else the number that is closest to being one.
+pub(super) fn regressions(rows: &[Difference]) -> Vec<ComparisonFinding> {
+    let failed = Vec::from_iter(rows.iter().filter(|row| row.fails).cloned());
+    let excused = rows
+        .iter()
+        .filter(|row| row.is_excused() && failed.is_empty());
+    match excused
+        .max_by(|one, other| one.size().total_cmp(&other.size()))
+        .cloned()
+    {
+        Some(worst) if worst.lacks_runs => vec![ComparisonFinding::PossibleRegression(worst)],
+        Some(worst) => vec![ComparisonFinding::WithinNoise(worst)],
+        None => Vec::from_iter(failed.into_iter().map(ComparisonFinding::Regression)),
     }
 }
 
-fn what_is_missing(
-    gaps: Gaps,
-    differences: &[Difference],
-    has_gate: bool,
-) -> Vec<ComparisonFinding> {
-    let mut obstacles = Vec::new();
-    if !gaps.lost.is_empty() {
-        obstacles.push(GateObstacle::LostMetrics(gaps.lost));
+/// Why a run that passes may be worse than it looks.
+fn doubts(runs: &ComparedRuns, rows: &[Difference]) -> Vec<ComparisonFinding> {
+    let has_gate = runs.allowed_change.is_some();
+    let change = conclude(rows).map(|conclusion| conclusion.change);
+    let mut findings = Vec::new();
+    if change != Some(Change::Worse)
+        && let Ending::Down { from, .. } = Ending::of(runs.now)
+    {
+        findings.push(ComparisonFinding::EndedDown { second: from, has_gate });
     }
-    if !gaps.without_common_statistic.is_empty() {
-        obstacles.push(GateObstacle::NoCommonStatistic(gaps.without_common_statistic));
+    if change == Some(Change::Same) && may_hide_other_limit(runs, rows) {
+        findings.push(ComparisonFinding::NoSteps { has_gate });
     }
-    if obstacles.is_empty() && differences.is_empty() {
-        obstacles.push(GateObstacle::NoCommonMetric);
+    if let Some(allowed) = runs.allowed_change
+        && regressions(rows).is_empty()
+    {
+        let loss = rows
+            .iter()
+            .find(|row| row.meaning == Meaning::Worse && row.size() > allowed);
+        findings.extend(loss.cloned().map(ComparisonFinding::UnjudgedLoss));
     }
-    if !has_gate {
-        return obstacles
-            .into_iter()
-            .map(ComparisonFinding::Incomplete)
-            .collect();
-    }
-    let mut findings = Vec::from_iter(obstacles.into_iter().map(ComparisonFinding::NotEvaluated));
-    if !gaps.new_times.is_empty() {
-        findings.push(ComparisonFinding::NewTimes(gaps.new_times));
-    }
-    if !gaps.of_unknown_unit.is_empty() {
-        findings.push(ComparisonFinding::UnknownUnits(gaps.of_unknown_unit));
+    if !rows.iter().any(|row| row.fails) {
+        let latency = main_latency(rows).filter(|row| row.value.is_judged);
+        findings.extend(latency.and_then(|row| too_much_noise(row, runs.allowed_change)));
     }
     findings
 }
 
+/// Two ramps that a threshold aborted have the same latency, and differ only in how far they got.
+fn may_hide_other_limit(runs: &ComparedRuns, rows: &[Difference]) -> bool {
+    let is_other_rate = |row: &Difference| {
+        row.value.quantity == Quantity::Throughput && row.meaning != Meaning::Usual
+    };
+    runs.all().any(SummaryFile::is_of_k6)
+        && runs
+            .all()
+            .all(|run| run.tminus.exit_code == Some(protocol::exit::THRESHOLDS))
+        && runs.have_same_plan()
+        && rows.iter().any(is_other_rate)
+}
+
 /// Says if the latency seems unchanged, but the noise would hide even a large change.
-fn doubt(latency: &Difference, allowed_change: Option<f64>) -> Option<ComparisonFinding> {
-    let before = latency.before;
+fn too_much_noise(latency: &Difference, allowed_change: Option<f64>) -> Option<ComparisonFinding> {
+    let before = &latency.before;
     if latency.meaning != Meaning::Usual || before.noise <= MAX_NOISE * before.median {
         return None;
     }

@@ -1,12 +1,11 @@
 //! Compares runs with the same plan load by load. Totals hide a gain at one load behind the overload at the next.
 
-use std::cmp::Ordering;
-
 use serde::Serialize;
 
+use super::basis::{is_judged, load_limit};
 use super::noise::median;
 use crate::summary_file::SummaryFile;
-use crate::{Step, TurningPoints};
+use crate::{LoadMeasure, Step};
 
 #[derive(Debug, Clone, Serialize)]
 #[serde(rename_all = "camelCase")]
@@ -31,11 +30,6 @@ impl StepPair {
     pub fn either(&self) -> Option<&Step> {
         self.now.as_ref().or(self.before.as_ref())
     }
-
-    /// Whether the load is higher or lower now.
-    pub fn load_order(&self) -> Ordering {
-        load_order(self.now.as_ref(), self.before.as_ref())
-    }
 }
 
 /// None unless both sides have steps.
@@ -47,7 +41,7 @@ pub fn compare_steps(now: &SummaryFile, before: &[&SummaryFile]) -> Option<Compa
         return None;
     }
     // The run with the median last good load gives the earlier rows and their marks.
-    runs.sort_by(|one, other| load_order(last_held(one), last_held(other)));
+    runs.sort_by(|one, other| held_load(one).total_cmp(&held_load(other)));
     let typical = runs[runs.len() / 2];
     let mut unpaired = Vec::from_iter(
         on_shared_grid(typical, now)
@@ -103,19 +97,12 @@ fn has_same_time(one: &Step, other: &Step) -> bool {
     (one.from, one.to) == (other.from, other.to)
 }
 
-fn is_judged(run: &SummaryFile) -> bool {
-    steps_of(run).iter().any(|step| step.holds.is_some())
-}
-
 fn last_held(run: &SummaryFile) -> Option<&Step> {
-    steps_of(run).get(TurningPoints::of(steps_of(run))?.highest_held?)
+    load_limit(run)?.held()
 }
 
-fn load_order(one: Option<&Step>, other: Option<&Step>) -> Ordering {
-    let highest = |load: Option<[f64; 2]>| load.map_or(0.0, |[first, last]| first.max(last));
-    let height = |step: &Step| highest(step.vus) + highest(step.rate);
-    one.map_or(0.0, height)
-        .total_cmp(&other.map_or(0.0, height))
+fn held_load(run: &SummaryFile) -> f64 {
+    last_held(run).map_or(0.0, |step| LoadMeasure::of(steps_of(run)).top(step))
 }
 
 /// Whether both have the same load for most of their time. An abort or a recovery may have cut one of them short.
@@ -174,7 +161,7 @@ mod tests {
 
     #[test]
     fn steps_are_paired_by_their_load_and_their_time() {
-        use Ordering::{Equal, Greater, Less};
+        use std::cmp::Ordering::{Equal, Greater, Less};
         let stairs = |second: u32| run(&[(10, 15, 100), (20, 30, second), (30, 45, 3000)]);
         let aborted = || run(&[(10, 15, 700)]);
         let backlog = run(&[(10, 15, 100), (20, 90, 3000), (25, 15, 2000), (50, 15, 110)]);
@@ -204,7 +191,9 @@ mod tests {
                 .iter()
                 .map(|pair| format!("{}>{}", p95(&pair.before), p95(&pair.now)));
             assert_eq!(Vec::from_iter(pairs).join(" "), expected);
-            assert_eq!(compared.last_held.map(|pair| pair.load_order()), Some(order), "{expected}");
+            let held = compared.last_held.expect("both are judged");
+            let [now, before] = [held.now, held.before].map(|step| step.and_then(|step| step.rate));
+            assert_eq!(now.partial_cmp(&before), Some(order), "{expected}");
         }
         assert!(compare_steps(&stairs(200), &[&run(&[])]).is_none());
     }

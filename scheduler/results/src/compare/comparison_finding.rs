@@ -1,26 +1,20 @@
 //! What the user should know about a comparison with earlier runs.
 
 use super::baseline::Mismatch;
-use super::conclusion::Conclusion;
 use super::difference::Difference;
 use crate::{ExitReason, Severity};
 
 /// `has_gate` says whether `--baseline-fail` is given.
 #[derive(Debug, Clone)]
 pub enum ComparisonFinding {
-    /// Whether the run is better or worse. It changes no verdict.
-    Concluded(Box<Conclusion>),
     /// A number is worse than `--baseline-fail` allows.
     Regression(Difference),
     /// The same, but there are too few earlier runs to fail the test.
     PossibleRegression(Difference),
     /// The same, but the earlier runs vary as much.
     WithinNoise(Difference),
-    /// The median of one endpoint has jumped, whatever the totals say.
-    SlowerEndpoint {
-        median: Difference,
-        has_gate: bool,
-    },
+    /// The same, but the gate does not judge it: a median, one request, or a loss that follows a gain in a stress test.
+    UnjudgedLoss(Difference),
     /// `--baseline-fail` could not be evaluated.
     NotEvaluated(GateObstacle),
     /// The same obstacle without a gate.
@@ -98,17 +92,17 @@ impl ComparisonFinding {
             }
             Self::PossibleRegression(_)
             | Self::WithinNoise(_)
+            | Self::UnjudgedLoss(_)
             | Self::Outage(_)
             | Self::NewTimes(_)
             | Self::UnknownUnits(_)
             | Self::FailedItself { .. } => true,
             // A gate must pass without earlier runs, or a history could never begin.
             Self::NothingCompared { has_gate, .. } | Self::OnlyItself { has_gate } => *has_gate,
-            Self::OtherLoad { has_gate, .. } | Self::SlowerEndpoint { has_gate, .. } => *has_gate,
+            Self::OtherLoad { has_gate, .. } => *has_gate,
             Self::EndedDown { has_gate, .. } | Self::NoSteps { has_gate } => *has_gate,
             Self::Noisy { may_hide_regression, .. } => *may_hide_regression,
-            Self::Concluded(_)
-            | Self::ShortOfCpu { .. }
+            Self::ShortOfCpu { .. }
             | Self::Incomplete(_)
             | Self::LeftOut { .. }
             | Self::OtherInterleaving

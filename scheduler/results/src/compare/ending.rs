@@ -1,20 +1,21 @@
 //! Whether the target was still serving when a run's steps ended. Capacities cannot show that it fell over afterwards.
 
-use crate::Trouble;
+use crate::steps::FEWEST_MISSES;
 use crate::summary_file::SummaryFile;
 
 /// A target is down if it serves no more than this share of what it did in its best step.
 const DOWN_SHARE: f64 = 0.1;
 const DOWN_SECONDS: i64 = 3;
 const FAILURES_WHILE_DOWN: u64 = 10;
-/// With fewer failures in its quiet last seconds, a test has only ramped down.
-const STRAY_FAILURES: u64 = 3;
 
 /// Times are in seconds after the start.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Ending {
     ServingUntil(i64),
-    DownFrom(i64),
+    Down {
+        from: i64,
+        to: i64,
+    },
     /// The run has no steps, or ended too soon after the trouble began.
     Unclear,
 }
@@ -26,12 +27,8 @@ impl Ending {
             return Self::Unclear;
         };
         for event in &fields.events {
-            if event.kind == Trouble::STALL_NAME
-                && event.request.is_none()
-                && event.from < end
-                && event.to >= end
-            {
-                return Self::DownFrom(event.from);
+            if event.is_stall_of_all() && event.from < end && event.to >= end {
+                return Self::Down { from: event.from, to: end };
             }
         }
         let best_rate = fields
@@ -53,23 +50,24 @@ impl Ending {
             failed = failed.saturating_add(interval.failed);
         }
         if failed >= FAILURES_WHILE_DOWN && end.saturating_sub(from) >= DOWN_SECONDS {
-            Self::DownFrom(from)
-        } else if failed < STRAY_FAILURES {
+            Self::Down { from, to: end }
+        } else if failed < FEWEST_MISSES {
+            // Its last seconds are quiet only if the test has ramped down.
             Self::ServingUntil(end)
         } else {
             Self::Unclear
         }
     }
 
-    pub fn down_from(self) -> Option<i64> {
+    pub fn seconds_down(self) -> i64 {
         match self {
-            Self::DownFrom(second) => Some(second),
-            Self::ServingUntil(_) | Self::Unclear => None,
+            Self::Down { from, to } => to.saturating_sub(from),
+            Self::ServingUntil(_) | Self::Unclear => 0,
         }
     }
 
     /// Whether its target went on serving when the `other` run's was down.
     pub fn has_outlived(self, other: Self) -> bool {
-        matches!((self, other), (Self::ServingUntil(end), Self::DownFrom(from)) if end.saturating_sub(from) >= DOWN_SECONDS)
+        matches!((self, other), (Self::ServingUntil(end), Self::Down { from, .. }) if end.saturating_sub(from) >= DOWN_SECONDS)
     }
 }

@@ -1,10 +1,9 @@
 //! `tminus compare`: the comparison of `--baseline`, for runs that are all over.
 
-use super::baseline::{Baseline, Baselines, runs_needed};
+use super::baseline::{Baseline, Baselines};
 use super::compare_limit::compare_limit;
-use super::compare_run::{Comparison, compare, judge_regressions};
+use super::compare_run::{Comparison, compare, regressions};
 use super::comparison_finding::ComparisonFinding;
-use super::conclusion::Conclusion;
 use super::usable_runs::{left_out, usable_runs};
 use crate::Verdict;
 use crate::summary_file::SummaryFile;
@@ -71,12 +70,7 @@ fn compare_searches(
     let difference = now
         .load_to_compare()
         .and_then(|load| compare_limit(load, unit, &runs, allowed_change));
-    let mut differences = Vec::from_iter(difference);
-    findings.extend(judge_regressions(&mut differences, runs_needed(&runs)));
-    if let Some(limit) = differences.first_mut() {
-        let conclusion = Conclusion::of_value(limit);
-        conclusion.label(limit, true);
-        findings.push(ComparisonFinding::Concluded(Box::new(conclusion)));
-    }
+    let differences = Vec::from_iter(difference);
+    findings.extend(regressions(&differences));
     Comparison { runs, differences, steps: None, findings }
 }

@@ -1,5 +1,7 @@
 //! How much a number varies between runs although nothing has changed.
 
+use serde::Serialize;
+
 use crate::merge::percentile::exact_percentile;
 
 /// Noise reaches this many median absolute deviations from the median. That is 2.7 standard deviations of a normal
@@ -9,29 +11,69 @@ const DEVIATIONS: f64 = 4.0;
 /// The square root of a count of rare events has a standard deviation of 0.5, whatever the count. This is three of them.
 const CHANCE_OF_ROOT: f64 = 1.5;
 
-/// A small test has too few attempts to get beyond chance. If nothing failed before, so many failures count anyway,
+/// A small test has too few attempts to get beyond chance. If one side has none, so many failures count anyway,
 /// provided that they are more than this share.
 const SEVERAL_FAILURES: f64 = 3.0;
 const LARGE_SHARE: f64 = 0.05;
+
+/// A number's values in the earlier runs.
+#[derive(Debug, Clone, Serialize)]
+#[serde(into = "[f64; 3]")]
+pub struct EarlierValues {
+    pub all: Vec<f64>,
+    pub lowest: f64,
+    pub median: f64,
+    pub highest: f64,
+    /// How far from the median a value may be by noise alone. 0 for a single run, and 40 for 90, 100 and 120.
+    pub noise: f64,
+}
+
+impl From<EarlierValues> for [f64; 3] {
+    fn from(values: EarlierValues) -> Self {
+        [values.lowest, values.median, values.highest]
+    }
+}
+
+impl EarlierValues {
+    /// None without values.
+    pub(super) fn of(all: Vec<f64>) -> Option<Self> {
+        let middle = median(&all);
+        let deviations = Vec::from_iter(all.iter().map(|value| (value - middle).abs()));
+        Some(Self {
+            lowest: all.iter().copied().reduce(f64::min)?,
+            median: middle,
+            highest: all.iter().copied().reduce(f64::max)?,
+            noise: DEVIATIONS * median(&deviations),
+            all,
+        })
+    }
+
+    /// The value in their range that is closest to `now`.
+    pub(super) fn nearest(&self, now: f64) -> f64 {
+        now.max(self.lowest).min(self.highest)
+    }
+
+    pub(super) fn is_beyond_noise(&self, now: f64) -> bool {
+        (now - self.median).abs() > self.noise
+    }
+}
 
 /// The median of some values. 0 if there are no values.
 pub fn median(values: &[f64]) -> f64 {
     exact_percentile(values.to_vec(), 50.0)
 }
 
-/// How far from the median of these values another one may be by noise alone. 0 for a single value.
-pub fn noise(values: &[f64]) -> f64 {
-    let middle = median(values);
-    let deviations = Vec::from_iter(values.iter().map(|value| (value - middle).abs()));
-    DEVIATIONS * median(&deviations)
-}
-
-/// Whether chance explains this `count` of failures, after the `earlier` counts among as many `attempts`.
+/// Whether chance explains this `count` of failures, after the `earlier` counts among as many `attempts`. It
+/// does if |√count − √expected| ≤ 1.5 · √(1 + 1/runs).
 pub fn is_chance(count: f64, earlier: &[f64], attempts: f64) -> bool {
     // Rounding must not decide a tie, such as 3 failures after none in three runs.
     const ROUNDING: f64 = 1e-9;
-    let was_flawless = earlier.iter().all(|count| *count == 0.0);
-    if was_flawless && count.round() >= SEVERAL_FAILURES && count.round() > LARGE_SHARE * attempts {
+    let are_several =
+        |count: f64| count.round() >= SEVERAL_FAILURES && count.round() > LARGE_SHARE * attempts;
+    if earlier
+        .iter()
+        .all(|other| count.min(*other) == 0.0 && are_several(count.max(*other)))
+    {
         return false;
     }
     let runs = earlier.len() as f64;

@@ -34,6 +34,30 @@ pub fn other_vus(before: &SummaryFile, now: &SummaryFile) -> Option<[f64; 2]> {
     Some([vus(before, "max")?, vus(now, "max")?])
 }
 
+/// Whether a run planned fewer VUs or a lower rate than the `other`, at its peak or on average.
+pub fn is_lighter(run: &SummaryFile, other: &SummaryFile) -> bool {
+    if let Some([vus, others]) = other_vus(run, other) {
+        return vus < others;
+    }
+    let mut loads = planned_loads(run).into_iter().zip(planned_loads(other));
+    !may_have_same_load(run, other)
+        && loads.any(|(own, others)| own < (1.0 - MAX_LOAD_DIFFERENCE) * others)
+}
+
+fn planned_loads(run: &SummaryFile) -> [f64; 4] {
+    let sum = |of: fn(&Scenario) -> Option<f64>| {
+        run.scenarios().iter().filter_map(|row| of(&row.load)).sum()
+    };
+    [
+        sum(|load| load.looping_vus),
+        sum(|load| Some(load.looping_vus? * load.average_of_peak.unwrap_or(1.0))),
+        sum(|load| Some(load.planned? / load.planned_seconds?)),
+        sum(|load| {
+            Some(load.planned? / load.planned_seconds? / load.average_of_peak.unwrap_or(1.0))
+        }),
+    ]
+}
+
 fn has_only_rates(run: &SummaryFile) -> bool {
     let rows = run.scenarios();
     let is_rate = |row: &ScenarioRow| row.load.planned.is_some() && row.load.looping_vus.is_none();

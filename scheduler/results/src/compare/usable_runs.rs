@@ -2,7 +2,6 @@
 
 use super::baseline::{Baseline, Baselines};
 use super::comparison_finding::{ComparisonFinding, GateObstacle};
-use super::failed_shares::was_outage;
 use super::same_plan::may_have_same_load;
 use crate::summary_file::SummaryFile;
 
@@ -32,7 +31,7 @@ pub fn usable_runs(
     }
     let has_other_load = |run: &Baseline| !may_have_same_load(&run.file, now);
     findings.extend(leave_out_unless_all(&mut runs, has_other_load, "it planned another load"));
-    let is_outage = |run: &Baseline| was_outage(&run.file, now);
+    let is_outage = |run: &Baseline| run.file.is_outage_beside(now);
     findings.extend(leave_out_unless_all(
         &mut runs,
         is_outage,

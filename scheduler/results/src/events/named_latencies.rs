@@ -9,8 +9,8 @@ use super::request_series::{RequestSeries, Requests, lowest_median, sum_of, usua
 use super::{Medians, TestEvent, intervals_around};
 
 /// A latency is far above another if it is this many times as long, and this much longer.
-const SLOW_FACTOR: f64 = 2.0;
-const NOTICEABLE_MS: f64 = 100.0;
+pub const SLOW_FACTOR: f64 = 2.0;
+pub const NOTICEABLE_MS: f64 = 100.0;
 /// A smaller rise does not show.
 pub const VISIBLE_FACTOR: f64 = 1.2;
 /// The share of the requests that counts as most of them.

@@ -8,6 +8,7 @@ use protocol::measurements::ALL_SCENARIOS;
 use protocol::{AddedThreshold, Feature, RunnerResult, tags_of_metric};
 
 use crate::compare::compare_run::compare;
+use crate::compare::{Conclusion, conclude};
 use crate::merge::scenario_rows::too_small_parts;
 use crate::observed::target_threshold::judge_target_threshold;
 use crate::thresholds::judge_added_threshold;
@@ -84,6 +85,11 @@ impl Summary {
     /// Missing results fail the run anyway, and fewer runners send fewer requests, however fast the target is.
     fn has_all_results(&self) -> bool {
         self.complete_results() >= self.wanted
+    }
+
+    /// None if nothing was compared.
+    pub fn conclusion(&self) -> Option<Conclusion> {
+        conclude(&self.differences)
     }
 
     /// Evaluates `--baseline-fail`. Call this last, because it compares everything that `summary.json` has.

@@ -1,5 +1,6 @@
 //! Finds what k6 lets pass, but what can make a result worthless: events, missing load, exceptions and failures.
 
+mod expected_answers;
 mod expected_statuses;
 mod failing_runners;
 mod many_failures;
@@ -12,7 +13,6 @@ use crate::merge::scenario_rows::incomplete_parts;
 use crate::{Finding, RunnerFinding, Summary, ThresholdVerdict, Workload};
 use expected_statuses::{advice_on_statuses, mark_expected_bursts};
 use failing_runners::failing_runners;
-pub use many_failures::MANY_FAILED_REQUESTS;
 use many_failures::{failed_checks, failed_requests};
 use stalls_of_parts::add_stalls_of_parts;
 

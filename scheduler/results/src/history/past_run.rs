@@ -9,9 +9,9 @@ use protocol::Feature;
 use serde_json::Value;
 
 use super::TestId;
-use crate::compare::failed_shares::MAX_EXTRA_FAILED_SHARE;
 use crate::compare::same_plan::{is_same_plan, is_similar_or_unknown};
 use crate::merge::scenario_rows::COMPLETE_SHARE;
+use crate::outage::are_far_more;
 use crate::summary::run_metadata::script_files;
 use crate::summary_file::SummaryFile;
 use crate::{Assessment, CompletedIterations, Mismatch, ScenarioRow};
@@ -157,7 +157,7 @@ impl PastRun {
         } else if self.has_too_many_exceptions(load) {
             Some(Mismatch::Exceptions)
         } else if let (Some(before), Some(now)) = (self.failed_share(), load.failed_share)
-            && before > now + MAX_EXTRA_FAILED_SHARE
+            && are_far_more(before, now)
         {
             Some(Mismatch::MoreFailedRequests)
         } else if let Some(before) = self.made_share()
@@ -173,7 +173,7 @@ impl PastRun {
     fn has_too_many_exceptions(&self, load: &LoadToCompare) -> bool {
         let before = self.file.exception_share().unwrap_or(0.0);
         let now = load.exception_share.unwrap_or(0.0);
-        self.file.threw_throughout() || before > now + MAX_EXTRA_FAILED_SHARE
+        self.file.threw_throughout() || are_far_more(before, now)
     }
 
     /// Whether both runs had about the same load. True if one of the loads is unknown.

@@ -5,7 +5,8 @@ use protocol::{Attempts, ClockSteps, Condition, Protocol, Shortage, Stop, exit};
 
 use crate::ExitReason::{Aborted, Incomplete, Invented, NoQuorum, Runner, ThresholdFailed};
 use crate::Severity::{Failure, Note, Warning};
-use crate::compare::difference::{ComparedValue, Quantity};
+use crate::compare::compared_value::{ComparedValue, Quantity};
+use crate::compare::difference::{Gate, classify};
 use crate::merge::percentile::Estimate;
 use crate::{
     ComparisonFinding, CompletedIterations, Demand, Difference, Finding, Loss, Medians, Obstacle,
@@ -176,13 +177,7 @@ fn half_of_load(required_share: Option<f64>) -> PartOfLoad {
 }
 
 fn difference() -> Difference {
-    let value = ComparedValue {
-        metric: &text(),
-        statistic: "p(95)",
-        quantity: Quantity::Time,
-        is_judged: true,
-        now: 2.0,
-        before: vec![1.0],
-    };
-    Difference::new(value, Some(0.1)).expect("there is an earlier run")
+    let value = ComparedValue::new(&text(), "p(95)", Quantity::Time, [Some(2.0), Some(1.0)]);
+    let judged = ComparedValue { is_judged: true, ..value.expect("there is an earlier run") };
+    classify(judged, Some(Gate { allowed_change: 0.1, runs_needed: 1 }))
 }

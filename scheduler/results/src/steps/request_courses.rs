@@ -5,7 +5,7 @@
 use std::collections::BTreeSet;
 
 use super::step::{Step, StepRequests};
-use super::step_marks::{FEWEST_MISSES, MANY_FAILED_SHARE};
+use super::step_marks::are_too_many_failed;
 use crate::events::far_above;
 
 /// The median of fewer requests shows no change.
@@ -87,7 +87,7 @@ impl CoursePoint {
             measured,
             has_enough_samples,
             is_slow: has_enough_samples && median >= far_above(lowest_median),
-            is_failing: failed >= FEWEST_MISSES && measured.failed_share() >= MANY_FAILED_SHARE,
+            is_failing: are_too_many_failed(protocol::Attempts { requests, failed }),
             added_time: (median - lowest_median).max(0.0),
         }
     }

@@ -3,28 +3,26 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-use protocol::{Attempts, Interval, Timeline};
+use protocol::{Attempts, Interval, Timeline, without_tags};
 
 use super::partial_hang::hung_from;
 use super::step::{Step, StepDoubt};
+use crate::allowed_failures::{CHECKS, FailureAllowance, are_many_failed, covered_attempts};
 use crate::load_phase::LoadPhase;
+use crate::outage::are_most;
 use crate::{Summary, TestLoad, Threshold, ThresholdCourse};
 
 /// With fewer samples, a threshold that holds does not show that the target can take a load.
 pub const FEWEST_SAMPLES: u64 = 20;
 /// One or two stray samples, or failed requests, do not show that it cannot.
 pub const FEWEST_MISSES: u64 = 3;
-/// From this share of failed requests on, a step holds only if a threshold allows them.
-pub const MANY_FAILED_SHARE: f64 = 0.01;
 /// If a larger share of its iterations was dropped, a step's load was not sent.
-const MOST_DROPPED_SHARE: f64 = 0.05;
+pub const MOST_DROPPED_SHARE: f64 = 0.05;
 
 pub struct StepJudge<'a> {
     load: &'a TestLoad,
     timeline: &'a Timeline,
     thresholds: Vec<WatchedThreshold<'a>>,
-    /// Those that limit the share of failed HTTP requests. No request is in two of them.
-    failure_limits: Vec<&'a ThresholdCourse>,
     /// Whether a threshold has failed the test at an unknown time.
     has_unplaced_failure: bool,
     /// In seconds after the start.
@@ -57,7 +55,6 @@ impl<'a> StepJudge<'a> {
         Self {
             load,
             timeline: &summary.merged.live_metrics.timeline,
-            failure_limits: failure_limits(&thresholds),
             thresholds,
             has_unplaced_failure: summary
                 .thresholds
@@ -207,19 +204,17 @@ impl<'a> StepJudge<'a> {
 
     /// Whether many of the requests failed whose failures no threshold limits.
     fn has_many_failures(&self, total: &Interval, seconds: &Range<usize>) -> bool {
-        let mut unlimited = Attempts { requests: total.requests, failed: total.failed };
-        for limit in &self.failure_limits {
-            let limited = limit.tallies.sum(seconds);
-            unlimited.requests = unlimited.requests.saturating_sub(limited.samples);
-            unlimited.failed = unlimited.failed.saturating_sub(limited.sum as u64);
-        }
-        unlimited.failed >= FEWEST_MISSES
-            && unlimited.failed as f64 >= MANY_FAILED_SHARE * unlimited.requests as f64
+        let limited = limited_requests(&self.thresholds, seconds);
+        are_too_many_failed(Attempts {
+            requests: total.requests.saturating_sub(limited.requests),
+            failed: total.failed.saturating_sub(limited.failed),
+        })
     }
 
     fn limits_checks(&self) -> bool {
         let is_limit = |watched: &WatchedThreshold| {
-            watched.threshold.metric == "checks" && !watched.course.rule.allows(0.0)
+            watched.threshold.metric == CHECKS
+                && watched.threshold.allowance() == FailureAllowance::Limit
         };
         self.thresholds.iter().any(is_limit)
     }
@@ -278,21 +273,34 @@ fn are_checks_known(summary: &Summary) -> bool {
 
 /// A script may check more than it demands, so only half of its checks or iterations show a broken target.
 fn are_most_wrong(wrong: u64, all: u64) -> bool {
-    wrong >= FEWEST_MISSES && wrong >= all.div_ceil(2)
+    wrong >= FEWEST_MISSES && are_most(wrong as f64 / all as f64)
 }
 
-/// One threshold on all HTTP requests, or else one for each script that has any.
-fn failure_limits<'a>(thresholds: &[WatchedThreshold<'a>]) -> Vec<&'a ThresholdCourse> {
-    let mut by_script = BTreeMap::new();
+/// Whether a step with these failures holds only if a threshold allows them.
+pub fn are_too_many_failed(attempts: Attempts) -> bool {
+    attempts.failed >= FEWEST_MISSES && (attempts.requests == 0 || are_many_failed(attempts))
+}
+
+/// The HTTP requests whose failures are limited, by the thresholds of the whole test or by those of each script.
+fn limited_requests(thresholds: &[WatchedThreshold], seconds: &Range<usize>) -> Attempts {
+    let mut by_script: BTreeMap<_, Vec<_>> = BTreeMap::new();
     for WatchedThreshold { threshold, course, .. } in thresholds {
-        // Some scripts have `rate>=0`, only to see the metric.
-        let is_limit = !course.rule.allows(1.0);
-        if threshold.metric == "http_req_failed" && is_limit {
-            by_script.insert(&threshold.script, *course);
+        let metric = threshold.metric.as_str();
+        if without_tags(metric) == "http_req_failed"
+            && threshold.allowance() == FailureAllowance::Limit
+        {
+            let tally = course.tallies.sum(seconds);
+            let attempts = Attempts { requests: tally.samples, failed: tally.sum as u64 };
+            by_script
+                .entry(&threshold.script)
+                .or_default()
+                .push((metric, attempts));
         }
     }
-    match by_script.get(&None) {
-        Some(of_all) => vec![of_all],
-        None => by_script.into_values().collect(),
+    let of_test = covered_attempts(&by_script.remove(&None).unwrap_or_default());
+    let mut of_scripts = Attempts::default();
+    for limits in by_script.values() {
+        of_scripts.add(covered_attempts(limits));
     }
+    std::cmp::max_by_key(of_test, of_scripts, |limited| (limited.failed, limited.requests))
 }

@@ -212,7 +212,9 @@ fn runner_with_tallies(stairs: &Sample, thresholds: &[(&str, bool, Range<usize>)
                 values[0] = 9000.0;
             }
         }
-        if metric == "http_req_failed" && stairs.failing.contains(&second) {
+        if matches!(metric, "http_req_failed" | "http_req_failed{name:all}")
+            && stairs.failing.contains(&second)
+        {
             values.fill(1.0);
         }
         values
@@ -260,7 +262,19 @@ fn each_threshold_on_a_trend_or_a_rate_judges_the_steps() {
             "✓10 5-20, ✓20 25-40",
             "",
         ),
-        // Only a limit on all failed requests can allow them.
+        // Only a limit on the requests that failed can allow them.
+        (
+            &failing,
+            vec![("http_req_failed{name:all} rate<0.5", false, 0..0)],
+            "✓10 5-20, ✓20 25-40",
+            "",
+        ),
+        (
+            &failing,
+            vec![("http_req_failed{name:all} rate>=0", false, 0..0)],
+            "✓10 5-20, 20 25-40",
+            "",
+        ),
         (
             &failing,
             vec![("http_req_failed rate<0.5", false, 0..0)],

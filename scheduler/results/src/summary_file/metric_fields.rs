@@ -29,6 +29,12 @@ impl Metrics {
         fields.get(if is_share { "value" } else { statistic })
     }
 
+    /// The count of a Trend or a Counter, or all samples of a Rate.
+    pub fn samples(&self, metric: &str) -> Option<f64> {
+        let of_rate = || Some(self.value(metric, "passes")? + self.value(metric, "fails")?);
+        self.value(metric, "count").or_else(of_rate)
+    }
+
     pub fn has_samples(&self, metric: &str) -> bool {
         self.0.get(metric).is_some_and(MetricFields::has_samples)
     }

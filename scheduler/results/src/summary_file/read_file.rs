@@ -10,7 +10,7 @@ use serde::Deserialize;
 use serde_json::Value;
 
 use super::{SummaryFile, k6_files};
-use crate::compare::capacity::withdraw_marks_of_failing_steps;
+use crate::steps::old_steps::add_doubts_to_old_steps;
 
 const FILE_THAT_IS_MEANT: &str =
     "use the summary.json in the --results of an earlier run, or k6's --summary-export";
@@ -62,7 +62,7 @@ impl SummaryFile {
             // It is the upper end of a range that begins at 0.
             scenario.row.load.due_at_end = scenario.row.load.due_at_end.max(0.0);
         }
-        withdraw_marks_of_failing_steps(&mut file);
+        add_doubts_to_old_steps(&mut file);
         Ok(file)
     }
 }

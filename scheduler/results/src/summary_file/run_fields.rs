@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::{Metrics, TargetFields, or_default};
-use crate::{CompletedIterations, ScenarioRow, Step, Unit};
+use crate::{CompletedIterations, ScenarioRow, Step, Trouble, Unit};
 
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
@@ -82,6 +82,13 @@ pub struct EventFields {
     /// None if it is about all requests.
     pub request: Option<String>,
     pub text: String,
+}
+
+impl EventFields {
+    /// Whether no request of any name was answered.
+    pub(crate) fn is_stall_of_all(&self) -> bool {
+        self.kind == Trouble::STALL_NAME && self.request.is_none()
+    }
 }
 
 /// Empty without requests.

@@ -1,15 +1,15 @@
 //! The table of this run's numbers next to those of earlier runs.
 
-use protocol::Protocol;
-use results::{Difference, Meaning, Quantity, Summary, main_latency};
+use results::{Difference, Meaning, Quantity, Summary, Topic, main_latency};
 
 use crate::document::{Row, Table};
-use crate::wording::comparison_lines::conclusion_text;
+use crate::wording::comparison_lines::{conclusion_text, load_unit};
 use crate::wording::marks::difference_mark;
 use crate::wording::request_names::{shared_origin, without_origin};
 use crate::wording::values::{compared_value_text, comparison_text};
 
-const CHANGES_IN_LOG: usize = 8;
+/// Beyond this, the log only counts the values that changed.
+const CHANGES_IN_LOG: usize = 50;
 
 pub fn comparison(summary: &Summary) -> Table {
     let with_unit =
@@ -20,31 +20,30 @@ pub fn comparison(summary: &Summary) -> Table {
     }
 }
 
-/// What misses the gate comes first, then other changes in either direction, and the largest of each kind at the top.
-/// The log shows only these, and the latency of all requests.
+/// What misses the gate comes first, then gains and losses in the order in which they decide, and then other changes. The
+/// log shows only these, the limit, and the latency of all requests.
 pub fn differences_table(
     all: &[Difference],
     with_unit: impl Fn(&Difference, f64) -> String,
 ) -> Table {
     let mut differences = Vec::from_iter(all);
-    let size = |value: &Difference| if is_news(value) { value.change.abs() } else { 0.0 };
-    differences.sort_by(|one, other| size(other).total_cmp(&size(one)));
-    differences.sort_by_key(|value| {
-        (
-            !value.fails,
-            !value.is_within_noise,
-            !is_news(value),
-            !value.is_judged,
-            value.statistic == "p(99)",
-        )
+    differences.sort_by_key(|row| {
+        let groups = [
+            row.fails,
+            row.meaning.is_gain_or_loss(),
+            row.is_excused(),
+            is_key(row),
+            is_news(row),
+        ];
+        groups.iter().take_while(|belongs| !**belongs).count()
     });
-    let reference = main_latency(all).or(unjudged_latency(all)).or(all.first());
-    let origin = shared_origin(all.iter().filter_map(|value| value.request.as_deref()));
+    let reference = main_latency(all).or(all.first());
+    let origin = shared_origin(all.iter().filter_map(|row| row.value.request.as_deref()));
 
     let mut rows = Vec::new();
     for difference in differences {
         let text = |value: f64| {
-            let has_held_none = difference.quantity == Quantity::Load && value == 0.0;
+            let has_held_none = difference.value.quantity == Quantity::Amount && value == 0.0;
             if has_held_none {
                 "none".to_owned()
             } else {
@@ -66,8 +65,7 @@ pub fn differences_table(
             comparison_text(difference),
         ];
         let is_reference = reference.is_some_and(|it| std::ptr::eq(it, difference));
-        let is_minor =
-            !is_news(difference) && !is_reference && difference.quantity != Quantity::Load;
+        let is_minor = !is_news(difference) && !is_reference && !is_key(difference);
         rows.push(Row { is_minor, ..Row::new(difference_mark(difference), cells) });
     }
     let columns = ["earlier range", "before", "now", "change"];
@@ -82,25 +80,29 @@ pub fn differences_table(
         .with_rows_in_log(CHANGES_IN_LOG)
 }
 
-/// After an outage or an aborted ramp, no time is judged.
-fn unjudged_latency(all: &[Difference]) -> Option<&Difference> {
-    let is_of_requests = |value: &Difference| Protocol::of_duration_metric(&value.metric).is_some();
-    all.iter()
-        .find(|value| is_of_requests(value) && value.statistic == "p(95)")
+fn is_key(difference: &Difference) -> bool {
+    matches!(difference.value.topic, Topic::HeldLoad | Topic::HighestLoad | Topic::Outage)
 }
 
 fn is_news(difference: &Difference) -> bool {
-    difference.is_within_noise || difference.meaning != Meaning::Usual
+    difference.is_excused() || difference.meaning != Meaning::Usual
 }
 
 /// A request is not written as a submetric, because its name in tables is not the tag that a threshold would need.
 fn name(difference: &Difference, origin: Option<&str>) -> String {
-    if difference.quantity == Quantity::Load {
-        return format!("highest load that held, {}", difference.statistic);
+    let Difference { metric, statistic, value, .. } = difference;
+    let request = value
+        .request
+        .as_ref()
+        .map(|request| without_origin(request, origin));
+    match (value.topic, request) {
+        (Topic::HeldLoad, _) => format!("highest load that held, {}", load_unit(difference)),
+        (Topic::HighestLoad, _) => "good/s at the highest load".to_owned(),
+        (Topic::LightLoad, Some(request)) => format!("{request} {statistic} at light load"),
+        (Topic::LightLoad, None) if value.quantity == Quantity::Time => {
+            "median at light load".to_owned()
+        }
+        (Topic::LightLoad | Topic::Outage, _) => metric.clone(),
+        (_, request) => format!("{} {statistic}", request.as_ref().unwrap_or(metric)),
     }
-    let what = match &difference.request {
-        Some(request) => without_origin(request, origin),
-        None => difference.metric.clone(),
-    };
-    format!("{what} {}", difference.statistic)
 }

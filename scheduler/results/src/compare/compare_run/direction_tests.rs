@@ -34,7 +34,8 @@ fn regressions(metric: &str, before: Value, now: Value) -> Vec<String> {
     ]);
     let summary = samples::summary_in(&context, &outcome);
     let failed = summary.differences.iter().filter(|it| it.fails);
-    let names = Vec::from_iter(failed.map(|it| it.metric.clone()));
+    let mut names = Vec::from_iter(failed.map(|it| it.metric.clone()));
+    names.sort();
     assert_eq!(summary.verdict().has_failed(), !names.is_empty(), "{:?}", summary.findings);
     names
 }

@@ -3,9 +3,8 @@
 use serde_json::{Value, json};
 
 use super::compare;
-use crate::{
-    Baseline, Baselines, ComparisonFinding, Context, ExitReason, Mismatch, Verdict, samples,
-};
+use crate::merge::percentile::exact_percentile;
+use crate::{Baseline, Baselines, Context, ExitReason, Mismatch, Verdict, samples};
 
 const RED: Verdict = Verdict::Failed(ExitReason::ThresholdFailed);
 const AMBER: Verdict = Verdict::Doubtful;
@@ -22,8 +21,7 @@ fn latency(p95: u64) -> Value {
 /// `finding`: the beginning of the first one. Empty if there must be none.
 #[track_caller]
 fn check(now: Value, baselines: Baselines, limit: Option<f64>, verdict: Verdict, finding: &str) {
-    let mut findings = compare(&samples::file(now.clone()), &baselines, limit).findings;
-    findings.retain(|finding| !matches!(finding, ComparisonFinding::Concluded(_)));
+    let findings = compare(&samples::file(now.clone()), &baselines, limit).findings;
     let found = Verdict::of_severities(findings.iter().map(|finding| finding.severity()));
     let text = format!("{findings:?}");
     assert_eq!((found, findings.is_empty()), (verdict, finding.is_empty()), "{now}: {text}");
@@ -150,8 +148,8 @@ fn a_slower_endpoint_is_amber() {
         file
     };
     for (before, now, verdict, finding) in [
-        (by_name(5, 0, 100), by_name(5, 0, 200), AMBER, "SlowerEndpoint"),
-        (by_tag(100), by_tag(700), AMBER, "SlowerEndpoint"),
+        (by_name(5, 0, 100), by_name(5, 0, 200), AMBER, "UnjudgedLoss"),
+        (by_tag(100), by_tag(700), AMBER, "UnjudgedLoss"),
         (by_name(4, 0, 100), by_name(5, 0, 700), GREEN, ""),
         (by_name(50, 0, 200), by_name(50, 0, 390), GREEN, ""),
         (by_name(50, 0, 10), by_name(50, 0, 100), GREEN, ""),
@@ -162,20 +160,25 @@ fn a_slower_endpoint_is_amber() {
 }
 
 #[test]
-fn one_slow_sample_is_amber_unless_the_median_rose_too() {
-    let run = |count: u64, median: u64, p95: u64, rate: f64| {
-        let time = json!({"count": count, "med": median, "p(95)": p95});
-        let iterations = json!({"count": count, "rate": rate});
+fn one_slow_sample_is_amber_but_several_are_red() {
+    let run = |count: usize, slow: usize, usual: f64| {
+        let times = [vec![usual; count - slow], vec![3000.0; slow]].concat();
+        let at = |percent| exact_percentile(times.clone(), percent);
+        let time = json!({"count": count, "med": at(50.0), "p(95)": at(95.0), "max": at(100.0)});
+        let iterations =
+            json!({"count": count, "rate": 1e3 * count as f64 / times.iter().sum::<f64>()});
         json!({"metrics": {"http_req_duration": time, "iteration_duration": time, "iterations": iterations}})
     };
-    for (count, median, verdict, finding) in [
-        (10, 505, AMBER, "WithinNoise"),
-        (20, 505, AMBER, "WithinNoise"),
-        (21, 505, RED, "Regression"),
-        (10, 560, RED, "Regression"),
+    for (count, slow, usual, verdict, finding) in [
+        (10, 1, 505.0, AMBER, "WithinNoise"),
+        (20, 1, 505.0, AMBER, "WithinNoise"),
+        (10, 2, 505.0, RED, "Regression"),
+        (20, 8, 505.0, RED, "Regression"),
+        (10, 1, 560.0, RED, "Regression"),
+        (1, 1, 505.0, RED, "Regression"),
     ] {
-        let before = chosen(run(count, 500, 510, 2.0));
-        check(run(count, median, 1200, 1.6), vec![before].into(), Some(0.1), verdict, finding);
+        let before = chosen(run(count, 0, 500.0));
+        check(run(count, slow, usual), vec![before].into(), Some(0.1), verdict, finding);
     }
 }
 

@@ -5,7 +5,6 @@ use std::path::Path;
 use serde_json::{Value, json};
 
 use super::Change::{self, Better, Same, Worse};
-use super::DecidingFact;
 use crate::compare::compare_run::{Comparison, compare};
 use crate::summary_file::SummaryFile;
 use crate::{Baseline, Meaning};
@@ -30,10 +29,7 @@ fn check(before: &Value, now: &Value, change: Change, fact: &str) {
         let conclusion = comparison
             .conclusion()
             .expect("they have numbers in common");
-        let found = match &conclusion.fact {
-            DecidingFact::Value(value) => format!("{} {}", value.metric, value.statistic),
-            other => format!("{other:?}"),
-        };
+        let found = format!("{} {}", conclusion.fact.metric, conclusion.fact.statistic);
         assert!(conclusion.change == change && found.starts_with(fact), "{conclusion:?}");
     }
     let rows = compared(before, now, None).differences;
@@ -80,7 +76,7 @@ fn stress(steps: &str, median: u64) -> Value {
 }
 
 #[test]
-fn failures_decide_before_times_and_the_p95_before_the_median() {
+fn failures_decide_before_times_and_the_largest_time_first() {
     let healthy = || totals(100, 200, 0);
     let checks = |passed| with(healthy(), "checks", rate(passed));
     let only = |metric: &str, median: u64| json!({"metrics": {metric: {"med": median}, "iteration_duration": {"med": 1000}}, "tminus": {"units": {"queue": "time"}}});
@@ -93,9 +89,20 @@ fn failures_decide_before_times_and_the_p95_before_the_median() {
         (healthy(), totals(114, 258, 2), Same, "http_req_duration p(95)"),
         (healthy(), totals(116, 262, 0), Worse, "http_req_duration p(95)"),
         (healthy(), totals(116, 200, 0), Worse, "http_req_duration med"),
+        (healthy(), totals(200, 300, 0), Worse, "http_req_duration med"),
+        (healthy(), totals(100, 200, 8), Worse, "http_req_failed"),
+        (healthy(), totals(200, 200, 8), Worse, "http_req_duration med"),
+        // A dead target has only another way of failing.
+        (
+            totals(3, 9, 1000),
+            with(healthy(), "checks", rate(0)),
+            Same,
+            "failed requests or checks",
+        ),
+        (totals(3, 9, 600), totals(3, 9, 1000), Worse, "failed requests or checks"),
         (healthy(), totals(3, 9, 700), Worse, "http_req_failed"),
         (totals(3, 9, 1000), healthy(), Better, "http_req_failed"),
-        (totals(3, 9, 1000), totals(30, 90, 1000), Same, "MostlyFailed"),
+        (totals(3, 9, 1000), totals(30, 90, 1000), Same, "failed requests or checks"),
         (checks(1000), with(totals(3, 9, 0), "checks", rate(500)), Worse, "checks"),
         (only("grpc_req_duration", 50), only("grpc_req_duration", 40), Better, "grpc"),
         (only("queue", 50), only("queue", 40), Better, "queue"),
@@ -120,11 +127,11 @@ fn a_target_that_stops_answering_is_worse_however_quick_it_was() {
     };
     let healthy = run(200, 1000, 0);
     check(&healthy, &run(120, 700, 9), Worse, "iterations rate");
-    check(&healthy, &run(200, 700, 0), Same, "iterations rate");
+    check(&healthy, &run(200, 700, 0), Same, "http_req_duration");
     let silent = json!({"metrics": {"vus": {"value": 9}}});
-    check(&healthy, &silent, Worse, "NoRequests");
-    let halved = compared(&healthy, &run(200, 400, 0), None);
-    assert_eq!(halved.conclusion().map(|it| it.change), Some(Worse));
+    check(&healthy, &silent, Worse, "http_reqs count");
+    check(&healthy, &run(200, 400, 0), Worse, "iterations rate");
+    check(&silent, &silent, Same, "failed requests or checks");
 }
 
 #[test]
@@ -133,46 +140,56 @@ fn two_overloads_are_compared_by_their_steps() {
         (
             "✓30-30:30 ✗45-45:40 ✗60-60:40",
             "✓30-30:30 ✓45-45:45 ✗60-60:41",
-            Better,
-            "HeldLoad",
+            Same,
+            "good requests",
         ),
-        ("✗30-30:29 ✗60-60:40", "✓30-30:30 ✗60-60:40", Better, "HeldLoad"),
+        (
+            "✓9-9:9 ✗20-20:9 ✗30-30:9 ✗60-60:9",
+            "✓9-9:9 ✓20-20:20 ✓30-30:30 ✗60-60:9",
+            Better,
+            "held_load",
+        ),
+        (
+            "✓9-9:9 ✗20-20:9 ✗30-30:9 ✗60-60:9",
+            "✓9-9:9 ✗20-20:20 ✓30-30:30 ✗60-60:9",
+            Same,
+            "good requests",
+        ),
         (
             "✓10-20:15 ✗20-30:22 ✗30-40:22",
             "✓10-20:15 ✓20-30:24 ✗30-40:24",
             Same,
-            "GoodRate",
+            "good requests",
         ),
-        ("?30-30:30 ✗60-60:40", "✓30-30:30 ✗60-60:40", Same, "GoodRate"),
-        ("✓30-30:30 ✗60-60:40", "✓30-30:30 ✗60-60:49", Better, "GoodRate"),
-        // An old file lets a step hold in which 2% failed, or all.
-        ("✓9-9:9 ✓30-30:30 ✗60-60:40", "✓9-9:9 ✓30-30:29!4 ✗60-60:40", Worse, "HeldLoad"),
+        ("✓30-30:30 ✗60-60:40", "✓30-30:30 ✗60-60:49", Better, "good requests"),
+        // An old file lets a step hold in which all requests failed.
         (
             "✓9-9:9 ✓30-30:30 ✗60-60:40",
             "✓9-9:9 ✓30-30:0!200 ✓60-60:0!200",
             Worse,
-            "HeldLoad",
+            "good requests",
         ),
         // There are no thresholds.
         (
-            "?9-9:9 ?30-30:0!200 ?60-60:0!200",
-            "?9-9:9 ?30-30:30 ?60-60:0!200",
+            "?9-9:9 ?20-20:0!200 ?30-30:0!200 ?60-60:0!200",
+            "?9-9:9 ?20-20:20 ?30-30:30 ?60-60:0!200",
             Better,
-            "HeldLoad",
+            "held_load",
         ),
-        ("✗60-60:0!200", "✗60-60:1!190", Same, "GoodRate"),
+        ("✓9-9:9 ✗60-60:0!200", "✓9-9:9 ✗60-60:1!190", Same, "good requests"),
+        ("✓9-9:9 ✓30-30:30 ✗60-60:40", "✗9-9:9 ✗30-30:30 ✗60-60:40", Worse, "held_load"),
+        // A target that misses at any load is not overloaded.
+        ("✗30-30:29 ✗60-60:40", "✗30-30:30 ✗60-60:60", Same, "http_req_duration"),
     ] {
         check(&stress(before, 100), &stress(now, 100), change, fact);
     }
 }
 
 #[test]
-fn a_target_that_is_slow_at_any_load_is_compared_by_its_first_median() {
-    let run = |median| stress("✗30-30:30 ✗60-60:60", median);
-    check(&run(900), &run(680), Better, "FirstMedian");
-    check(&run(900), &run(700), Same, "GoodRate");
-    let failing = |median| stress("✗30-30:20!70 ✗60-60:40!70", median);
-    check(&failing(900), &failing(300), Same, "GoodRate");
+fn light_load_shows_what_an_overload_hides() {
+    let run = |median| stress("✓30-30:30 ✗60-60:60", median);
+    check(&run(100), &run(155), Worse, "duration at light load");
+    check(&run(100), &run(145), Same, "good requests");
 }
 
 #[test]
@@ -182,14 +199,37 @@ fn thresholds_say_what_held_means() {
         run["metrics"]["http_req_failed"]["thresholds"] = json!({limit: false});
         run
     };
-    let before = allowing("rate<0.05", "✓9-9:9 ✓30-30:30 ✗60-60:40");
-    check(
-        &before,
-        &allowing("rate<0.05", "✓9-9:9 ✓30-30:29!4 ✗60-60:40"),
-        Same,
-        "GoodRate",
-    );
-    check(&before, &allowing("rate==0", "✓9-9:9 ✗30-30:30!1 ✗60-60:40"), Same, "GoodRate");
+    let before = allowing("rate<0.1", "✓9-9:9 ✓20-20:20 ✓30-30:30 ✗60-60:40");
+    for (limit, steps, change, fact) in [
+        ("rate<0.1", "✓9-9:9 ✓20-20:20!9 ✓30-30:29!9 ✗60-60:40", Same, "good requests"),
+        (
+            "rate<0.1",
+            "✓9-9:9!9 ✓20-20:20!9 ✓30-30:29!9 ✗60-60:40",
+            Worse,
+            "failed requests at light",
+        ),
+        ("rate==0", "✓9-9:9 ✗20-20:20!1 ✗30-30:30!1 ✗60-60:40", Same, "good requests"),
+    ] {
+        check(&before, &allowing(limit, steps), change, fact);
+    }
+}
+
+#[test]
+fn only_a_change_against_the_load_is_the_targets() {
+    let users = |vus: u32| json!({"name": "a", "loopingVus": vus, "plannedSeconds": 10});
+    let arrivals = |rate: u32, seconds: u32| json!({"name": "a", "planned": rate * seconds, "plannedSeconds": seconds});
+    for (before, now, change) in [
+        (users(20), users(4), Same),
+        (users(4), users(20), Better),
+        (arrivals(20, 10), arrivals(4, 90), Same),
+        (arrivals(20, 90), arrivals(20, 10), Better),
+    ] {
+        let mut slow = totals(300, 600, 0);
+        let mut quick = totals(100, 200, 0);
+        slow["tminus"]["scenarios"] = json!([before]);
+        quick["tminus"]["scenarios"] = json!([now]);
+        check(&slow, &quick, change, "http_req_duration");
+    }
 }
 
 #[test]
@@ -257,18 +297,18 @@ fn a_target_that_stays_down_after_an_overload_is_worse() {
         run
     };
     let spike = "✓8-8:8 ✗40-40:20 ?8-8:8";
-    check(&run(spike, 99), &run(spike, 22), Worse, "WentDown(22)");
-    check(&run(spike, 99), &run(spike, 29), Same, "GoodRate");
-    check(&run(spike, 21), &run(spike, 24), Same, "GoodRate");
+    check(&run(spike, 99), &run(spike, 22), Worse, "downtime");
+    check(&run(spike, 99), &run(spike, 29), Same, "good requests");
+    check(&run(spike, 21), &run(spike, 24), Same, "good requests");
     // The earlier run never had the load at which the new one crashed.
     let further =
-        compared(&run("✓8-8:8 ✗20-20:9", 99), &run("✓8-8:8 ✓20-20:20 ✗40-40:0!200", 20), None);
+        compared(&run("✓8-8:8 ✗20-20:9", 99), &run("✓8-8:8 ✓30-30:30 ✗40-40:0!200", 20), None);
     assert_eq!(further.conclusion().map(|it| it.change), Some(Better));
     assert!(format!("{:?}", further.findings).contains("EndedDown { second: 20"));
 }
 
 #[test]
-fn aborted_ramps_fail_the_gate_only_by_the_load_that_held() {
+fn a_ramp_that_gets_further_passes_the_gate_whatever_its_totals() {
     let aborted = |steps: &str, p95: u64| {
         let mut run = stress(steps, 100);
         run["metrics"]["http_req_duration"]["p(95)"] = p95.into();
@@ -279,9 +319,11 @@ fn aborted_ramps_fail_the_gate_only_by_the_load_that_held() {
     };
     let small = aborted("✓15-20:18 ✗20-25:20", 550);
     let similar = aborted("✓15-20:18 ✓20-25:21 ✗25-30:21", 800);
-    let large = aborted("✓15-20:18 ✓20-25:22 ✓25-30:28 ✗30-35:30", 900);
+    let large = aborted("✓15-20:18 ✓20-25:22 ✓25-30:28 ✗30-35:22", 900);
+    let whole = aborted("✓15-20:18 ✓20-25:22 ✓25-30:28 ✓30-35:33", 900);
     for (before, now, change, failed) in [
         (&small, &large, Better, ""),
+        (&small, &whole, Better, ""),
         (&small, &similar, Same, ""),
         (&similar, &small, Same, ""),
         (&large, &small, Worse, "held_load"),

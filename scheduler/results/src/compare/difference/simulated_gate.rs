@@ -1,4 +1,4 @@
-//! How often `--history --baseline-fail 10%` fails by chance, and how often it catches a regression. docs/comparing.md
+//! How often `--history --baseline-fail 10%` fails by chance, and how often it catches a regression. docs/measurements.md
 //! has the shares that `--nocapture` prints.
 
 use std::f64::consts::TAU;

@@ -1,18 +1,12 @@
 //! Tells the failed requests that a script expects, such as the 401 before a new login, from those that are an alarm.
-//!
-//! k6 does not say whether a check has looked at a response. But a script that has a threshold on its checks, none of
-//! which failed, got what it asked for.
 
-use protocol::{FailureCause, Protocol, checks};
+use protocol::{FailureCause, Protocol};
 
-use super::many_failures::{
-    CHECKS, are_many_failed, is_limited, thresholds_on, unlimited_failures,
-};
+use super::expected_answers::{have_all_checks_passed, is_grpc_answer};
+use super::many_failures::unlimited_failures;
+use crate::allowed_failures::allowing_thresholds;
 use crate::events::FEWEST_FAILURES_OF_BURST;
 use crate::{Finding, MergedResult, Summary, TestEvent, Trouble};
-
-const GRPC_NOT_FOUND: u16 = 5;
-const GRPC_ALREADY_EXISTS: u16 = 6;
 
 /// Marks the bursts as expected if the unexpected failures of the whole test are too few for one.
 pub fn mark_expected_bursts(summary: &Summary, events: &mut [TestEvent]) {
@@ -27,20 +21,6 @@ pub fn mark_expected_bursts(summary: &Summary, events: &mut [TestEvent]) {
             *is_expected = (unexpected as f64) < FEWEST_FAILURES_OF_BURST;
         }
     }
-}
-
-/// Whether a script's gRPC calls fail rarely, apart from the statuses that it expects. No threshold can allow these.
-pub fn are_grpc_failures_expected(
-    summary: &Summary,
-    script: Option<&str>,
-    merged: &MergedResult,
-) -> bool {
-    let live = &merged.live_metrics;
-    let mut calls = live.protocols.of(Protocol::Grpc);
-    calls.failed = live.count_failures(|cause| may_be_of_grpc(cause) && !is_grpc_answer(cause));
-    live.count_failures(is_grpc_answer) > 0
-        && !are_many_failed(calls)
-        && have_all_checks_passed(summary, script, merged)
 }
 
 /// Advice for the `findings` that warn of failed HTTP requests, if most of these have a status of 4xx.
@@ -76,19 +56,12 @@ fn expected_failures(summary: &Summary, script: Option<&str>, merged: &MergedRes
     }
 }
 
-fn have_all_checks_passed(summary: &Summary, script: Option<&str>, merged: &MergedResult) -> bool {
-    let all = checks(&merged.root_group);
-    is_limited(summary, script, CHECKS, None)
-        && all.iter().any(|check| check.passes > 0)
-        && all.iter().all(|check| check.fails == 0)
-}
-
 fn are_http_failures_allowed(
     summary: &Summary,
     script: Option<&str>,
     merged: &MergedResult,
 ) -> bool {
-    let thresholds = thresholds_on(summary, script, "http_req_failed");
+    let thresholds = allowing_thresholds(summary, script, "http_req_failed");
     unlimited_failures(summary, script, merged, Protocol::Http) == 0
         && !thresholds.iter().any(|threshold| threshold.has_failed())
 }
@@ -103,15 +76,6 @@ fn client_errors_of_http(merged: &MergedResult) -> u64 {
 
 fn is_client_error(cause: FailureCause) -> bool {
     matches!(cause, FailureCause::Status(400..500))
-}
-
-/// Whether a gRPC status is an ordinary answer to a question.
-fn is_grpc_answer(cause: FailureCause) -> bool {
-    matches!(cause, FailureCause::Status(GRPC_NOT_FOUND | GRPC_ALREADY_EXISTS))
-}
-
-fn may_be_of_grpc(cause: FailureCause) -> bool {
-    matches!(cause, FailureCause::Status(..100) | FailureCause::Unknown)
 }
 
 #[cfg(test)]

@@ -1,22 +1,14 @@
 //! One rule for failed requests and checks: from 1% on, they are worth a warning, unless a threshold sets how many may
 //! fail. Each script, scenario and check is looked at by itself, because a small one hides in the sum.
 
-use std::collections::BTreeMap;
+use protocol::measurements::ALL_SCENARIOS;
+use protocol::{Attempts, Protocol, checks};
 
-use protocol::{Attempts, Condition, Protocol, checks, tags_of_metric};
-use protocol::{measurements::ALL_SCENARIOS, without_tags};
-
-use super::expected_statuses::are_grpc_failures_expected;
-use crate::{Finding, MergedResult, Summary, Threshold};
-
-/// A few failures are normal. From this share on, they are worth a warning.
-pub const MANY_FAILED_REQUESTS: f64 = 0.01;
-
-pub(super) const CHECKS: &str = "checks";
-
-pub(super) fn are_many_failed(attempts: Attempts) -> bool {
-    attempts.failed_share() >= Some(MANY_FAILED_REQUESTS)
-}
+use super::expected_answers::are_grpc_failures_expected;
+use crate::allowed_failures::{
+    CHECKS, allowing_thresholds, are_many_failed, covered_attempts, is_limited,
+};
+use crate::{Finding, MergedResult, Summary};
 
 /// A finding about all checks together, or else about each single one.
 pub fn failed_checks(summary: &Summary) -> Vec<Finding> {
@@ -116,19 +108,16 @@ fn failures_limited_by_tags(
     let Some(rate) = protocol.failure_metric() else {
         return 0;
     };
-    // Only other values of the same tags are sure to select other requests.
-    let mut by_tag_names: BTreeMap<Vec<String>, BTreeMap<_, f64>> = BTreeMap::new();
-    for threshold in thresholds_on(summary, script, rate) {
-        // Some scripts have `rate>=0`, only to see the metric.
-        let is_limit = Condition::parse(&threshold.expression).is_some_and(|it| !it.holds(1.0));
-        if is_limit && let Some(failed) = merged.value(&threshold.metric, "passes") {
-            let tags = BTreeMap::from_iter(tags_of_metric(&threshold.metric));
-            let names = tags.keys().cloned().collect();
-            by_tag_names.entry(names).or_default().insert(tags, failed);
-        }
+    let mut limited = Vec::new();
+    for threshold in allowing_thresholds(summary, script, rate) {
+        let count = |field| merged.value(&threshold.metric, field).unwrap_or(0.0);
+        let requests = (count("passes") + count("fails")) as u64;
+        limited.push((
+            threshold.metric.as_str(),
+            Attempts { requests, failed: count("passes") as u64 },
+        ));
     }
-    let sums = by_tag_names.values().map(|failed| failed.values().sum());
-    sums.fold(0.0, f64::max) as u64
+    covered_attempts(&limited).failed
 }
 
 /// `protocols`: those whose failures no finding and no threshold covers.
@@ -175,34 +164,6 @@ fn are_requests_limited(
         .is_some_and(|rate| is_limited(summary, script, rate, scenario))
 }
 
-/// Whether a script has a threshold on a whole metric, or on all its samples from this scenario.
-pub(super) fn is_limited(
-    summary: &Summary,
-    script: Option<&str>,
-    metric: &str,
-    scenario: Option<&str>,
-) -> bool {
-    thresholds_on(summary, script, metric)
-        .iter()
-        .any(|threshold| {
-            let tags = tags_of_metric(&threshold.metric);
-            tags.iter()
-                .all(|(tag, value)| tag == "scenario" && Some(value.as_str()) == scenario)
-        })
-}
-
-/// The thresholds that apply to a script's samples of this metric, with any tags.
-pub(super) fn thresholds_on<'a>(
-    summary: &'a Summary,
-    script: Option<&str>,
-    metric: &str,
-) -> Vec<&'a Threshold> {
-    let mut thresholds = summary.thresholds_of(None);
-    thresholds.extend(summary.thresholds_of(script));
-    thresholds.retain(|threshold| without_tags(&threshold.metric) == metric);
-    thresholds
-}
-
 #[cfg(test)]
 mod tests {
     use serde_json::{Value, json};
@@ -241,7 +202,8 @@ mod tests {
             (2, "http_req_failed{scenario:browse}", true),
         ] {
             let mut metrics = json!({"http_req_failed": failure_rate(2, 998, json!({}))});
-            metrics[limited_metric] = failure_rate(2, 998, json!({"rate<=1": false}));
+            let failed = if limited_metric.contains("browse") { 0 } else { 2 };
+            metrics[limited_metric] = failure_rate(failed, 998, json!({"rate<0.5": false}));
             let mut summary =
                 samples::summary(&samples::outcome(vec![samples::finished("a", 0, metrics)]));
             let name = "pay".to_owned();

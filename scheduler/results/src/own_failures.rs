@@ -4,17 +4,15 @@
 //! `errors: count<5`.
 
 use protocol::clean::clean_text;
-use protocol::{Condition, SCRIPT_EXCEPTIONS, built_in_kind};
+use protocol::{Attempts, Condition, SCRIPT_EXCEPTIONS, built_in_kind};
 
-use super::difference::{ComparedValue, Difference, Quantity};
-use super::failed_shares::HALF;
 use crate::summary_file::SummaryFile;
 
 /// A script's own Rate or Counter that has a limit.
-struct FailureMetric<'a> {
+pub struct FailureMetric<'a> {
     name: &'a str,
     failures: Failures,
-    has_failed: bool,
+    pub has_failed: bool,
 }
 
 /// Which of a metric's numbers counts its failures.
@@ -31,58 +29,26 @@ enum Failures {
 /// The highest share of exceptions, or of own failures that have failed their threshold.
 pub fn own_failed_share(run: &SummaryFile) -> f64 {
     let mut highest = run.exception_share().unwrap_or(0.0).min(1.0);
-    for metric in failure_metrics(run)
-        .iter()
-        .filter(|metric| metric.has_failed)
-    {
-        highest = highest.max(metric.share(run, metric.counts_only_failures(run)));
+    for metric in failure_metrics(run) {
+        if metric.has_failed {
+            let attempts = metric.attempts(run, metric.counts_only_failures(run));
+            highest = highest.max(attempts.failed_share().unwrap_or(0.0));
+        }
     }
     highest
 }
 
-/// One for each kind of failure that either side has. The gate judges only what has broken the new run.
-pub fn own_failure_differences(
-    now: &SummaryFile,
-    before: &[&SummaryFile],
-    allowed_change: Option<f64>,
-) -> Vec<Difference> {
-    let difference = |metric: &str, attempts, is_judged, now, before| {
-        let quantity = Quantity::FailedShare { attempts };
-        let value = ComparedValue { metric, statistic: "rate", quantity, is_judged, now, before };
-        Difference::new(value, allowed_change)
-    };
-    let mut all = Vec::new();
-    for metric in failure_metrics(now) {
-        let is_by_iteration = before
-            .iter()
-            .chain([&now])
-            .any(|run| metric.counts_only_failures(run));
-        let name = metric.row_name(is_by_iteration);
-        let with_metric = before
-            .iter()
-            .filter(|run| run.metrics.0.contains_key(metric.name));
-        let earlier = Vec::from_iter(with_metric.map(|run| metric.share(run, is_by_iteration)));
-        let attempts = metric.attempts(now, is_by_iteration);
-        all.extend(difference(
-            &name,
-            attempts,
-            metric.has_failed,
-            metric.share(now, is_by_iteration),
-            earlier,
-        ));
-    }
-    if let Some(share) = now.exception_share() {
-        let earlier = Vec::from_iter(before.iter().filter_map(|run| run.exception_share()));
-        all.extend(difference(SCRIPT_EXCEPTIONS, iterations(now), share >= HALF, share, earlier));
-    }
-    all.retain(|share| share.now > 0.0 || share.before.highest > 0.0);
-    for share in &mut all {
-        share.is_counted_by_script = true;
-    }
-    all
+/// The iterations, and those that threw. Empty if these were not counted.
+pub fn exceptions(run: &SummaryFile) -> Attempts {
+    let threw = run.tminus.run.iterations_that_threw;
+    threw.map_or_else(Attempts::default, |failed| failures_among(failed as f64, iterations(run)))
 }
 
-fn failure_metrics(run: &SummaryFile) -> Vec<FailureMetric<'_>> {
+fn failures_among(failed: f64, all: f64) -> Attempts {
+    Attempts { requests: all as u64, failed: failed.min(all) as u64 }
+}
+
+pub fn failure_metrics(run: &SummaryFile) -> Vec<FailureMetric<'_>> {
     let mut metrics = Vec::new();
     for (name, fields) in &run.metrics.0 {
         if built_in_kind(name).is_some() || name.contains('{') || name == SCRIPT_EXCEPTIONS {
@@ -116,7 +82,7 @@ fn limited_failures(is_rate: bool, expression: &str) -> Option<Failures> {
 }
 
 impl FailureMetric<'_> {
-    fn row_name(&self, is_by_iteration: bool) -> String {
+    pub fn row_name(&self, is_by_iteration: bool) -> String {
         let name = clean_text(self.name);
         if self.failures == Failures::FalseSamples {
             format!("not {name}")
@@ -128,28 +94,27 @@ impl FailureMetric<'_> {
     }
 
     /// True for a Counter, and for a Rate to which the script adds nothing but its errors.
-    fn counts_only_failures(&self, run: &SummaryFile) -> bool {
+    pub fn counts_only_failures(&self, run: &SummaryFile) -> bool {
         self.failures != Failures::FalseSamples
             && self.field(run, "fails") == 0.0
             && self.field(run, "passes") < iterations(run)
     }
 
-    fn share(&self, run: &SummaryFile, is_by_iteration: bool) -> f64 {
-        let attempts = self.attempts(run, is_by_iteration).max(1.0);
+    /// Empty if the run's script lacks the metric.
+    pub fn attempts(&self, run: &SummaryFile, is_by_iteration: bool) -> Attempts {
+        if !run.metrics.0.contains_key(self.name) {
+            return Attempts::default();
+        }
         let field = match self.failures {
             Failures::TrueSamples => "passes",
             Failures::FalseSamples => "fails",
             Failures::Count => "count",
         };
-        (self.field(run, field) / attempts).min(1.0)
-    }
-
-    fn attempts(&self, run: &SummaryFile, is_by_iteration: bool) -> f64 {
-        if is_by_iteration {
-            iterations(run)
-        } else {
-            self.field(run, "passes") + self.field(run, "fails")
-        }
+        let samples = self.field(run, "passes") + self.field(run, "fails");
+        failures_among(
+            self.field(run, field),
+            if is_by_iteration { iterations(run) } else { samples },
+        )
     }
 
     fn field(&self, run: &SummaryFile, field: &str) -> f64 {

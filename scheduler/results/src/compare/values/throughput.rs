@@ -6,32 +6,21 @@
 
 use protocol::measurements::Scenario;
 
+use crate::compare::compared_runs::ComparedRuns;
 use crate::summary_file::SummaryFile;
 use crate::{CompletedIterations, ScenarioRow};
 
-/// A Counter's rate in this run, and in the earlier runs that have it.
-pub struct Rates {
-    pub now: f64,
-    pub before: Vec<f64>,
-}
-
-/// None if this run has no samples of the metric.
-pub fn rates(metric: &str, now: &SummaryFile, before: &[&SummaryFile]) -> Option<Rates> {
+/// A Counter's rate in each run, the new one first.
+pub fn rates_of(metric: &str, runs: &ComparedRuns) -> Vec<Option<f64>> {
     // Of a file without scenarios, only k6's own rate is known. Like is compared with like then, unless this run has
     // sent all that it planned, which no late response can undo.
-    let are_all_known = before
-        .iter()
-        .chain([&now])
-        .all(|run| sending_seconds(run).is_some());
-    let uses_sending_time = are_all_known || has_sent_planned_rate(&now.scenarios());
+    let are_all_known = runs.all().all(|run| sending_seconds(run).is_some());
+    let uses_sending_time = are_all_known || has_sent_planned_rate(&runs.now.scenarios());
     let rate_in = |run: &SummaryFile| {
         let while_sending = rate_while_sending(metric, run).filter(|_| uses_sending_time);
         while_sending.or(run.metrics.value(metric, "rate"))
     };
-    Some(Rates {
-        now: rate_in(now)?,
-        before: before.iter().copied().filter_map(rate_in).collect(),
-    })
+    runs.all().map(rate_in).collect()
 }
 
 fn rate_while_sending(metric: &str, run: &SummaryFile) -> Option<f64> {
@@ -143,8 +132,9 @@ mod tests {
             (run(&[], 0.0), journeys(), 0.0),
             (journeys(), run(&[], 0.0), 0.0),
         ] {
-            let found = rates("iterations", &now, &[&before]).expect("both have iterations");
-            let change = 100.0 * (found.now / found.before[0] - 1.0);
+            let runs = ComparedRuns { now: &now, before: &[&before], allowed_change: None };
+            let rates = Vec::from_iter(rates_of("iterations", &runs).into_iter().flatten());
+            let change = 100.0 * (rates[0] / rates[1] - 1.0);
             assert_eq!(change.round(), percent, "{:?}", now.scenarios());
         }
     }

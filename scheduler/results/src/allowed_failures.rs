@@ -1,0 +1,119 @@
+//! Which failures a script allows, by its thresholds on a Rate such as `http_req_failed` or `checks`.
+
+use std::collections::BTreeMap;
+
+use protocol::{Attempts, Condition, tags_of_metric, without_tags};
+
+use crate::{Summary, Threshold};
+
+/// A few failures are normal. From this share on, they need a threshold that allows them.
+pub const MANY_FAILED_REQUESTS: f64 = 0.01;
+
+pub const CHECKS: &str = "checks";
+
+/// What a threshold says about the failures among its samples.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum FailureAllowance {
+    /// It sets how many may fail.
+    Limit,
+    /// It cannot fail, and is on a whole metric. That turns the warning off, but does not show that a load held.
+    Waiver,
+    /// It cannot fail, and has tags: scripts add `rate>=0` only to make k6 show the submetric.
+    Nothing,
+}
+
+impl FailureAllowance {
+    pub fn of(metric: &str, expression: &str) -> Self {
+        let can_fail = Condition::parse(expression)
+            .is_some_and(|condition| !condition.holds(0.0) || !condition.holds(1.0));
+        if can_fail {
+            Self::Limit
+        } else if without_tags(metric) == metric {
+            Self::Waiver
+        } else {
+            Self::Nothing
+        }
+    }
+}
+
+impl Threshold {
+    pub(crate) fn allowance(&self) -> FailureAllowance {
+        FailureAllowance::of(&self.metric, &self.expression)
+    }
+}
+
+pub fn are_many_failed(attempts: Attempts) -> bool {
+    attempts.failed_share() >= Some(MANY_FAILED_REQUESTS)
+}
+
+/// The thresholds that allow any of a script's failures in this metric, whatever their tags.
+pub fn allowing_thresholds<'a>(
+    summary: &'a Summary,
+    script: Option<&str>,
+    metric: &str,
+) -> Vec<&'a Threshold> {
+    let mut thresholds = summary.thresholds_of(None);
+    thresholds.extend(summary.thresholds_of(script));
+    thresholds.retain(|threshold| without_tags(&threshold.metric) == metric);
+    thresholds.retain(|threshold| threshold.allowance() != FailureAllowance::Nothing);
+    thresholds
+}
+
+/// Whether a script has such a threshold on the whole metric, or on all its samples from this scenario.
+pub fn is_limited(
+    summary: &Summary,
+    script: Option<&str>,
+    metric: &str,
+    scenario: Option<&str>,
+) -> bool {
+    let thresholds = allowing_thresholds(summary, script, metric);
+    thresholds.iter().any(|threshold| {
+        let tags = tags_of_metric(&threshold.metric);
+        tags.iter()
+            .all(|(tag, value)| tag == "scenario" && Some(value.as_str()) == scenario)
+    })
+}
+
+/// At least these attempts are under a threshold. Each threshold comes with its metric's name and its own attempts.
+pub fn covered_attempts(thresholds: &[(&str, Attempts)]) -> Attempts {
+    // Only other values of the same tags are sure to select other requests.
+    let mut by_tag_names: BTreeMap<Vec<String>, BTreeMap<_, Attempts>> = BTreeMap::new();
+    for (metric, attempts) in thresholds {
+        let tags = BTreeMap::from_iter(tags_of_metric(metric));
+        let names = tags.keys().cloned().collect();
+        by_tag_names
+            .entry(names)
+            .or_default()
+            .insert(tags, *attempts);
+    }
+    let mut most = Attempts::default();
+    for disjoint in by_tag_names.values() {
+        let mut sum = Attempts::default();
+        disjoint.values().for_each(|attempts| sum.add(*attempts));
+        if (sum.failed, sum.requests) > (most.failed, most.requests) {
+            most = sum;
+        }
+    }
+    most
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_threshold_that_can_fail_is_a_limit() {
+        for (metric, expression, expected) in [
+            ("http_req_failed", "rate<0.5", FailureAllowance::Limit),
+            ("http_req_failed{scenario:a}", "rate==0", FailureAllowance::Limit),
+            ("http_req_failed{scenario:refused}", "rate>0.9", FailureAllowance::Limit),
+            ("http_req_failed{scenario:a}", "rate>=0", FailureAllowance::Nothing),
+            ("http_req_failed{name:a}", "rate<=1", FailureAllowance::Nothing),
+            ("browser_http_req_failed{scenario:a}", "rate<5", FailureAllowance::Nothing),
+            ("checks", "rate>0.9", FailureAllowance::Limit),
+            ("checks", "rate>=0", FailureAllowance::Waiver),
+        ] {
+            assert_eq!(FailureAllowance::of(metric, expression), expected, "{metric} {expression}");
+        }
+    }
+}

@@ -1,0 +1,81 @@
+//! Chooses what to compare. The totals of a run that overloads its target measure mostly the overshoot.
+
+use super::compared_value::SMALLEST_FACTOR;
+use super::same_plan::may_have_same_load;
+use crate::summary_file::SummaryFile;
+use crate::{LimitRange, LoadLimit, Step};
+
+pub enum Basis<'a> {
+    Totals,
+    /// The new run, and then at least one earlier run, sorted by the load that held.
+    Limits(Vec<StressTest<'a>>),
+}
+
+pub struct StressTest<'a> {
+    pub run: &'a SummaryFile,
+    pub limit: LoadLimit<'a>,
+    /// The loads between which its limit lies. `low` is 0 if none held, and `high` is infinite if none gave way.
+    pub low: f64,
+    pub high: f64,
+}
+
+pub fn basis<'a>(now: &'a SummaryFile, before: &[&'a SummaryFile]) -> Basis<'a> {
+    let Some(new) = StressTest::of(now) else {
+        return Basis::Totals;
+    };
+    let mut tests = Vec::from_iter(before.iter().filter_map(|run| StressTest::of(run)));
+    tests.retain(|old| may_have_same_load(old.run, now));
+    tests.retain(|old| old.is_comparable_by_limit(&new) || new.is_comparable_by_limit(old));
+    if 2 * tests.len() <= before.len() {
+        return Basis::Totals;
+    }
+    tests.sort_by(|one, other| one.low.total_cmp(&other.low));
+    tests.insert(0, new);
+    Basis::Limits(tests)
+}
+
+impl<'a> StressTest<'a> {
+    fn of(run: &'a SummaryFile) -> Option<Self> {
+        let limit = load_limit(run)?;
+        let load = |step| limit.measure.top(step);
+        let (low, high) = match limit.range {
+            LimitRange::Between { low, high, .. } => (load(low), load(high)),
+            LimitRange::NotReached { highest_held } => (load(highest_held), f64::INFINITY),
+            LimitRange::Unknown { .. } if run.is_outage() => return None,
+            LimitRange::Unknown { first_given_way } => (0.0, load(first_given_way?)),
+        };
+        Some(Self { run, limit, low, high })
+    }
+
+    /// Whether it has a limit, and the `other` has one too, or shows on which side of this one its own lies.
+    fn is_comparable_by_limit(&self, other: &Self) -> bool {
+        let is_other_placed = match other.limit.range {
+            LimitRange::Between { .. } => true,
+            LimitRange::NotReached { .. } => other.low > self.limit.measure.top(self.limit.peak),
+            LimitRange::Unknown { .. } => self.lies_above(other),
+        };
+        matches!(self.limit.range, LimitRange::Between { .. }) && is_other_placed
+    }
+
+    /// An unchanged target gives way one step earlier or later, so ranges that touch are the same limit.
+    pub fn lies_above(&self, other: &Self) -> bool {
+        self.low > SMALLEST_FACTOR * other.high
+    }
+}
+
+pub fn load_limit(run: &SummaryFile) -> Option<LoadLimit<'_>> {
+    // Up to 0.11, an aborted ramp could end with steps that never ran.
+    let has_run = |step: &Step| step.requests > 0 || step.holds.is_some() || step.has_given_way();
+    let all = &run.tminus.run.steps;
+    let steps = &all[..=all.iter().rposition(has_run)?];
+    if is_judged(run) {
+        LoadLimit::of(steps)
+    } else {
+        LoadLimit::without_thresholds(steps)
+    }
+}
+
+/// Whether thresholds have marked any of its steps.
+pub fn is_judged(run: &SummaryFile) -> bool {
+    run.tminus.run.steps.iter().any(|step| step.holds.is_some())
+}

@@ -1,0 +1,131 @@
+//! The metrics of both sides of a comparison.
+
+use std::collections::BTreeSet;
+use std::iter;
+
+use protocol::clean::clean_text;
+use protocol::without_tags;
+
+use super::compared_value::{ComparedValue, Quantity, fewest};
+use super::same_plan::may_have_same_load;
+use crate::Unit;
+use crate::summary_file::{Metrics, SummaryFile};
+
+/// k6's own Counters of which fewer per second are worse.
+pub const THROUGHPUTS: [&str; 8] = [
+    "http_reqs",
+    "iterations",
+    "grpc_streams",
+    "grpc_streams_msgs_received",
+    "grpc_streams_msgs_sent",
+    "ws_sessions",
+    "ws_msgs_received",
+    "ws_msgs_sent",
+];
+/// k6's own Rates.
+pub const SHARES: [&str; 3] = ["http_req_failed", "checks", "browser_http_req_failed"];
+/// A time is judged by the first of these that both sides have. k6's own files have only those that the script chose.
+const JUDGED_STATISTICS: [&str; 6] = ["p(95)", "p(99)", "p(90)", "p(99.9)", "med", "avg"];
+
+pub struct ComparedRuns<'a> {
+    pub now: &'a SummaryFile,
+    /// Not empty.
+    pub before: &'a [&'a SummaryFile],
+    pub allowed_change: Option<f64>,
+}
+
+/// The metrics of all runners, or of one script's, on both sides.
+pub struct Part<'a> {
+    script: Option<&'a str>,
+    pub now: &'a Metrics,
+    pub before: Vec<&'a Metrics>,
+}
+
+impl<'a> ComparedRuns<'a> {
+    /// The new run first.
+    pub fn all(&self) -> impl Iterator<Item = &'a SummaryFile> {
+        iter::once(self.now).chain(self.before.iter().copied())
+    }
+
+    pub fn all_before(&self, condition: impl Fn(&'a SummaryFile) -> bool) -> bool {
+        self.before.iter().copied().all(condition)
+    }
+
+    pub fn have_same_plan(&self) -> bool {
+        self.all_before(|run| may_have_same_load(run, self.now))
+    }
+
+    pub fn follow_outage(&self) -> bool {
+        self.all_before(|run| run.is_outage_beside(self.now))
+    }
+
+    pub fn whole(&self) -> Part<'a> {
+        let before = self.before.iter().map(|run| &run.metrics).collect();
+        Part { script: None, now: &self.now.metrics, before }
+    }
+
+    /// A small script hides in the sum.
+    pub fn scripts(&self) -> Vec<Part<'a>> {
+        let mut parts = Vec::new();
+        for now in &self.now.tminus.run.scripts {
+            let earlier = self.before.iter().flat_map(|run| &run.tminus.run.scripts);
+            let same = earlier.filter(|before| before.script == now.script);
+            let before = same.map(|script| &script.metrics).collect();
+            parts.push(Part { script: Some(&now.script), now: &now.metrics, before });
+        }
+        parts
+    }
+
+    /// The metrics such as `http_req_duration{name:pay}` that have a threshold on either side.
+    pub fn tagged_metrics(&self) -> BTreeSet<&'a String> {
+        let thresholds = self.all().flat_map(|run| run.metrics.thresholds());
+        let metrics = thresholds.map(|(metric, _expression)| metric);
+        metrics.filter(|metric| metric.contains('{')).collect()
+    }
+
+    /// None if no file says what the metric measures.
+    pub fn unit(&self, metric: &str) -> Option<Unit> {
+        self.all().find_map(|run| run.unit(without_tags(metric)))
+    }
+}
+
+impl Part<'_> {
+    /// The new run first.
+    pub fn all(&self) -> impl Iterator<Item = &Metrics> {
+        iter::once(self.now).chain(self.before.iter().copied())
+    }
+
+    /// As in a threshold: `checks{script:pay}`.
+    pub fn name_of(&self, metric: &str) -> String {
+        match self.script {
+            Some(script) => format!("{metric}{{script:{}}}", clean_text(script)),
+            None => metric.to_owned(),
+        }
+    }
+
+    /// None if this run or all earlier ones have no samples of the metric.
+    pub fn value(
+        &self,
+        metric: &str,
+        statistic: &str,
+        quantity: Quantity,
+    ) -> Option<ComparedValue> {
+        let numbers = self.all().map(|run| run.value(metric, statistic));
+        let value = ComparedValue::new(&self.name_of(metric), statistic, quantity, numbers)?;
+        let samples = fewest(self.all().map(|run| run.samples(metric)));
+        Some(ComparedValue { samples, ..value })
+    }
+
+    pub fn common_statistic(&self, trend: &str) -> Option<&'static str> {
+        let is_common = |statistic: &&str| self.value(trend, statistic, Quantity::Other).is_some();
+        JUDGED_STATISTICS.into_iter().find(is_common)
+    }
+}
+
+/// Submetrics and the phases of a request, such as `http_req_waiting`, say less than its whole duration.
+pub fn main_trends(metrics: &Metrics) -> impl Iterator<Item = &str> {
+    metrics.trends().filter(|metric| {
+        let is_phase = metric.starts_with("http_req_") && *metric != "http_req_duration";
+        !is_phase && !metric.contains('{')
+    })
+}

@@ -1,0 +1,256 @@
+//! One number of the new run and of the earlier ones, and what it takes for it to have changed.
+
+use super::baseline::ENOUGH_RUNS;
+use super::noise::{EarlierValues, is_chance};
+use crate::events::{NOTICEABLE_MS, SLOW_FACTOR};
+
+// These were fitted to the runs in `tests/pairs`, whose test shows what another factor would do.
+
+/// For loads and failures, and for any number whose noise is known.
+pub const SMALLEST_FACTOR: f64 = 1.1;
+pub const MEDIAN_FACTOR: f64 = 1.15;
+pub const THROUGHPUT_FACTOR: f64 = 1.2;
+pub const PERCENTILE_FACTOR: f64 = 1.3;
+/// For a median at light load, or of fewer than [`SAMPLES_FOR_MEDIAN`].
+pub const ROUGH_MEDIAN_FACTOR: f64 = 1.5;
+pub const SAMPLES_FOR_MEDIAN: f64 = 50.0;
+pub const SAMPLES_FOR_PERCENTILE: f64 = 200.0;
+
+#[derive(Debug, Clone)]
+pub struct ComparedValue {
+    pub metric: String,
+    /// Such as `p(95)`. For a load, it is the unit.
+    pub statistic: String,
+    /// The name of the request, if the number is about only one.
+    pub request: Option<String>,
+    pub topic: Topic,
+    pub quantity: Quantity,
+    pub now: f64,
+    pub before: EarlierValues,
+    /// Of the run that has the fewest. Infinite if no file counts them.
+    pub samples: f64,
+    /// None if it varies too much to show a change.
+    pub margin: Option<Margin>,
+    pub rank: Rank,
+    /// Why a gain would say nothing about the target.
+    pub false_gain: Option<Distortion>,
+    pub false_loss: Option<Distortion>,
+    /// Whether `--baseline-fail` applies to it.
+    pub is_judged: bool,
+    /// Whether a single slow sample takes it over that limit.
+    pub rests_on_one_sample: bool,
+}
+
+/// What a number is about.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Topic {
+    /// A metric or a request, over the whole run.
+    Total,
+    LightLoad,
+    HighestLoad,
+    HeldLoad,
+    /// For how long the target was down when the run ended.
+    Downtime,
+    /// How many requests or iterations finished, if one side has none.
+    Answers,
+    /// The failed requests or checks, if both sides were outages.
+    Outage,
+}
+
+/// What a number measures, which decides what is worse.
+#[derive(Debug, Clone, Copy, PartialEq)]
+pub enum Quantity {
+    /// In ms.
+    Time,
+    /// A count per second.
+    Throughput,
+    /// A load or a count, of which more is better.
+    Amount,
+    /// The share of failures among this run's `attempts`.
+    FailedShare { attempts: f64 },
+    /// The share of successes. It is judged by the rest, because a fall from 100% to 92% is not small.
+    PassedShare { attempts: f64 },
+    /// Such as items sold. Neither direction is known to be worse.
+    Other,
+}
+
+/// The order in which values decide.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Rank {
+    Failures,
+    /// A hang, or a target that stays down.
+    Silence,
+    Limit,
+    Throughput,
+    Time,
+    /// Under one percentage point.
+    FewFailures,
+    OnlyShown,
+}
+
+/// A number has changed if one side is at least `factor` times the other, and `distance` from it.
+#[derive(Debug, Clone, Copy)]
+pub struct Margin {
+    pub factor: f64,
+    pub distance: f64,
+}
+
+/// What moves a number, although the target is as quick as before.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Distortion {
+    Failures,
+    LighterLoad,
+    HeavierLoad,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Meaning {
+    /// As before, or too small a difference to act on.
+    Usual,
+    Better,
+    Worse,
+    /// It has changed, but that decides nothing.
+    Different,
+}
+
+impl ComparedValue {
+    /// A value that is only shown. None unless both sides have it.
+    ///
+    /// `numbers`: that of the new run, and then those of the earlier ones.
+    pub fn new(
+        metric: &str,
+        statistic: &str,
+        quantity: Quantity,
+        numbers: impl IntoIterator<Item = Option<f64>>,
+    ) -> Option<Self> {
+        let mut numbers = numbers.into_iter();
+        Some(Self {
+            metric: metric.to_owned(),
+            statistic: statistic.to_owned(),
+            request: None,
+            topic: Topic::Total,
+            quantity,
+            now: numbers.next()??,
+            before: EarlierValues::of(numbers.flatten().collect())?,
+            samples: f64::INFINITY,
+            margin: Some(Margin::of(SMALLEST_FACTOR)),
+            rank: Rank::OnlyShown,
+            false_gain: None,
+            false_loss: None,
+            is_judged: false,
+            rests_on_one_sample: false,
+        })
+    }
+
+    /// What it says about the target, whatever a gate allows.
+    pub fn meaning(&self) -> Meaning {
+        if !self.has_changed() {
+            Meaning::Usual
+        } else if self.rank == Rank::OnlyShown || self.distortion().is_some() {
+            Meaning::Different
+        } else if self.is_loss() {
+            Meaning::Worse
+        } else {
+            Meaning::Better
+        }
+    }
+
+    pub fn is_loss(&self) -> bool {
+        match self.quantity {
+            Quantity::Time | Quantity::FailedShare { .. } => self.now > self.before.median,
+            _ => self.now < self.before.median,
+        }
+    }
+
+    pub fn distortion(&self) -> Option<Distortion> {
+        if self.is_loss() { self.false_loss } else { self.false_gain }
+    }
+
+    /// How far apart the sides lie, whichever came first: in whole points for a share, and otherwise as a factor.
+    pub fn gap(&self) -> f64 {
+        let lower = self.now.min(self.before.median);
+        let higher = self.now.max(self.before.median);
+        if self.quantity.attempts().is_some() {
+            (100.0 * (higher - lower)).round()
+        } else {
+            higher / lower.max(f64::EPSILON)
+        }
+    }
+
+    pub fn has_changed(&self) -> bool {
+        let Some(margin) = self.margin.filter(|_| !self.is_chance()) else {
+            return false;
+        };
+        let nearest = self.before.nearest(self.now);
+        // Known noise allows a smaller factor. But three runs often agree better than they should, so that one must
+        // hold against each of them. Of many requests, one would always meet it.
+        let smallest = Margin { factor: SMALLEST_FACTOR, ..margin };
+        let is_outside = margin.factor < Margin::JUMP.factor && self.exceeds(smallest, nearest);
+        let is_large = is_outside || self.exceeds(margin, self.before.median);
+        let is_unusual =
+            self.before.all.len() >= ENOUGH_RUNS && self.before.is_beyond_noise(self.now);
+        self.exceeds(margin, nearest) || (is_unusual && is_large)
+    }
+
+    pub(super) fn exceeds(&self, margin: Margin, earlier: f64) -> bool {
+        let [now, before] = [self.now, earlier].map(|number| self.quantity.judged_part(number));
+        let distance = (now - before).abs();
+        let needed = (margin.factor - 1.0) * now.abs().min(before.abs());
+        distance > 0.0 && distance >= needed.max(margin.distance)
+    }
+
+    fn is_chance(&self) -> bool {
+        let attempts = self.quantity.attempts();
+        attempts.is_some_and(|attempts| self.is_chance_among(attempts.min(self.samples)))
+    }
+
+    /// For a share: whether its failures differ only by chance, if each run had this many attempts.
+    pub fn is_chance_among(&self, attempts: f64) -> bool {
+        let failures = |share| self.quantity.judged_part(share) * attempts;
+        let earlier = Vec::from_iter(self.before.all.iter().copied().map(failures));
+        is_chance(failures(self.now), &earlier, attempts)
+    }
+}
+
+impl Margin {
+    /// For one request among many, which has too few samples to show a smaller change.
+    pub const JUMP: Self = Self { factor: SLOW_FACTOR, distance: NOTICEABLE_MS };
+
+    pub fn of(factor: f64) -> Self {
+        Self { factor, distance: 0.0 }
+    }
+
+    /// Two runs against a nearby target differ by less than 1 ms, but easily by more than the factors.
+    pub fn of_time(factor: f64) -> Self {
+        Self { factor, distance: 1.0 }
+    }
+}
+
+impl Quantity {
+    /// None unless it is a share.
+    pub fn attempts(self) -> Option<f64> {
+        match self {
+            Self::FailedShare { attempts } | Self::PassedShare { attempts } => Some(attempts),
+            _ => None,
+        }
+    }
+
+    pub(super) fn judged_part(self, number: f64) -> f64 {
+        if matches!(self, Self::PassedShare { .. }) {
+            1.0 - number
+        } else {
+            number
+        }
+    }
+}
+
+impl Meaning {
+    pub fn is_gain_or_loss(self) -> bool {
+        matches!(self, Self::Better | Self::Worse)
+    }
+}
+
+/// The lowest of the counts that are known.
+pub fn fewest(counts: impl IntoIterator<Item = Option<f64>>) -> f64 {
+    counts.into_iter().flatten().fold(f64::INFINITY, f64::min)
+}

@@ -1,0 +1,120 @@
+//! Lists the values of a comparison, in the order in which they decide.
+
+mod failure_values;
+mod limit_values;
+mod rate_values;
+mod throughput;
+mod time_values;
+
+use super::basis::{Basis, StressTest};
+use super::compared_runs::ComparedRuns;
+use super::compared_value::{ComparedValue, Distortion, Meaning, Rank};
+use super::same_plan::is_lighter;
+use crate::outage::FAR_MORE_FAILURES;
+use crate::summary_file::SummaryFile;
+use failure_values::{checks, failed_requests, outage, own_failures, shares_of_parts};
+use limit_values::{has_checks_in_steps, limit_values};
+use rate_values::{answers, rates};
+use time_values::{main_times, times_of_parts};
+
+pub fn values(runs: &ComparedRuns, basis: &Basis) -> Vec<ComparedValue> {
+    match basis {
+        Basis::Totals => of_totals(runs),
+        Basis::Limits(tests) => of_limits(runs, tests),
+    }
+}
+
+fn of_totals(runs: &ComparedRuns) -> Vec<ComparedValue> {
+    let mut values = Vec::from_iter(answers(runs));
+    values.extend(failed_requests(runs));
+    values.extend(checks(runs));
+    values.extend(own_failures(runs));
+    values.extend(shares_of_parts(runs));
+    values.extend(main_times(runs));
+    values.extend(times_of_parts(runs));
+    values.extend(rates(runs));
+    note_circumstances(&mut values, runs);
+    values.extend(outage(runs));
+    in_order(values)
+}
+
+fn of_limits(runs: &ComparedRuns, tests: &[StressTest]) -> Vec<ComparedValue> {
+    let mut values = limit_values(tests);
+    values.extend(times_of_parts(runs));
+    let mut shown =
+        [failed_requests(runs), shares_of_parts(runs), main_times(runs), rates(runs)].concat();
+    let mut wrong_answers = own_failures(runs);
+    if has_checks_in_steps(tests) {
+        shown.extend(checks(runs));
+    } else {
+        wrong_answers.extend(checks(runs));
+    }
+    for share in wrong_answers {
+        if is_beyond_overshoot(&share, runs) {
+            values.push(share);
+        } else {
+            shown.push(share);
+        }
+    }
+    for total in shown {
+        values.push(ComparedValue { rank: Rank::OnlyShown, ..total });
+    }
+
+    // A target that takes more load meets its next bottleneck, so the gate judges no loss that follows a gain.
+    let mut values = in_order(values);
+    let mut meanings = values.iter().map(ComparedValue::meaning);
+    let is_worse = meanings.find(|meaning| meaning.is_gain_or_loss()) == Some(Meaning::Worse);
+    for value in &mut values {
+        value.is_judged = is_worse && value.meaning() == Meaning::Worse;
+    }
+    values
+}
+
+/// Wrong answers that the steps lack are known only as a total, which also moves with the requests that an overload fails.
+fn is_beyond_overshoot(share: &ComparedValue, runs: &ComparedRuns) -> bool {
+    let explains = |failed: &ComparedValue| {
+        failed.rank == Rank::Failures && failed.has_changed() && failed.is_loss() == share.is_loss()
+    };
+    let is_large = (share.now - share.before.median).abs() > FAR_MORE_FAILURES;
+    is_large && !failed_requests(runs).iter().any(explains)
+}
+
+/// Neither a broken target nor a lighter load makes a gain, and neither sets the bar for a later run.
+fn note_circumstances(values: &mut [ComparedValue], runs: &ComparedRuns) {
+    let now = runs.now;
+    let is_broken = |run: &SummaryFile, other| run.is_outage() || run.is_outage_beside(other);
+    let is_broken_now = runs.all_before(|old| is_broken(now, old));
+    let was_broken = runs.all_before(|old| is_broken(old, now));
+    let is_lighter_now = runs.all_before(|old| is_lighter(now, old));
+    let was_lighter = runs.all_before(|old| is_lighter(old, now));
+    for value in values {
+        if is_broken_now {
+            value.false_gain = Some(Distortion::Failures);
+        } else if is_lighter_now {
+            value.false_gain = Some(Distortion::LighterLoad);
+        }
+        if was_broken {
+            value.false_loss = Some(Distortion::Failures);
+        } else if was_lighter {
+            value.false_loss = Some(Distortion::HeavierLoad);
+        }
+    }
+}
+
+/// By rank, and then the largest first. Failures are quick, and what is never answered has no time, so whatever follows
+/// more of these is no gain.
+fn in_order(mut values: Vec<ComparedValue>) -> Vec<ComparedValue> {
+    values.sort_by(|one, other| {
+        one.rank
+            .cmp(&other.rank)
+            .then(other.gap().total_cmp(&one.gap()))
+    });
+    let is_breakage =
+        |value: &ComparedValue| value.rank <= Rank::Silence && value.meaning() == Meaning::Worse;
+    if values.iter().any(is_breakage) {
+        for value in values.iter_mut().filter(|value| value.rank > Rank::Silence) {
+            value.false_gain = Some(Distortion::Failures);
+        }
+    }
+    values
+}

@@ -1,0 +1,103 @@
+//! The shares of what failed in the whole run.
+
+use protocol::{Attempts, Protocol, SCRIPT_EXCEPTIONS, without_tags};
+
+use crate::allowed_failures::{CHECKS, MANY_FAILED_REQUESTS};
+use crate::compare::compared_runs::{ComparedRuns, Part, SHARES};
+use crate::compare::compared_value::{ComparedValue, Quantity, Rank, Topic, fewest};
+use crate::outage::are_most;
+use crate::own_failures::{exceptions, failure_metrics};
+use crate::summary_file::SummaryFile;
+
+pub fn failed_requests(runs: &ComparedRuns) -> Vec<ComparedValue> {
+    let mut shares = Vec::new();
+    for protocol in Protocol::ALL {
+        shares.extend(
+            protocol
+                .failure_metric()
+                .and_then(|rate| share(&runs.whole(), rate)),
+        );
+        if protocol != Protocol::Http {
+            let attempts = runs.all().map(|run| run.tminus.run.protocols.of(protocol));
+            shares.extend(failed_share(&format!("failed {}", protocol.requests_noun()), attempts));
+        }
+    }
+    shares.into_iter().map(deciding).collect()
+}
+
+pub fn checks(runs: &ComparedRuns) -> Option<ComparedValue> {
+    share(&runs.whole(), CHECKS).map(deciding)
+}
+
+/// Those of each script, and those with tags, which are only shown.
+pub fn shares_of_parts(runs: &ComparedRuns) -> Vec<ComparedValue> {
+    let mut shares = Vec::new();
+    for script in runs.scripts() {
+        shares.extend(share(&script, "http_req_failed").map(deciding));
+        shares.extend(share(&script, CHECKS).map(deciding));
+    }
+    for metric in runs.tagged_metrics() {
+        if SHARES.contains(&without_tags(metric)) {
+            shares.extend(share(&runs.whole(), metric));
+        }
+    }
+    shares
+}
+
+/// The script's exceptions and own failures, if either side has any. The gate judges only what has broken the new run.
+pub fn own_failures(runs: &ComparedRuns) -> Vec<ComparedValue> {
+    let mut shares = Vec::new();
+    for metric in failure_metrics(runs.now) {
+        let is_by_iteration = runs.all().any(|run| metric.counts_only_failures(run));
+        let attempts = runs.all().map(|run| metric.attempts(run, is_by_iteration));
+        if let Some(share) = failed_share(&metric.row_name(is_by_iteration), attempts) {
+            shares.push(ComparedValue { is_judged: metric.has_failed, ..deciding(share) });
+        }
+    }
+    if let Some(share) = failed_share(SCRIPT_EXCEPTIONS, runs.all().map(exceptions)) {
+        shares.push(ComparedValue { is_judged: are_most(share.now), ..deciding(share) });
+    }
+    shares.retain(|share| share.now > 0.0 || share.before.highest > 0.0);
+    shares
+}
+
+/// Two outages differ only in how much failed, and not in how it did. None unless both sides were one.
+pub fn outage(runs: &ComparedRuns) -> Option<ComparedValue> {
+    let count = |run: &SummaryFile| {
+        let requests = run.metrics.samples("http_req_failed");
+        requests.or(run.metrics.samples("iterations"))
+    };
+    let quantity = Quantity::FailedShare { attempts: fewest(runs.all().map(count)) };
+    let shares = runs.all().map(|run| Some(run.failed_share()));
+    let value = ComparedValue::new("failed requests or checks", "rate", quantity, shares)?;
+    let are_outages = runs.all().all(SummaryFile::is_outage);
+    are_outages.then_some(ComparedValue { topic: Topic::Outage, rank: Rank::Failures, ..value })
+}
+
+/// `runs`: the new one first.
+pub fn failed_share(metric: &str, runs: impl Iterator<Item = Attempts>) -> Option<ComparedValue> {
+    let runs = Vec::from_iter(runs);
+    let quantity = Quantity::FailedShare { attempts: runs[0].requests as f64 };
+    let shares = runs.iter().map(|run| run.failed_share());
+    let counts = runs
+        .iter()
+        .map(|run| (run.requests > 0).then_some(run.requests as f64));
+    let value = ComparedValue::new(metric, "rate", quantity, shares)?;
+    Some(ComparedValue { samples: fewest(counts), ..value })
+}
+
+fn share(part: &Part, metric: &str) -> Option<ComparedValue> {
+    let attempts = part.now.samples(metric)?;
+    let quantity = if without_tags(metric) == CHECKS {
+        Quantity::PassedShare { attempts }
+    } else {
+        Quantity::FailedShare { attempts }
+    };
+    part.value(metric, "rate", quantity)
+}
+
+fn deciding(share: ComparedValue) -> ComparedValue {
+    let are_many = (share.now - share.before.median).abs() >= MANY_FAILED_REQUESTS;
+    let rank = if are_many { Rank::Failures } else { Rank::FewFailures };
+    ComparedValue { rank, is_judged: true, ..share }
+}

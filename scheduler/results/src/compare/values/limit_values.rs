@@ -1,0 +1,155 @@
+//! What the steps of stress tests say: how the target does at light load, and how much it can take.
+
+use std::collections::BTreeSet;
+
+use protocol::Attempts;
+
+use super::failure_values::failed_share;
+use super::time_values::request_times;
+use crate::compare::basis::StressTest;
+use crate::compare::compared_value::{
+    ComparedValue, Margin, Quantity, ROUGH_MEDIAN_FACTOR, Rank, SAMPLES_FOR_MEDIAN,
+    THROUGHPUT_FACTOR, Topic,
+};
+use crate::compare::ending::Ending;
+use crate::steps::FEWEST_SAMPLES;
+use crate::summary_file::RequestFields;
+use crate::{LoadMeasure, Step, StepRequests};
+
+/// `tests`: the new run first, here and below.
+pub fn limit_values(tests: &[StressTest]) -> Vec<ComparedValue> {
+    let mut values = Vec::new();
+    for value in at_light_load(tests) {
+        values.push(ComparedValue { topic: Topic::LightLoad, ..value });
+    }
+    values.extend(downtime(tests));
+    values.extend(held_load(tests));
+    values.extend(good_rate(tests));
+    values
+}
+
+/// They have none before 0.12.
+pub fn has_checks_in_steps(tests: &[StressTest]) -> bool {
+    tests.iter().all(|test| test.limit.peak.checks.is_some())
+}
+
+fn at_light_load(tests: &[StressTest]) -> Vec<ComparedValue> {
+    // Nearer to the limit, queues begin to form, and chance decides how long they get.
+    let highest = tests[0].low.min(tests[1].low) / 2.0;
+    let runs = Vec::from_iter(tests.iter().map(|test| light_steps(test, highest)));
+    let sums = |read: &dyn Fn(&Step) -> Option<StepRequests>| {
+        Vec::from_iter(
+            runs.iter()
+                .map(|steps| sum(steps.iter().copied().filter_map(read))),
+        )
+    };
+    let requests = sums(&|step| {
+        Some(StepRequests { requests: step.requests, failed: step.failed, median: step.median? })
+    });
+    let checks = sums(&|step| {
+        Some(StepRequests { requests: step.checks?, failed: step.failed_checks?, median: 0.0 })
+    });
+
+    let mut values = Vec::new();
+    for (metric, runs) in [
+        ("failed requests at light load", &requests),
+        ("failed checks at light load", &checks),
+    ] {
+        let attempts = runs
+            .iter()
+            .map(|run| Attempts { requests: run.requests, failed: run.failed });
+        let share = failed_share(metric, attempts);
+        values.extend(share.map(|share| ComparedValue { rank: Rank::Failures, ..share }));
+    }
+    let metric = "duration at light load";
+    let medians = requests.iter().map(|run| run.latency.med);
+    if let Some(median) = ComparedValue::new(metric, "med", Quantity::Time, medians) {
+        let margin = Some(Margin::of_time(ROUGH_MEDIAN_FACTOR));
+        values.push(ComparedValue { margin, rank: Rank::Time, ..median });
+    }
+    let names = BTreeSet::from_iter(runs[0].iter().flat_map(|step| step.by_request.keys()));
+    for name in names.iter().filter(|_| names.len() > 1) {
+        let named = sums(&|step| step.by_request.get(*name).copied());
+        let known = named.iter().filter(|run| run.requests > 0);
+        values.extend(request_times(metric, name, &Vec::from_iter(known)));
+    }
+    values
+}
+
+/// The steps on the way to the peak up to this load, or as many as have enough requests.
+fn light_steps<'a>(test: &StressTest<'a>, highest: f64) -> Vec<&'a Step> {
+    let mut steps = Vec::new();
+    let mut requests = 0.0;
+    for step in &test.run.tminus.run.steps {
+        let is_needed = test.limit.measure.top(step) <= highest || requests < SAMPLES_FOR_MEDIAN;
+        if is_needed && step.from <= test.limit.peak.from && !step.is_falling() {
+            steps.push(step);
+            requests += step.requests as f64;
+        }
+    }
+    steps
+}
+
+/// A step keeps no samples, so each of its requests counts with the step's median.
+fn sum(steps: impl Iterator<Item = StepRequests>) -> RequestFields {
+    let mut steps = Vec::from_iter(steps);
+    steps.sort_by(|one, other| one.median.total_cmp(&other.median));
+    let all: f64 = steps.iter().map(|step| step.requests as f64).sum();
+    let mut sum = RequestFields::default();
+    for step in steps {
+        if (sum.requests as f64) < all / 2.0 {
+            sum.latency.med = Some(step.median);
+        } else if sum.requests as f64 == all / 2.0 {
+            sum.latency.med = sum.latency.med.map(|lower| lower.midpoint(step.median));
+        }
+        sum.requests = sum.requests.saturating_add(step.requests);
+        sum.failed = sum.failed.saturating_add(step.failed);
+    }
+    sum
+}
+
+/// None unless one side's target stayed down, while the other's went on serving.
+fn downtime(tests: &[StressTest]) -> Option<ComparedValue> {
+    let endings = Vec::from_iter(tests.iter().map(|test| Ending::of(test.run)));
+    let (now, before) = endings.split_first()?;
+    let differs = before
+        .iter()
+        .all(|old| old.has_outlived(*now) || now.has_outlived(*old));
+    let times = endings
+        .iter()
+        .map(|ending| Some(1e3 * ending.seconds_down() as f64));
+    let value = ComparedValue::new("downtime", "at the end", Quantity::Time, times)?;
+    differs.then_some(ComparedValue { topic: Topic::Downtime, rank: Rank::Silence, ..value })
+}
+
+/// None if other thresholds make "held" mean something else on each side.
+fn held_load(tests: &[StressTest]) -> Option<ComparedValue> {
+    let (now, before) = tests.split_first()?;
+    let typical = &before[before.len() / 2];
+    if typical.run.metrics.thresholds() != now.run.metrics.thresholds() {
+        return None;
+    }
+    let unit = match now.limit.measure {
+        LoadMeasure::Rate => "iterations/s",
+        LoadMeasure::Vus => "users",
+    };
+    let loads = tests.iter().map(|test| Some(test.low));
+    let value = ComparedValue::new("held_load", unit, Quantity::Amount, loads)?;
+    let lie_apart = now.lies_above(typical) || typical.lies_above(now);
+    let margin = value.margin.filter(|_| lie_apart);
+    Some(ComparedValue { topic: Topic::HeldLoad, rank: Rank::Limit, margin, ..value })
+}
+
+fn good_rate(tests: &[StressTest]) -> Option<ComparedValue> {
+    let mut peaks = tests.iter().map(|test| test.limit.peak);
+    let rates = peaks.clone().map(|peak| Some(peak.good_per_second));
+    let value = ComparedValue::new(
+        "good requests at the highest load",
+        "rate",
+        Quantity::Throughput,
+        rates,
+    )?;
+    let has_enough = peaks.any(|peak| peak.requests.saturating_sub(peak.failed) >= FEWEST_SAMPLES);
+    let margin = has_enough.then_some(Margin::of(THROUGHPUT_FACTOR));
+    Some(ComparedValue { topic: Topic::HighestLoad, rank: Rank::Throughput, margin, ..value })
+}

@@ -1,0 +1,79 @@
+//! How much a run got done. What was never answered has no time and is no failure, so only this shows it.
+
+use super::throughput::rates_of;
+use super::time_values::percentile;
+use crate::compare::compared_runs::{ComparedRuns, THROUGHPUTS};
+use crate::compare::compared_value::{
+    ComparedValue, Distortion, Margin, Quantity, Rank, SAMPLES_FOR_MEDIAN, THROUGHPUT_FACTOR, Topic,
+};
+use crate::outage::are_far_more;
+use crate::summary_file::SummaryFile;
+
+/// These fall if the target stops answering. `http_reqs` also falls if a change has made requests unnecessary.
+const RATES_OF_ANSWERS: [&str; 3] =
+    ["iterations", "ws_msgs_received", "grpc_streams_msgs_received"];
+
+pub fn rates(runs: &ComparedRuns) -> Vec<ComparedValue> {
+    // Looping VUs send more requests if these fail at once.
+    let were_inflated =
+        runs.all_before(|run| are_far_more(run.failed_share(), runs.now.failed_share()));
+    // One slow iteration among ten lowers the rate of a VU too.
+    let iterations = percentile(runs, &runs.whole(), "iteration_duration");
+    let has_one_slow_iteration = iterations.is_some_and(|time| time.rests_on_one_sample);
+    let mut rates = Vec::new();
+    for metric in THROUGHPUTS {
+        let numbers = rates_of(metric, runs);
+        if let Some(rate) = ComparedValue::new(metric, "rate", Quantity::Throughput, numbers) {
+            rates.push(ComparedValue {
+                margin: Some(Margin::of(THROUGHPUT_FACTOR)),
+                rank: rank(&rate, runs),
+                is_judged: runs.have_same_plan() && !were_inflated,
+                false_loss: were_inflated.then_some(Distortion::Failures),
+                rests_on_one_sample: has_one_slow_iteration
+                    && matches!(metric, "http_reqs" | "iterations"),
+                ..rate
+            });
+        }
+    }
+    rates
+}
+
+/// A rate of answers decides if iterations hung on its lower side, or else if it halved or doubled.
+fn rank(rate: &ComparedValue, runs: &ComparedRuns) -> Rank {
+    let has_hung = |run: &SummaryFile| {
+        run.scenarios()
+            .iter()
+            .any(|row| row.load.stuck_iterations() > 0)
+    };
+    let has_lower_side_hung = if rate.is_loss() {
+        has_hung(runs.now)
+    } else {
+        runs.all_before(has_hung)
+    };
+    let has_many =
+        |run: &SummaryFile| run.metrics.samples(&rate.metric) >= Some(SAMPLES_FOR_MEDIAN);
+    if !RATES_OF_ANSWERS.contains(&rate.metric.as_str()) || !runs.have_same_plan() {
+        Rank::OnlyShown
+    } else if has_lower_side_hung {
+        Rank::Silence
+    } else if rate.gap() >= Margin::JUMP.factor && runs.all().any(has_many) {
+        Rank::Time
+    } else {
+        Rank::OnlyShown
+    }
+}
+
+/// None unless one side has finished no request. In a test without HTTP, a hang shows in its iterations.
+pub fn answers(runs: &ComparedRuns) -> Option<ComparedValue> {
+    let has_http = runs.all().any(|run| run.metrics.has_samples("http_reqs"));
+    let metric = if has_http { "http_reqs" } else { "iterations" };
+    let counts = runs.all().map(|run| {
+        // A file may have been cut down to its times.
+        let if_missing = (!run.metrics.has_samples("http_req_duration")).then_some(0.0);
+        run.metrics.samples(metric).or(if_missing)
+    });
+    let value = ComparedValue::new(metric, "count", Quantity::Amount, counts)?;
+    let has_one_side_none = (value.now == 0.0) != (value.before.highest == 0.0);
+    let is_silence = has_one_side_none && (has_http || runs.all().any(SummaryFile::has_only_hung));
+    is_silence.then_some(ComparedValue { topic: Topic::Answers, rank: Rank::Failures, ..value })
+}

@@ -1,0 +1,182 @@
+//! The Trends of the whole run, and the times of its requests.
+
+use protocol::clean::clean_text;
+use protocol::{Protocol, duration_metric, percent_of, without_tags};
+
+use crate::Unit;
+use crate::compare::compared_runs::{ComparedRuns, Part, main_trends};
+use crate::compare::compared_value::{
+    ComparedValue, Distortion, MEDIAN_FACTOR, Margin, PERCENTILE_FACTOR, Quantity,
+    ROUGH_MEDIAN_FACTOR, Rank, SAMPLES_FOR_MEDIAN, SAMPLES_FOR_PERCENTILE, fewest,
+};
+use crate::outage::are_most;
+use crate::steps::request_courses::FEWEST_SAMPLES_OF_NAME;
+use crate::summary_file::{Metrics, RequestFields};
+
+/// These times include the script's own `sleep()`, which is often random.
+const TIMES_WITH_PAUSES: [&str; 3] =
+    ["iteration_duration", "group_duration", "ws_session_duration"];
+
+/// The median and the main percentile of the requests' durations.
+pub fn main_times(runs: &ComparedRuns) -> Vec<ComparedValue> {
+    let mut values = Vec::new();
+    for metric in main_metrics(runs) {
+        for value in trend(runs, metric) {
+            let decides = value.statistic == "med"
+                || runs.whole().common_statistic(metric) == Some(&value.statistic);
+            values.push(if decides {
+                ComparedValue { rank: Rank::Time, ..value }
+            } else {
+                value
+            });
+        }
+    }
+    values
+}
+
+/// Single requests, scripts, tags and all other Trends. A quick or a rare one hides in the totals.
+pub fn times_of_parts(runs: &ComparedRuns) -> Vec<ComparedValue> {
+    let mut values = named_requests(runs);
+    for script in runs.scripts() {
+        values.extend(percentile(runs, &script, "http_req_duration"));
+    }
+    let main = main_metrics(runs);
+    let mut tagged = runs.tagged_metrics();
+    tagged.retain(|metric| runs.unit(metric) == Some(Unit::Time));
+    tagged.retain(|metric| !values.iter().any(|value| value.metric == **metric));
+    let others = main_trends(&runs.now.metrics).filter(|metric| !main.contains(metric));
+    for metric in others.chain(tagged.into_iter().map(String::as_str)) {
+        for value in trend(runs, metric) {
+            let decides =
+                value.statistic == "med" && value.quantity == Quantity::Time && !has_pauses(metric);
+            values.push(if decides { deciding_by_jump(value) } else { value });
+        }
+    }
+    values
+}
+
+/// The durations of requests. A test without any has its other times, and those with pauses come last.
+fn main_metrics<'a>(runs: &ComparedRuns<'a>) -> Vec<&'a str> {
+    let preference = |metric: &&str| {
+        // A WebSocket's duration is only that of its handshake.
+        let protocol = Protocol::of_duration_metric(metric).filter(|it| *it != Protocol::WebSocket);
+        (protocol.is_some(), !has_pauses(metric))
+    };
+    let mut times = Vec::from_iter(main_trends(&runs.now.metrics));
+    times.retain(|metric| runs.unit(metric) == Some(Unit::Time));
+    times.retain(|metric| runs.whole().common_statistic(metric).is_some());
+    let best = times.iter().map(preference).max();
+    times.retain(|metric| Some(preference(metric)) == best);
+    times
+}
+
+fn has_pauses(metric: &str) -> bool {
+    TIMES_WITH_PAUSES.contains(&without_tags(metric))
+}
+
+/// Its main percentile, its median, and its p(99), which varies too much to show a change.
+fn trend(runs: &ComparedRuns, metric: &str) -> Vec<ComparedValue> {
+    let whole = runs.whole();
+    let Some(main) = percentile(runs, &whole, metric) else {
+        return Vec::new();
+    };
+    let other = |statistic| {
+        whole
+            .value(metric, statistic, main.quantity)
+            .filter(|_| statistic != main.statistic)
+    };
+    let median = other("med").map(with_margin);
+    let tail = other("p(99)").filter(|_| !metric.contains('{'));
+    let tail = tail.map(|value| ComparedValue { margin: None, ..value });
+    [Some(main), median, tail].into_iter().flatten().collect()
+}
+
+/// The statistic that the gate judges, if the Trend is a time. In another, such as items sold, higher may be better.
+pub fn percentile(runs: &ComparedRuns, part: &Part, metric: &str) -> Option<ComparedValue> {
+    let is_time = runs.unit(metric) == Some(Unit::Time);
+    let quantity = if is_time { Quantity::Time } else { Quantity::Other };
+    let value = part.value(metric, part.common_statistic(metric)?, quantity)?;
+    let factor = 1.0 + runs.allowed_change.unwrap_or(f64::INFINITY);
+    let limit = factor * value.before.median;
+    let second = second_slowest(part.now, metric, &value.statistic);
+    let is_one_over_limit = value.now > limit && second.is_some_and(|time| time <= limit);
+    let median = part.value(metric, "med", quantity);
+    let has_median_held = median.is_some_and(|it| it.now <= factor * it.before.median);
+    Some(ComparedValue {
+        is_judged: is_time && !metric.contains('{') && !runs.follow_outage(),
+        rests_on_one_sample: is_one_over_limit && has_median_held,
+        ..with_margin(value)
+    })
+}
+
+/// k6 interpolates the p(95) of up to 20 samples between the two slowest, so it and the maximum give the other one. None
+/// if the slowest sample has no part in the statistic.
+fn second_slowest(run: &Metrics, metric: &str, statistic: &str) -> Option<f64> {
+    let weight = (run.samples(metric)? - 1.0) * (100.0 - percent_of(statistic)?) / 100.0;
+    let part_of_slowest = (1.0 - weight) * run.value(metric, "max")?;
+    let second = (run.value(metric, statistic)? - part_of_slowest) / weight;
+    (0.0 < weight && weight < 1.0).then_some(second)
+}
+
+fn with_margin(value: ComparedValue) -> ComparedValue {
+    let factor = if percent_of(&value.statistic).is_some() {
+        (value.samples >= SAMPLES_FOR_PERCENTILE).then_some(PERCENTILE_FACTOR)
+    } else if value.statistic == "med" && value.samples >= SAMPLES_FOR_MEDIAN {
+        Some(MEDIAN_FACTOR)
+    } else {
+        Some(ROUGH_MEDIAN_FACTOR)
+    };
+    let margin = if value.quantity == Quantity::Time {
+        Margin::of_time
+    } else {
+        Margin::of
+    };
+    ComparedValue { margin: factor.map(margin), ..value }
+}
+
+fn deciding_by_jump(median: ComparedValue) -> ComparedValue {
+    ComparedValue { rank: Rank::Time, ..with_jump(median, FEWEST_SAMPLES_OF_NAME as f64) }
+}
+
+fn with_jump(value: ComparedValue, samples_needed: f64) -> ComparedValue {
+    ComparedValue {
+        margin: (value.samples >= samples_needed).then_some(Margin::JUMP),
+        ..value
+    }
+}
+
+fn named_requests(runs: &ComparedRuns) -> Vec<ComparedValue> {
+    let now = &runs.now.tminus.run;
+    let mut values = Vec::new();
+    // A single name would only repeat the comparison of all requests.
+    for name in now.by_request.keys().filter(|_| now.by_request.len() > 1) {
+        let requests = Vec::from_iter(
+            runs.all()
+                .filter_map(|run| run.tminus.run.by_request.get(name)),
+        );
+        values.extend(request_times(duration_metric(name, &now.protocols), name, &requests));
+    }
+    values
+}
+
+/// The median and the p(95) of the requests with this name. `runs`: the new one first.
+pub fn request_times(metric: &str, name: &str, runs: &[&RequestFields]) -> Vec<ComparedValue> {
+    let is_failing = |run: &&RequestFields| are_most(run.failed as f64 / run.requests as f64);
+    let time = |statistic, read: fn(&&RequestFields) -> Option<f64>| {
+        let metric = format!("{metric}{{name:{name}}}");
+        Some(ComparedValue {
+            request: Some(clean_text(name)),
+            samples: fewest(runs.iter().map(|run| Some(run.requests as f64))),
+            false_gain: is_failing(runs.first()?).then_some(Distortion::Failures),
+            false_loss: runs[1..]
+                .iter()
+                .all(is_failing)
+                .then_some(Distortion::Failures),
+            ..ComparedValue::new(&metric, statistic, Quantity::Time, runs.iter().map(read))?
+        })
+    };
+    let median = time("med", |run| run.latency.med).map(deciding_by_jump);
+    let p95 =
+        time("p(95)", |run| run.latency.p95).map(|value| with_jump(value, SAMPLES_FOR_PERCENTILE));
+    median.into_iter().chain(p95).collect()
+}
