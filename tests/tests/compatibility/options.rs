@@ -210,6 +210,7 @@ fn valid_values(option: &ReleasedOption) -> &'static [&'static str] {
         ("--pod", _) => &["{spec: {nodeSelector: {pool: load-test}}}"],
         ("--prometheus", _) => &["monitoring/prometheus:9090"],
         ("--setup", _) => &["early", "k6", "once"],
+        ("--stop-if-missed", _) => &["http_req_failed: rate<0.1", "http_reqs: count==0 for 1m"],
         ("--threshold", _) => &["http_req_duration: p(95)<500"],
         ("--warm-up", _) => &["25%", "25%,1m"],
         (_, "N") => &["1"],

@@ -26,8 +26,15 @@ pub fn final_sleep(command: &[OsString]) -> Option<FinalSleep> {
     if words.next()? != "sleep" || is_short(words.next()?) {
         return None;
     }
-    let is_k6_last = steps.iter().position(is_k6_run).is_some_and(|k6| k6 + 1 == steps.len());
-    Some(if is_k6_last { FinalSleep::RightAfterK6 } else { FinalSleep::AfterSteps })
+    let is_k6_last = steps
+        .iter()
+        .position(is_k6_run)
+        .is_some_and(|k6| k6 + 1 == steps.len());
+    Some(if is_k6_last {
+        FinalSleep::RightAfterK6
+    } else {
+        FinalSleep::AfterSteps
+    })
 }
 
 /// False for what takes no time after k6, such as `code=$?`.

@@ -233,7 +233,11 @@ fn silence(view: &LiveView) -> Option<String> {
 }
 
 fn has_looping_vus(view: &LiveView) -> bool {
-    let mut reports = view.outcome.runners.iter().flat_map(|runner| &runner.report);
+    let mut reports = view
+        .outcome
+        .runners
+        .iter()
+        .flat_map(|runner| &runner.report);
     reports.any(|report| report.planned_iterations.is_none())
 }
 

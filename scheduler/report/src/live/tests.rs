@@ -82,7 +82,11 @@ fn think_time_is_no_silence() {
             test.seconds.by_second.insert(second, interval);
         }
         let mut outcome = Shop::Healthy.after(5);
-        for report in outcome.runners.iter_mut().flat_map(|runner| &mut runner.report) {
+        for report in outcome
+            .runners
+            .iter_mut()
+            .flat_map(|runner| &mut runner.report)
+        {
             std::sync::Arc::make_mut(report).planned_iterations = planned_iterations;
         }
         let view = test.update(&outcome, None, TimeDelta::seconds(5), true);

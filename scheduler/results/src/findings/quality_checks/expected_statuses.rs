@@ -1,6 +1,6 @@
 //! Tells the failed requests that a script expects, such as the 401 before a new login, from those that are an alarm.
 
-use protocol::{FailureCause, Protocol};
+use protocol::{FailureCause, Protocol, checks};
 
 use super::expected_answers::{have_all_checks_passed, is_grpc_answer};
 use super::many_failures::unlimited_failures;
