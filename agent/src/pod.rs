@@ -53,6 +53,12 @@ pub fn open_store(run: &str) -> Result<kubernetes::Store> {
     Ok(kubernetes::Store::new(client, run, job))
 }
 
+/// Whether the container ends with this process. Its parent is then outside the pod, and so has no ID here. That also
+/// holds with `shareProcessNamespace`, where it is not process 1.
+pub fn is_main_process() -> bool {
+    std::os::unix::process::parent_id() == 0
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -64,10 +70,4 @@ mod tests {
         let token = format!("e30.{}.sig", BASE64_URL_SAFE_NO_PAD.encode(claims));
         assert_eq!(pod_of_token(&token).expect("it is well-formed"), "a-0-b");
     }
-}
-
-/// Whether the container ends with this process. Its parent is then outside the pod, and so has no ID here. That also
-/// holds with `shareProcessNamespace`, where it is not process 1.
-pub fn is_main_process() -> bool {
-    std::os::unix::process::parent_id() == 0
 }

@@ -13,6 +13,7 @@ use super::guessed_k6::is_named_like_k6;
 use super::guessed_k6::shell_line::{line_of_shell, program_of};
 use super::guessed_k6::shell_words::{ShellCommand, split_commands};
 use super::posing::{find_real_program, is_this_program};
+use crate::comments::has_name;
 
 /// A file with one of these extensions is a script even without `#!`.
 const SCRIPT_EXTENSIONS: [&str; 4] = ["sh", "bash", "py", "rb"];
@@ -63,8 +64,8 @@ impl WrapperScript {
             // Version managers install k6 as such a script.
             return None;
         }
-        let file = locate(word)?;
-        let script = Self::of_code(word, &read_script(&file)?, file.parent()?);
+        let file = locate(word).filter(|file| is_script(file))?;
+        let script = Self::of_code(word, &read_code(&file)?, file.parent()?);
         Some(Self { is_on_path: file != Path::new(word), ..script })
     }
 
@@ -79,16 +80,20 @@ impl WrapperScript {
     }
 
     fn add_code(&mut self, code: &str, read_files: &mut Vec<PathBuf>) {
-        for command in split_commands(code) {
+        for mut command in split_commands(code) {
             if matches!(program_of(&command), "echo" | "printf") {
                 continue;
             }
+            command.words.retain(|word| !is_message(word));
+            let interpreted = interpreted_file(&command);
             for name in names_in(&command) {
+                let is_interpreted = interpreted.is_some_and(|word| word.ends_with(&name));
                 if read_files.len() < MOST_FILES
-                    && (name.contains('/') || has_script_extension(Path::new(&name)))
+                    && (is_interpreted || name.contains(['/', '.']))
                     && let Some(file) = self.find_file(&name)
+                    && (is_interpreted || is_script(&file))
                     && !read_files.contains(&file)
-                    && let Some(other_code) = read_script(&file)
+                    && let Some(other_code) = read_code(&file)
                 {
                     read_files.push(file);
                     self.add_code(&other_code, read_files);
@@ -113,21 +118,44 @@ impl WrapperScript {
         for command in &self.commands {
             let may_start_k6 = names_k6(command) || passes_arguments(command);
             let names_other_k6 = names_in(command).iter().any(|name| self.is_other_k6(name));
-            let reorders_path = command.words.iter().any(|word| may_put_k6_first(word));
-            if names_other_k6 || reorders_path || (may_start_k6 && drops_path(command)) {
+            let reorders_path = command.words.iter().any(|word| self.may_put_k6_first(word));
+            if names_other_k6
+                || builds_path_of_k6(command)
+                || reorders_path
+                || (may_start_k6 && drops_path(command))
+            {
                 return true;
             }
         }
         false
     }
 
-    /// True for `/opt/k6` and a binary `my-k6`, but not for `k6.log`, a directory or a URL.
+    /// True for a file `/opt/k6` and a binary `my-k6`, but not for `k6.log`, a directory or a URL.
     fn is_other_k6(&self, name: &str) -> bool {
-        let is_url = name.starts_with("//");
-        if !is_named_like_k6(name) || is_plain_k6(name) || is_url || Path::new(name).is_dir() {
-            return false;
+        let is_program = |file: PathBuf| file.ends_with("k6") || is_binary(&file);
+        is_named_like_k6(name) && !is_plain_k6(name) && self.find_file(name).is_some_and(is_program)
+    }
+
+    /// True for `PATH=/opt:$PATH` if there is an `/opt/k6`, or if only the script knows that directory.
+    fn may_put_k6_first(&self, word: &str) -> bool {
+        let Some(directories) = word.strip_prefix("PATH=") else {
+            // Another language may set it, as in `os.environ["PATH"]`.
+            return word != "PATH" && !word.contains('$') && has_name(word, "PATH");
+        };
+        let home = env::var("HOME").unwrap_or_default();
+        let expanded = directories
+            .replace(['{', '}'], "")
+            .replace("$HOME", &home)
+            .replace("$PWD", ".");
+        for directory in expanded.split(':') {
+            if directory == "$PATH" {
+                return false;
+            }
+            if directory.contains('$') || self.is_other_k6(&format!("{directory}/k6")) {
+                return true;
+            }
         }
-        name.ends_with("/k6") || self.find_file(name).is_some_and(|file| is_binary(&file))
+        true
     }
 
     /// A path may depend on where the script is, as in `$(dirname "$0")/lib.sh`.
@@ -177,26 +205,34 @@ fn drops_path(command: &ShellCommand) -> bool {
     changes_user || words.windows(2).any(|pair| pair == ["env", "-i"])
 }
 
-/// True for `PATH=/opt:$PATH` if there is an `/opt/k6`, or if only the script knows that directory.
-fn may_put_k6_first(word: &str) -> bool {
-    let Some(directories) = word.strip_prefix("PATH=") else {
-        return false;
-    };
-    let home = env::var("HOME").unwrap_or_default();
-    for directory in directories
-        .replace(['{', '}'], "")
-        .replace("$HOME", &home)
-        .split(':')
-    {
-        if directory == "$PATH" {
-            return false;
-        }
-        let is_known = directory.starts_with('/') && !directory.contains('$');
-        if !is_known || Path::new(directory).join("k6").is_file() {
-            return true;
-        }
-    }
-    true
+/// Whether it starts or stores a path that cannot be looked at now, such as `$TOOLS/k6`, or a `./k6` that it downloads.
+fn builds_path_of_k6(command: &ShellCommand) -> bool {
+    let stores_path = |word: &String| word.contains("=$") && word.ends_with("/k6");
+    let mut from_program = command
+        .words
+        .iter()
+        .skip_while(|word| *word != program_of(command));
+    let program = from_program
+        .find(|word| *word != "exec")
+        .map_or("", String::as_str);
+    let (_directory, name) = program.rsplit_once('/').unwrap_or_default();
+    let may_be_k6 = name == "k6" || (name.contains('$') && passes_arguments(command));
+    command.words.iter().any(stores_path) || (may_be_k6 && !is_plain_k6(program))
+}
+
+/// True for `starting k6`, but not for code in quotes, such as `k6 run a.js`.
+fn is_message(word: &str) -> bool {
+    word.contains(' ') && !word.contains(['$', '/', '=']) && !word.contains("k6 run")
+}
+
+/// The file in `source .env` or `node run.js`, which is code whatever its name.
+fn interpreted_file(command: &ShellCommand) -> Option<&String> {
+    let is_interpreter = |word: &&String| matches!(word.as_str(), "." | "source" | "node");
+    command
+        .words
+        .iter()
+        .skip_while(|word| !is_interpreter(word))
+        .nth(1)
 }
 
 /// The file that a word names, by its path or on the `PATH`.
@@ -205,17 +241,16 @@ pub fn locate(word: &str) -> Option<PathBuf> {
     Some(on_path.unwrap_or(word.into())).filter(|file| file.is_file())
 }
 
-fn read_script(file: &Path) -> Option<String> {
-    let is_script = has_script_extension(file) || begins_with(file, b"#!");
-    if !is_script || fs::metadata(file).ok()?.len() > LARGEST_SCRIPT {
+fn read_code(file: &Path) -> Option<String> {
+    if fs::metadata(file).ok()?.len() > LARGEST_SCRIPT {
         return None;
     }
     Some(String::from_utf8_lossy(&fs::read(file).ok()?).into_owned())
 }
 
-fn has_script_extension(file: &Path) -> bool {
+fn is_script(file: &Path) -> bool {
     let extension = file.extension().unwrap_or_default();
-    SCRIPT_EXTENSIONS.iter().any(|known| extension == *known)
+    SCRIPT_EXTENSIONS.iter().any(|known| extension == *known) || begins_with(file, b"#!")
 }
 
 pub fn is_binary(file: &Path) -> bool {
@@ -239,6 +274,8 @@ mod tests {
         for (file, content) in [
             ("by-name.sh", "k6 \"$@\"; . ./by-name.sh"),
             ("by-path", "#!/bin/sh\n/opt/bin/k6 \"$@\""),
+            (".env", "export PATH=$TOOLS:$PATH"),
+            ("run.js", "spawnSync('k6', process.argv.slice(2));"),
             ("my-k6", "\x7fELF"),
             ("k6", "\x7fELF"),
         ] {
@@ -255,12 +292,19 @@ mod tests {
             (r#"subprocess.run(["k6", *sys.argv[1:]])"#, true),
             (r#". "$(dirname "$0")/by-name.sh""#, true),
             (r#"$DIR/by-name.sh "$@""#, true),
+            (r#"IMAGE=grafana/k6; mkdir -p results/k6; k6 "$@""#, true),
+            (r#"PATH="$PWD/node_modules/.bin:$PATH"; export PATH; node run.js "$@""#, true),
+            (r#". ./.env; k6 "$@""#, false),
+            (r#"log "Starting k6"; $BIN "$@""#, false),
+            (r#"k6 version; exec ./bin/k6-$(uname -m) "$@""#, false),
+            (r#"k6 version; BIN="$TOOLS/bin/k6"; "$BIN" "$@""#, false),
+            (r#"os.environ["PATH"] = tools; call(["k6"] + arguments)"#, false),
             (r#"echo starting k6; exec /opt/generator "$@""#, false),
             (r#"log "starting k6"; exec "$TOOLS/k6" "$@""#, false),
             (r#"k6 version; "$DIR/my-k6" "$@""#, false),
             (r#"k6 version; ./by-path "$@""#, false),
             (r#"export PATH=HERE:$PATH; k6 "$@""#, false),
-            (r#"export PATH=$PWD/bin:$PATH; k6 "$@""#, false),
+            (r#"export PATH=$PWD:$PATH; k6 "$@""#, false),
             (r#"sudo -u load k6 "$@""#, false),
             (r#"env -i k6 "$@""#, false),
         ] {
