@@ -108,21 +108,19 @@ impl Home {
 #[test]
 fn a_test_runs_where_people_have_it_and_however_they_start_it() {
     let home = Home::new();
-    for (command, says) in [
-        ("shop.js", "count of orders is 10, not <8"),
-        ("-- npm run load", "count of orders is 10, not <8"),
-        ("-- make load", "count of orders is 10, not <8"),
-        ("-- sh -c 'echo begins; k6 run shop.js'", "count of orders is 10, not <8"),
+    for (command, code, says) in [
+        ("shop.js", 99, "count of orders is 10, not <8"),
+        ("-- npm run load", 99, "count of orders is 10, not <8"),
+        // make has an exit code of its own for a step that fails.
+        ("-- make load", 2, "count of orders is 10, not <8"),
+        ("-- sh -c 'echo begins; k6 run shop.js'", 99, "count of orders is 10, not <8"),
         // The agent gets the flag that this one adds.
-        ("-- ./company-k6 run shop.js", "count of orders is 10, not <8"),
+        ("-- ./company-k6 run shop.js", 99, "count of orders is 10, not <8"),
         // And not that of this one, with which `k6 archive` fails. So nobody knows the thresholds.
-        ("-- ./pinned-k6 run shop.js", "unknown flag: --no-usage-report"),
+        ("-- ./pinned-k6 run shop.js", 64, "unknown flag: --no-usage-report"),
     ] {
         let line = format!("rm -rf out *.txt; tminus local --runners 2 --dir out {command}");
-        // make has an exit code of its own for a step that fails.
-        let output = home
-            .run(&line)
-            .ends_with(if command.contains("make") { 2 } else { 99 });
+        let output = home.run(&line).ends_with(code);
         assert!(output.contains(says), "{command}: {output}");
         let is_known = says.starts_with("count");
         if is_known {

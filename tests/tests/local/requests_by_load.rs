@@ -87,11 +87,16 @@ fn check_table(shop: &str, queued: &[&str]) {
     }
 }
 
-#[test]
-fn the_table_has_the_requests_that_queued_and_no_others() {
-    thread::scope(|scope| {
-        scope.spawn(|| check_table("rare", &["order"]));
-        scope.spawn(|| check_table("shared", &["order", "cart"]));
-        scope.spawn(|| check_table("healthy", &[]));
-    });
+/// It judges latencies, which other tests would raise.
+mod alone {
+    use super::*;
+
+    #[test]
+    fn the_table_has_the_requests_that_queued_and_no_others() {
+        thread::scope(|scope| {
+            scope.spawn(|| check_table("rare", &["order"]));
+            scope.spawn(|| check_table("shared", &["order", "cart"]));
+            scope.spawn(|| check_table("healthy", &[]));
+        });
+    }
 }
