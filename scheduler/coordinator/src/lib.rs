@@ -29,10 +29,10 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use chrono::TimeDelta;
-use model::{AfterK6, Error, Outcome, ReportedMetrics, Runner, RunnerEnd, Stage};
+use model::{AfterK6, Error, Outcome, ReportedMetrics, Runner, RunnerEnd, Stage, Status};
 use program::terminal::erase_block;
 use program::{Signals, warn_once};
-use protocol::{Message, Published, RunMessage, RunnerName, StageSettings};
+use protocol::{Message, Published, RunMessage, RunnerName, StageSettings, exit};
 #[cfg(not(test))]
 use screen::Progress;
 use tokio::time::{Instant, timeout};
@@ -257,7 +257,10 @@ impl<P: Backend> Run<P> {
             let was_step_stopped =
                 matches!(self.failure_after_k6(runner), Some(end) if end.meaning().was_stopped());
             let was_stopped = runner.status.is_lost() || was_step_stopped;
-            if was_stopped && self.backend.may_replace(&runner.name) {
+            // A container that is restarted stays in its pod, and refuses to run again.
+            let was_restarted =
+                matches!(&runner.status, Status::Ended(end) if end.code == exit::ALREADY_STARTED);
+            if was_stopped && !was_restarted && self.backend.may_replace(&runner.name) {
                 replaced.push(runner.name.clone());
             }
         }
