@@ -313,7 +313,7 @@ fn a_container_that_is_started_again_makes_no_second_load() {
 }
 
 /// What the scheduler says of a run that loses a pod during its warm-up.
-fn output_without_a_pod(name: &str, lose: fn(&Job, &str)) -> String {
+fn output_without_a_pod(name: &str, codes: &[i32], lose: fn(&Job, &str)) -> String {
     let job = job_until_enough(name);
     job.create();
     let mut scheduler = job.scheduler(&START);
@@ -322,15 +322,15 @@ fn output_without_a_pod(name: &str, lose: fn(&Job, &str)) -> String {
     lose(&job, pod);
     until("the end of the pod", || (!job.pods().contains(pod)).then_some(()));
     job.target.end_load();
-    // The warm-up lacks a runner, or the main stage does.
     let code = scheduler.code();
-    assert!([75, 78].contains(&code), "{code}: {}", scheduler.output());
+    assert!(codes.contains(&code), "{code}: {}", scheduler.output());
     scheduler.output()
 }
 
 #[test]
 fn a_pod_that_is_not_replaced_is_not_waited_for() {
-    let output = output_without_a_pod("deleted", |job, pod| {
+    // The warm-up lacks a runner, or the main stage does.
+    let output = output_without_a_pod("deleted", &[75, 78], |job, pod| {
         kubectl(&["-n", &job.name, "delete", "pod", pod]);
     });
     assert!(output.contains("does not replace it"), "{output}");
@@ -338,10 +338,11 @@ fn a_pod_that_is_not_replaced_is_not_waited_for() {
 
 #[test]
 fn a_pod_that_was_evicted_is_replaced() {
-    let output = output_without_a_pod("evicted", |job, pod| {
+    let output = output_without_a_pod("evicted", &[0], |job, pod| {
         job.evict(pod).expect("nothing protects it");
     });
     assert!(output.contains("pod evicted from its node"), "{output}");
+    assert!(output.contains("a runner missed the warm-up"), "{output}");
     // The one that replaces it takes part in main.
     assert!(output.contains("main: 6 of 6 runners"), "{output}");
 }

@@ -242,8 +242,11 @@ fn rare_manifests_run_and_leave_no_pod_that_waits() {
                     }
                     rows.iter().for_each(Edge::check);
                     if namespace == "sidecar" {
-                        // The next run replaces a Job whose run is over.
-                        rows.iter().for_each(Edge::check);
+                        // The next run replaces a Job whose run is over. Whether it warns of the old pod depends
+                        // on how soon the node removes that.
+                        let output = run_edge(namespace, namespace, &[]).ends_with(0);
+                        assert!(output.contains("created the Job sidecar"), "{output}");
+                        assert!(output.contains(rows[0].says), "{output}");
                     }
                     kubectl(&["delete", "namespace", namespace, "--wait=false"]);
                 });
