@@ -20,6 +20,7 @@ export const options = {
 
 export function setup() {
   http.get(url('setup'));
+  while (__ENV.SETUP === 'until-enough' && http.get(url('wait')).body === 'ok') sleep(0.05);
   return { path: 'load' };
 }
 

@@ -75,25 +75,30 @@ fn tminus_says_before_the_start_what_becomes_of_the_runners_own_summaries() {
     }
 }
 
-#[test]
-fn a_runner_whose_samples_are_late_says_so() {
-    let run = Run::default();
-    let mut scheduler = run.start(&["--runners", "1", "--lead", "1s", "--wait"]);
-    // Without a pause, the samples soon fill the pipe.
-    let agent = run.agent_with(&script("busy.js"), "a", &["K6_VUS=1", "K6_DURATION=12s"]);
-    until("the load", || run.target.requests("/orders").first().copied());
-    agent.signal(Signal::SIGSTOP);
-    sleep(Duration::from_secs(4));
-    // A single pause is no overload, so the agent now gets too little time to catch up.
-    for _ in 0..24 {
-        agent.signal(Signal::SIGCONT);
-        sleep(Duration::from_millis(10));
+/// On busy CPUs, k6 makes too few samples to fill the pipe.
+mod alone {
+    use super::*;
+
+    #[test]
+    fn a_runner_whose_samples_are_late_says_so() {
+        let run = Run::default();
+        let mut scheduler = run.start(&["--runners", "1", "--lead", "1s", "--wait"]);
+        // Without a pause, the samples soon fill the pipe.
+        let agent = run.agent_with(&script("busy.js"), "a", &["K6_VUS=1", "K6_DURATION=12s"]);
+        until("the load", || run.target.requests("/orders").first().copied());
         agent.signal(Signal::SIGSTOP);
-        sleep(Duration::from_millis(400));
+        sleep(Duration::from_secs(4));
+        // A single pause is no overload, so the agent now gets too little time to catch up.
+        for _ in 0..24 {
+            agent.signal(Signal::SIGCONT);
+            sleep(Duration::from_millis(10));
+            agent.signal(Signal::SIGSTOP);
+            sleep(Duration::from_millis(400));
+        }
+        agent.signal(Signal::SIGCONT);
+        let output = scheduler.ends_with(0);
+        assert!(output.contains("a was overloaded"), "{output}");
+        let requests = run.target.requests("/orders").len();
+        assert!(output.contains(&format!(": {requests} ")), "{requests}: {output}");
     }
-    agent.signal(Signal::SIGCONT);
-    let output = scheduler.ends_with(0);
-    assert!(output.contains("a was overloaded"), "{output}");
-    let requests = run.target.requests("/orders").len();
-    assert!(output.contains(&format!(": {requests} ")), "{requests}: {output}");
 }

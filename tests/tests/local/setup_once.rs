@@ -19,7 +19,7 @@ struct Run {
 }
 
 impl Run {
-    fn start(name: &str, options: &[&str]) -> Self {
+    fn start(name: &str, options: &[&str], flags_of_k6: &[&str]) -> Self {
         let target = Target::start("127.0.0.1:0", |_| Duration::ZERO).expect("it listens");
         let directory = TempDir::new().expect("there is room");
         let mut command = Command::new(program("tminus"));
@@ -30,6 +30,7 @@ impl Run {
             .arg("--")
             .arg(k6())
             .arg("run")
+            .args(flags_of_k6)
             .arg(script(name))
             .env("TARGET", &target.url)
             .env("DURATION", "until-enough")
@@ -56,8 +57,7 @@ impl Run {
         })
     }
 
-    /// Kills the agent of a runner, and its k6 with it.
-    fn kill(&self, runner: &str) {
+    fn signal_agent(&self, runner: &str, signal: Signal) {
         let directory = self.directory.path().to_string_lossy().into_owned();
         let processes = fs::read_dir("/proc").expect("Linux has it").flatten();
         let agent = processes.filter_map(|process| {
@@ -69,7 +69,18 @@ impl Run {
                 && line.contains(&format!("--runner {runner} "));
             is_its.then(|| process.file_name().to_str()?.parse().ok())?
         });
-        agent.for_each(|id| kill(Pid::from_raw(id), Signal::SIGKILL).expect("it runs"));
+        agent.for_each(|id| kill(Pid::from_raw(id), signal).expect("it runs"));
+    }
+
+    /// Kills the runner that has run setup(). Another one is paused meanwhile, so there can be no start time yet.
+    fn kill_chosen_before_plan(&self) {
+        until("setup()", || self.times("setup").pop());
+        let is_first_chosen = !self.target.requests("/setup/runner-1").is_empty();
+        let other = if is_first_chosen { "runner-2" } else { "runner-1" };
+        self.signal_agent(other, Signal::SIGSTOP);
+        self.target.end_load();
+        self.signal_agent(&self.chosen("ready"), Signal::SIGKILL);
+        self.signal_agent(other, Signal::SIGCONT);
     }
 
     /// When something was asked for, whichever runner it was.
@@ -88,18 +99,23 @@ fn setup_and_teardown_run_once_however_many_runners_there_are() {
         Nothing,
         Abort,
         /// The runner that has run setup() is killed.
-        Lost(&'static str),
+        LostBeforePlan,
+        LostInLoad,
     }
-    let few = ["--setup", "once", "--min-runners", "2"];
+    let options = ["--setup", "once", "--min-runners", "2", "--lead", "1s"];
     // What happens, with the code of the run and how often teardown() runs.
     for (event, code, teardowns) in [
         (Event::Nothing, 0, 1),
         (Event::Abort, 76, 1),
-        (Event::Lost("ready"), 78, 1),
-        (Event::Lost("running"), 137, 0),
+        (Event::LostBeforePlan, 78, 1),
+        (Event::LostInLoad, 137, 0),
     ] {
-        let lead = if event == Event::Lost("ready") { "6s" } else { "1s" };
-        let mut run = Run::start("load.js", &[&few[..], &["--lead", lead]].concat());
+        let setup = if event == Event::LostBeforePlan {
+            "SETUP=until-enough"
+        } else {
+            "SETUP="
+        };
+        let mut run = Run::start("load.js", &options, &["-e", setup]);
         match event {
             Event::Nothing => run.target.end_load(),
             // Nothing but the abort ends this load, so the abort cannot come too late.
@@ -107,8 +123,9 @@ fn setup_and_teardown_run_once_however_many_runners_there_are() {
                 run.chosen("running");
                 run.scheduler.signal(Signal::SIGTERM);
             }
-            Event::Lost(phase) => {
-                run.kill(&run.chosen(phase));
+            Event::LostBeforePlan => run.kill_chosen_before_plan(),
+            Event::LostInLoad => {
+                run.signal_agent(&run.chosen("running"), Signal::SIGKILL);
                 run.target.end_load();
             }
         }
@@ -133,8 +150,11 @@ fn a_threshold_with_abort_on_fail_ends_the_test() {
         (&["--setup", "once"], false),
         (&["--on-failure", "continue"], true),
     ] {
-        let mut run =
-            Run::start("answers/abort-on-fail-by-log.js", &[&["--lead", "1s"], options].concat());
+        let mut run = Run::start(
+            "answers/abort-on-fail-by-log.js",
+            &[&["--lead", "1s"], options].concat(),
+            &[],
+        );
         let output = run.scheduler.ends_with(99);
         let summary = summary(&output);
         let codes = summary["tminus"]["runners"]
