@@ -192,7 +192,7 @@ impl Progress {
         Some(by_longest.min(self.bound_by_latest(if_all_take)?))
     }
 
-    /// `if_all_take`: how many iterations are under way if each takes so many seconds.
+    /// `if_all_take`: how many iterations are under way if each takes the given number of seconds.
     fn bound_by_longest(&self, if_all_take: impl Fn(f64) -> Option<f64>) -> Option<f64> {
         let margin = if self.completed < ENOUGH_COMPLETED {
             MARGIN

@@ -85,13 +85,9 @@ impl WrapperScript {
                 continue;
             }
             command.words.retain(|word| !is_message(word));
-            let interpreted = interpreted_file(&command);
             for name in names_in(&command) {
-                let is_interpreted = interpreted.is_some_and(|word| word.ends_with(&name));
                 if read_files.len() < MOST_FILES
-                    && (is_interpreted || name.contains(['/', '.']))
-                    && let Some(file) = self.find_file(&name)
-                    && (is_interpreted || is_script(&file))
+                    && let Some(file) = self.find_script(&name, &command)
                     && !read_files.contains(&file)
                     && let Some(other_code) = read_code(&file)
                 {
@@ -101,6 +97,17 @@ impl WrapperScript {
             }
             self.commands.push(command);
         }
+    }
+
+    /// The script that a name in this command refers to. A bare name, such as `aws`, is a tool and is not read.
+    fn find_script(&self, name: &str, command: &ShellCommand) -> Option<PathBuf> {
+        if interpreted_file(command).is_some_and(|word| word.ends_with(name)) {
+            return self.find_file(name);
+        }
+        if !name.contains(['/', '.']) {
+            return None;
+        }
+        self.find_file(name).filter(|file| is_script(file))
     }
 
     /// Whether it starts the `k6` on the `PATH`.

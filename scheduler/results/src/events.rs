@@ -156,7 +156,7 @@ pub fn find_events(
     events
 }
 
-/// The intervals in which k6 only waits for its last iterations. The slow ones remain, so they stand for no others.
+/// The intervals in which k6 only waits for its last iterations. The slow ones remain, so they are not typical.
 fn after_load(timeline: &Timeline, scenarios: &[Scenario]) -> Range<usize> {
     let count = timeline.intervals.len();
     let ends = scenarios

@@ -44,7 +44,7 @@ impl Label {
     }
 }
 
-/// The rows from the lowest up. Of neighbours with the same text, the first stands for all.
+/// The rows from the lowest up. Neighbours with the same text are shown once.
 pub fn stack(labels: Vec<Label>) -> Vec<Vec<Label>> {
     let mut rows: Vec<Vec<Label>> = vec![Vec::new()];
     for label in labels {

@@ -214,7 +214,7 @@ impl Chart {
         })
     }
 
-    /// What stands above the chart. Those that point at one moment come first, so they stay nearest to it.
+    /// The labels above the chart. Those that point at one moment come first, so they stay nearest to it.
     fn labels(&self, highest_values: &[f64], scale: &Scale) -> Vec<Label> {
         let mut labels = Vec::new();
         for mark in &self.marks {

@@ -11,7 +11,7 @@ use super::same_plan::may_have_same_load;
 use crate::Unit;
 use crate::summary_file::{Metrics, SummaryFile};
 
-/// k6's own Counters of which fewer per second are worse.
+/// k6's own Counters where a lower rate is worse.
 pub const THROUGHPUTS: [&str; 8] = [
     "http_reqs",
     "iterations",

@@ -64,7 +64,7 @@ pub enum Quantity {
     Time,
     /// A count per second.
     Throughput,
-    /// A load or a count, of which more is better.
+    /// A load or a count, where higher is better.
     Amount,
     /// The share of failures among this run's `attempts`.
     FailedShare { attempts: f64 },

@@ -97,7 +97,7 @@ impl Difference {
         size_of_change(self.value.quantity, self.now, self.before.median)
     }
 
-    /// Whether it is over the limit of `--baseline-fail`, and passes all the same.
+    /// Whether it is over the limit of `--baseline-fail`, but still passes.
     pub fn is_excused(&self) -> bool {
         self.is_within_noise || self.lacks_runs
     }
