@@ -84,22 +84,22 @@ test-compatibility: ## Runs today's programs with released ones, built from the 
 test-images: ## Compiles what the Dockerfiles copy, as root
 	tests/images.sh
 
-# Each test sends the agent to its pods. A debug build is three times as large, and would take most of the tests' time.
-# The tools come last, because CI makes this in the background, and only one tool can be fetched at a time.
-.PHONY: cluster-tools
-cluster-tools:
-	$(CARGO_STATIC) --package tminus-agent --release
-	@tools/get.sh containerd kubernetes etcd >/dev/null
+.PHONY: test-cluster-core
+test-cluster-core: ## Runs the part of test-cluster that CI has time for, with debug builds: baked images, permissions, the start
+	cargo build $(LOCKED) --workspace --bins --test cluster
+	TMINUS_PROGRAMS=target/debug tests/cluster-suites.sh core
 
+# Most tests send the agent to their pods. A debug build is three times as large, and would take most of their time.
 .PHONY: cluster-programs
-cluster-programs: cluster-tools
+cluster-programs:
+	$(CARGO_STATIC) --package tminus-agent --release
 	cargo build $(LOCKED) --workspace --bins --test cluster --test faults
 	mkdir -p target/cluster
 	ln -f target/$(HOST)/release/tminus-agent target/debug/tminus-scheduler target/cluster
 
 .PHONY: test-cluster
 test-cluster: cluster-programs ## Runs the tests on a real Kubernetes, as root; with another version: KUBERNETES=1.29.4
-	TMINUS_PROGRAMS=target/cluster tests/cluster-suites.sh
+	TMINUS_PROGRAMS=target/cluster tests/cluster-suites.sh all
 
 .PHONY: test-pipelines
 test-pipelines: cluster-programs ## Runs pipelines of 0.9.0 with either program upgraded first, on a real Kubernetes, as root

@@ -1,7 +1,14 @@
 #!/usr/bin/env bash
-# Runs the suites `cluster` and `faults` on three shared clusters: `make test-cluster`.
+# `all` runs the suites `cluster` and `faults` on three shared clusters: `make test-cluster`.
+# `core` runs a part of them on one: `make test-cluster-core`.
 # Tests that mostly wait run side by side. Those that need the CPUs follow.
 set -euo pipefail
+
+tests=$(dirname "$0")
+# With dozens of pods on one machine, any runner can be seconds late.
+export TMINUS_LATE_TOLERANCE=1m
+# Kubernetes and kubectl take most of the CPU time, and need less if they collect garbage less often. No pod gets this.
+export GOGC=400
 
 # suite NAME [OPTION OF THE TEST HARNESS]…: prints the output in one piece, because suites run side by side.
 suite() {
@@ -36,20 +43,24 @@ with_api_server() {
     suite cluster --test-threads 1 alone::
 }
 
-if (($# > 0)); then
-    "$1"
-    exit
-fi
+all() {
+    TMINUS_THIRD_CLUSTER=$(mktemp)
+    export TMINUS_THIRD_CLUSTER
+    flock --no-fork "$TMINUS_THIRD_CLUSTER" "$tests/cluster.sh" "$0" without_api_server &
+    third=$!
+    trap 'kill $third 2>/dev/null || true; wait; rm "$TMINUS_THIRD_CLUSTER"' EXIT
+    "$tests/clusters.sh" "$0" with_api_server
+    wait $third
+}
 
-tests=$(dirname "$0")
-# With dozens of pods on one machine, any runner can be seconds late.
-export TMINUS_LATE_TOLERANCE=1m
-# Kubernetes and kubectl take most of the CPU time, and need less if they collect garbage less often. No pod gets this.
-export GOGC=400
-TMINUS_THIRD_CLUSTER=$(mktemp)
-export TMINUS_THIRD_CLUSTER
-flock --no-fork "$TMINUS_THIRD_CLUSTER" "$tests/cluster.sh" "$0" without_api_server &
-third=$!
-trap 'kill $third 2>/dev/null || true; wait; rm "$TMINUS_THIRD_CLUSTER"' EXIT
-"$tests/clusters.sh" "$0" with_api_server
-wait $third
+core_in_cluster() {
+    suite cluster --test-threads 6 baked_image:: lesson:: permissions:: shipped_job::
+    unset TMINUS_LATE_TOLERANCE
+    suite cluster alone::six_pods_with_a_spike
+}
+
+core() {
+    "$tests/cluster.sh" "$0" core_in_cluster
+}
+
+"${1:?usage: tests/cluster-suites.sh all|core}"

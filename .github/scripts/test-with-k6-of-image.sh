@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
-# Runs the tests again with the k6 version that users get in a cluster, from k6's own release. Needs GH_TOKEN.
+# Runs the tests with the k6 version that users get in a cluster, from k6's own release. These include the cluster tests
+# that .ci/run has no time for. Needs GH_TOKEN.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 
