@@ -117,16 +117,18 @@ fn cause<'a>(summary: &'a Summary, deciding: &'a Finding) -> &'a Finding {
         return deciding;
     }
     let is_of_runner = |it: &&Finding| matches!(it, Finding::Runner(..)) && it.is_failure();
-    let mut of_runners = summary.findings.iter().filter(is_of_runner);
-    // The others may only have been waiting for that runner.
-    let is_beyond_waiting = |it: &&Finding| {
-        !matches!(
-            it,
-            Finding::Runner(_, RunnerFinding::DidNotStart { status: Status::Waiting(_), .. })
-        )
-    };
-    let first = of_runners.clone().find(is_beyond_waiting);
-    first.or(of_runners.next()).unwrap_or(deciding)
+    let of_runners = summary.findings.iter().filter(is_of_runner);
+    let exit_code = summary.verdict().exit_code();
+    let most_telling = of_runners.min_by_key(|finding| match finding {
+        Finding::Runner(_, RunnerFinding::DidNotStart { status, .. }) => match status {
+            Status::Ended(end) if end.code == exit_code => 0,
+            // It may only have been waiting for another runner.
+            Status::Waiting(_) => 2,
+            _ => 1,
+        },
+        _ => 1,
+    });
+    most_telling.unwrap_or(deciding)
 }
 
 /// The problem that the verdict already tells in full, so that people need not read it twice.
@@ -305,6 +307,19 @@ mod tests {
             outcome.wanted = wanted_runners;
             assert_eq!(verdict(&samples::summary(&outcome)), expected);
         }
+    }
+
+    #[test]
+    fn the_verdict_names_the_runner_whose_exit_code_it_has() {
+        let killed = samples::not_started("a", 137, "Error");
+        let failed = samples::not_started("b", 107, "no such file");
+        let mut outcome = samples::outcome(vec![killed, failed]);
+        outcome.plan = None;
+        outcome.error = Some(model::Error::Impossible);
+        assert_eq!(
+            verdict(&samples::summary(&outcome)),
+            "failed with exit code 107: b: did not start: no such file"
+        );
     }
 
     #[test]
