@@ -28,6 +28,8 @@ const RUNNERS: usize = 2;
 const REQUESTS: usize = 200;
 /// With a larger one, no runner starts.
 const CLOCK_ERROR: TimeDelta = TimeDelta::milliseconds(50);
+/// containerd's exit code for a container that it could not start.
+const START_ERROR: u8 = 128;
 const STARTS_AT: &str = "main: starts at ";
 const FIRST_POD: &str = "pod --wait=false -l batch.kubernetes.io/job-completion-index=0";
 
@@ -156,6 +158,10 @@ impl Round {
         // A runner's first k6 only reads the script. Without it, the thresholds cannot be evaluated over all runners.
         if self.was_k6_killed && self.scheduler.output().contains("`k6 archive` failed") {
             allowed.push(THRESHOLDS);
+        }
+        // The kubelet is restarted after an outage, which cancels any container that it is just starting.
+        if is_api_server_disturbed && self.scheduler.output().contains("context canceled") {
+            allowed.push(START_ERROR);
         }
         let is_allowed = allowed.iter().any(|allowed| i32::from(*allowed) == code);
         assert!(is_allowed, "the exit code is {code}, and not one of {allowed:?}");
