@@ -85,7 +85,7 @@ test-images: ## Compiles what the Dockerfiles copy, as root
 	tests/images.sh
 
 .PHONY: test-cluster-core
-test-cluster-core: ## Runs the part of test-cluster that CI has time for, with debug builds: baked images, permissions, the start
+test-cluster-core: ## Runs the part of test-cluster that CI has time for, with debug builds: baked images and the shipped Job
 	cargo build $(LOCKED) --workspace --bins --test cluster
 	TMINUS_PROGRAMS=target/debug tests/cluster-suites.sh core
 

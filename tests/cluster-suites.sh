@@ -53,14 +53,8 @@ all() {
     wait $third
 }
 
-core_in_cluster() {
-    suite cluster --test-threads 6 baked_image:: lesson:: permissions:: shipped_job::
-    unset TMINUS_LATE_TOLERANCE
-    suite cluster alone::six_pods_with_a_spike
-}
-
 core() {
-    "$tests/cluster.sh" "$0" core_in_cluster
+    "$tests/cluster.sh" cargo test --workspace --offline --test cluster -- --test-threads 6 baked_image:: shipped_job::
 }
 
 "${1:?usage: tests/cluster-suites.sh all|core}"
