@@ -3,17 +3,15 @@
 //! [`assess_runners`] evaluates each runner. [`judge`] then evaluates the whole stage, and returns a [`Summary`]. That
 //! is plain data, which the crate `report` formats. Its [`Verdict`] is a function of its [`Finding`]s.
 
-mod allowed_failures;
 pub mod compare;
 mod events;
+mod failures;
 mod findings;
 pub mod history;
 mod load_phase;
 mod merge;
 mod observed;
-mod outage;
 mod output_directory;
-mod own_failures;
 mod request_limits;
 mod result_options;
 #[cfg(any(test, feature = "samples"))]
@@ -26,7 +24,6 @@ mod threshold_course;
 mod thresholds;
 mod verdict;
 
-pub use allowed_failures::MANY_FAILED_REQUESTS;
 pub use compare::baseline::{Baseline, Baselines, ENOUGH_RUNS, Mismatch};
 pub use compare::compare_limit::compare_limit;
 pub use compare::compare_steps::{ComparedSteps, StepPair};
@@ -36,6 +33,7 @@ pub use compare::difference::{Difference, main_latency};
 pub use compare::finished_runs::FinishedRuns;
 pub use compare::noise::median;
 pub use events::{Medians, TestEvent, Trouble, Unanswered, unanswered_times};
+pub use failures::allowed_failures::MANY_FAILED_REQUESTS;
 pub use findings::command;
 pub use findings::finding::{Demand, Finding, Obstacle, StageProblem};
 pub use findings::runner_checks::{Assessment, assess_runners};

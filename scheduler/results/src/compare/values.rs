@@ -10,7 +10,7 @@ use super::basis::{Basis, StressTest};
 use super::compared_runs::ComparedRuns;
 use super::compared_value::{ComparedValue, Distortion, Meaning, Rank};
 use super::same_plan::is_lighter;
-use crate::outage::FAR_MORE_FAILURES;
+use crate::failures::outage::FAR_MORE_FAILURES;
 use crate::summary_file::SummaryFile;
 use failure_values::{checks, failed_requests, outage, own_failures, shares_of_parts};
 use limit_values::{has_checks_in_steps, limit_values};

@@ -10,8 +10,8 @@ use serde_json::Value;
 
 use super::TestId;
 use crate::compare::same_plan::{is_same_plan, is_similar_or_unknown};
+use crate::failures::outage::are_far_more;
 use crate::merge::scenario_rows::COMPLETE_SHARE;
-use crate::outage::are_far_more;
 use crate::summary::run_metadata::script_files;
 use crate::summary_file::SummaryFile;
 use crate::{Assessment, CompletedIterations, Mismatch, ScenarioRow};

@@ -4,7 +4,7 @@ use protocol::Attempts;
 
 use super::step::StepDoubt;
 use super::step_marks::{MOST_DROPPED_SHARE, are_too_many_failed};
-use crate::allowed_failures::FailureAllowance;
+use crate::failures::allowed_failures::FailureAllowance;
 use crate::summary_file::SummaryFile;
 
 /// Gives the steps of such a file the doubts that they would have today.

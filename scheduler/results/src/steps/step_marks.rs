@@ -7,9 +7,11 @@ use protocol::{Attempts, Interval, Timeline, without_tags};
 
 use super::partial_hang::hung_from;
 use super::step::{Step, StepDoubt};
-use crate::allowed_failures::{CHECKS, FailureAllowance, are_many_failed, covered_attempts};
+use crate::failures::allowed_failures::{
+    CHECKS, FailureAllowance, are_many_failed, covered_attempts,
+};
+use crate::failures::outage::are_most;
 use crate::load_phase::LoadPhase;
-use crate::outage::are_most;
 use crate::{Summary, TestLoad, Threshold, ThresholdCourse};
 
 /// With fewer samples, a threshold that holds does not show that the target can take a load.

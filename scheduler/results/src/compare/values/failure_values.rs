@@ -2,11 +2,11 @@
 
 use protocol::{Attempts, Protocol, SCRIPT_EXCEPTIONS, without_tags};
 
-use crate::allowed_failures::{CHECKS, MANY_FAILED_REQUESTS};
 use crate::compare::compared_runs::{ComparedRuns, Part, SHARES};
 use crate::compare::compared_value::{ComparedValue, Quantity, Rank, Topic, fewest};
-use crate::outage::are_most;
-use crate::own_failures::{exceptions, failure_metrics};
+use crate::failures::allowed_failures::{CHECKS, MANY_FAILED_REQUESTS};
+use crate::failures::outage::are_most;
+use crate::failures::own_failures::{exceptions, failure_metrics};
 use crate::summary_file::SummaryFile;
 
 pub fn failed_requests(runs: &ComparedRuns) -> Vec<ComparedValue> {

@@ -9,7 +9,7 @@ use crate::compare::compared_value::{
     ComparedValue, Distortion, MEDIAN_FACTOR, Margin, PERCENTILE_FACTOR, Quantity,
     ROUGH_MEDIAN_FACTOR, Rank, SAMPLES_FOR_MEDIAN, SAMPLES_FOR_PERCENTILE, fewest,
 };
-use crate::outage::are_most;
+use crate::failures::outage::are_most;
 use crate::steps::request_courses::FEWEST_SAMPLES_OF_NAME;
 use crate::summary_file::{Metrics, RequestFields};
 

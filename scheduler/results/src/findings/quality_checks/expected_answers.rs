@@ -5,7 +5,7 @@
 
 use protocol::{FailureCause, Protocol, checks};
 
-use crate::allowed_failures::{CHECKS, are_many_failed, is_limited};
+use crate::failures::allowed_failures::{CHECKS, are_many_failed, is_limited};
 use crate::{MergedResult, Summary};
 
 const GRPC_NOT_FOUND: u16 = 5;

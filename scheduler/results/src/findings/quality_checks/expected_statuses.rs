@@ -4,8 +4,8 @@ use protocol::{FailureCause, Protocol, checks};
 
 use super::expected_answers::{have_all_checks_passed, is_grpc_answer};
 use super::many_failures::unlimited_failures;
-use crate::allowed_failures::allowing_thresholds;
 use crate::events::FEWEST_FAILURES_OF_BURST;
+use crate::failures::allowed_failures::allowing_thresholds;
 use crate::{Finding, MergedResult, Summary, TestEvent, Trouble};
 
 /// Marks the bursts as expected if the unexpected failures of the whole test are too few for one.

@@ -5,7 +5,7 @@ use protocol::measurements::ALL_SCENARIOS;
 use protocol::{Attempts, Protocol, checks};
 
 use super::expected_answers::are_grpc_failures_expected;
-use crate::allowed_failures::{
+use crate::failures::allowed_failures::{
     CHECKS, allowing_thresholds, are_many_failed, covered_attempts, is_limited,
 };
 use crate::{Finding, MergedResult, Summary};

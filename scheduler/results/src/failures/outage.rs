@@ -1,6 +1,6 @@
 //! Whether a run was an outage. Failures are often quick, so they flatter its times and rates.
 
-use crate::own_failures::own_failed_share;
+use crate::failures::own_failures::own_failed_share;
 use crate::summary_file::SummaryFile;
 
 /// From this share on, the median is that of the failures.
