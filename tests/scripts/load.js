@@ -1,5 +1,5 @@
 // Two users who ask for a path that names their runner, for as long as DURATION says. With `until-enough`, they go on
-// until the target answers `enough`.
+// until the target answers `enough`. With `SETUP=until-enough`, setup() waits for the same answer.
 import http from 'k6/http';
 import { sleep } from 'k6';
 

@@ -137,7 +137,7 @@ impl Run {
 }
 
 /// Adds options to a command. One with a `=`, such as `DURATION=5s`, becomes an environment variable.
-pub(crate) fn add_options(command: &mut Command, options: &[&str]) {
+pub fn add_options(command: &mut Command, options: &[&str]) {
     for option in options {
         if let Some((name, value)) = option.split_once('=') {
             command.env(name, value);

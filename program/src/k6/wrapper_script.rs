@@ -85,9 +85,10 @@ impl WrapperScript {
                 continue;
             }
             command.words.retain(|word| !is_message(word));
+            let interpreted = interpreted_file(&command);
             for name in names_in(&command) {
                 if read_files.len() < MOST_FILES
-                    && let Some(file) = self.find_script(&name, &command)
+                    && let Some(file) = self.find_script(&name, interpreted)
                     && !read_files.contains(&file)
                     && let Some(other_code) = read_code(&file)
                 {
@@ -99,9 +100,9 @@ impl WrapperScript {
         }
     }
 
-    /// The script that a name in this command refers to. A bare name, such as `aws`, is a tool and is not read.
-    fn find_script(&self, name: &str, command: &ShellCommand) -> Option<PathBuf> {
-        if interpreted_file(command).is_some_and(|word| word.ends_with(name)) {
+    /// The script that a name in a command refers to. A bare name, such as `aws`, is a tool and is not read.
+    fn find_script(&self, name: &str, interpreted: Option<&String>) -> Option<PathBuf> {
+        if interpreted.is_some_and(|word| word.ends_with(name)) {
             return self.find_file(name);
         }
         if !name.contains(['/', '.']) {

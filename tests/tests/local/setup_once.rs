@@ -9,7 +9,7 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use serde_json::Value;
 use tempfile::TempDir;
-use tminus_tests::run::summary;
+use tminus_tests::run::{add_options, summary};
 use tminus_tests::{Process, Target, k6, program, script, until};
 
 struct Run {
@@ -19,18 +19,16 @@ struct Run {
 }
 
 impl Run {
-    fn start(name: &str, options: &[&str], flags_of_k6: &[&str]) -> Self {
+    fn start(name: &str, options: &[&str]) -> Self {
         let target = Target::start("127.0.0.1:0", |_| Duration::ZERO).expect("it listens");
         let directory = TempDir::new().expect("there is room");
         let mut command = Command::new(program("tminus"));
-        command
-            .args(["local", "--runners", "3", "--output", "json", "--dir", "out"])
-            .args(options);
+        command.args(["local", "--runners", "3", "--output", "json", "--dir", "out"]);
+        add_options(&mut command, options);
         command
             .arg("--")
             .arg(k6())
             .arg("run")
-            .args(flags_of_k6)
             .arg(script(name))
             .env("TARGET", &target.url)
             .env("DURATION", "until-enough")
@@ -78,6 +76,7 @@ impl Run {
         let is_first_chosen = !self.target.requests("/setup/runner-1").is_empty();
         let other = if is_first_chosen { "runner-2" } else { "runner-1" };
         self.signal_agent(other, Signal::SIGSTOP);
+        // This also lets setup() return.
         self.target.end_load();
         self.signal_agent(&self.chosen("ready"), Signal::SIGKILL);
         self.signal_agent(other, Signal::SIGCONT);
@@ -115,7 +114,7 @@ fn setup_and_teardown_run_once_however_many_runners_there_are() {
         } else {
             "SETUP="
         };
-        let mut run = Run::start("load.js", &options, &["-e", setup]);
+        let mut run = Run::start("load.js", &[&options[..], &[setup]].concat());
         match event {
             Event::Nothing => run.target.end_load(),
             // Nothing but the abort ends this load, so the abort cannot come too late.
@@ -150,11 +149,8 @@ fn a_threshold_with_abort_on_fail_ends_the_test() {
         (&["--setup", "once"], false),
         (&["--on-failure", "continue"], true),
     ] {
-        let mut run = Run::start(
-            "answers/abort-on-fail-by-log.js",
-            &[&["--lead", "1s"], options].concat(),
-            &[],
-        );
+        let mut run =
+            Run::start("answers/abort-on-fail-by-log.js", &[&["--lead", "1s"], options].concat());
         let output = run.scheduler.ends_with(99);
         let summary = summary(&output);
         let codes = summary["tminus"]["runners"]
