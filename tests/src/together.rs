@@ -16,8 +16,8 @@ const TICK: Duration = Duration::from_millis(10);
 /// Calls `run_round` until the median of five starts of each way is decided. It starts runners in one or more ways, and returns for each the
 /// time from the first runner's first request to the last runner's. Nothing else may be using the CPUs.
 ///
-/// The host of a virtual machine can stop its CPUs for a tenth of a second. A start that was too wide only by such time
-/// says nothing about tminus, so it is repeated.
+/// The host of a virtual machine can stop its CPUs for a tenth of a second, which is counted only in whole ticks. So a
+/// wide start with any such time says nothing about tminus, and is repeated.
 ///
 /// # Panics
 /// If a median is 25 ms or more, or if too few starts were undisturbed.
@@ -31,8 +31,7 @@ pub fn assert_median_start_is_together<const WAYS: usize>(
         let (starts, steal_time) = StealTime::record(&mut run_round);
         for (start, spreads) in starts.iter().zip(&mut spreads_by_way) {
             let spread = start.end - start.start;
-            let spread_without_steal = spread.saturating_sub(steal_time.during(start));
-            let is_disturbed = spread >= WIDEST_MEDIAN && spread_without_steal < WIDEST_MEDIAN;
+            let is_disturbed = spread >= WIDEST_MEDIAN && !steal_time.during(start).is_zero();
             if is_disturbed {
                 disturbed.push(spread);
             } else if spreads.len() < STARTS {
