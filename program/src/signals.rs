@@ -82,9 +82,18 @@ pub fn end_with_parent(command: &mut Command, signal: Signal) {
 /// Makes the kernel send `signal` to the command's process if this one dies.
 #[cfg(target_os = "linux")]
 pub fn set_parent_death_signal(command: &mut Command, signal: Signal) {
+    use nix::errno::Errno;
+    use nix::unistd::{getpid, getppid};
+
+    let parent = getpid();
+    let ask_for_signal = move || {
+        nix::sys::prctl::set_pdeathsig(signal)?;
+        // The kernel sends nothing for a parent that has already died.
+        if getppid() == parent { Ok(()) } else { Err(Errno::ESRCH.into()) }
+    };
     // SAFETY: the closure runs in the child before its program starts, where only async-signal-safe functions may be
-    // called. prctl is one, and the closure allocates nothing.
-    unsafe { command.pre_exec(move || Ok(nix::sys::prctl::set_pdeathsig(signal)?)) };
+    // called. prctl and getppid are such, and the closure allocates nothing.
+    unsafe { command.pre_exec(ask_for_signal) };
 }
 
 /// Only Linux has such a signal. Other systems do not need it, because tminus only runs k6 briefly there, to read a

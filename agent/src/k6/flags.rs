@@ -3,7 +3,8 @@
 
 use std::process::{Command, Stdio};
 
-use program::K6Command;
+use nix::sys::signal::Signal;
+use program::{K6Command, signals};
 
 /// Finds the script in the user's command even if the command contains a switch that only a newer k6 knows. In
 /// `k6 run --once script.js`, this program treats the script as the value of `--once` until k6 says otherwise.
@@ -12,12 +13,11 @@ pub fn with_script_found(command: K6Command) -> K6Command {
     if !command.may_have_unknown_switch() {
         return command;
     }
-    let help_command = command.help_of_run();
-    let help_result = Command::new(&help_command[0])
-        .args(&help_command[1..])
-        .stdin(Stdio::null())
-        .output();
-    match help_result {
+    let words = command.help_of_run();
+    let mut help_command = Command::new(&words[0]);
+    help_command.args(&words[1..]).stdin(Stdio::null());
+    signals::end_with_parent(&mut help_command, Signal::SIGKILL);
+    match help_command.output() {
         Ok(output) => {
             let help_text = String::from_utf8_lossy(&output.stdout);
             // This parses the command's words again, now with the installed k6's switches.

@@ -7,6 +7,7 @@ use std::path::Path;
 use std::process::{Output, Stdio};
 use std::time::Duration;
 
+use nix::sys::signal::Signal;
 use tokio::process::Command;
 use tokio::time::timeout;
 
@@ -14,6 +15,7 @@ use crate::k6::guessed_k6::is_named_like_k6;
 use crate::k6::k6_command::to_strings;
 use crate::k6::posing::{ENDS_PROBE, IS_PROBE, pose_as_k6_in};
 use crate::k6::wrapper_script::{WrapperScript, is_binary, locate};
+use crate::signals::end_with_parent;
 use crate::{Action, K6Command};
 
 /// A flag that `k6 run --help` lists, and that no other program has.
@@ -133,8 +135,8 @@ async fn ask_for_help(program: &[OsString], directory: &Path) -> Option<Output> 
         .args(["run", "--help"])
         .env(IS_PROBE, "true")
         .stdin(Stdio::null())
-        .process_group(0)
         .kill_on_drop(true);
+    end_with_parent(help_command.as_std_mut(), Signal::SIGKILL);
     // If there is no place for the links, nothing can pose as k6 later either. A wrapper then counts as k6 itself.
     let _ = pose_as_k6_in(help_command.as_std_mut(), directory);
     timeout(HELP_TIMEOUT, help_command.output())

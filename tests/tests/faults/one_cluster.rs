@@ -254,8 +254,13 @@ impl Round {
             return false;
         };
         let children = fs::read_to_string(format!("/proc/{agent}/task/{agent}/children"));
+        let all_k6 = self.processes("k6");
         for child in children.unwrap_or_default().split_whitespace() {
-            let _ = kill(Pid::from_raw(child.parse().expect("it is a number")), Signal::SIGSTOP);
+            let child = Pid::from_raw(child.parse().expect("it is a number"));
+            // A child that is not k6 yet may still have to ask for the signal that ends it with its agent.
+            if all_k6.contains(&child) {
+                let _ = kill(child, Signal::SIGSTOP);
+            }
         }
         kill(agent, Signal::SIGKILL).is_ok()
     }

@@ -141,6 +141,37 @@ fn without_a_scheduler_it_gives_up() {
 }
 
 #[test]
+fn a_k6_that_is_asked_for_its_help_ends_with_a_killed_agent() {
+    // The agent asks whether a path is k6, and whether an unknown flag takes a value.
+    for k6_command in ["./k6 run load.js", "k6 run --unknown load.js"] {
+        let run = Run::default();
+        let directory = run.directory.path();
+        let hanging_k6 = directory.join("k6");
+        fs::write(
+            &hanging_k6,
+            "#!/bin/sh\n[ $2 = --help ] && echo $$ >pid && exec /bin/sleep 200\n",
+        )
+        .expect("there is room");
+        fs::set_permissions(&hanging_k6, Permissions::from_mode(0o755)).expect("it is ours");
+        let mut command = run.join(Command::new(program("tminus-agent")));
+        command
+            .args(["--runner", "a", "--ntp", "none", "--"])
+            .args(k6_command.split(' '));
+        let agent = Process::start(command.current_dir(directory).env("PATH", directory));
+        let _scheduler = run.start(&["--runners", "1"]);
+        let pid: u32 = until("the question", || {
+            fs::read_to_string(directory.join("pid"))
+                .ok()?
+                .trim()
+                .parse()
+                .ok()
+        });
+        agent.signal(Signal::SIGKILL);
+        until("the end of k6", || fs::read_link(format!("/proc/{pid}/exe")).err());
+    }
+}
+
+#[test]
 fn what_k6_has_started_ends_with_a_killed_agent() {
     let run = Run::default();
     // As k6 v2 does for a script that needs extensions.
