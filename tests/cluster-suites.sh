@@ -53,8 +53,11 @@ all() {
     wait $third
 }
 
+# The four skipped tests take as long as all the others together.
 core() {
-    "$tests/cluster.sh" cargo test --workspace --offline --test cluster -- --test-threads 6 baked_image:: shipped_job::
+    "$tests/cluster.sh" cargo test --workspace --offline --test cluster -- --test-threads 6 baked_image:: shipped_job:: \
+        --skip run_and_start_give_the_same --skip entrypoint_scripts_behave \
+        --skip a_plain_job_is_run --skip a_job_that_cannot_start
 }
 
 "${1:?usage: tests/cluster-suites.sh all|core}"

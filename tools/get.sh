@@ -200,7 +200,7 @@ SCRIPT
 # build MODULE OUTPUT ARGUMENT…: runs `go build` in tools/MODULE, whose go.mod has the versions of all packages.
 build() {
     type -P go >/dev/null || fail "$1 is built with Go, which is not installed"
-    (cd "tools/$1" && CGO_ENABLED=0 go build -trimpath -o "$2" "${@:3}")
+    (cd "tools/$1" && CGO_ENABLED=0 go build -trimpath -gcflags all=-dwarf=false -o "$2" "${@:3}")
 }
 
 # Prints the first client for conda-forge that this machine has.
