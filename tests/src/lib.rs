@@ -19,8 +19,8 @@ pub mod target;
 pub mod together;
 
 use std::io::{self, Write};
-use std::os::unix::fs::MetadataExt;
-use std::path::PathBuf;
+use std::os::unix::fs::{MetadataExt, PermissionsExt};
+use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::LazyLock;
 use std::thread::sleep;
@@ -126,6 +126,15 @@ pub fn program(name: &str) -> PathBuf {
         }
     }
     panic!("there is no {name}: run `cargo build --workspace` first")
+}
+
+/// Writes a script that anybody may run.
+///
+/// # Panics
+/// If it cannot be written.
+pub fn write_program(path: &Path, text: impl AsRef<[u8]>) {
+    fs::write(path, text).expect("there is room");
+    fs::set_permissions(path, fs::Permissions::from_mode(0o755)).expect("it is ours");
 }
 
 /// The real k6: the one in `K6`, or else the one that `tools/get.sh` chooses.

@@ -1,13 +1,14 @@
 //! A user who logs in to the test cluster with a credential plugin, as users of a cloud do.
 
 use std::env;
-use std::fs::{self, Permissions};
-use std::os::unix::fs::PermissionsExt;
+use std::fs;
 use std::path::PathBuf;
 
 use tempfile::TempDir;
 
 use crate::job::{kubeconfig_of_user, kubectl};
+
+use crate::write_program;
 
 /// The tokens are bound to this Secret, and end with it.
 const SECRET: &str = "login";
@@ -36,8 +37,7 @@ echo '{{"apiVersion": "client.authentication.k8s.io/v1", "status": {{"token": "'
 "#
         );
         let path = logins.directory.path().join("plugin");
-        fs::write(&path, plugin).expect("there is room");
-        fs::set_permissions(&path, Permissions::from_mode(0o755)).expect("it is there");
+        write_program(&path, plugin);
         let user = format!(
             "exec: {{apiVersion: client.authentication.k8s.io/v1, command: {}, interactiveMode: Never}}",
             path.display()

@@ -1,13 +1,13 @@
 //! tminus-agent as the entrypoint of a runner.
 
-use std::fs::{self, Permissions};
-use std::os::unix::fs::{PermissionsExt, symlink};
+use std::fs;
+use std::os::unix::fs::symlink;
 use std::process::Command;
 use std::thread::sleep;
 use std::time::Duration;
 
 use nix::sys::signal::Signal;
-use tminus_tests::{Process, Run, k6, program, script, until};
+use tminus_tests::{Process, Run, k6, program, script, until, write_program};
 
 #[test]
 fn it_takes_the_place_of_k6() {
@@ -147,12 +147,10 @@ fn a_k6_that_is_asked_for_its_help_ends_with_a_killed_agent() {
         let run = Run::default();
         let directory = run.directory.path();
         let hanging_k6 = directory.join("k6");
-        fs::write(
+        write_program(
             &hanging_k6,
             "#!/bin/sh\n[ $2 = --help ] && echo $$ >pid && exec /bin/sleep 200\n",
-        )
-        .expect("there is room");
-        fs::set_permissions(&hanging_k6, Permissions::from_mode(0o755)).expect("it is ours");
+        );
         let mut command = run.join(Command::new(program("tminus-agent")));
         command
             .args(["--runner", "a", "--ntp", "none", "--"])
@@ -176,9 +174,7 @@ fn what_k6_has_started_ends_with_a_killed_agent() {
     let run = Run::default();
     // As k6 v2 does for a script that needs extensions.
     let launcher = run.directory.path().join("k6");
-    fs::write(&launcher, format!("#!/bin/sh\n{} \"$@\" &\nwait\n", k6().display()))
-        .expect("there is room");
-    fs::set_permissions(&launcher, Permissions::from_mode(0o755)).expect("it is ours");
+    write_program(&launcher, format!("#!/bin/sh\n{} \"$@\" &\nwait\n", k6().display()));
     let mut command = Command::new(program("tminus-agent"));
     command.args(["--run", "r", "--runner", "a", "--ntp", "none", "--setup", "k6", "--store"]);
     command

@@ -1,14 +1,13 @@
 //! `tminus local -- COMMAND` runs the command once, and each `k6 run` in it looks like one k6.
 
 use std::collections::BTreeSet;
-use std::fs::{self, Permissions};
-use std::os::unix::fs::PermissionsExt;
+use std::fs;
 use std::os::unix::process::CommandExt;
 use std::process::Command;
 
 use nix::sys::signal::{Signal, killpg};
 use serde_json::Value;
-use tminus_tests::{Local, Process, until};
+use tminus_tests::{Local, Process, until, write_program};
 
 /// It makes 6 orders. With `LIMIT=5`, its threshold holds for a part of them, but not for all.
 const ORDERS: &str = "
@@ -330,8 +329,7 @@ fn a_k6_that_crashes_at_once_is_still_k6() {
     let local = project();
     let path = local.directory.path().join("my-k6");
     let crash = "#!/bin/sh\nprintf 'panic: no license\\n\\nmain.main()\\n' >&2\nexit 2\n";
-    fs::write(&path, crash).expect("there is room");
-    fs::set_permissions(&path, Permissions::from_mode(0o755)).expect("it is ours");
+    write_program(&path, crash);
     let mut command = local.command(&[], "");
     Process::start(command.args(["--", "./my-k6", "run", "orders.js"])).ends_with(2);
     let markdown = read(&local, "out/summary.md");

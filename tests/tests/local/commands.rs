@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use serde_json::Value;
 use tempfile::TempDir;
-use tminus_tests::{Process, Target, is_root, k6, program};
+use tminus_tests::{Process, Target, is_root, k6, program, write_program};
 
 /// What people type into a shell, and the file that k6 then writes, if any. `$LOCAL` is empty for plain k6, and
 /// `tminus local … --` for the runners.
@@ -125,8 +125,7 @@ impl Shop {
     fn write(&self, file: &str, content: &str) {
         let path = self.directory().join(file);
         fs::create_dir_all(path.parent().expect("it has one")).expect("there is room");
-        fs::write(&path, content).expect("there is room");
-        fs::set_permissions(&path, Permissions::from_mode(0o755)).expect("it is ours");
+        write_program(&path, content);
     }
 
     /// Runs a line in a shell. `local` is the value of `$LOCAL` in it.

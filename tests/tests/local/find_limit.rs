@@ -1,8 +1,7 @@
 //! `--find-limit` finds the highest load that holds, whatever the target does above it, and says nothing that is not
 //! known.
 
-use std::fs::{self, Permissions};
-use std::os::unix::fs::PermissionsExt;
+use std::fs;
 use std::process::Command;
 use std::time::Duration;
 
@@ -10,7 +9,9 @@ use nix::sys::signal::Signal;
 use serde_json::Value;
 use tempfile::TempDir;
 use tminus_tests::run::summary;
-use tminus_tests::{Limited, Local, Overload, Process, k6, k6_has, number, program, script, until};
+use tminus_tests::{
+    Limited, Local, Overload, Process, k6, k6_has, number, program, script, until, write_program,
+};
 
 /// A search with two runners, whose scripts ask for 400 requests per second together.
 struct Search {
@@ -222,8 +223,7 @@ fn no_load_holds_just_because_the_thresholds_are_unknown() {
         let local = Local::default();
         let wrapper = local.directory.path().join("bin/k6");
         fs::remove_file(&wrapper).expect("it is a link to k6");
-        fs::write(&wrapper, &refuses_archive).expect("there is room");
-        fs::set_permissions(&wrapper, Permissions::from_mode(0o755)).expect("it is ours");
+        write_program(&wrapper, &refuses_archive);
         let options = format!("--find-limit --runners {runners}");
         let mut search = local.start(&[&script("crosses-a-threshold.js")], &options);
         let output = search.ends_with(99);

@@ -1,14 +1,14 @@
 //! Tests as people have them: in a home directory whose name has a space and an umlaut, without privileges, and started by
 //! npm, make, a shell, or a company's own k6.
 
-use std::fs::{self, Permissions};
+use std::fs;
 use std::io::{self, Write};
-use std::os::unix::fs::{MetadataExt, PermissionsExt, chown, symlink};
+use std::os::unix::fs::{MetadataExt, chown, symlink};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use tempfile::TempDir;
-use tminus_tests::{Process, is_root, k6, program};
+use tminus_tests::{Process, is_root, k6, program, write_program};
 
 /// It makes 5 orders. Its threshold holds for one runner, and not for two together.
 const SCRIPT: &str = "
@@ -73,8 +73,7 @@ impl Home {
     fn write(&self, file: &str, content: &str) {
         let path = self.directory.path().join(file);
         fs::create_dir_all(path.parent().expect("it has one")).expect("there is room");
-        fs::write(&path, content).expect("there is room");
-        fs::set_permissions(&path, Permissions::from_mode(0o755)).expect("it is ours");
+        write_program(&path, content);
     }
 
     /// Runs a line in a shell, as the owner of the directory.

@@ -1,11 +1,10 @@
 //! The agent learns the type of each metric from k6, and never guesses it.
 
-use std::fs::{self, Permissions};
-use std::os::unix::fs::PermissionsExt;
+use std::fs;
 use std::process::Command;
 
 use tempfile::TempDir;
-use tminus_tests::{Process, k6, program};
+use tminus_tests::{Process, k6, program, write_program};
 
 /// It could take ten days, so k6 keeps no samples, and does not report the type of `errors` while it runs.
 const SCRIPT: &str = "
@@ -40,8 +39,7 @@ fn thresholds_are_evaluated_by_the_type_of_their_metric_or_fail() {
         let mut chosen_k6 = k6();
         if !reads_archives {
             chosen_k6 = directory.path().join("k6");
-            fs::write(&chosen_k6, k6_without_archives()).expect("there is room");
-            fs::set_permissions(&chosen_k6, Permissions::from_mode(0o755)).expect("it is ours");
+            write_program(&chosen_k6, k6_without_archives());
         }
         let mut command = Command::new(program("tminus"));
         command

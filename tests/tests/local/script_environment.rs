@@ -1,13 +1,12 @@
 //! What a script sees, prints and writes is the same as with plain k6.
 
-use std::fs::{self, File, Permissions};
-use std::os::unix::fs::PermissionsExt;
+use std::fs::{self, File};
 use std::path::Path;
 use std::process::Command;
 use std::thread;
 
 use tempfile::TempDir;
-use tminus_tests::{Process, k6, program, script};
+use tminus_tests::{Process, k6, program, script, write_program};
 
 struct Case {
     script: &'static str,
@@ -324,9 +323,7 @@ fn an_archive_of_k6_is_run_like_its_script() {
 fn a_program_that_cannot_start_k6_says_why() {
     let directory = directory();
     let broken_k6 = directory.path().join("k6");
-    fs::write(&broken_k6, "#!/bin/sh\necho 'this machine has no licence' >&2\nexit 3\n")
-        .expect("there is room");
-    fs::set_permissions(&broken_k6, Permissions::from_mode(0o755)).expect("it is there");
+    write_program(&broken_k6, "#!/bin/sh\necho 'this machine has no licence' >&2\nexit 3\n");
 
     let script = script("script_environment/without-default.js");
     let Measured { code, output, .. } = run_measured(&broken_k6, &script, &[], directory.path());
@@ -350,8 +347,7 @@ exec {} "$@"
 "#,
         k6().display()
     );
-    fs::write(&newer_k6, program).expect("there is room");
-    fs::set_permissions(&newer_k6, Permissions::from_mode(0o755)).expect("it is there");
+    write_program(&newer_k6, program);
 
     let script = script("script_environment/without-default.js");
     let Measured { code, output, .. } =

@@ -3,12 +3,11 @@
 use std::env::consts::ARCH;
 use std::fs;
 use std::net::TcpListener;
-use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
 use tempfile::TempDir;
-use tminus_tests::{Process, program, project};
+use tminus_tests::{Process, program, project, write_program};
 
 use super::api_server::{ApiServer, Nodes, Trouble};
 use super::names_in_package;
@@ -163,8 +162,7 @@ fn unpack(server: &ApiServer, pod: &Path, machine: &str, changes_a_part: bool) -
         }
     }
     let uname = programs.join("uname");
-    fs::write(&uname, format!("#!/bin/sh\necho {machine}\n")).expect("there is room");
-    fs::set_permissions(&uname, fs::Permissions::from_mode(0o755)).expect("it is ours");
+    write_program(&uname, format!("#!/bin/sh\necho {machine}\n"));
 
     let job = server.job().expect("it was created");
     let container = &job["spec"]["template"]["spec"]["initContainers"][0];
