@@ -31,7 +31,7 @@ pub fn assert_median_start_is_together<const WAYS: usize>(
         let (starts, steal_time) = StealTime::record(&mut run_round);
         for (start, spreads) in starts.iter().zip(&mut spreads_by_way) {
             let spread = start.end - start.start;
-            let is_disturbed = spread >= WIDEST_MEDIAN && !steal_time.during(start).is_zero();
+            let is_disturbed = spread >= WIDEST_MEDIAN && steal_time.grew_during(start);
             if is_disturbed {
                 disturbed.push(spread);
             } else if spreads.len() < STARTS {
@@ -80,15 +80,12 @@ impl StealTime {
         (result, Self(reader.join().expect("reading does not panic")))
     }
 
-    fn during(&self, time: &Range<Instant>) -> Duration {
+    fn grew_during(&self, time: &Range<Instant>) -> bool {
         // The kernel adds the time that a CPU has lost when that CPU next ticks.
         let counted_at = time.end + TICK;
         let before = self.0.iter().rfind(|(at, _total)| *at <= time.start);
         let after = self.0.iter().find(|(at, _total)| *at >= counted_at);
-        match (before, after) {
-            (Some((_, before)), Some((_, after))) => after.saturating_sub(*before),
-            _ => Duration::ZERO,
-        }
+        matches!((before, after), (Some((_, before)), Some((_, after))) if after > before)
     }
 }
 

@@ -254,11 +254,10 @@ impl Round {
             return false;
         };
         let children = fs::read_to_string(format!("/proc/{agent}/task/{agent}/children"));
-        let all_k6 = self.processes("k6");
         for child in children.unwrap_or_default().split_whitespace() {
             let child = Pid::from_raw(child.parse().expect("it is a number"));
             // A child that is not k6 yet may still have to ask for the signal that ends it with its agent.
-            if all_k6.contains(&child) {
+            if fs::read(format!("/proc/{child}/comm")).is_ok_and(|name| name == b"k6\n") {
                 let _ = kill(child, Signal::SIGSTOP);
             }
         }

@@ -119,16 +119,27 @@ fn cause<'a>(summary: &'a Summary, deciding: &'a Finding) -> &'a Finding {
     let is_of_runner = |it: &&Finding| matches!(it, Finding::Runner(..)) && it.is_failure();
     let of_runners = summary.findings.iter().filter(is_of_runner);
     let exit_code = summary.verdict().exit_code();
-    let most_telling = of_runners.min_by_key(|finding| match finding {
-        Finding::Runner(_, RunnerFinding::DidNotStart { status, .. }) => match status {
-            Status::Ended(end) if end.code == exit_code => 0,
-            // It may only have been waiting for another runner.
-            Status::Waiting(_) => 2,
-            _ => 1,
-        },
-        _ => 1,
-    });
+    let most_telling = of_runners.min_by_key(|finding| relevance(finding, exit_code));
     most_telling.unwrap_or(deciding)
+}
+
+/// How well a runner's problem explains a failed stage, from best to worst.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+enum Relevance {
+    GaveTheExitCode,
+    Failed,
+    MayHaveWaitedForOthers,
+}
+
+fn relevance(finding: &Finding, exit_code: u8) -> Relevance {
+    let Finding::Runner(_, RunnerFinding::DidNotStart { status, .. }) = finding else {
+        return Relevance::Failed;
+    };
+    match status {
+        Status::Ended(end) if end.code == exit_code => Relevance::GaveTheExitCode,
+        Status::Waiting(_) => Relevance::MayHaveWaitedForOthers,
+        _ => Relevance::Failed,
+    }
 }
 
 /// The problem that the verdict already tells in full, so that people need not read it twice.
