@@ -209,7 +209,9 @@ fn silence(view: &LiveView) -> Option<String> {
     if were_sessions_only_opened(&before) || is_pause_of_chat(&before, &during) {
         return None;
     }
-    let fewest_responses = before.iter().map(|interval| interval.responses()).min()?;
+    // The silence began within the last of these seconds, so that one does not show the usual rate.
+    let (_cut_short, whole_seconds) = before.split_last()?;
+    let fewest_responses = whole_seconds.iter().map(|it| it.responses()).min()?;
     let vus_before = before.iter().map(|interval| interval.vus).min()?;
 
     let is_load_over = view

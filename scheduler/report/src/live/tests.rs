@@ -71,6 +71,7 @@ fn think_time_is_no_silence() {
     for (requests, planned_iterations, is_told) in [
         ([6, 6, 7, 6, 0], None, false),
         ([6, 6, 7, 6, 0], Some(600), true),
+        ([6, 6, 7, 1, 0], Some(600), true),
         ([2, 6, 3, 8, 0], Some(200), false),
         ([1, 6, 2, 0, 0], None, false),
         ([6, 7, 6, 0, 0], None, true),
