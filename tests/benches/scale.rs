@@ -203,6 +203,8 @@ async fn replay(store: Store, runner: RunnerName, reports: Arc<Vec<Report>>, pau
             runner: runner.clone(),
             written_at: Some(Utc::now()),
             start: start.map(|(_, plan)| Start { at: plan.start_at, ..Start::default() }),
+            // As in the shipped Job. Otherwise `tminus` would wait for the end of containers that never ran.
+            is_main_process: true,
             ..due.clone()
         };
         if store.publish_report(&report).await.is_err() {
