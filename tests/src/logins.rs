@@ -7,7 +7,6 @@ use std::path::PathBuf;
 use tempfile::TempDir;
 
 use crate::job::{kubeconfig_of_user, kubectl};
-
 use crate::write_program;
 
 /// The tokens are bound to this Secret, and end with it.

@@ -109,3 +109,20 @@ fn the_runners_of_a_script_spread_over_nodes_that_could_each_hold_all() {
     kubectl(&["delete", "nodes", "--selector", "pool=spread"]);
     assert_eq!(BTreeSet::from_iter(nodes.split_whitespace()).len(), 3, "{nodes}");
 }
+
+/// Beside other tests, the runner may name the busy machine instead of its limit.
+#[test]
+fn a_runner_that_is_throttled_says_so() {
+    let job = Job::new("throttled", 8)
+        .without_warm_up()
+        .with("limits: {", "limits: {cpu: 100m, ")
+        .with("name: DURATION", "name: K6_VUS, value: '40'}\n            - {name: DURATION")
+        .with("parallelism: 6", "parallelism: 1")
+        .with("completions: 6", "completions: 1");
+    job.create();
+    let output = job.scheduler(&["start", "--wait"]).ends_with(0);
+    assert!(
+        output.contains("had to wait for a CPU") && output.contains("CPU limit of 100m"),
+        "{output}"
+    );
+}

@@ -402,22 +402,6 @@ fn a_job_runs_when_its_queue_lets_it_even_if_the_login_has_ended_by_then() {
 }
 
 #[test]
-fn a_runner_that_is_throttled_says_so() {
-    let job = Job::new("throttled", 8)
-        .without_warm_up()
-        .with("limits: {", "limits: {cpu: 100m, ")
-        .with("name: DURATION", "name: K6_VUS, value: '40'}\n            - {name: DURATION")
-        .with("parallelism: 6", "parallelism: 1")
-        .with("completions: 6", "completions: 1");
-    job.create();
-    let output = job.scheduler(&START).ends_with(0);
-    assert!(
-        output.contains("had to wait for a CPU") && output.contains("CPU limit of 100m"),
-        "{output}"
-    );
-}
-
-#[test]
 fn a_deleted_job_leaves_the_figures_up_to_then() {
     let job = Job::new("deleted-job", 60).without_warm_up();
     job.create();
