@@ -7,7 +7,7 @@ use std::time::SystemTime;
 
 use chrono::{DateTime, TimeDelta, Utc};
 use nix::sys::signal::Signal;
-use protocol::exit::{INCOMPLETE, NO_ACCESS, NO_PLAN};
+use protocol::exit::{ABORTED, INCOMPLETE, NO_ACCESS, NO_PLAN};
 use serde_json::Value;
 use tminus_tests::{Clusters, Random, random, until};
 
@@ -15,6 +15,7 @@ const SIDE_BY_SIDE: usize = 5;
 /// With a larger one, no runner starts.
 const CLOCK_ERROR: TimeDelta = TimeDelta::milliseconds(50);
 const STARTS_AT: &str = "main: starts at ";
+const CALLED_OFF: &str = "main: aborted: us: the API server did not confirm the start time";
 
 /// What may happen: the way to one of the API servers is cut for a while, the scheduler is killed and run again, or both.
 fn run_round(seed: u64) {
@@ -48,6 +49,8 @@ fn run_round(seed: u64) {
     let allowed: &[u8] = match fault {
         // A mere restart of the scheduler must not fail the test.
         0 => &[0],
+        // The first scheduler called the start off, and the second one finds an aborted run.
+        2 if output.contains(CALLED_OFF) => &[ABORTED, NO_ACCESS],
         _ => &[0, NO_PLAN, INCOMPLETE, NO_ACCESS],
     };
     let is_allowed = allowed.iter().any(|allowed| i32::from(*allowed) == code);
