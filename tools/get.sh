@@ -27,6 +27,7 @@ readonly RELEASED=(
     0.9.0=49f12e8dc556c81817f8ab1abc0716c3361c41bc
     0.10.0=9d7777ea498c627f0a6945dd500f78a7bebe6f7b
     0.11.0=98591f27c3ba79515ef1504de143525ecb4e5822
+    0.12.0=44e27ac04f2eb4ecb065554f4fb574ce2d0a043c
 )
 
 # get DIRECTORY RECIPE [ARG]…: calls the function RECIPE to fill .tools/DIRECTORY, if there is no such directory yet.
