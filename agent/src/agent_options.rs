@@ -42,6 +42,9 @@ pub const OPTIONS_WITHOUT_EFFECT: [&str; 4] = ["name", "container", "node", "set
 pub enum Command {
     /// Checks whether this machine's clock is accurate enough for a runner: exits with 0 if so, otherwise with 71
     Clock(ClockOptions),
+    /// Packs the variables that the calling shell does not pass on
+    #[command(hide = true)]
+    DroppedVariables,
 }
 
 /// How the name of [`RunOptions::directory_for_links`] begins.

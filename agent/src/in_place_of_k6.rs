@@ -12,12 +12,12 @@ use std::{env, io};
 use nix::sys::prctl;
 use nix::sys::signal::Signal;
 use program::k6_command::{ADDED_FLAGS, add_flags_of_variable};
-use program::posing::{self, find_real_program, program_posed_as};
+use program::posing::{self, MOVED_K6_DIRECTORY, find_real_program_or_in, program_posed_as};
 
 use crate::agent_options::{LINKS_PREFIX, RunOptions};
 
-/// Where k6's official image has its binary. The agent falls back to this if it finds no real k6 on the `PATH`.
-const FALLBACK_DIRECTORY: &str = "/usr/bin";
+/// Where to look for the real k6 if it is not on the `PATH`. k6's official image has it in the second.
+const FALLBACK_DIRECTORIES: [&str; 2] = [MOVED_K6_DIRECTORY, "/usr/bin"];
 /// The environment variable in which an agent passes its options, as a JSON list, to the agent that poses as `k6`.
 const AGENT_OPTIONS: &str = "TMINUS_AGENT_OPTIONS";
 
@@ -45,8 +45,9 @@ pub fn agent_arguments() -> Vec<OsString> {
         let added_flags = env::var(ADDED_FLAGS).ok();
         add_flags_of_variable(&mut words, added_flags.as_deref());
     }
-    let fallback = Path::new(FALLBACK_DIRECTORY).join(&name);
-    let program = find_real_program(&name).unwrap_or(fallback);
+    // If there is none, starting this path fails. The bare name would start this program again.
+    let missing = Path::new(MOVED_K6_DIRECTORY).join(&name);
+    let program = find_real_program_or_in(&name, &FALLBACK_DIRECTORIES).unwrap_or(missing);
     // If another agent started this one, there are two cases. Either it passed on its options, so that this one takes
     // over. Or it passed on none, because it meant to start the real k6, but the image has an agent under that name.
     let is_mistaken_for_k6 = is_started_by_an_agent() && inherited_options.is_none();

@@ -5,6 +5,7 @@
 
 mod agent_options;
 mod clock;
+mod dropped_variables;
 mod end;
 mod health;
 mod in_place_of_k6;
@@ -37,6 +38,8 @@ use show_clock::show_clock;
 // agent, so all tasks run on it, including the one that starts k6.
 #[tokio::main(flavor = "current_thread")]
 async fn main() {
+    // SAFETY: no other thread runs yet.
+    unsafe { dropped_variables::restore() };
     // If this program was started through a link named `k6`, this turns k6's arguments into the agent's.
     let arguments = in_place_of_k6::agent_arguments();
     let cli: Cli = program::options(arguments, &OPTIONS_WITHOUT_EFFECT, |_unknown| None);
@@ -44,6 +47,10 @@ async fn main() {
         Some(Command::Clock(clock_options)) => {
             program::log("info", Output::Text);
             show_clock(&clock_options).await
+        }
+        Some(Command::DroppedVariables) => {
+            program::terminal::print(&dropped_variables::pack());
+            0
         }
         None => {
             program::log("info", cli.options.log_format);

@@ -42,7 +42,6 @@ spec:
         - name: z-warmup
           image: tminus-k6:1 # tminus: k6 with tminus-agent as its entrypoint
           args: [run, /scripts/script.js]
-          terminationMessagePolicy: FallbackToLogsOnError
           env:
             - {name: TMINUS_STAGE, value: warmup} # tminus
             - name: TMINUS_RUN # tminus
@@ -56,7 +55,6 @@ spec:
         - name: main
           image: tminus-k6:1 # tminus
           args: [run, /scripts/script.js]
-          terminationMessagePolicy: FallbackToLogsOnError
           env:
             - name: TMINUS_RUN # tminus
               valueFrom: {fieldRef: {fieldPath: "metadata.labels['batch.kubernetes.io/controller-uid']"}}

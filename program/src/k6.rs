@@ -8,4 +8,4 @@ pub mod k6_command;
 pub mod k6_log;
 pub mod posing;
 pub mod standard_input;
-mod wrapper_script;
+pub(crate) mod wrapper_script;

@@ -1,6 +1,7 @@
 //! What `tminus` and `tminus-agent` need as command-line programs: options, the log, signals, the terminal, and k6's
 //! command line. Nothing here knows about runners or their results.
 
+mod cannot_run;
 mod command_line;
 pub mod comments;
 mod encoding;
@@ -15,6 +16,7 @@ pub mod terminal_text;
 pub mod units;
 pub mod url_text;
 
+pub use cannot_run::why_it_cannot_run;
 pub use command_line::{TERMINATION_LOG, USAGE_EXIT_CODE, options, variable_of_option};
 pub use encoding::decode_text;
 pub use k6::k6_command::{Action, K6Command};

@@ -28,7 +28,9 @@ const HELP_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// What to change in a script that runs several times.
 pub const HOW_TO_RUN_ONCE: &str = "let it call `k6` by that name, without a path or sudo, and add directories only at \
-    the end of the PATH. See docs/entrypoint-scripts.md";
+    the end of the PATH. If it already does, start it with `sh -c '…'`. See docs/entrypoint-scripts.md";
+/// Programs in these languages are tried out, because their words do not show how they start k6.
+const UNREAD_EXTENSIONS: [&str; 6] = [".js", ".cjs", ".mjs", ".ts", ".php", ".pl"];
 
 /// How a command starts k6.
 #[derive(Default)]
@@ -62,11 +64,35 @@ pub async fn find_k6(words: &[OsString], directory: &Path) -> FoundK6 {
     if script_calls_k6 && !may_bypass_path {
         return FoundK6::default();
     }
-    let is_k6 = is_plain_k6 || answers_like_k6(program, directory).await;
-    FoundK6 {
-        command: is_k6.then(|| K6Command::with_program(words.to_vec(), position)),
-        repeated_script: scripts.pop().map(|script| script.name),
-    }
+    let repeated_script = scripts
+        .pop()
+        .map(|script| script.name)
+        .or_else(|| unread_program(program));
+    let is_k6 = if !is_plain_k6 {
+        answers_like_k6(program, directory).await
+    } else if repeated_script.is_some() {
+        bypasses_this_program(program, directory).await
+    } else {
+        true
+    };
+    let command = is_k6.then(|| K6Command::with_program(words.to_vec(), position));
+    FoundK6 { command, repeated_script }
+}
+
+fn unread_program(words: &[OsString]) -> Option<String> {
+    let is_unread = |word: &String| {
+        UNREAD_EXTENSIONS
+            .iter()
+            .any(|extension| word.ends_with(extension))
+    };
+    to_strings(words).into_iter().find(is_unread)
+}
+
+/// Tries out a script whose arguments end in `k6`. If it starts this program, that ends it. Otherwise it shows k6's
+/// help, or at least succeeds.
+async fn bypasses_this_program(words: &[OsString], directory: &Path) -> bool {
+    let help = ask_for_help(words, directory).await;
+    help.is_some_and(|help| help.status.success() || contains(&help.stdout, FLAG_OF_K6))
 }
 
 /// Looks for a `k6` whose subcommand is `run`. It need not be the first word, as in `sudo -u load k6 run script.js`,

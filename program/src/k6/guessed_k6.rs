@@ -1,24 +1,23 @@
 //! Guesses from the words of a container's command whether and how it starts k6. tminus has to guess, because the
 //! binaries are in the container's image, where it cannot run them to find out.
 
+mod added_run;
 mod final_sleep;
 mod ignored_failure;
 pub(super) mod shell_line;
 pub(super) mod shell_words;
-mod warm_up_command;
 
 use std::ffi::OsString;
 use std::path::Path;
 
 use crate::K6Command;
 use crate::k6::k6_command::{Action, first_argument, to_strings};
+use shell_line::{k6_of_run, only_prints};
+use shell_words::split_commands;
 
+pub use added_run::AddedRun;
 pub use final_sleep::{FinalSleep, final_sleep};
 pub use ignored_failure::ignores_failure_of_k6;
-pub use warm_up_command::change_for_warm_up;
-
-/// Characters that begin or end a command within a shell line.
-const COMMAND_SEPARATORS: [char; 6] = [';', '|', '&', '(', ')', '`'];
 
 /// Parses a container's command.
 pub fn read_command(words: Vec<OsString>) -> K6Command {
@@ -101,54 +100,18 @@ pub fn k6_in_shell(text: &str) -> Vec<String> {
     // A `\` at the end of a line continues the command on the next one.
     let text = text.replace("\\\n", " ");
     let mut programs = Vec::new();
-    for line in text.lines() {
-        for command in without_comment(line).split(COMMAND_SEPARATORS) {
-            if let Some(program) = k6_in_single_command(command) {
-                programs.push(program);
+    // Line by line, because a here-document may be code too.
+    for command in text.lines().flat_map(split_commands) {
+        if let Some(program) = k6_of_run(&command) {
+            programs.push(program.clone());
+        } else if !only_prints(&command) {
+            // So may a word, as in `sh -c 'k6 run a.js'` or `$(k6 run a.js)`.
+            for word in command.words.iter().filter(|word| word.contains(' ')) {
+                programs.extend(k6_in_shell(&word.replace('(', ";")));
             }
         }
     }
     programs
-}
-
-/// The k6 binary in one command of a shell script. `None` if the command is not a `k6 run`.
-fn k6_in_single_command(command: &str) -> Option<String> {
-    let words: Vec<String> = command.split_whitespace().map(without_quotes).collect();
-    let first_word = words.first()?;
-    let only_prints = first_word == "echo" || first_word == "printf";
-    if only_prints {
-        return None;
-    }
-    for (position, word) in words.iter().enumerate() {
-        if is_named_like_k6(word) && first_argument(&words, position) == Some("run") {
-            return Some(word.clone());
-        }
-    }
-    None
-}
-
-/// Removes a shell comment, which begins with a `#` at the start of a word outside quotes.
-fn without_comment(line: &str) -> &str {
-    let mut open_quote = None;
-    // The start of the line counts as the start of a word.
-    let mut previous = ' ';
-    for (position, character) in line.char_indices() {
-        if open_quote == Some(character) {
-            open_quote = None;
-        } else if open_quote.is_none() {
-            match character {
-                '#' if previous.is_whitespace() => return &line[..position],
-                '"' | '\'' => open_quote = Some(character),
-                _ => {}
-            }
-        }
-        previous = character;
-    }
-    line
-}
-
-fn without_quotes(word: &str) -> String {
-    word.trim_matches(['"', '\'']).to_owned()
 }
 
 /// Whether a program's name looks like k6: `/usr/bin/k6`, `my-k6` or `k6-v2`. A script such as `/run-k6.sh` is not k6,
@@ -179,6 +142,8 @@ mod tests {
             ("# k6 run a.js\nsleep 1 # before k6 run a.js", &[]),
             ("echo \"Build #5 or # 6\"; k6 $FLAGS run a.js", &["k6"]),
             ("k6 version; ./run a.js", &[]),
+            ("A=$(./k6 run a.js); su load -c 'k6 run b.js'", &["./k6", "k6"]),
+            ("sh <<EOF\nk6 run a.js\nEOF", &["k6"]),
             ("cp /scripts/k6.js /work/main.js", &[]),
         ] {
             assert_eq!(k6_in_shell(text), programs, "{text}");

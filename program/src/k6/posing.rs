@@ -13,6 +13,8 @@ use nix::unistd::getpgrp;
 /// These programs can start k6 in a container, out of reach. This program poses as them too, so that it can refuse
 /// such a command.
 const CONTAINER_PROGRAMS: [&str; 3] = ["docker", "nerdctl", "podman"];
+/// Where an image keeps its real k6, if a link to the agent has taken its path (docs/entrypoint-scripts.md).
+pub const MOVED_K6_DIRECTORY: &str = "/opt/k6";
 /// This environment variable keeps a k6 that bypasses this program, for example as `/opt/k6`, from running the test
 /// without tminus. It is set to [`K6_IS_OUT_OF_REACH`]. k6 accepts only `true` or `false` there, so it refuses to
 /// start, and prints the message.
@@ -66,7 +68,8 @@ fn create_links(directory: &Path) -> io::Result<()> {
 /// manifest that starts k6 by its path.
 pub fn program_posed_as(words: &[OsString]) -> Option<String> {
     let name = Path::new(words.first()?).file_name()?.to_str()?;
-    let is_replaced = name == "k6" || CONTAINER_PROGRAMS.contains(&name);
+    let was_moved = !name.contains("tminus") && Path::new(MOVED_K6_DIRECTORY).join(name).is_file();
+    let is_replaced = name == "k6" || was_moved || CONTAINER_PROGRAMS.contains(&name);
     let is_meant_for_agent = words.get(1).is_some_and(|word| word == "--");
     (is_replaced && !is_meant_for_agent).then(|| name.to_owned())
 }
@@ -138,14 +141,23 @@ pub fn mistake_with_container(command: &[OsString]) -> Option<String> {
 /// Finds the program of this name that comes after this one on the `PATH`, or else the first one. An earlier one may be
 /// another copy of this program, which would start this one again.
 pub fn find_real_program(name: &str) -> Option<PathBuf> {
-    let search_path = env::var_os("PATH")?;
-    let mut paths =
-        Vec::from_iter(env::split_paths(&search_path).map(|directory| directory.join(name)));
+    find_among(name, env::split_paths(&env::var_os("PATH")?))
+}
+
+/// The same, with these directories at the end of the `PATH`, which a script may have replaced.
+pub fn find_real_program_or_in(name: &str, fallbacks: &[&str]) -> Option<PathBuf> {
+    let mut directories = Vec::from_iter(env::var_os("PATH").iter().flat_map(env::split_paths));
+    directories.extend(fallbacks.iter().map(PathBuf::from));
+    find_among(name, directories.into_iter())
+}
+
+fn find_among(name: &str, directories: impl Iterator<Item = PathBuf>) -> Option<PathBuf> {
+    let mut paths = Vec::from_iter(directories.map(|directory| directory.join(name)));
     let own_position = paths.iter().position(|path| is_this_program(path));
     paths.rotate_left(own_position.unwrap_or(0));
     paths
         .into_iter()
-        .find(|path| path.exists() && !is_this_program(path))
+        .find(|path| path.is_file() && !is_this_program(path))
 }
 
 pub(crate) fn is_this_program(path: &Path) -> bool {

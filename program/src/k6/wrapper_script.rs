@@ -2,7 +2,7 @@
 //! repeat their steps, such as a login.
 //!
 //! This only looks at words, in any language. When in doubt, it says that a script may bypass the `PATH`: that script
-//! then runs more than once, whereas a k6 that is out of reach would not run at all.
+//! is then tried out, whereas a k6 that is out of reach would not run at all.
 
 use std::env;
 use std::fs::{self, File};
@@ -10,7 +10,7 @@ use std::io::Read;
 use std::path::{Path, PathBuf};
 
 use super::guessed_k6::is_named_like_k6;
-use super::guessed_k6::shell_line::{line_of_shell, program_of};
+use super::guessed_k6::shell_line::{line_of_shell, only_prints, program_of};
 use super::guessed_k6::shell_words::{ShellCommand, split_commands};
 use super::posing::{find_real_program, is_this_program};
 use crate::comments::has_name;
@@ -81,7 +81,7 @@ impl WrapperScript {
 
     fn add_code(&mut self, code: &str, read_files: &mut Vec<PathBuf>) {
         for mut command in split_commands(code) {
-            if matches!(program_of(&command), "echo" | "printf") {
+            if only_prints(&command) {
                 continue;
             }
             command.words.retain(|word| !is_message(word));
@@ -128,7 +128,7 @@ impl WrapperScript {
             let names_other_k6 = names_in(command).iter().any(|name| self.is_other_k6(name));
             let reorders_path = command.words.iter().any(|word| self.may_put_k6_first(word));
             if names_other_k6
-                || builds_path_of_k6(command)
+                || self.starts_path_of_k6(command)
                 || reorders_path
                 || (may_start_k6 && drops_path(command))
             {
@@ -136,6 +136,21 @@ impl WrapperScript {
             }
         }
         false
+    }
+
+    /// Whether a command starts a path that cannot be looked at now, such as `$TOOLS/k6`, or a `./k6` that the script
+    /// downloads. A path that is only named may be a directory.
+    fn starts_path_of_k6(&self, command: &ShellCommand) -> bool {
+        started_words(command).into_iter().any(|word| {
+            let assignment = format!("{}=", word.trim_matches(['$', '{', '}']));
+            let all_words = self.commands.iter().flat_map(|other| &other.words);
+            let values = all_words.filter_map(|other| other.strip_prefix(&assignment));
+            values.chain([word]).any(|path| {
+                let (_directory, name) = path.rsplit_once('/').unwrap_or_default();
+                let may_be_k6 = name == "k6" || (name.contains('$') && passes_arguments(command));
+                may_be_k6 && !is_plain_k6(path)
+            })
+        })
     }
 
     /// True for a file `/opt/k6` and a binary `my-k6`, but not for `k6.log`, a directory or a URL.
@@ -148,7 +163,7 @@ impl WrapperScript {
     fn may_put_k6_first(&self, word: &str) -> bool {
         let Some(directories) = word.strip_prefix("PATH=") else {
             // Another language may set it, as in `os.environ["PATH"]`.
-            return word != "PATH" && !word.contains('$') && has_name(word, "PATH");
+            return word != "PATH" && !word.contains(['$', ' ']) && has_name(word, "PATH");
         };
         let home = env::var("HOME").unwrap_or_default();
         let expanded = directories
@@ -195,14 +210,15 @@ fn names_k6(command: &ShellCommand) -> bool {
 
 /// An image may have the agent at k6's path, which is then as good as the name.
 fn is_plain_k6(name: &str) -> bool {
-    name == "k6" || (name.ends_with("/k6") && is_this_program(Path::new(name)))
+    name == "k6" || (is_named_like_k6(name) && is_this_program(Path::new(name)))
 }
 
 fn passes_arguments(command: &ShellCommand) -> bool {
-    let line = command.words.join(" ");
-    ["$@", "$*", "${@"]
-        .iter()
-        .any(|arguments| line.contains(arguments))
+    command.words.iter().any(|word| has_all_arguments(word))
+}
+
+fn has_all_arguments(word: &str) -> bool {
+    ["$@", "$*", "${@"].iter().any(|all| word.contains(all))
 }
 
 fn drops_path(command: &ShellCommand) -> bool {
@@ -213,19 +229,16 @@ fn drops_path(command: &ShellCommand) -> bool {
     changes_user || words.windows(2).any(|pair| pair == ["env", "-i"])
 }
 
-/// Whether it starts or stores a path that cannot be looked at now, such as `$TOOLS/k6`, or a `./k6` that it downloads.
-fn builds_path_of_k6(command: &ShellCommand) -> bool {
-    let stores_path = |word: &String| word.contains("=$") && word.ends_with("/k6");
-    let mut from_program = command
-        .words
+/// The program of a command, and what that may start in turn: `$BIN` in `timeout 600 $BIN --quiet "$@"`.
+fn started_words(command: &ShellCommand) -> Vec<&str> {
+    let words = command.words.iter().map(String::as_str);
+    let mut started = Vec::from_iter(words.filter(|word| !word.contains('=')));
+    let arguments = started
         .iter()
-        .skip_while(|word| *word != program_of(command));
-    let program = from_program
-        .find(|word| *word != "exec")
-        .map_or("", String::as_str);
-    let (_directory, name) = program.rsplit_once('/').unwrap_or_default();
-    let may_be_k6 = name == "k6" || (name.contains('$') && passes_arguments(command));
-    command.words.iter().any(stores_path) || (may_be_k6 && !is_plain_k6(program))
+        .position(|word| *word == "run" || has_all_arguments(word));
+    started.truncate(arguments.unwrap_or(0));
+    started.push(program_of(command));
+    started
 }
 
 /// True for `starting k6`, but not for code in quotes, such as `k6 run a.js`.
@@ -302,6 +315,9 @@ mod tests {
             (r#"$DIR/by-name.sh "$@""#, true),
             (r#"IMAGE=grafana/k6; mkdir -p results/k6; k6 "$@""#, true),
             (r#"PATH="$PWD/node_modules/.bin:$PATH"; export PATH; node run.js "$@""#, true),
+            (r#"OUT=$PWD/results/k6; mkdir -p "$OUT"; k6 "$@" --out "$OUT""#, true),
+            (r#"k6 "$@" || die "not on the PATH, see https://k6.io/docs""#, true),
+            (r#"k6 version; BIN=$TOOLS/bin/k6; timeout 9 ${BIN} -q "$@""#, false),
             (r#". ./.env; k6 "$@""#, false),
             (r#"log "Starting k6"; $BIN "$@""#, false),
             (r#"k6 version; exec ./bin/k6-$(uname -m) "$@""#, false),

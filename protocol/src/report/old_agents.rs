@@ -30,7 +30,7 @@
 //! | | `failures_by_second` | a burst of failures has the times of its intervals |
 //! | | `has_frequent_names` | with over 20 request names, none is known over time |
 //! | 0.11 | an interval's `messages` | messages without replies are no stall |
-//! | | `is_main_process` | `tminus` waits for the end of the container |
+//! | | [`Feature::MainProcess`] | `tminus` waits for the end of the container |
 //! | | [`Feature::Tallies`] | the thresholds on all HTTP requests, or on one name, are tallied from the timeline |
 //! | | [`Feature::PartialHangs`] | no interrupted iteration counts as load |
 //! | | an interval's checks and exceptions | they keep no step from holding |
@@ -65,6 +65,8 @@ pub enum Feature {
     FailedSetup,
     /// Taking its settings from the scheduler's message.
     HandedSettings,
+    /// Reporting whether it is its container's main process.
+    MainProcess,
     /// Tallying each threshold over time.
     Tallies,
     /// Noticing that an arrival rate had more interruptions than young iterations.
@@ -82,7 +84,7 @@ impl Feature {
             Self::WarmUp => 7,
             Self::ReportedCut | Self::FailedSetup => 8,
             Self::HandedSettings => 10,
-            Self::Tallies | Self::PartialHangs => 11,
+            Self::MainProcess | Self::Tallies | Self::PartialHangs => 11,
             Self::UnansweredRequests => 12,
         };
         let mut numbers = version.split('.').map(str::parse::<u32>);

@@ -2,6 +2,9 @@
 
 use std::iter;
 
+use program::secret_names::is_name_of_secret;
+use program::url_text::without_url_secrets;
+
 /// Replaces what is left out of a message.
 const GAP: &str = "…";
 /// Only this many characters of a message decide which error it is. The rest is often a response's body.
@@ -88,6 +91,24 @@ pub fn without_tokens(message: &str) -> String {
     words(message)
         .map(|word| if may_be_token(word) { GAP } else { word })
         .collect()
+}
+
+/// A line of a script's log, for a result that others will read. Under `set -x`, it is a command with all its secrets.
+pub fn quotable_log_line(line: &str) -> String {
+    let mut kept = Vec::new();
+    let mut is_secret_next = false;
+    for word in without_url_secrets(line).split_whitespace() {
+        let bare = word.trim_matches(['"', '\'']);
+        let is_label = bare.starts_with("--") || bare.ends_with(':');
+        kept.push(match word.split_once('=') {
+            _ if is_secret_next => GAP.to_owned(),
+            Some((name, _value)) if is_name_of_secret(name) => format!("{name}={GAP}"),
+            _ => without_tokens(word),
+        });
+        is_secret_next = matches!(&*bare.to_lowercase(), "bearer" | "basic" | "-u" | "--user")
+            || (is_label && is_name_of_secret(bare.trim_end_matches([':', '"'])));
+    }
+    kept.join(" ")
 }
 
 /// A name without the words that look random. Unlike [`without_tokens`], this keeps `TC_001_login_works`.

@@ -79,6 +79,11 @@ pub trait Backend {
         Vec::new()
     }
 
+    /// Whether a runner reports a script around its k6 that its command does not show, such as an image's entrypoint.
+    fn has_hidden_script(&self, _runner: &Runner) -> bool {
+        false
+    }
+
     /// Whether an API server has rejected this program's login, and no reports can arrive for that reason.
     fn is_login_rejected(&self) -> bool {
         false

@@ -17,8 +17,8 @@ use std::time::Duration;
 use coordinator::{Backend, Messages, Publishing, RunnerSettings, Snapshot};
 use futures_util::future::join_all;
 use kube::ResourceExt;
-use model::{AfterK6, Error, Outcome, Script, Stage, StageKind, check};
-use program::guessed_k6::ignores_failure_of_k6;
+use model::{AfterK6, Error, Outcome, Runner, Script, Stage, StageKind, check};
+use program::guessed_k6::{ignores_failure_of_k6, starts_k6_in_shell};
 use protocol::{Message, Plan, Published, RunMessage, RunnerName, StageName, StageSettings};
 use tokio::time::timeout;
 
@@ -359,6 +359,14 @@ impl Backend for Jobs {
         _is_cancelled: bool,
     ) -> Vec<(RunnerName, AfterK6)> {
         self.after_k6(outcome)
+    }
+
+    fn has_hidden_script(&self, runner: &Runner) -> bool {
+        let (member, _pod) = self.job_and_pod_of(&runner.name);
+        let main_test = member.stage_containers().pop();
+        let shows_line =
+            main_test.is_some_and(|container| starts_k6_in_shell(&container.command()));
+        runner.is_ready_behind_script() && !shows_line
     }
 
     fn is_login_rejected(&self) -> bool {

@@ -11,7 +11,8 @@ use std::time::Duration;
 use chrono::{DateTime, TimeDelta, Utc};
 use protocol::clean::{clean_text, first_clean_line};
 use protocol::{
-    ExitMeaning, OVERLOADED_FROM_LAG, Phase, Plan, RENEW_EVERY, Report, RunnerName, Start, exit,
+    ExitMeaning, Feature, OVERLOADED_FROM_LAG, Phase, Plan, RENEW_EVERY, Report, RunnerName, Start,
+    exit,
 };
 
 /// An agent renews its report every few seconds, even if nothing changed. A runner that misses this many renewals is
@@ -235,6 +236,18 @@ impl Runner {
         self.report
             .as_ref()
             .is_some_and(|report| report.is_in_teardown)
+    }
+
+    /// Whether the runner is ready, and its container is known to go on after k6.
+    pub fn is_ready_behind_script(&self) -> bool {
+        let Some(report) = self
+            .report
+            .as_ref()
+            .filter(|_| self.status == Status::Ready)
+        else {
+            return false;
+        };
+        !report.is_main_process && !report.lacks(Feature::MainProcess)
     }
 
     pub fn has_ended_without_abort(&self) -> bool {

@@ -1,5 +1,6 @@
 //! A test stage: a part of a run that all runners start together.
 
+use program::guessed_k6::AddedRun;
 use protocol::{StageName, StageSettings, WARM_UP};
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -28,6 +29,15 @@ impl StageKind {
         match self {
             Self::Main => of_main_test.clone(),
             _ => of_main_test.for_earlier_stage(),
+        }
+    }
+
+    /// None if the user's command is meant to run to its end in such a stage.
+    pub fn added_run(self, is_trial: bool) -> Option<AddedRun> {
+        match self {
+            Self::AddedWarmUp => Some(AddedRun::WarmUp),
+            Self::Main if is_trial => Some(AddedRun::Trial),
+            _ => None,
         }
     }
 

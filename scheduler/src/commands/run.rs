@@ -180,6 +180,9 @@ impl LoadTest {
         let mut jobs = Vec::new();
         for Script { mut manifest, package } in scripts {
             add_warm_up(&mut manifest, &options)?;
+            if let Some(load) = options.test.part_of_load {
+                manifest.end_trial_after_k6(&options.job, load)?;
+            }
             manifest.turn_pods_into_runners(
                 &options.job,
                 &options.test.stage,

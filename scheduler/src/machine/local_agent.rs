@@ -11,6 +11,7 @@ use model::{Runner, RunnerEnd, Status, Waiting};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use program::posing::{K6_IS_OUT_OF_REACH, NEEDS_PLAIN_NAME};
+use protocol::error_message::quotable_log_line;
 use protocol::{RunnerName, exit};
 use tokio::process::Child;
 
@@ -125,7 +126,7 @@ impl Agent {
             return K6_IS_OUT_OF_REACH.to_owned();
         }
         match log.lines().rfind(|line| !line.trim().is_empty()) {
-            Some(line) => line.trim().to_owned(),
+            Some(line) => quotable_log_line(line),
             None => format!("see {}", self.log.display()),
         }
     }

@@ -12,7 +12,6 @@ use std::thread;
 use coordinator::Backend;
 use model::{Error, Stage, StageKind, on_file};
 use nix::sys::signal::Signal;
-use program::guessed_k6::change_for_warm_up;
 use program::k6_command::NAMES_OF_ENV_FLAGS;
 use program::terminal::print_error_line;
 use program::units::counted;
@@ -119,7 +118,7 @@ impl Machine {
         self.agents.clear();
         for script in &local.scripts {
             let launcher = Launcher {
-                command: command_of_stage(&script.command, stage)?,
+                command: command_of_stage(&script.command, stage, is_search)?,
                 local,
                 stage: &stage.name,
                 settings: &settings,
@@ -143,10 +142,16 @@ impl Machine {
     }
 }
 
-fn command_of_stage(command: &[OsString], stage: &Stage) -> Result<Vec<OsString>, Error> {
+fn command_of_stage(
+    command: &[OsString],
+    stage: &Stage,
+    is_trial: bool,
+) -> Result<Vec<OsString>, Error> {
     let mut words = command.to_vec();
-    if stage.kind == StageKind::AddedWarmUp {
-        let change = change_for_warm_up(command).map_err(|why| Error::Usage(why.to_owned()))?;
+    if let Some(run) = stage.kind.added_run(is_trial) {
+        let change = run
+            .change_command(command)
+            .map_err(|why| Error::Usage(why.to_owned()))?;
         if let Some((position, word)) = change {
             words[position] = word.into();
         }

@@ -32,11 +32,21 @@ pub fn line_of_shell(words: &[String]) -> Option<usize> {
 }
 
 pub fn is_k6_run(command: &ShellCommand) -> bool {
+    k6_of_run(command).is_some()
+}
+
+/// The word that names k6, if the command is a `k6 run`.
+pub fn k6_of_run(command: &ShellCommand) -> Option<&String> {
     let words = &command.words;
-    let starts_run = |position: usize| {
+    let starts_run = |&position: &usize| {
         is_named_like_k6(&words[position]) && first_argument(words, position) == Some("run")
     };
-    !matches!(program_of(command), "echo" | "printf") && (0..words.len()).any(starts_run)
+    let position = (0..words.len()).find(starts_run)?;
+    (!only_prints(command)).then_some(&words[position])
+}
+
+pub fn only_prints(command: &ShellCommand) -> bool {
+    matches!(program_of(command), "echo" | "printf")
 }
 
 /// The first word that is neither a keyword nor an assignment. Empty if there is none.

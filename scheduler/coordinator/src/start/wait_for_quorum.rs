@@ -211,6 +211,15 @@ impl<P: Backend> Run<P> {
         for note in setup_turns::notes_on_old_agents(&self.outcome.runners, &self.published) {
             self.say(&note);
         }
+        if let Some(run) = self.outcome.kind.added_run(self.is_trial())
+            && self
+                .outcome
+                .runners
+                .iter()
+                .any(|runner| self.backend.has_hidden_script(runner))
+        {
+            warn_once(run.warning_of_later_steps());
+        }
         if self.outcome.kind == StageKind::AddedWarmUp {
             for note in settings_check::warnings_of_warm_up(&self.outcome.runners) {
                 warn_once(note);

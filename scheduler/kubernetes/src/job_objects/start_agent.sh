@@ -2,7 +2,8 @@
 # Puts tminus-agent before a script. Before 0.11, one agent cannot run behind another, and the script may start one.
 case $(tminus-agent --version 2>/dev/null) in
     '' | *' 0.'?.* | *' 0.10.'*) ;;
-    *) exec tminus-agent -- "$@" ;;
+    *' 0.11.'* | *' 0.12.'*) exec tminus-agent -- "$@" ;;
+    *) TMINUS_DROPPED_VARIABLES=$(tminus-agent dropped-variables) exec tminus-agent -- "$@" ;;
 esac
 for word; do
     case $word in *.sh) ;; *) continue ;; esac

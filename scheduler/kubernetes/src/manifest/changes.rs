@@ -2,6 +2,7 @@
 //!
 //! In: the user's Job and options. Out: a Job for each cluster, whose containers start tminus-agent.
 
+pub mod added_runs;
 pub mod agent_in_pods;
 pub mod for_clusters;
 pub mod overrides;
@@ -11,4 +12,3 @@ pub mod pull_secrets;
 pub mod resources;
 pub mod token;
 pub mod variables;
-pub mod warm_up_container;

@@ -4,14 +4,14 @@
 //! `terminationMessagePolicy: FallbackToLogsOnError`, it has the end of the container's log instead.
 
 use k8s_openapi::api::core::v1::{ContainerStateTerminated, Pod};
+use kube::ResourceExt;
 use program::posing::{K6_IS_OUT_OF_REACH, NEEDS_PLAIN_NAME};
-use program::url_text::without_url_secrets;
+use protocol::error_message::quotable_log_line;
 use protocol::{ExitMeaning, RUNNERS_VARIABLE, SPLIT_VARIABLE, exit};
 
 use crate::job_objects::PodContainer;
 
 const WITHOUT_AGENT: &str = "k6 seems to have run without tminus-agent: make the agent the image's entrypoint, and remove any `command:`";
-const TO_SEE_LOG: &str = "see its log, or set `terminationMessagePolicy: FallbackToLogsOnError` to get its last line here";
 
 /// None if there is nothing to say.
 pub fn exit_message(
@@ -27,7 +27,7 @@ pub fn exit_message(
     let meaning = ExitMeaning::of(code);
     let falls_back =
         container.spec.termination_message_policy.as_deref() == Some("FallbackToLogsOnError");
-    let may_be_log = falls_back && !matches!(meaning, ExitMeaning::Passed | ExitMeaning::NoLoad);
+    let may_be_log = falls_back && meaning != ExitMeaning::Passed;
     if !message.is_empty() && !may_be_log {
         return Some(message.to_owned());
     }
@@ -41,9 +41,19 @@ pub fn exit_message(
     let name = &container.spec.name;
     Some(match message.rsplit(['\n', '\r']).next() {
         Some("") | None if falls_back => format!("the container {name} failed, and logged nothing"),
-        Some("") | None => format!("the container {name} failed: {TO_SEE_LOG}"),
-        Some(last_line) => without_url_secrets(last_line.trim()),
+        Some("") | None => format!("the container {name} failed: {}", see_log(pod, name)),
+        Some(last_line) => quotable_log_line(last_line),
     })
+}
+
+/// The command is the same for all of a Job's pods, so that they can share a line.
+pub fn see_log(pod: &Pod, container: &str) -> String {
+    let pods = match pod.labels().get("job-name") {
+        Some(job) => format!("-l job-name={job}"),
+        None => pod.name_any(),
+    };
+    let namespace = pod.namespace().unwrap_or_default();
+    format!("see `kubectl logs {pods} -c {container} -n {namespace}`")
 }
 
 /// What to change in the Job, if that explains an exit better than its own message.
@@ -72,7 +82,8 @@ fn mistake_in_job(pod: &Pod, container: &PodContainer, code: u8, message: &str) 
     let is_hidden_code = code == 0 && container.shows_agent();
     if message.is_empty() && (code == exit::WRONG_CONFIGURATION || is_hidden_code) {
         return Some(format!(
-            "no k6 reached tminus-agent: see the pod's log. In a script, {K6_IS_OUT_OF_REACH}"
+            "no k6 reached tminus-agent: {}. In a script, {K6_IS_OUT_OF_REACH}",
+            see_log(pod, &container.spec.name)
         ));
     }
     // An agent would have left a message of its own with these codes of k6.
@@ -96,19 +107,39 @@ mod tests {
             ("./run.sh", log, 3, "logging in\r\nlogin refused\r\n\n", "login refused"),
             ("./run.sh", log, 255, "no http://vault/?token=abc\n", "no http://vault/?token=…"),
             ("./run.sh", log, 3, "", "the container main failed, and logged nothing"),
-            ("./run.sh", file, 3, "", "the container main failed: see its log"),
+            (
+                "./run.sh",
+                file,
+                3,
+                "",
+                "the container main failed: see `kubectl logs -l job-name=load -c main -n shop`",
+            ),
+            (
+                "./run.sh",
+                log,
+                1,
+                "+ curl -H 'Authorization: Bearer ab/cd' -u a:b x",
+                "+ curl -H 'Authorization: Bearer … -u … x",
+            ),
+            (
+                "./run.sh",
+                log,
+                1,
+                "+ PASSWORD=abc login --token abc",
+                "+ PASSWORD=… login --token …",
+            ),
             ("./run.sh", log, 137, "running (0m01.0s)\n", "OOMKilled"),
-            ("./run.sh", log, 69, "no access\nan error of k6", "no access"),
+            ("./run.sh", log, 64, "settings\nusing made7Up9x2Qw4Er6Ty8Ui0", "using …"),
             ("./run.sh", log, 1, &guard, NEEDS_PLAIN_NAME),
             ("./run.sh", file, 104, "", "no k6 reached tminus-agent"),
             ("./run.sh", file, 99, "", WITHOUT_AGENT),
             ("./run.sh", log, 99, "level=error msg=thresholds", WITHOUT_AGENT),
-            ("tminus-agent", file, 255, "", "the container main failed: see its log"),
+            ("tminus-agent", file, 255, "", "the container main failed: see `kubectl"),
             ("tminus-agent", log, 0, "", "no k6 reached tminus-agent"),
         ] {
             let container = json!({"name": "main", "command": [program], "env": [{"name": "TMINUS_RUN"}], "terminationMessagePolicy": policy});
             let pod: Pod =
-                from_value(json!({"spec": {"containers": [container]}})).expect("it is a pod");
+                from_value(json!({"metadata": {"namespace": "shop", "labels": {"job-name": "load"}}, "spec": {"containers": [container]}})).expect("it is a pod");
             let reason = if code == 137 { "OOMKilled" } else { "Error" };
             let end = from_value(json!({"exitCode": code, "message": message, "reason": reason}));
             let all = containers(pod.spec.as_ref().expect("it has one"));

@@ -57,7 +57,7 @@ pub async fn run_command_once(
         Ok(process) => follow(process, &shared, permission, signals).await,
         Err(error) => CommandEnd::CannotRun {
             was_found: error.kind() != ErrorKind::NotFound,
-            error: format!("{}: {error}", options.command[0].display()),
+            error: program::why_it_cannot_run(&options.command[0], &error),
         },
     };
 

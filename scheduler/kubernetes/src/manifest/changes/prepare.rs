@@ -73,10 +73,6 @@ impl Manifest {
                 .pointer_mut(&stage.container.json_pointer())
                 .expect("the copy has the same containers");
             remove_probes(container);
-            if container["terminationMessagePolicy"].is_null() {
-                // If a step before k6 fails, the pod's status then has the end of its log.
-                container["terminationMessagePolicy"] = json!("FallbackToLogsOnError");
-            }
             add_variable(container, &json!({"name": "TMINUS_STAGE", "value": stage.name}));
             for variable in &default_variables {
                 add_variable(container, variable);

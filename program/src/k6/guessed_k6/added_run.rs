@@ -1,11 +1,11 @@
-//! `--warm-up` runs the main test's command too. Its steps after k6, such as `&& ./release`, must follow only the main
-//! test. What is not known to be safe is refused.
+//! `--warm-up` and `--find-limit` run the main test's command with a part of its load. Its steps after k6, such as
+//! `&& ./release`, must not follow such a run.
 
 use std::ffi::OsString;
 
 use super::shell_line::{is_k6_run, line_of_shell, program_of};
 use super::shell_words::{Operator, ShellCommand, split_commands};
-use super::{k6_in_shell, read_command, runs_k6_itself};
+use super::{k6_in_shell, needs_shell, read_command, runs_k6_itself};
 use crate::k6::k6_command::to_strings;
 use crate::warn_once;
 
@@ -30,37 +30,69 @@ enum Ending {
     Unsafe,
 }
 
-/// Returns the position of a word that the warm-up's command must replace, with the new word. None if it needs no
-/// change. Fails if steps after k6 would run.
-pub fn change_for_warm_up(command: &[OsString]) -> Result<Option<(usize, String)>, &'static str> {
-    let words = to_strings(command);
-    let of_shell = line_of_shell(&words);
-    let k6 = read_command(command.to_vec());
-    if runs_k6_itself(&k6) && of_shell.is_none_or(|position| k6.program < position) {
-        return Ok(None);
+/// A run of the user's command that tminus adds.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum AddedRun {
+    WarmUp,
+    Trial,
+}
+
+impl AddedRun {
+    /// Returns the position of a word that this run's command must replace, with the new word. None if the command stays
+    /// as it is. Warns if steps after k6 may then run, and fails if a warm-up would surely run some.
+    pub fn change_command(
+        self,
+        command: &[OsString],
+    ) -> Result<Option<(usize, String)>, &'static str> {
+        let words = to_strings(command);
+        let of_shell = line_of_shell(&words);
+        let k6 = read_command(command.to_vec());
+        if runs_k6_itself(&k6) && !needs_shell(&read_command(command[..=k6.program].to_vec())) {
+            return Ok(None);
+        }
+        // An unknown shell may get the line, such as an image's entrypoint.
+        let of_any_program = words.iter().position(|word| !k6_in_shell(word).is_empty());
+        let ending = match of_shell.or(of_any_program) {
+            Some(position) => ending_of_line(&words[position], self.variable()),
+            None => Ending::Hidden,
+        };
+        match (ending, of_shell) {
+            (Ending::Safe, _) => {}
+            (Ending::ByFunction, Some(position)) => {
+                if self == Self::Trial {
+                    warn_once("--find-limit runs the shell line only up to its first `k6 run`");
+                }
+                return Ok(Some((position, format!("{END_WITH_K6}{}", words[position]))));
+            }
+            (Ending::ByFunction | Ending::Unsafe, _) if self == Self::WarmUp => {
+                return Err(REFUSAL);
+            }
+            _ => warn_once(self.warning_of_later_steps()),
+        }
+        Ok(None)
     }
-    // An unknown shell may get the line, such as an image's entrypoint.
-    let of_any_program = words.iter().position(|word| !k6_in_shell(word).is_empty());
-    let ending = match of_shell.or(of_any_program) {
-        Some(position) => ending_of_line(&words[position]),
-        None => Ending::Hidden,
-    };
-    match (ending, of_shell) {
-        (Ending::Safe, _) => Ok(None),
-        (Ending::ByFunction, Some(position)) => {
-            Ok(Some((position, format!("{END_WITH_K6}{}", words[position]))))
+
+    pub fn warning_of_later_steps(self) -> &'static str {
+        match self {
+            Self::WarmUp => {
+                "--warm-up runs the whole command, with anything that follows k6: skip that if TMINUS_STAGE is warm-up"
+            }
+            Self::Trial => {
+                "each trial of --find-limit also runs anything that follows k6: skip that if TMINUS_LOAD is set"
+            }
         }
-        (Ending::Hidden, _) => {
-            warn_once(
-                "--warm-up runs the whole command, with any steps after k6: leave those out if TMINUS_STAGE is warm-up",
-            );
-            Ok(None)
+    }
+
+    /// The variable by which a command can recognize this run.
+    fn variable(self) -> &'static str {
+        match self {
+            Self::WarmUp => "TMINUS_STAGE",
+            Self::Trial => "TMINUS_LOAD",
         }
-        (Ending::ByFunction, None) | (Ending::Unsafe, _) => Err(REFUSAL),
     }
 }
 
-fn ending_of_line(line: &str) -> Ending {
+fn ending_of_line(line: &str, variable: &str) -> Ending {
     let commands = split_commands(line);
     let k6_positions =
         Vec::from_iter((0..commands.len()).filter(|index| is_k6_run(&commands[*index])));
@@ -76,7 +108,10 @@ fn ending_of_line(line: &str) -> Ending {
             return Ending::ByFunction;
         }
     }
-    if commands.iter().any(tests_stage) {
+    if commands
+        .iter()
+        .any(|command| tests_variable(command, variable))
+    {
         Ending::Safe
     } else if k6_in_shell(line).is_empty() && has_one_step(&commands) {
         Ending::Hidden
@@ -86,13 +121,9 @@ fn ending_of_line(line: &str) -> Ending {
 }
 
 /// Such as `[ $TMINUS_STAGE = main ]`. The stage in the name of a file ends nothing.
-fn tests_stage(command: &ShellCommand) -> bool {
+fn tests_variable(command: &ShellCommand, variable: &str) -> bool {
     let is_test = matches!(program_of(command), "[" | "[[" | "test" | "case");
-    is_test
-        && command
-            .words
-            .iter()
-            .any(|word| word.contains("TMINUS_STAGE"))
+    is_test && command.words.iter().any(|word| word.contains(variable))
 }
 
 /// Whether the shell itself calls `k6` at this position, and not a subshell or another program.
@@ -215,7 +246,7 @@ mod tests {
             (&not_safe, Ending::Unsafe),
         ] {
             for line in lines {
-                assert_eq!(ending_of_line(line), expected, "{line}");
+                assert_eq!(ending_of_line(line, "TMINUS_STAGE"), expected, "{line}");
             }
         }
     }
@@ -230,9 +261,14 @@ mod tests {
             (&["fish", "-c", line], Err(REFUSAL)),
             (&["fish", "-c", "k6 run a.js"], Ok(None)),
         ] {
-            let change = change_for_warm_up(&Vec::from_iter(words.iter().map(OsString::from)));
-            let position = change.map(|change| change.map(|(position, _word)| position));
-            assert_eq!(position, expected, "{words:?}");
+            let command = Vec::from_iter(words.iter().map(OsString::from));
+            let position_in = |run: AddedRun| {
+                Ok(run
+                    .change_command(&command)?
+                    .map(|(position, _word)| position))
+            };
+            assert_eq!(position_in(AddedRun::WarmUp), expected, "{words:?}");
+            assert_eq!(position_in(AddedRun::Trial), expected.or(Ok(None)), "{words:?}");
         }
     }
 }

@@ -1,0 +1,58 @@
+//! Explains why a program could not be started. The kernel calls a script missing if only its interpreter is.
+
+use std::ffi::OsStr;
+use std::fs::File;
+use std::io::{self, BufRead, BufReader, ErrorKind, Read};
+
+use crate::k6::wrapper_script::locate;
+
+/// Linux reads no more of a `#!` line.
+const LONGEST_FIRST_LINE: u64 = 256;
+
+pub fn why_it_cannot_run(program: &OsStr, error: &io::Error) -> String {
+    let name = program.to_string_lossy();
+    let line = first_line(&name).filter(|_| error.kind() == ErrorKind::NotFound);
+    match line.as_deref().and_then(mistake_in_first_line) {
+        Some(mistake) => format!("{name}: {mistake}"),
+        None => format!("{name}: {error}"),
+    }
+}
+
+fn first_line(program: &str) -> Option<String> {
+    let file = File::open(locate(program)?).ok()?;
+    let mut line = String::new();
+    BufReader::new(file.take(LONGEST_FIRST_LINE))
+        .read_line(&mut line)
+        .ok()?;
+    Some(line)
+}
+
+fn mistake_in_first_line(line: &str) -> Option<String> {
+    let interpreter = line.strip_prefix("#!")?.split_whitespace().next()?;
+    if line.ends_with("\r\n") {
+        return Some("its #! line has a Windows line end (CRLF): save the file with LF".to_owned());
+    }
+    let is_missing = locate(interpreter).is_none();
+    is_missing.then(|| format!("its #! line names {interpreter}, which is not installed"))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::fs;
+
+    use super::*;
+
+    #[test]
+    fn a_script_that_exists_is_not_called_missing() {
+        let script = tempfile::NamedTempFile::new().expect("there is room");
+        for (code, expected) in [
+            ("#!/bin/sh\r\nk6 run a.js\r\n", "(CRLF)"),
+            ("#! /no/bash -e\nk6 run a.js\n", "names /no/bash, which"),
+            ("#!/bin/sh\n", "not found"),
+        ] {
+            fs::write(&script, code).expect("there is room");
+            let said = why_it_cannot_run(script.path().as_os_str(), &ErrorKind::NotFound.into());
+            assert!(said.contains(expected), "{code:?}: {said}");
+        }
+    }
+}
